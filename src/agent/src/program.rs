@@ -116,6 +116,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
         return Err(settings::refuse(error).into());
     }
     let isolators: Vec<String> = flags.containerizer.isolation()?.isolators.into_iter().collect();
+    daemon::hardening::disable_guards(flags.security.disabled_guards.as_deref());
     let node = Node::bind(listen(&flags.address).config()?).await?;
     tracing::info!("Mesos agent started on ({})@{}", 1, node.address());
     daemon::warn_of_loopback(node.address(), "Agent", "master(s)");

@@ -9,6 +9,7 @@ mod acls;
 pub mod answers;
 pub mod authorization;
 mod files;
+pub mod hardening;
 mod listen;
 pub mod modules;
 pub mod obstacles;

@@ -103,6 +103,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
         return Err(StartError::Modules(error));
     }
     flags.security.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
+    daemon::hardening::disable_guards(flags.security.disabled_guards.as_deref());
     let node = bind(flags).await?;
     let info = settings::master_info(flags, uuid::Uuid::new_v4().to_string(), node.address());
     let config = settings::config(flags, info.clone())?;

@@ -1,6 +1,7 @@
 //! Who may do what.
 
 use daemon::Acls;
+use daemon::hardening::known_guards;
 use proto::mesos::internal::Firewall;
 use stout::flags::{FilePath, FlagsError, TextMessage, Warning};
 
@@ -34,6 +35,10 @@ stout::flags! {
         /// JSON. For instance
         ///   {"disabled_endpoints": {"paths": ["/files/browse"]}}
         firewall_rules: Option<TextMessage<Firewall>>, Implemented;
+        /// Guards to switch off, with commas between them. Each forbids something
+        /// that Apache Mesos 1.11.0 allows, and a refusal names its guard. See
+        /// docs/operate/security.md.
+        disabled_guards: Option<String>, Implemented, check known_guards, shown_when_given true;
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use daemon::Acls;
+use daemon::hardening::known_guards;
 use proto::mesos::internal::Firewall;
 use proto::mesos::RateLimits;
 use stout::Duration;
@@ -50,6 +51,10 @@ stout::flags! {
         /// JSON. For instance
         ///   {"disabled_endpoints": {"paths": ["/files/browse"]}}
         firewall_rules: Option<TextMessage<Firewall>>, Implemented;
+        /// Guards to switch off, with commas between them. Each forbids something
+        /// that Apache Mesos 1.11.0 allows, and a refusal names its guard. See
+        /// docs/operate/security.md.
+        disabled_guards: Option<String>, Implemented, check known_guards, shown_when_given true;
         /// How many messages per second frameworks may send, by principal, as
         /// JSON or as a file with JSON: see the message `RateLimits`. For instance
         ///   {"limits": [{"principal": "a", "qps": 55.5}], "aggregate_default_qps": 33.3}

@@ -1,0 +1,112 @@
+//! Lets one user pass through a directory of another, by an entry in its POSIX access control list.
+
+use std::collections::BTreeMap;
+use std::ffi::{CStr, CString};
+use std::io;
+use std::os::unix::ffi::OsStringExt;
+use std::os::unix::fs::MetadataExt;
+use std::sync::{Mutex, PoisonError};
+
+use nix::errno::Errno;
+
+use super::Held;
+
+const ATTRIBUTE: &CStr = c"system.posix_acl_access";
+const VERSION: [u8; 4] = 2u32.to_le_bytes();
+const LARGEST: usize = 64 * 1024;
+
+// The kinds of entries, in the order that the kernel demands.
+const OWNER: u16 = 0x01;
+const USER: u16 = 0x02;
+const GROUP: u16 = 0x04;
+const MASK: u16 = 0x10;
+const OTHERS: u16 = 0x20;
+const NO_ID: u32 = u32::MAX;
+const PASS: u16 = 1;
+
+/// The tasks of a group are launched at the same time, and each adds to the same list.
+static CHANGING: Mutex<()> = Mutex::new(());
+
+/// `list`, which is empty where `mode` says everything, with an entry for `uid`.
+fn with_passage(list: &[u8], mode: u32, uid: u32) -> Vec<u8> {
+    let of_mode = [(OWNER, 6), (GROUP, 3), (MASK, 3), (OTHERS, 0)];
+    let mut entries =
+        BTreeMap::from(of_mode.map(|(kind, shift)| ((kind, NO_ID), ((mode >> shift) & 7) as u16)));
+    for &[k0, k1, r0, r1, id @ ..] in list
+        .get(VERSION.len()..)
+        .unwrap_or_default()
+        .as_chunks::<8>()
+        .0
+    {
+        entries.insert(
+            (u16::from_le_bytes([k0, k1]), u32::from_le_bytes(id)),
+            u16::from_le_bytes([r0, r1]),
+        );
+    }
+    for key in [(USER, uid), (MASK, NO_ID)] {
+        *entries.entry(key).or_default() |= PASS;
+    }
+    let mut bytes = VERSION.to_vec();
+    for ((kind, id), rights) in entries {
+        bytes.extend(kind.to_le_bytes());
+        bytes.extend(rights.to_le_bytes());
+        bytes.extend(id.to_le_bytes());
+    }
+    bytes
+}
+
+impl Held {
+    /// Lets a user reach what is in this directory by name, without listing it. On a file system without access control
+    /// lists everybody gets that right.
+    pub fn let_pass(&self, uid: u32, gid: u32) -> io::Result<()> {
+        let _alone = CHANGING.lock().unwrap_or_else(PoisonError::into_inner);
+        let metadata = self.metadata()?;
+        let needed = if metadata.gid() == gid { 0o010 } else { 0o001 };
+        if uid == 0 || uid == metadata.uid() || metadata.mode() & needed != 0 {
+            return Ok(());
+        }
+        let path = CString::new(self.path().into_os_string().into_vec())?;
+        let mut list = vec![0u8; LARGEST];
+        // SAFETY: both texts end with NUL, and the buffer has the size that is told.
+        let length = unsafe {
+            libc::getxattr(
+                path.as_ptr(),
+                ATTRIBUTE.as_ptr(),
+                list.as_mut_ptr().cast(),
+                list.len(),
+            )
+        };
+        list.truncate(usize::try_from(length).unwrap_or(0));
+        let list = with_passage(&list, metadata.mode(), uid);
+        // SAFETY: as above.
+        let set = unsafe {
+            libc::setxattr(
+                path.as_ptr(),
+                ATTRIBUTE.as_ptr(),
+                list.as_ptr().cast(),
+                list.len(),
+                0,
+            )
+        };
+        match Errno::result(set) {
+            Err(Errno::EOPNOTSUPP) => self.chmod(metadata.mode() | needed),
+            set => Ok(set.map(drop)?),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_second_user_joins_the_first_in_either_order() {
+        let both = |first, second| with_passage(&with_passage(&[], 0o750, first), 0o750, second);
+        assert_eq!(both(7, 9), both(9, 7));
+        assert_eq!(
+            both(7, 9)[12..28],
+            [2, 0, 1, 0, 7, 0, 0, 0, 2, 0, 1, 0, 9, 0, 0, 0]
+        );
+        assert_eq!(both(7, 7), with_passage(&[], 0o750, 7));
+    }
+}

@@ -1,0 +1,128 @@
+//! The guards by name, and which of them are off in this process.
+
+use std::fmt::Display;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// Tells helper programs which guards are off: see [`disabled`] and [`inherit`].
+pub const VARIABLE: &str = "MESOS_DISABLED_GUARDS";
+
+static DISABLED: AtomicU64 = AtomicU64::new(0);
+
+macro_rules! guards {
+    ($($(#[$doc:meta])* $guard:ident = $name:literal,)*) => {
+        /// A check that forbids something which Apache Mesos 1.11.0 allows. All are on by default.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        pub enum Guard {
+            $($(#[$doc])* $guard,)*
+        }
+
+        impl Guard {
+            const ALL: &[Guard] = &[$(Guard::$guard,)*];
+
+            /// As in `--disabled_guards`.
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(Guard::$guard => $name,)*
+                }
+            }
+        }
+    };
+}
+
+guards! {
+    /// Nothing is made, written, mounted or removed through a link that a task can have made.
+    SandboxLinks = "sandbox_links",
+}
+
+impl Guard {
+    fn bit(self) -> u64 {
+        1 << self as u32
+    }
+
+    /// Whether it acts in this process.
+    pub fn is_on(self) -> bool {
+        DISABLED.load(Ordering::Relaxed) & self.bit() == 0
+    }
+
+    /// Switches it off for the rest of this process's life. For start-up.
+    pub fn disable(self) {
+        DISABLED.fetch_or(self.bit(), Ordering::Relaxed);
+    }
+
+    /// The message of a refusal: its cause, the guard, and the flag that switches the guard off.
+    pub fn refusal(self, cause: impl Display) -> String {
+        let name = self.name();
+        format!("{cause} (refused by the guard '{name}'; --disabled_guards={name} switches it off)")
+    }
+}
+
+/// Reads names with commas or white space between them.
+pub fn parse(names: &str) -> Result<Vec<Guard>, String> {
+    let find = |name: &str| {
+        let found = Guard::ALL
+            .iter()
+            .copied()
+            .find(|guard| guard.name() == name);
+        found.ok_or_else(|| {
+            format!(
+                "Unknown guard '{name}' in --disabled_guards; there are: {}",
+                names_of(|_| true)
+            )
+        })
+    };
+    names
+        .split(|c: char| c == ',' || c.is_whitespace())
+        .filter(|name| !name.is_empty())
+        .map(find)
+        .collect()
+}
+
+fn names_of(wanted: impl Fn(&Guard) -> bool) -> String {
+    let names: Vec<&str> = Guard::ALL
+        .iter()
+        .copied()
+        .filter(wanted)
+        .map(Guard::name)
+        .collect();
+    names.join(",")
+}
+
+/// The names of the guards that are off: the value of [`VARIABLE`] for a helper program.
+pub fn disabled() -> String {
+    names_of(|guard| !guard.is_on())
+}
+
+/// For helper programs: switches off what the agent has. Names of another release's guards are skipped.
+pub fn inherit() {
+    let names = std::env::var(VARIABLE).unwrap_or_default();
+    names
+        .split(',')
+        .flat_map(parse)
+        .flatten()
+        .for_each(Guard::disable);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_read_as_people_write_them_and_a_wrong_one_is_named() {
+        assert_eq!(parse(" sandbox_links,\r\n"), Ok(vec![Guard::SandboxLinks]));
+        assert_eq!(parse(&names_of(|_| true)).unwrap(), Guard::ALL);
+        assert!(
+            parse("links")
+                .unwrap_err()
+                .starts_with("Unknown guard 'links'")
+        );
+    }
+
+    #[test]
+    fn every_guard_has_a_row_in_the_manual() {
+        let manual = include_str!("../../../docs/operate/security.md");
+        assert_eq!(
+            names_of(|guard| !manual.contains(&format!("| `{}` |", guard.name()))),
+            ""
+        );
+    }
+}
