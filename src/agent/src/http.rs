@@ -6,7 +6,6 @@ mod attach;
 mod containers;
 mod endpoints;
 mod executor;
-mod files;
 mod limit;
 mod nested;
 mod operator;

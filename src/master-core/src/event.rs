@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use proto::mesos::internal::Registry;
 use proto::mesos::scheduler;
 
-use crate::ids::{ConnectionId, FrameworkId, ObserverId, Pid, Principal, RequestId, Ticket};
+use crate::ids::{ConnectionId, ObserverId, Pid, Principal, RequestId, Ticket};
 use crate::message::IncomingMessage;
 use crate::operator::OperatorCall;
 use crate::registry::OperationError;
@@ -88,15 +88,6 @@ pub enum Event {
     StreamClosed {
         /// Which.
         connection: ConnectionId,
-    },
-    /// An operator removes a framework (`/teardown`, v1 TEARDOWN). Answered by one `Respond`.
-    Teardown {
-        /// To answer with.
-        request: RequestId,
-        /// The victim.
-        framework_id: FrameworkId,
-        /// The authenticated principal.
-        principal: Option<Principal>,
     },
     /// An operator changes something. Answered by one `Respond`.
     OperatorCall {

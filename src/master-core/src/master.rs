@@ -115,9 +115,6 @@ impl Master {
                 self.scheduler_call(request, *call, stream_id, stream, principal.as_ref());
             }
             Event::StreamClosed { connection } => self.stream_closed(connection),
-            Event::Teardown { request, framework_id, principal } => {
-                self.operator_teardown(request, &framework_id, principal.as_ref());
-            }
             Event::OperatorCall { request, call, principal } => self.operator_call(request, *call, principal.as_ref()),
             Event::Whitelist(hosts) => self.update_whitelist(hosts),
             Event::Timeout => {}

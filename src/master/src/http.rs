@@ -3,7 +3,7 @@
 
 mod calls;
 mod changes;
-mod files;
+mod check;
 mod operator;
 mod reads;
 mod scheduler;

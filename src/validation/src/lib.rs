@@ -3,6 +3,7 @@
 //!
 //! Upstream: src/common/validation.cpp.
 
+pub mod call;
 pub mod command;
 pub mod container;
 pub mod id;

@@ -2,8 +2,9 @@
 //! `validateExecutorCall` in src/common/validation.cpp).
 
 use proto::mesos::executor::Call;
-use proto::mesos::executor::call::Type;
+use proto::mesos::executor::call::{self, Type};
 use proto::mesos::{self, TaskState, check_info};
+use validation::call::present;
 
 use super::{Agent, UpdateSource};
 use crate::effect::{Effect, Response};
@@ -13,6 +14,15 @@ use crate::state::{AgentState, Executor, ExecutorState};
 use crate::task::update_from_status;
 
 const NOT_RECOVERED: &str = "Agent has not finished recovery";
+
+/// A call that has passed [`check`].
+enum CheckedCall<'a> {
+    Unknown,
+    Subscribe(&'a call::Subscribe),
+    Update(&'a mesos::TaskStatus),
+    Message(&'a call::Message),
+    Heartbeat,
+}
 
 impl Agent {
     pub(super) fn executor_call(&mut self, request: RequestId, call: &Call, principal: Option<&Principal>) {
@@ -26,17 +36,14 @@ impl Agent {
         if !self.containers_recovered {
             return Some(Response::ServiceUnavailable(NOT_RECOVERED.to_owned()));
         }
-        if let Err(error) = validate(call) {
-            return Some(Response::BadRequest(format!("Failed to validate Executor::Call: {error}")));
-        }
-        match call.r#type() {
-            Type::Subscribe => {}
-            Type::Heartbeat => return Some(Response::Accepted),
-            Type::Unknown | Type::Update | Type::Message => {
-                if self.state == AgentState::Recovering {
-                    return Some(Response::ServiceUnavailable(NOT_RECOVERED.to_owned()));
-                }
-            }
+        let checked = match check(call) {
+            Ok(CheckedCall::Heartbeat) => return Some(Response::Accepted),
+            Ok(checked) => checked,
+            Err(error) => return Some(Response::BadRequest(format!("Failed to validate Executor::Call: {error}"))),
+        };
+        let subscribes = matches!(checked, CheckedCall::Subscribe(_));
+        if self.state == AgentState::Recovering && !subscribes {
+            return Some(Response::ServiceUnavailable(NOT_RECOVERED.to_owned()));
         }
         let framework_id = FrameworkId::from(&call.framework_id);
         let Some(framework) = self.framework(&framework_id) else {
@@ -48,27 +55,25 @@ impl Agent {
         if let Some(Err(error)) = principal.map(|principal| is_executor(principal, &executor)) {
             return Some(Response::Forbidden(error));
         }
-        if executor.state == ExecutorState::Registering && call.r#type() != Type::Subscribe {
+        if executor.state == ExecutorState::Registering && !subscribes {
             return Some(Response::Forbidden("Executor is not subscribed".to_owned()));
         }
-        match call.r#type() {
-            Type::Subscribe => {
-                self.subscribe(request, call.subscribe.as_ref()?, &framework, &executor);
+        match checked {
+            CheckedCall::Subscribe(subscribe) => {
+                self.subscribe(request, subscribe, &framework, &executor);
                 None
             }
-            Type::Update => {
-                let status = &call.update.as_ref()?.status;
+            CheckedCall::Update(status) => {
                 let update = update_from_status(self.now, &framework_id, &self.slave_id(), status);
                 self.status_update(update, UpdateSource::Http);
                 Some(Response::Accepted)
             }
-            Type::Message => {
-                let data = call.message.as_ref()?.data.clone();
-                self.executor_message(&framework_id, &executor.id, data);
+            CheckedCall::Message(message) => {
+                self.executor_message(&framework_id, &executor.id, message.data.clone());
                 Some(Response::Accepted)
             }
-            Type::Heartbeat => Some(Response::Accepted),
-            Type::Unknown => Some(Response::NotImplemented),
+            CheckedCall::Heartbeat => Some(Response::Accepted),
+            CheckedCall::Unknown => Some(Response::NotImplemented),
         }
     }
 }
@@ -92,19 +97,19 @@ fn is_executor(principal: &Principal, executor: &Executor) -> Result<(), String>
 }
 
 /// What a call must hold; the errors are upstream's texts.
-pub(super) fn validate(call: &Call) -> Result<(), String> {
-    if call.r#type.is_none() {
-        return Err("Expecting 'type' to be present".to_owned());
-    }
-    match call.r#type() {
-        Type::Subscribe if call.subscribe.is_none() => Err("Expecting 'subscribe' to be present".to_owned()),
-        Type::Message if call.message.is_none() => Err("Expecting 'message' to be present".to_owned()),
-        Type::Update => match &call.update {
-            None => Err("Expecting 'update' to be present".to_owned()),
-            Some(update) => validate_status(call, &update.status),
-        },
-        Type::Subscribe | Type::Message | Type::Heartbeat | Type::Unknown => Ok(()),
-    }
+fn check(call: &Call) -> Result<CheckedCall<'_>, String> {
+    present(call.r#type, "type")?;
+    Ok(match call.r#type() {
+        Type::Unknown => CheckedCall::Unknown,
+        Type::Subscribe => CheckedCall::Subscribe(present(call.subscribe.as_ref(), "subscribe")?),
+        Type::Update => {
+            let status = &present(call.update.as_ref(), "update")?.status;
+            validate_status(call, status)?;
+            CheckedCall::Update(status)
+        }
+        Type::Message => CheckedCall::Message(present(call.message.as_ref(), "message")?),
+        Type::Heartbeat => CheckedCall::Heartbeat,
+    })
 }
 
 fn validate_status(call: &Call, status: &mesos::TaskStatus) -> Result<(), String> {

@@ -100,11 +100,11 @@ async fn connect_output(
 pub async fn session(
     context: Arc<Context>,
     request: &Request,
-    call: call::LaunchNestedContainerSession,
+    order: Order,
     types: &MediaTypes,
 ) -> Response {
-    let container = ContainerId::from(&call.container_id);
-    let launched = nested::launch(&context, request, Order::from(call)).await;
+    let container = order.container.clone();
+    let launched = nested::launch(&context, request, order).await;
     if launched.status != StatusCode::OK {
         return launched;
     }

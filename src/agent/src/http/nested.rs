@@ -16,7 +16,7 @@ use libprocess::http::{Request, Response, StatusCode};
 use proto::mesos::agent::response::{self, Type as Answered};
 use proto::mesos::agent::{Response as Answer, call};
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerTermination};
-use proto::mesos::{self, CommandInfo, ContainerInfo, Resource, TaskResourceLimitation, value};
+use proto::mesos::{CommandInfo, ContainerInfo, Resource, TaskResourceLimitation, value};
 
 use super::Context;
 use super::operator::message;
@@ -128,11 +128,10 @@ pub async fn launch(context: &Context, request: &Request, order: Order) -> Respo
 pub async fn wait(
     context: &Context,
     request: &Request,
-    container: &mesos::ContainerId,
+    container: &ContainerId,
     nested: bool,
     accept: ContentType,
 ) -> Response {
-    let container = &ContainerId::from(container);
     if !context.may_touch(request, container, Action::WaitNestedContainer, Action::WaitStandaloneContainer) {
         return Response::forbidden();
     }
@@ -158,9 +157,8 @@ fn answer(termination: ContainerTermination, nested: bool) -> Answer {
 }
 
 /// Sends a signal to the container's first process.
-pub fn kill(context: &Context, request: &Request, container: &mesos::ContainerId, signal: Option<i32>) -> Response {
+pub fn kill(context: &Context, request: &Request, container: &ContainerId, signal: Option<i32>) -> Response {
     const SIGKILL: i32 = 9;
-    let container = &ContainerId::from(container);
     if !context.may_touch(request, container, Action::KillNestedContainer, Action::KillStandaloneContainer) {
         return Response::forbidden();
     }
@@ -175,8 +173,7 @@ pub fn kill(context: &Context, request: &Request, container: &mesos::ContainerId
 }
 
 /// Removes what is left of a container that has ended.
-pub async fn remove(context: &Context, request: &Request, container: &mesos::ContainerId) -> Response {
-    let container = ContainerId::from(container);
+pub async fn remove(context: &Context, request: &Request, container: ContainerId) -> Response {
     if !context.may_touch(request, &container, Action::RemoveNestedContainer, Action::RemoveStandaloneContainer) {
         return Response::forbidden();
     }

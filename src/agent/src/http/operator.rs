@@ -7,19 +7,18 @@ use std::sync::Arc;
 use agent_core::{Event, Snapshot};
 use authorizer::Action;
 use bytes::{Bytes, BytesMut};
-use containerizer::ContainerId;
 use daemon::answers;
 use http_api::streaming::{self, Headers, MediaTypes};
 use http_api::{ContentType, deserialize, recordio, serialize};
-use libprocess::http::{HeaderName, Request, Response, header};
+use libprocess::http::{BodyReader, HeaderName, Request, Response, header};
 use proto::evolve::reinterpret;
 use proto::mesos::agent::response::{self, Type as Answered};
 use proto::mesos::agent::{Call, Response as Answer, call};
 use proto::mesos::{self, v1};
 
-use super::validation::validate;
+use super::validation::{AgentCall, check};
 use super::nested::{self, executor_of};
-use super::{Context, attach, containers, files, posted, provider_configs, recovered, refused};
+use super::{Context, attach, containers, posted, provider_configs, recovered, refused};
 use crate::views::operator::{self, Read};
 use crate::views::viewer::Viewer;
 
@@ -52,28 +51,16 @@ pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
         Ok(read) => read,
         Err(response) => return response,
     };
-    if let Err(text) = validate(&call) {
-        return Response::bad_request(format!("Failed to validate agent::Call: {text}"));
-    }
-    if let Err(response) = check_streaming(&call, &types) {
+    let kind = call.r#type();
+    let call = match check(call) {
+        Ok(call) => call,
+        Err(text) => return Response::bad_request(format!("Failed to validate agent::Call: {text}")),
+    };
+    if let Err(response) = check_streaming(kind, &types) {
         return response;
     }
-    let rest = request.reader.take();
-    match call {
-        Call { attach_container_input: Some(attach), r#type, .. } if r#type == Some(call::Type::AttachContainerInput as i32) => {
-            let Some(container) = attach.container_id.as_ref().map(ContainerId::from) else {
-                return Response::bad_request("Expecting 'attach_container_input.type' to be CONTAINER_ID");
-            };
-            if executor_of(&context.handle.state(), &container).is_none() {
-                return nested::unknown(&container);
-            }
-            if !context.may_attach(&request, &container, Action::AttachContainerInput) {
-                return Response::forbidden();
-            }
-            attach::input(context, container, taken, rest, types).await
-        }
-        call => answer(&context, call, &types, &request).await,
-    }
+    let input = (taken, request.reader.take());
+    answer(&context, call, types, &request, input).await
 }
 
 /// The call: the whole body, or the first record of a stream, and what was read of that stream.
@@ -104,9 +91,9 @@ async fn read_call(request: &mut Request, types: &MediaTypes) -> Result<(Call, B
 
 /// Which calls may be, must be or may be answered by a stream.
 #[allow(clippy::result_large_err)]
-fn check_streaming(call: &Call, types: &MediaTypes) -> Result<(), Response> {
+fn check_streaming(kind: call::Type, types: &MediaTypes) -> Result<(), Response> {
     use call::Type;
-    let (kind, name) = (call.r#type(), call.r#type().as_str_name());
+    let name = kind.as_str_name();
     match (types.content, kind) {
         (ContentType::RecordIo, Type::AttachContainerInput) => {}
         (ContentType::RecordIo, _) => {
@@ -130,45 +117,47 @@ fn check_streaming(call: &Call, types: &MediaTypes) -> Result<(), Response> {
     Ok(())
 }
 
-#[allow(deprecated)] // The calls about nested containers have successors.
-async fn answer(context: &Arc<Context>, call: Call, types: &MediaTypes, request: &Request) -> Response {
-    use call::Type;
+/// `input` is what was read of a streamed request, and its rest.
+async fn answer(context: &Arc<Context>, call: AgentCall, types: MediaTypes, request: &Request, input: (Bytes, Option<BodyReader>)) -> Response {
     let (snapshot, accept) = (context.handle.state(), types.accept);
-    // Validation has seen to it that each call has its part.
-    let missing = || Response::bad_request("Expecting the content of the call to be present");
-    match call.r#type() {
-        Type::Unknown => Response::not_implemented(),
-        Type::GetHealth => message(accept, Answer {
+    match call {
+        AgentCall::Unknown => Response::not_implemented(),
+        AgentCall::GetHealth => message(accept, Answer {
             r#type: Some(Answered::GetHealth as i32),
             get_health: Some(response::GetHealth { healthy: true }),
             ..Answer::default()
         }),
-        Type::GetFlags if !context.may(request, Action::ViewFlags, None) => Response::forbidden(),
-        Type::GetFlags => message(accept, flags(context)),
-        Type::GetVersion => message(accept, version(context)),
-        Type::GetMetrics => message(accept, metrics(context, &call).await),
-        Type::GetLoggingLevel => message(accept, Answer {
+        AgentCall::GetFlags if !context.may(request, Action::ViewFlags, None) => Response::forbidden(),
+        AgentCall::GetFlags => message(accept, flags(context)),
+        AgentCall::GetVersion => message(accept, version(context)),
+        AgentCall::GetMetrics(call) => message(accept, metrics(context, &call).await),
+        AgentCall::GetLoggingLevel => message(accept, Answer {
             r#type: Some(Answered::GetLoggingLevel as i32),
             get_logging_level: Some(response::GetLoggingLevel {
                 level: u32::try_from(context.logging.level()).unwrap_or(0),
             }),
             ..Answer::default()
         }),
-        Type::SetLoggingLevel if !context.may(request, Action::SetLogLevel, None) => Response::forbidden(),
-        Type::SetLoggingLevel => set_logging_level(context, &call),
-        Type::ListFiles => {
-            let listed = files::list(&context.files, &call, request.principal.clone()).await;
-            listed.map_or_else(|refused| refused, |answer| message(accept, answer))
-        }
-        Type::ReadFile => {
-            let read = files::read(&context.files, &call, request.principal.clone()).await;
-            read.map_or_else(|refused| refused, |answer| message(accept, answer))
-        }
-        Type::GetState => read(snapshot, Read::State, accept, context.viewer(request)).await,
-        Type::GetFrameworks => read(snapshot, Read::Frameworks, accept, context.viewer(request)).await,
-        Type::GetExecutors => read(snapshot, Read::Executors, accept, context.viewer(request)).await,
-        Type::GetTasks => read(snapshot, Read::Tasks, accept, context.viewer(request)).await,
-        Type::GetContainers => match containers::list(context, request, call.get_containers.unwrap_or_default()).await {
+        AgentCall::SetLoggingLevel(_) if !context.may(request, Action::SetLogLevel, None) => Response::forbidden(),
+        AgentCall::SetLoggingLevel(set) => answers::set_logging_level(&context.logging, set.level, &set.duration).err().unwrap_or_else(Response::ok),
+        AgentCall::ListFiles(list) => match answers::list_files(&context.files, &list.path, request.principal.clone()).await {
+            Ok(file_infos) => message(accept, Answer {
+                r#type: Some(Answered::ListFiles as i32),
+                list_files: Some(response::ListFiles { file_infos }),
+                ..Answer::default()
+            }),
+            Err(refusal) => refusal,
+        },
+        AgentCall::ReadFile(read) => match answers::read_file(&context.files, &read.path, read.offset, read.length, request.principal.clone()).await {
+            Ok(found) => message(accept, Answer {
+                r#type: Some(Answered::ReadFile as i32),
+                read_file: Some(response::ReadFile { size: found.size, data: found.data }),
+                ..Answer::default()
+            }),
+            Err(refusal) => refusal,
+        },
+        AgentCall::Read(part) => read(snapshot, part, accept, context.viewer(request)).await,
+        AgentCall::GetContainers(which) => match containers::list(context, request, which).await {
             Ok(containers) => message(accept, Answer {
                 r#type: Some(Answered::GetContainers as i32),
                 // Left out when there is none, as upstream does.
@@ -177,80 +166,42 @@ async fn answer(context: &Arc<Context>, call: Call, types: &MediaTypes, request:
             }),
             Err(error) => Response::internal_server_error(error),
         },
-        Type::GetAgent => message(accept, agent(&snapshot)),
-        Type::GetOperations => message(accept, Answer {
+        AgentCall::GetAgent => message(accept, agent(&snapshot)),
+        AgentCall::GetOperations => message(accept, Answer {
             r#type: Some(Answered::GetOperations as i32),
             get_operations: Some(response::GetOperations { operations: operations(&snapshot, &context.viewer(request)) }),
             ..Answer::default()
         }),
-        Type::GetResourceProviders => message(accept, Answer {
+        AgentCall::GetResourceProviders => message(accept, Answer {
             r#type: Some(Answered::GetResourceProviders as i32),
             get_resource_providers: Some(response::GetResourceProviders {
                 resource_providers: context.viewer(request).resource_providers(&snapshot).to_vec(),
             }),
             ..Answer::default()
         }),
-        Type::LaunchNestedContainer => match call.launch_nested_container {
-            Some(launch) => nested::launch(context, request, launch.into()).await,
-            None => missing(),
-        },
-        Type::LaunchContainer => match call.launch_container {
-            Some(launch) => nested::launch(context, request, launch.into()).await,
-            None => missing(),
-        },
-        Type::WaitNestedContainer => match call.wait_nested_container {
-            Some(wait) => nested::wait(context, request, &wait.container_id, true, accept).await,
-            None => missing(),
-        },
-        Type::WaitContainer => match call.wait_container {
-            Some(wait) => nested::wait(context, request, &wait.container_id, false, accept).await,
-            None => missing(),
-        },
-        Type::KillNestedContainer => match call.kill_nested_container {
-            Some(kill) => nested::kill(context, request, &kill.container_id, kill.signal),
-            None => missing(),
-        },
-        Type::KillContainer => match call.kill_container {
-            Some(kill) => nested::kill(context, request, &kill.container_id, kill.signal),
-            None => missing(),
-        },
-        Type::RemoveNestedContainer => match call.remove_nested_container {
-            Some(remove) => nested::remove(context, request, &remove.container_id).await,
-            None => missing(),
-        },
-        Type::RemoveContainer => match call.remove_container {
-            Some(remove) => nested::remove(context, request, &remove.container_id).await,
-            None => missing(),
-        },
-        Type::LaunchNestedContainerSession => match call.launch_nested_container_session {
-            Some(session) => attach::session(context.clone(), request, session, types).await,
-            None => missing(),
-        },
-        Type::AttachContainerOutput => match call.attach_container_output {
-            Some(attach) => attach::output(context, request, &(&attach.container_id).into(), types).await,
-            None => missing(),
-        },
-        Type::AttachContainerInput => missing(),
-        Type::PruneImages if !context.may(request, Action::PruneImages, None) => Response::forbidden(),
-        Type::PruneImages => {
-            let mut kept = call.prune_images.unwrap_or_default().excluded_images;
+        AgentCall::Launch(order) => nested::launch(context, request, *order).await,
+        AgentCall::Session(order) => attach::session(context.clone(), request, *order, &types).await,
+        AgentCall::Wait { container, nested } => nested::wait(context, request, &container, nested, accept).await,
+        AgentCall::Kill { container, signal } => nested::kill(context, request, &container, signal),
+        AgentCall::Remove(container) => nested::remove(context, request, container).await,
+        AgentCall::AttachOutput(container) => attach::output(context, request, &container, &types).await,
+        AgentCall::AttachInput(None) => Response::bad_request("Expecting 'attach_container_input.type' to be CONTAINER_ID"),
+        AgentCall::AttachInput(Some(container)) if executor_of(&snapshot, &container).is_none() => nested::unknown(&container),
+        AgentCall::AttachInput(Some(container)) if !context.may_attach(request, &container, Action::AttachContainerInput) => Response::forbidden(),
+        AgentCall::AttachInput(Some(container)) => attach::input(context.clone(), container, input.0, input.1, types).await,
+        AgentCall::PruneImages(_) if !context.may(request, Action::PruneImages, None) => Response::forbidden(),
+        AgentCall::PruneImages(mut kept) => {
             kept.extend(context.image_gc.iter().flat_map(|config| &config.excluded_images).cloned());
             match context.containerizer.prune_images(kept).await {
                 Ok(()) => Response::ok(),
                 Err(error) => Response::internal_server_error(error),
             }
         }
-        Type::MarkResourceProviderGone if !context.may(request, Action::MarkResourceProviderGone, None) => Response::forbidden(),
-        Type::MarkResourceProviderGone => match &call.mark_resource_provider_gone {
-            Some(mark) => {
-                let provider = (&mark.resource_provider_id).into();
-                context.handle.request(accept, |request| Event::MarkResourceProviderGone { request, provider }).await
-            }
-            None => missing(),
-        },
-        Type::AddResourceProviderConfig | Type::UpdateResourceProviderConfig | Type::RemoveResourceProviderConfig => {
-            provider_configs::answer(context, request, call).await.unwrap_or_else(missing)
+        AgentCall::MarkResourceProviderGone(_) if !context.may(request, Action::MarkResourceProviderGone, None) => Response::forbidden(),
+        AgentCall::MarkResourceProviderGone(id) => {
+            context.handle.request(accept, |request| Event::MarkResourceProviderGone { request, provider: (&id).into() }).await
         }
+        AgentCall::ProviderConfig(change) => provider_configs::answer(context, request, *change).await,
     }
 }
 
@@ -295,18 +246,13 @@ fn version(context: &Context) -> Answer {
     }
 }
 
-async fn metrics(context: &Context, call: &Call) -> Answer {
-    let timeout = call.get_metrics.as_ref().and_then(|get| get.timeout.as_ref());
+async fn metrics(context: &Context, call: &call::GetMetrics) -> Answer {
+    let timeout = call.timeout.as_ref();
     Answer {
         r#type: Some(Answered::GetMetrics as i32),
         get_metrics: Some(response::GetMetrics { metrics: answers::metrics(&context.metrics, timeout).await }),
         ..Answer::default()
     }
-}
-
-fn set_logging_level(context: &Context, call: &Call) -> Response {
-    let Some(set) = &call.set_logging_level else { return Response::bad_request("Expecting 'set_logging_level' to be present") };
-    answers::set_logging_level(&context.logging, set.level, &set.duration).map_or_else(|refused| refused, |()| Response::ok())
 }
 
 fn agent(snapshot: &Snapshot) -> Answer {

@@ -1,13 +1,50 @@
-//! Operator calls that lack what their type needs. The errors are upstream's texts.
+//! A call of the operator API becomes a type here, or is refused. The errors are upstream's texts.
 //!
 //! Upstream: `validation::agent::call::validate`, `validation::container::validateContainerId` in
 //! src/slave/validation.cpp.
 
-use ::validation::{command, container, id};
+use ::validation::call::{kind, present};
+use ::validation::{command, container, id, part};
 use proto::mesos::agent::Call;
-use proto::mesos::agent::call::{LaunchContainer, Type, attach_container_input};
-use proto::mesos::{CommandInfo, ContainerId, ContainerInfo, ResourceProviderInfo};
+use proto::mesos::agent::call::{self, LaunchContainer, Type, attach_container_input};
+use proto::mesos::{CommandInfo, ContainerId, ContainerInfo, Image, ResourceProviderId, ResourceProviderInfo};
 use resources::{Resource, Resources};
+
+use super::nested::Order;
+use super::provider_configs::ConfigChange;
+use crate::views::operator::Read;
+
+type Container = containerizer::ContainerId;
+
+/// A call that has passed [`check`]. A call about nested containers is the same as its successor.
+pub enum AgentCall {
+    Unknown,
+    GetHealth,
+    GetFlags,
+    GetVersion,
+    GetLoggingLevel,
+    GetAgent,
+    GetOperations,
+    GetResourceProviders,
+    GetMetrics(call::GetMetrics),
+    SetLoggingLevel(call::SetLoggingLevel),
+    ListFiles(call::ListFiles),
+    ReadFile(call::ReadFile),
+    Read(Read),
+    GetContainers(call::GetContainers),
+    Launch(Box<Order>),
+    Session(Box<Order>),
+    Wait { container: Container, nested: bool },
+    Kill { container: Container, signal: Option<i32> },
+    Remove(Container),
+    /// A first record that names no container is refused later, after the media types.
+    AttachInput(Option<Container>),
+    AttachOutput(Container),
+    /// With the images to keep.
+    PruneImages(Vec<Image>),
+    MarkResourceProviderGone(ResourceProviderId),
+    ProviderConfig(Box<ConfigChange>),
+}
 
 /// Longest id of one container.
 const MAX_CONTAINER_ID_LENGTH: usize = 242;
@@ -36,13 +73,12 @@ fn valid_container_id(id: &ContainerId) -> Result<(), String> {
 }
 
 /// A call about the container `id`, which is named `name` in it.
-fn about(name: &str, id: Option<&ContainerId>, nested: bool) -> Result<(), String> {
-    let id = id.ok_or_else(|| format!("Expecting '{name}' to be present"))?;
+fn about(name: &str, id: &ContainerId, nested: bool) -> Result<Container, String> {
     valid_container_id(id).map_err(|error| format!("'{name}.container_id' is invalid: {error}"))?;
     if nested && id.parent.is_none() {
         return Err(format!("Expecting '{name}.container_id.parent' to be present"));
     }
-    Ok(())
+    Ok(id.into())
 }
 
 /// What a launch says beside the container's id.
@@ -63,36 +99,31 @@ fn is_nested_twice(container: &ContainerId) -> bool {
 const ALONE: &str = "containers nested at the second level or greater cannot set 'share_cgroups' to 'false'";
 
 #[allow(deprecated)]
-fn launch_nested(call: &Call) -> Result<(), String> {
+fn launch_nested(launch: call::LaunchNestedContainer) -> Result<Box<Order>, String> {
     let name = "launch_nested_container";
-    let launch = call.launch_nested_container.as_ref();
-    about(name, launch.map(|launch| &launch.container_id), true)?;
-    let Some(launch) = launch else { return Ok(()) };
+    about(name, &launch.container_id, true)?;
     described(name, launch.command.as_ref(), launch.container.as_ref())?;
     if shares_cgroups(launch.container.as_ref()) == Some(false) && is_nested_twice(&launch.container_id) {
         return Err(format!("'{name}' is invalid: {ALONE}"));
     }
-    Ok(())
+    Ok(Box::new(launch.into()))
 }
 
-fn launch_session(call: &Call) -> Result<(), String> {
+fn launch_session(launch: call::LaunchNestedContainerSession) -> Result<Box<Order>, String> {
     let name = "launch_nested_container_session";
-    let launch = call.launch_nested_container_session.as_ref();
-    about(name, launch.map(|launch| &launch.container_id), true)?;
-    let Some(launch) = launch else { return Ok(()) };
+    about(name, &launch.container_id, true)?;
     described(name, launch.command.as_ref(), launch.container.as_ref())?;
     if shares_cgroups(launch.container.as_ref()) == Some(false) {
         return Err(format!(
             "'{name}.container.linux_info' is invalid: 'share_cgroups' cannot be set to 'false' for nested container sessions"
         ));
     }
-    Ok(())
+    Ok(Box::new(launch.into()))
 }
 
-fn launch(call: &Call) -> Result<(), String> {
+fn launch(launch: LaunchContainer) -> Result<Box<Order>, String> {
     let name = "launch_container";
-    about(name, call.launch_container.as_ref().map(|launch| &launch.container_id), false)?;
-    let Some(launch) = &call.launch_container else { return Ok(()) };
+    about(name, &launch.container_id, false)?;
     resources::validate(&launch.resources).map_err(|error| format!("Invalid resources: {error}"))?;
     let asked = Resources::from_proto(&launch.resources);
     resources::validate_gpus(&asked).map_err(|error| format!("Invalid GPU resources: {error}"))?;
@@ -100,7 +131,8 @@ fn launch(call: &Call) -> Result<(), String> {
         asked.iter().try_for_each(usable_alone)?;
     }
     described(name, launch.command.as_ref(), launch.container.as_ref())?;
-    surroundings(launch).map_err(|error| format!("'{name}' is invalid: {error}"))
+    surroundings(&launch).map_err(|error| format!("'{name}' is invalid: {error}"))?;
+    Ok(Box::new(launch.into()))
 }
 
 /// Nobody accounts for what a container outside of the master's offers uses.
@@ -134,92 +166,74 @@ fn surroundings(launch: &LaunchContainer) -> Result<(), String> {
     Ok(())
 }
 
-fn present<T>(part: &Option<T>, name: &str) -> Result<(), String> {
-    if part.is_some() { Ok(()) } else { Err(format!("Expecting '{name}' to be present")) }
-}
-
-/// Why a call cannot be carried out, whatever the state of the agent.
+/// The error is why a call cannot be carried out, whatever the state of the agent.
 #[allow(deprecated)] // The calls about nested containers have successors.
-pub fn validate(call: &Call) -> Result<(), String> {
-    if call.r#type.is_none_or(|kind| Type::try_from(kind).is_err()) {
-        return Err("Expecting 'type' to be present".to_owned());
-    }
-    match call.r#type() {
-        Type::GetMetrics => present(&call.get_metrics, "get_metrics"),
-        Type::SetLoggingLevel => present(&call.set_logging_level, "set_logging_level"),
-        Type::ListFiles => present(&call.list_files, "list_files"),
-        Type::ReadFile => present(&call.read_file, "read_file"),
-        Type::LaunchNestedContainer => launch_nested(call),
+pub fn check(call: Call) -> Result<AgentCall, String> {
+    let config = |change| AgentCall::ProviderConfig(Box::new(change));
+    Ok(match kind(call.r#type)? {
+        Type::Unknown => AgentCall::Unknown,
+        Type::GetHealth => AgentCall::GetHealth,
+        Type::GetFlags => AgentCall::GetFlags,
+        Type::GetVersion => AgentCall::GetVersion,
+        Type::GetLoggingLevel => AgentCall::GetLoggingLevel,
+        Type::GetAgent => AgentCall::GetAgent,
+        Type::GetOperations => AgentCall::GetOperations,
+        Type::GetResourceProviders => AgentCall::GetResourceProviders,
+        Type::GetMetrics => AgentCall::GetMetrics(part!(call.get_metrics)?),
+        Type::SetLoggingLevel => AgentCall::SetLoggingLevel(part!(call.set_logging_level)?),
+        Type::ListFiles => AgentCall::ListFiles(part!(call.list_files)?),
+        Type::ReadFile => AgentCall::ReadFile(part!(call.read_file)?),
+        Type::GetState => AgentCall::Read(Read::State),
+        Type::GetFrameworks => AgentCall::Read(Read::Frameworks),
+        Type::GetExecutors => AgentCall::Read(Read::Executors),
+        Type::GetTasks => AgentCall::Read(Read::Tasks),
+        Type::GetContainers => AgentCall::GetContainers(call.get_containers.unwrap_or_default()),
+        Type::LaunchContainer => AgentCall::Launch(launch(part!(call.launch_container)?)?),
+        Type::LaunchNestedContainer => AgentCall::Launch(launch_nested(part!(call.launch_nested_container)?)?),
+        Type::LaunchNestedContainerSession => AgentCall::Session(launch_session(part!(call.launch_nested_container_session)?)?),
         Type::WaitNestedContainer => {
-            about("wait_nested_container", call.wait_nested_container.as_ref().map(|c| &c.container_id), true)
+            AgentCall::Wait { container: about("wait_nested_container", &part!(call.wait_nested_container)?.container_id, true)?, nested: true }
         }
         Type::KillNestedContainer => {
-            about("kill_nested_container", call.kill_nested_container.as_ref().map(|c| &c.container_id), true)
+            let kill = part!(call.kill_nested_container)?;
+            AgentCall::Kill { container: about("kill_nested_container", &kill.container_id, true)?, signal: kill.signal }
         }
-        Type::RemoveNestedContainer => {
-            about("remove_nested_container", call.remove_nested_container.as_ref().map(|c| &c.container_id), true)
+        Type::RemoveNestedContainer => AgentCall::Remove(about("remove_nested_container", &part!(call.remove_nested_container)?.container_id, true)?),
+        Type::WaitContainer => {
+            AgentCall::Wait { container: about("wait_container", &part!(call.wait_container)?.container_id, false)?, nested: false }
         }
-        Type::LaunchNestedContainerSession => launch_session(call),
-        Type::AttachContainerInput => attach_input(call),
+        Type::KillContainer => {
+            let kill = part!(call.kill_container)?;
+            AgentCall::Kill { container: about("kill_container", &kill.container_id, false)?, signal: kill.signal }
+        }
+        Type::RemoveContainer => AgentCall::Remove(about("remove_container", &part!(call.remove_container)?.container_id, false)?),
+        Type::AttachContainerInput => AgentCall::AttachInput(attach_input(part!(call.attach_container_input)?)?),
         Type::AttachContainerOutput => {
-            about("attach_container_output", call.attach_container_output.as_ref().map(|c| &c.container_id), false)
-        }
-        Type::LaunchContainer => launch(call),
-        Type::WaitContainer => about("wait_container", call.wait_container.as_ref().map(|c| &c.container_id), false),
-        Type::KillContainer => about("kill_container", call.kill_container.as_ref().map(|c| &c.container_id), false),
-        Type::RemoveContainer => {
-            about("remove_container", call.remove_container.as_ref().map(|c| &c.container_id), false)
+            AgentCall::AttachOutput(about("attach_container_output", &part!(call.attach_container_output)?.container_id, false)?)
         }
         Type::AddResourceProviderConfig => {
-            let info = call.add_resource_provider_config.as_ref().map(|add| &add.info);
-            without_id(info, "add_resource_provider_config")
+            config(ConfigChange::Add(without_id(part!(call.add_resource_provider_config)?.info, "add_resource_provider_config")?))
         }
         Type::UpdateResourceProviderConfig => {
-            let info = call.update_resource_provider_config.as_ref().map(|update| &update.info);
-            without_id(info, "update_resource_provider_config")
+            config(ConfigChange::Update(without_id(part!(call.update_resource_provider_config)?.info, "update_resource_provider_config")?))
         }
-        Type::RemoveResourceProviderConfig => {
-            present(&call.remove_resource_provider_config, "remove_resource_provider_config")
-        }
-        Type::MarkResourceProviderGone => present(&call.mark_resource_provider_gone, "mark_resource_provider_gone"),
-        Type::Unknown
-        | Type::GetHealth
-        | Type::GetFlags
-        | Type::GetVersion
-        | Type::GetLoggingLevel
-        | Type::GetState
-        | Type::GetContainers
-        | Type::GetFrameworks
-        | Type::GetExecutors
-        | Type::GetOperations
-        | Type::GetTasks
-        | Type::GetAgent
-        | Type::GetResourceProviders
-        | Type::PruneImages => Ok(()),
-    }
+        Type::RemoveResourceProviderConfig => config(ConfigChange::Remove(part!(call.remove_resource_provider_config)?)),
+        Type::MarkResourceProviderGone => AgentCall::MarkResourceProviderGone(part!(call.mark_resource_provider_gone)?.resource_provider_id),
+        Type::PruneImages => AgentCall::PruneImages(call.prune_images.unwrap_or_default().excluded_images),
+    })
 }
 
-fn without_id(info: Option<&ResourceProviderInfo>, name: &str) -> Result<(), String> {
-    match info {
-        None => Err(format!("Expecting '{name}' to be present")),
-        Some(info) if info.id.is_some() => Err(format!("Expecting '{name}.info.id' to be unset")),
-        Some(_) => Ok(()),
-    }
+fn without_id(info: ResourceProviderInfo, name: &str) -> Result<ResourceProviderInfo, String> {
+    if info.id.is_some() { Err(format!("Expecting '{name}.info.id' to be unset")) } else { Ok(info) }
 }
 
-fn attach_input(call: &Call) -> Result<(), String> {
+fn attach_input(attach: call::AttachContainerInput) -> Result<Option<Container>, String> {
     let name = "attach_container_input";
-    let attach = call.attach_container_input.as_ref().ok_or_else(|| format!("Expecting '{name}' to be present"))?;
-    match attach.r#type {
-        None => Err(format!("Expecting '{name}.type' to be present")),
-        Some(_) => match attach.r#type() {
-            attach_container_input::Type::Unknown => Err(format!("'{name}.type' is unknown")),
-            attach_container_input::Type::ContainerId => {
-                let none = ContainerId::default();
-                about(name, Some(attach.container_id.as_ref().unwrap_or(&none)), false)
-            }
-            attach_container_input::Type::ProcessIo => Ok(()),
-        },
+    present(attach.r#type, "attach_container_input.type")?;
+    match attach.r#type() {
+        attach_container_input::Type::Unknown => Err(format!("'{name}.type' is unknown")),
+        attach_container_input::Type::ContainerId => about(name, &attach.container_id.unwrap_or_default(), false).map(Some),
+        attach_container_input::Type::ProcessIo => Ok(attach.container_id.as_ref().map(Container::from)),
     }
 }
 
@@ -234,7 +248,7 @@ mod tests {
     // upstream: AgentCallValidationTest.KillNestedContainer, AgentValidationTest.ContainerID
     #[test]
     fn container_ids_are_checked_with_their_parents() {
-        let check = |container| about("kill_nested_container", Some(&container), true).unwrap_err();
+        let check = |container| about("kill_nested_container", &container, true).unwrap_err();
         assert_eq!(check(id("", None)), "'kill_nested_container.container_id' is invalid: ID must not be empty");
         assert_eq!(check(id("a", None)), "Expecting 'kill_nested_container.container_id.parent' to be present");
         assert_eq!(
@@ -242,7 +256,7 @@ mod tests {
             "'kill_nested_container.container_id' is invalid: 'ContainerID.parent' is invalid: \
              'ContainerID.value' 'b.c' contains invalid characters"
         );
-        assert!(about("wait_container", Some(&id("a", Some(id("b", None)))), false).is_ok());
+        assert!(about("wait_container", &id("a", Some(id("b", None))), false).is_ok());
         assert!(valid_container_id(&id(&"x".repeat(243), None)).is_err());
         assert_eq!(valid_container_id(&id("..", None)).unwrap_err(), "'..' is disallowed");
     }

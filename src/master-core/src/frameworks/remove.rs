@@ -3,12 +3,10 @@
 
 use std::sync::Arc;
 
-use authorizer::Action;
 use proto::mesos::{TaskState, internal as m, task_status};
 
-use crate::authorization::{FORBIDDEN, subject};
 use crate::effect::{Effect, OperatorEvent};
-use crate::ids::{FrameworkId, Pid, Principal, RequestId};
+use crate::ids::{FrameworkId, Pid};
 use crate::master::Master;
 use crate::state::{Connection, FrameworkState};
 use crate::tasks::MasterUpdate;
@@ -29,21 +27,6 @@ impl Master {
             Some(framework) if framework.pid() == Some(from) => self.teardown(&id),
             Some(_) => self.warn(format!("ignoring unregistration of framework {id} from {from}")),
             None => {}
-        }
-    }
-
-    /// By an operator.
-    pub(crate) fn operator_teardown(&mut self, request: RequestId, id: &FrameworkId, principal: Option<&Principal>) {
-        let Some(framework) = self.framework(id) else {
-            self.respond(request, 400, "No framework found with specified ID");
-            return;
-        };
-        let (who, owner) = (subject(principal), framework.info.principal.as_deref());
-        if self.config.authorizer.approves(who, Action::TeardownFramework, owner) {
-            self.remove_framework(id);
-            self.respond(request, 200, "");
-        } else {
-            self.respond(request, 403, FORBIDDEN);
         }
     }
 

@@ -19,7 +19,7 @@ use proto::mesos::{DrainConfig, MachineId as MachineMessage, TimeInfo, WeightInf
 
 use crate::agents::Continuation;
 use crate::authorization::subject;
-use crate::ids::{AgentId, Principal, RequestId};
+use crate::ids::{AgentId, FrameworkId, Principal, RequestId};
 use crate::master::Master;
 use crate::registry::{OperationError, RegistryOperation};
 
@@ -50,6 +50,8 @@ pub enum OperatorCall {
     MarkGone(AgentId),
     /// RESERVE, UNRESERVE, CREATE, DESTROY, GROW_VOLUME or SHRINK_VOLUME on an agent.
     Convert { id: AgentId, operation: Box<Operation> },
+    /// Removes a framework.
+    Teardown(FrameworkId),
 }
 
 /// What the registry holds now.
@@ -77,7 +79,8 @@ fn bad(text: impl Into<String>) -> Refusal {
 
 impl Master {
     pub(crate) fn operator_call(&mut self, request: RequestId, call: OperatorCall, principal: Option<&Principal>) {
-        if !self.state.is_leading() {
+        // During recovery `/teardown` finds no framework, as in 1.11.0.
+        if !self.state.is_leading() && !matches!(call, OperatorCall::Teardown(_)) {
             self.respond(request, 503, "Master has not finished recovery");
             return;
         }
@@ -94,6 +97,11 @@ impl Master {
             OperatorCall::Deactivate(id) => permit.check().and_then(|()| self.deactivate(id)),
             OperatorCall::Reactivate(id) => permit.check().and_then(|()| self.reactivate(id)),
             OperatorCall::MarkGone(id) => permit.check().and_then(|()| self.mark_gone(id)),
+            OperatorCall::Teardown(id) if self.framework(&id).is_none() => Err(bad("No framework found with specified ID")),
+            OperatorCall::Teardown(id) => permit.check().map(|()| {
+                self.remove_framework(&id);
+                None
+            }),
             OperatorCall::Convert { id, operation } => {
                 match self.convert_for_operator(&id, *operation, principal) {
                     Ok(()) => self.respond(request, 202, ""),

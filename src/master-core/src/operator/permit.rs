@@ -40,6 +40,7 @@ impl Master {
             OperatorCall::Deactivate(_) => may(Action::DeactivateAgent, None),
             OperatorCall::Reactivate(_) => may(Action::ReactivateAgent, None),
             OperatorCall::MarkGone(_) => may(Action::MarkAgentGone, None),
+            OperatorCall::Teardown(id) => may(Action::TeardownFramework, self.framework(id).and_then(|framework| framework.info.principal.as_deref())),
             // What it needs is known once its resources are.
             OperatorCall::Convert { .. } => true,
         })

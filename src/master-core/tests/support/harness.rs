@@ -212,7 +212,7 @@ impl Harness {
             }
             "teardown" => {
                 let principal = self.principal.clone();
-                self.handle(Event::Teardown { request: RequestId(999), framework_id: words.at(1).into(), principal })
+                self.handle(Event::OperatorCall { request: RequestId(999), call: Box::new(master_core::OperatorCall::Teardown(words.at(1).into())), principal })
             }
             "operator" => {
                 let call = Box::new(super::build::operator_call(&words));

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use libprocess::http::{Query, Request, Response};
-use master_core::Event;
+use master_core::OperatorCall;
 
-use super::{Context, leading, posted};
+use super::{Context, changes, leading, posted};
 
 /// `POST /teardown` with `frameworkId=...` in the body.
 pub async fn teardown(context: Arc<Context>, request: Request) -> Response {
@@ -21,9 +21,6 @@ pub async fn teardown(context: Arc<Context>, request: Request) -> Response {
     };
     match form.get("frameworkId") {
         None => Response::bad_request("Missing 'frameworkId' query parameter in the request body"),
-        Some(id) => {
-            let (framework_id, principal) = (id.into(), context.asker(&request).principal());
-            context.handle.request(move |request| Event::Teardown { request, framework_id, principal }).await
-        }
+        Some(id) => changes::perform(&context, context.asker(&request).principal(), OperatorCall::Teardown(id.into())).await,
     }
 }

@@ -10,90 +10,30 @@ use master_core::ids::Principal;
 use master_core::{Event, OperatorCall, State};
 use prost::{Message, Name};
 use proto::json;
-use proto::mesos::master::{Call, call};
 use proto::mesos::offer::{Operation, operation};
 use proto::mesos::quota::QuotaStatus;
-use proto::mesos::{self, DrainConfig, SlaveId};
+use proto::mesos;
 
 use super::{Asker, Context, READONLY, READWRITE, leading};
 use crate::views::maintenance;
 use crate::views::viewer::Viewer;
 
-/// The change that a v1 call asks for; `None` for reads.
-#[allow(deprecated)] // `set_quota`, `remove_quota`
-pub fn of_call(call: &Call) -> Option<OperatorCall> {
-    use call::Type;
-    let convert = |agent: Option<&SlaveId>, operation: Operation| OperatorCall::Convert {
-        id: agent.map_or("", |id| id.value.as_str()).into(),
-        operation: Box::new(operation),
-    };
-    Some(match call.r#type() {
-        Type::UpdateWeights => OperatorCall::UpdateWeights(call.update_weights.clone()?.weight_infos),
-        Type::UpdateQuota => {
-            let update = call.update_quota.clone()?;
-            OperatorCall::UpdateQuota { force: update.force(), configs: update.quota_configs }
-        }
-        Type::SetQuota => OperatorCall::SetQuota(call.set_quota.clone()?.quota_request),
-        Type::RemoveQuota => OperatorCall::RemoveQuota(call.remove_quota.clone()?.role),
-        Type::UpdateMaintenanceSchedule => OperatorCall::UpdateSchedule(call.update_maintenance_schedule.clone()?.schedule),
-        Type::StartMaintenance => OperatorCall::StartMaintenance(call.start_maintenance.clone()?.machines),
-        Type::StopMaintenance => OperatorCall::StopMaintenance(call.stop_maintenance.clone()?.machines),
-        Type::DrainAgent => {
-            let drain = call.drain_agent.as_ref()?;
-            let config = DrainConfig { max_grace_period: drain.max_grace_period, mark_gone: Some(drain.mark_gone()) };
-            OperatorCall::Drain { id: (&drain.slave_id).into(), config }
-        }
-        Type::DeactivateAgent => OperatorCall::Deactivate((&call.deactivate_agent.as_ref()?.slave_id).into()),
-        Type::ReactivateAgent => OperatorCall::Reactivate((&call.reactivate_agent.as_ref()?.slave_id).into()),
-        Type::MarkAgentGone => OperatorCall::MarkGone((&call.mark_agent_gone.as_ref()?.slave_id).into()),
-        Type::ReserveResources => {
-            let reserve = call.reserve_resources.clone()?;
-            convert(Some(&reserve.slave_id), reservation(reserve.resources, reserve.source))
-        }
-        Type::UnreserveResources => {
-            let unreserve = call.unreserve_resources.clone()?;
-            convert(Some(&unreserve.slave_id), unreservation(unreserve.resources))
-        }
-        Type::CreateVolumes => {
-            let create = call.create_volumes.clone()?;
-            convert(Some(&create.slave_id), creation(create.volumes))
-        }
-        Type::DestroyVolumes => {
-            let destroy = call.destroy_volumes.clone()?;
-            convert(Some(&destroy.slave_id), destruction(destroy.volumes))
-        }
-        Type::GrowVolume => {
-            let grow = call.grow_volume.clone()?;
-            let grow_volume = Some(operation::GrowVolume { volume: grow.volume, addition: grow.addition });
-            let kind = Some(operation::Type::GrowVolume as i32);
-            convert(grow.slave_id.as_ref(), Operation { r#type: kind, grow_volume, ..Operation::default() })
-        }
-        Type::ShrinkVolume => {
-            let shrink = call.shrink_volume.clone()?;
-            let shrink_volume = Some(operation::ShrinkVolume { volume: shrink.volume, subtract: shrink.subtract });
-            let kind = Some(operation::Type::ShrinkVolume as i32);
-            convert(shrink.slave_id.as_ref(), Operation { r#type: kind, shrink_volume, ..Operation::default() })
-        }
-        _ => return None,
-    })
-}
-
-fn reservation(resources: Vec<mesos::Resource>, source: Vec<mesos::Resource>) -> Operation {
+pub(super) fn reservation(resources: Vec<mesos::Resource>, source: Vec<mesos::Resource>) -> Operation {
     let kind = Some(operation::Type::Reserve as i32);
     Operation { r#type: kind, reserve: Some(operation::Reserve { resources, source }), ..Operation::default() }
 }
 
-fn unreservation(resources: Vec<mesos::Resource>) -> Operation {
+pub(super) fn unreservation(resources: Vec<mesos::Resource>) -> Operation {
     let kind = Some(operation::Type::Unreserve as i32);
     Operation { r#type: kind, unreserve: Some(operation::Unreserve { resources }), ..Operation::default() }
 }
 
-fn creation(volumes: Vec<mesos::Resource>) -> Operation {
+pub(super) fn creation(volumes: Vec<mesos::Resource>) -> Operation {
     let kind = Some(operation::Type::Create as i32);
     Operation { r#type: kind, create: Some(operation::Create { volumes }), ..Operation::default() }
 }
 
-fn destruction(volumes: Vec<mesos::Resource>) -> Operation {
+pub(super) fn destruction(volumes: Vec<mesos::Resource>) -> Operation {
     let kind = Some(operation::Type::Destroy as i32);
     Operation { r#type: kind, destroy: Some(operation::Destroy { volumes }), ..Operation::default() }
 }

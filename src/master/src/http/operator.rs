@@ -6,13 +6,14 @@ use authorizer::Action;
 use daemon::answers;
 use http_api::{ContentType, negotiate, parse_call, serialize};
 use libprocess::http::{Request, Response, header};
-use master_core::{Event, State};
+use master_core::State;
 use proto::evolve::{devolve_master_call, reinterpret};
 use proto::mesos::master::response::{self, Type as Answered};
-use proto::mesos::master::{Call, Response as Answer, call};
-use proto::mesos::{self, SlaveId, v1};
+use proto::mesos::master::{Response as Answer, call};
+use proto::mesos::{self, v1};
 
-use super::{Asker, Context, changes, files, posted, recovered, refused};
+use super::check::{MasterCall, check};
+use super::{Asker, Context, changes, posted, recovered, refused};
 use crate::shell::Handle;
 use crate::subscribers::NewSubscriber;
 use crate::views::operator::{self, Read};
@@ -35,163 +36,75 @@ pub async fn api(context: Arc<Context>, request: Request) -> Response {
         Ok(call) => call,
         Err(rejection) => return refused(rejection),
     };
-    let call = devolve_master_call(&call);
-    if let Err(text) = validate(&call) {
-        return Response::bad_request(format!("Failed to validate master::Call: {text}"));
-    }
+    let call = match check(devolve_master_call(&call)) {
+        Ok(call) => call,
+        Err(text) => return Response::bad_request(format!("Failed to validate master::Call: {text}")),
+    };
     let accepted = match negotiate::accept(|media_type| request.accepts(media_type)) {
         Ok(accepted) => accepted,
         Err(rejection) => return refused(rejection),
     };
-    answer(&context, &call, accepted, context.asker(&request)).await
+    answer(&context, call, accepted, context.asker(&request)).await
 }
 
-/// The part of a call that its type needs.
-#[allow(deprecated)]
-fn validate(call: &Call) -> Result<(), String> {
-    use call::Type;
-    if call.r#type.is_none_or(|kind| Type::try_from(kind).is_err()) {
-        return Err("Expecting 'type' to be present".to_owned());
-    }
-    let (present, name) = match call.r#type() {
-        Type::GetMetrics => (call.get_metrics.is_some(), "get_metrics"),
-        Type::SetLoggingLevel => (call.set_logging_level.is_some(), "set_logging_level"),
-        Type::ListFiles => (call.list_files.is_some(), "list_files"),
-        Type::ReadFile => (call.read_file.is_some(), "read_file"),
-        Type::UpdateWeights => (call.update_weights.is_some(), "update_weights"),
-        Type::ReserveResources => (call.reserve_resources.is_some(), "reserve_resources"),
-        Type::UnreserveResources => (call.unreserve_resources.is_some(), "unreserve_resources"),
-        Type::CreateVolumes => (call.create_volumes.is_some(), "create_volumes"),
-        Type::DestroyVolumes => (call.destroy_volumes.is_some(), "destroy_volumes"),
-        Type::GrowVolume => (call.grow_volume.is_some(), "grow_volume"),
-        Type::ShrinkVolume => (call.shrink_volume.is_some(), "shrink_volume"),
-        Type::UpdateMaintenanceSchedule => (call.update_maintenance_schedule.is_some(), "update_maintenance_schedule"),
-        Type::StartMaintenance => (call.start_maintenance.is_some(), "start_maintenance"),
-        Type::StopMaintenance => (call.stop_maintenance.is_some(), "stop_maintenance"),
-        Type::DrainAgent => (call.drain_agent.is_some(), "drain_agent"),
-        Type::DeactivateAgent => (call.deactivate_agent.is_some(), "deactivate_agent"),
-        Type::ReactivateAgent => (call.reactivate_agent.is_some(), "reactivate_agent"),
-        Type::UpdateQuota => (call.update_quota.is_some(), "update_quota"),
-        Type::SetQuota => (call.set_quota.is_some(), "set_quota"),
-        Type::RemoveQuota => (call.remove_quota.is_some(), "remove_quota"),
-        Type::Teardown => (call.teardown.is_some(), "teardown"),
-        Type::MarkAgentGone => (call.mark_agent_gone.is_some(), "mark_agent_gone"),
-        Type::Unknown
-        | Type::GetHealth
-        | Type::GetFlags
-        | Type::GetVersion
-        | Type::GetLoggingLevel
-        | Type::GetState
-        | Type::GetAgents
-        | Type::GetFrameworks
-        | Type::GetExecutors
-        | Type::GetOperations
-        | Type::GetTasks
-        | Type::GetRoles
-        | Type::GetWeights
-        | Type::GetMaster
-        | Type::Subscribe
-        | Type::GetMaintenanceStatus
-        | Type::GetMaintenanceSchedule
-        | Type::GetQuota => (true, ""),
-    };
-    if !present {
-        return Err(format!("Expecting '{name}' to be present"));
-    }
-    match call.r#type() {
-        Type::GrowVolume => on_agent(call.grow_volume.as_ref().and_then(|grow| grow.slave_id.as_ref())),
-        Type::ShrinkVolume => on_agent(call.shrink_volume.as_ref().and_then(|shrink| shrink.slave_id.as_ref())),
-        Type::ReserveResources => call.reserve_resources.as_ref().map_or(Ok(()), |reserve| resources::validate(&reserve.resources)),
-        Type::UnreserveResources => call.unreserve_resources.as_ref().map_or(Ok(()), |unreserve| resources::validate(&unreserve.resources)),
-        _ => Ok(()),
-    }
-}
-
-fn on_agent(id: Option<&SlaveId>) -> Result<(), String> {
-    const ABSENT: &str = "Expecting 'agent_id' to be present; only agent default resources are supported right now";
-    id.map(|_| ()).ok_or_else(|| ABSENT.to_owned())
-}
-
-async fn answer(context: &Arc<Context>, call: &Call, accepted: ContentType, asker: Asker) -> Response {
-    use call::Type;
+async fn answer(context: &Arc<Context>, call: MasterCall, accepted: ContentType, asker: Asker) -> Response {
     let state = context.handle.state();
-    match call.r#type() {
-        Type::Unknown => Response::not_implemented(),
-        Type::GetHealth => message(accepted, Answer {
+    match call {
+        MasterCall::Unknown => Response::not_implemented(),
+        MasterCall::GetHealth => message(accepted, Answer {
             r#type: Some(Answered::GetHealth as i32),
             get_health: Some(response::GetHealth { healthy: true }),
             ..Answer::default()
         }),
-        Type::GetFlags if !asker.may(Action::ViewFlags) => Response::forbidden(),
-        Type::GetFlags => message(accepted, flags(context)),
-        Type::GetVersion => message(accepted, version(context)),
-        Type::GetMetrics => message(accepted, metrics(context, call).await),
-        Type::GetLoggingLevel => message(accepted, Answer {
+        MasterCall::GetFlags if !asker.may(Action::ViewFlags) => Response::forbidden(),
+        MasterCall::GetFlags => message(accepted, flags(context)),
+        MasterCall::GetVersion => message(accepted, version(context)),
+        MasterCall::GetMetrics(call) => message(accepted, metrics(context, &call).await),
+        MasterCall::GetLoggingLevel => message(accepted, Answer {
             r#type: Some(Answered::GetLoggingLevel as i32),
             get_logging_level: Some(response::GetLoggingLevel { level: u32::try_from(context.logging.level()).unwrap_or(0) }),
             ..Answer::default()
         }),
-        Type::SetLoggingLevel if !asker.may(Action::SetLogLevel) => Response::forbidden(),
-        Type::SetLoggingLevel => set_logging_level(context, call),
-        Type::ListFiles => files::list(&context.files, call, asker.principal.clone()).await.map_or_else(|r| r, |answer| message(accepted, answer)),
-        Type::ReadFile => files::read(&context.files, call, asker.principal.clone()).await.map_or_else(|r| r, |answer| message(accepted, answer)),
-        Type::GetState => read(context, state, Read::State, accepted, &asker).await,
-        Type::GetAgents => read(context, state, Read::Agents, accepted, &asker).await,
-        Type::GetFrameworks => read(context, state, Read::Frameworks, accepted, &asker).await,
-        Type::GetExecutors => read(context, state, Read::Executors, accepted, &asker).await,
-        Type::GetOperations => read(context, state, Read::Operations, accepted, &asker).await,
-        Type::GetTasks => read(context, state, Read::Tasks, accepted, &asker).await,
-        Type::GetRoles => read(context, state, Read::Roles, accepted, &asker).await,
-        Type::GetWeights => message(accepted, weights(&state, &asker.viewer())),
-        Type::GetMaster => message(accepted, master(&state)),
-        Type::Subscribe => subscribe(&context.handle, accepted, asker.viewer()).await,
-        Type::GetMaintenanceStatus => message(accepted, Answer {
+        MasterCall::SetLoggingLevel(_) if !asker.may(Action::SetLogLevel) => Response::forbidden(),
+        MasterCall::SetLoggingLevel(set) => answers::set_logging_level(&context.logging, set.level, &set.duration).err().unwrap_or_else(Response::ok),
+        MasterCall::ListFiles(list) => match answers::list_files(&context.files, &list.path, asker.principal.clone()).await {
+            Ok(file_infos) => message(accepted, Answer {
+                r#type: Some(Answered::ListFiles as i32),
+                list_files: Some(response::ListFiles { file_infos }),
+                ..Answer::default()
+            }),
+            Err(refusal) => refusal,
+        },
+        MasterCall::ReadFile(read) => match answers::read_file(&context.files, &read.path, read.offset, read.length, asker.principal.clone()).await {
+            Ok(found) => message(accepted, Answer {
+                r#type: Some(Answered::ReadFile as i32),
+                read_file: Some(response::ReadFile { size: found.size, data: found.data }),
+                ..Answer::default()
+            }),
+            Err(refusal) => refusal,
+        },
+        MasterCall::Read(part) => read(context, state, part, accepted, &asker).await,
+        MasterCall::GetWeights => message(accepted, weights(&state, &asker.viewer())),
+        MasterCall::GetMaster => message(accepted, master(&state)),
+        MasterCall::Subscribe => subscribe(&context.handle, accepted, asker.viewer()).await,
+        MasterCall::GetMaintenanceStatus => message(accepted, Answer {
             r#type: Some(Answered::GetMaintenanceStatus as i32),
             get_maintenance_status: Some(response::GetMaintenanceStatus { status: asker.shown(Action::GetMaintenanceStatus, || maintenance::status(&state)) }),
             ..Answer::default()
         }),
-        Type::GetMaintenanceSchedule => message(accepted, Answer {
+        MasterCall::GetMaintenanceSchedule => message(accepted, Answer {
             r#type: Some(Answered::GetMaintenanceSchedule as i32),
             get_maintenance_schedule: Some(response::GetMaintenanceSchedule {
                 schedule: asker.shown(Action::GetMaintenanceSchedule, || maintenance::schedule(&state)),
             }),
             ..Answer::default()
         }),
-        Type::GetQuota => message(accepted, Answer {
+        MasterCall::GetQuota => message(accepted, Answer {
             r#type: Some(Answered::GetQuota as i32),
             get_quota: Some(response::GetQuota { status: changes::quota_status(&state, &asker) }),
             ..Answer::default()
         }),
-        Type::Teardown => {
-            let framework_id = call.teardown.as_ref().map(|teardown| (&teardown.framework_id).into());
-            match framework_id {
-                Some(framework_id) => {
-                    let principal = asker.principal();
-                    context.handle.request(move |request| Event::Teardown { request, framework_id, principal }).await
-                }
-                None => Response::bad_request("Failed to validate master::Call: Expecting 'teardown' to be present"),
-            }
-        }
-        Type::UpdateWeights
-        | Type::UpdateQuota
-        | Type::SetQuota
-        | Type::RemoveQuota
-        | Type::ReserveResources
-        | Type::UnreserveResources
-        | Type::CreateVolumes
-        | Type::DestroyVolumes
-        | Type::GrowVolume
-        | Type::ShrinkVolume
-        | Type::UpdateMaintenanceSchedule
-        | Type::StartMaintenance
-        | Type::StopMaintenance
-        | Type::DrainAgent
-        | Type::DeactivateAgent
-        | Type::ReactivateAgent
-        | Type::MarkAgentGone => match changes::of_call(call) {
-            Some(change) => changes::perform(context, asker.principal(), change).await,
-            None => Response::bad_request("Expecting the part of the call that its type names"),
-        },
+        MasterCall::Change(change) => changes::perform(context, asker.principal(), change).await,
     }
 }
 
@@ -233,18 +146,13 @@ fn version(context: &Context) -> Answer {
     }
 }
 
-async fn metrics(context: &Context, call: &Call) -> Answer {
-    let timeout = call.get_metrics.as_ref().and_then(|get| get.timeout.as_ref());
+async fn metrics(context: &Context, call: &call::GetMetrics) -> Answer {
+    let timeout = call.timeout.as_ref();
     Answer {
         r#type: Some(Answered::GetMetrics as i32),
         get_metrics: Some(response::GetMetrics { metrics: answers::metrics(&context.metrics, timeout).await }),
         ..Answer::default()
     }
-}
-
-fn set_logging_level(context: &Context, call: &Call) -> Response {
-    let Some(set) = &call.set_logging_level else { return Response::bad_request("Expecting 'set_logging_level' to be present") };
-    answers::set_logging_level(&context.logging, set.level, &set.duration).map_or_else(|refused| refused, |()| Response::ok())
 }
 
 fn weights(state: &State, viewer: &Viewer) -> Answer {
