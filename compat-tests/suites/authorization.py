@@ -489,3 +489,19 @@ def test_an_agent_has_the_last_word_on_users_and_sandboxes(own_agent):
     assert {who: http.get(agent.address, path, basic(who)).status for who in ("boss", "guest")} == {"boss": 200, "guest": 403}
     scheduler.call("TEARDOWN")
     scheduler.close()
+
+
+@pytest.mark.ours_only("1.11.0 asks only about the machines of the new schedule")
+def test_who_may_plan_no_maintenance_cannot_erase_the_plan(master):
+    def plan(who, *windows):
+        return call(master, who, "UPDATE_MAINTENANCE_SCHEDULE", update_maintenance_schedule={"schedule": {"windows": windows}}).status
+    assert plan("boss", {"machine_ids": [MACHINE], "unavailability": WINDOW}) == 200
+    assert [plan("guest"), http.post_json(master.address, "/maintenance/schedule", {}, basic("guest")).status] == [403, 403]
+    assert len(http.get_json(master.address, "/maintenance/schedule")["windows"]) == 1
+    assert plan("boss") == 200
+
+
+@pytest.mark.ours_only("1.11.0 answers GET_METRICS to everybody")
+def test_get_metrics_is_for_who_may_read_the_snapshot(master, own_agent):
+    for daemon in (master, own_agent[1]):
+        assert [call(daemon, who, "GET_METRICS", get_metrics={}).status for who in ("boss", "guest")] == [200, 403]

@@ -130,6 +130,7 @@ async fn answer(context: &Arc<Context>, call: AgentCall, types: MediaTypes, requ
         AgentCall::GetFlags if !context.may(request, Action::ViewFlags, None) => Response::forbidden(),
         AgentCall::GetFlags => message(accept, flags(context)),
         AgentCall::GetVersion => message(accept, version(context)),
+        AgentCall::GetMetrics(_) if !context.may(request, Action::GetEndpoint, Some("/metrics/snapshot")) => Response::forbidden(),
         AgentCall::GetMetrics(call) => message(accept, metrics(context, &call).await),
         AgentCall::GetLoggingLevel => message(accept, Answer {
             r#type: Some(Answered::GetLoggingLevel as i32),

@@ -3,7 +3,8 @@
 
 use authorizer::{Action, Subject};
 
-use super::{OperatorCall, Refusal};
+use super::{Change, OperatorCall, Refusal};
+use crate::agents::Continuation;
 use crate::authorization::FORBIDDEN;
 use crate::master::Master;
 
@@ -28,9 +29,11 @@ impl Master {
             OperatorCall::UpdateQuota { configs, .. } => configs.iter().all(|config| may(Action::UpdateQuota, Some(&config.role))),
             OperatorCall::SetQuota(request) => may(Action::UpdateQuota, Some(request.role())),
             OperatorCall::RemoveQuota(role) => may(Action::UpdateQuota, Some(role)),
-            // Nothing is asked where no machine is named.
+            // Nothing is asked where no machine is named and none can be dropped: the registry may be storing a schedule.
             OperatorCall::UpdateSchedule(schedule) => {
-                schedule.windows.iter().all(|window| window.machine_ids.is_empty()) || may(Action::UpdateMaintenanceSchedule, None)
+                let stored = |waiting: &Continuation| matches!(waiting, Continuation::Changed { change, .. } if matches!(**change, Change::Schedule(_)));
+                let unplanned = self.state.machines.is_empty() && !self.tickets.values().any(stored);
+                (unplanned && schedule.windows.iter().all(|window| window.machine_ids.is_empty())) || may(Action::UpdateMaintenanceSchedule, None)
             }
             OperatorCall::StartMaintenance(_) => may(Action::StartMaintenance, None),
             OperatorCall::StopMaintenance(_) => may(Action::StopMaintenance, None),
