@@ -9,7 +9,6 @@ from google.protobuf import descriptor_pb2
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 ORACLE = REPOSITORY / ".cache" / "oracle"
 PROGRAM = pathlib.Path(__file__).resolve().parents[1] / "programs" / "interface_descriptors.py"
-NEWER_CAPABILITIES = {("PERFMON", 1038), ("BPF", 1039), ("CHECKPOINT_RESTORE", 1040)}
 
 
 @pytest.fixture(scope="module")
@@ -60,7 +59,7 @@ def compare_messages(scope, ours, theirs, differences):
 
 
 def compare_enums(scope, ours, theirs, differences):
-    values = lambda e: [(v.name, v.number) for v in e.value if (v.name, v.number) not in NEWER_CAPABILITIES]  # noqa: E731
+    values = lambda e: [(v.name, v.number) for v in e.value]  # noqa: E731
     mine, other = {e.name: values(e) for e in ours}, {e.name: values(e) for e in theirs}
     if mine != other:
         differences.append(f"{scope}: enums {mine} {other}")

@@ -8,9 +8,6 @@ use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto};
 use serde_json::{Value, json};
 
-/// The only addition: capabilities of Linux 5.8 and 5.9.
-const NEWER_CAPABILITIES: [&str; 3] = ["PERFMON", "BPF", "CHECKPOINT_RESTORE"];
-
 fn recorded() -> Option<Vec<Value>> {
     let shared = std::env::var_os("MESOS_SHARED")
         .map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared"), PathBuf::from);
@@ -67,7 +64,7 @@ fn field_row(message: &DescriptorProto, field: &FieldDescriptorProto) -> Value {
 }
 
 fn enum_row(scope: &str, e: &EnumDescriptorProto, rows: &mut BTreeMap<String, Value>) {
-    let values: Vec<Value> = e.value.iter().filter(|v| !NEWER_CAPABILITIES.contains(&v.name())).map(|v| json!([v.name(), v.number()])).collect();
+    let values: Vec<Value> = e.value.iter().map(|v| json!([v.name(), v.number()])).collect();
     let name = format!("{scope}.{}", e.name());
     rows.insert(name.clone(), json!({ "enum": name, "values": values }));
 }

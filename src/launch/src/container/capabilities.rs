@@ -86,8 +86,8 @@ mod tests {
     fn every_capability_that_mesos_names_is_one_of_the_kernel() {
         let all = (0..2000).filter_map(|number| Named::try_from(number).ok()).filter(|one| *one != Named::Unknown);
         let info = CapabilityInfo { capabilities: all.map(|one| one as i32).collect() };
-        assert_eq!(set(&info).unwrap().len(), 41);
-        assert_eq!(set(&info).unwrap().iter().map(|one| one.index()).max(), Some(40));
+        assert_eq!(set(&info).unwrap().len(), 38);
+        assert_eq!(set(&info).unwrap().iter().map(|one| one.index()).max(), Some(37));
         let unknown = CapabilityInfo { capabilities: vec![Named::Unknown as i32] };
         assert_eq!(set(&unknown).unwrap_err().0, "Unknown capability 'CAP_UNKNOWN'");
     }
