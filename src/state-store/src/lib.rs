@@ -9,14 +9,17 @@
 //!
 //! - What the core asks to be stored is answered only after `fdatasync`.
 //! - A file that was changed behind our back is an error that names it; the log is never silently shorter.
+//! - A replica whose disk is full writes into its [`Reserve`] until that is used up.
 //! - After the first failed write nothing is written, renamed or deleted any more.
 
 pub mod leveldb;
 pub mod log;
+mod reserve;
 pub mod state;
 pub mod svndiff;
 
 pub use leveldb::{Damage, StorageError};
 pub use log::{Elected, Log, LogConfig, LogError, LogStatus, Term};
+pub use reserve::Reserve;
 pub use state::{LevelDbStorage, LogStorage, State, StateError, Variable, ZooKeeperStorage};
 pub use svndiff::Difference;

@@ -1,12 +1,14 @@
 //! One LevelDB database, opened so that neither a crash nor a damaged file goes unnoticed.
 
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use bytes::Bytes;
 use rusty_leveldb::{DB, DBIterator, Options, StatusCode, WriteBatch};
 
 use super::env::SyncingEnv;
 use super::{StorageError, verify};
+use crate::Reserve;
 
 /// After so many bytes the database is opened anew, which drops what was deleted or replaced.
 ///
@@ -21,13 +23,19 @@ pub struct Database {
     db: Option<DB>,
     /// Bytes since it was opened.
     written: usize,
+    reserve: Option<Rc<Reserve>>,
 }
 
 impl Database {
     /// Checks every file and opens the database, or makes one in an empty directory.
     pub fn open(path: &Path) -> Result<Self, StorageError> {
+        Self::open_with(path, None)
+    }
+
+    /// The same, with room for when the disk is full.
+    pub fn open_with(path: &Path, reserve: Option<Rc<Reserve>>) -> Result<Self, StorageError> {
         verify(path)?;
-        Ok(Self { path: path.to_owned(), db: Some(open(path)?), written: 0 })
+        Ok(Self { path: path.to_owned(), db: Some(open(path, reserve.clone())?), written: 0, reserve })
     }
 
     fn db(&mut self) -> Result<&mut DB, String> {
@@ -55,6 +63,9 @@ impl Database {
 
     /// To be called now and then, when nobody waits.
     pub fn tidy_up(&mut self) -> Result<(), String> {
+        if let Some(reserve) = &self.reserve {
+            reserve.refill();
+        }
         if self.written < REOPEN_AFTER { Ok(()) } else { self.reopen() }
     }
 
@@ -64,15 +75,15 @@ impl Database {
         if let Some(mut db) = self.db.take() {
             db.close().map_err(|error| error.to_string())?;
         }
-        self.db = Some(open(&self.path).map_err(|error| error.to_string())?);
+        self.db = Some(open(&self.path, self.reserve.clone()).map_err(|error| error.to_string())?);
         Ok(())
     }
 }
 
 /// Opens the database and drops what was deleted or replaced.
-fn open(path: &Path) -> Result<DB, StorageError> {
+fn open(path: &Path, reserve: Option<Rc<Reserve>>) -> Result<DB, StorageError> {
     let open_error = |reason: String| StorageError::Open { path: path.to_owned(), reason };
-    let env = SyncingEnv::new(path).map_err(|error| open_error(error.to_string()))?;
+    let env = SyncingEnv::new(path, reserve).map_err(|error| open_error(error.to_string()))?;
     let options = Options {
         env: std::rc::Rc::new(Box::new(env)),
         // A log or manifest that ends in the middle of a record must not be continued behind that.

@@ -17,6 +17,8 @@ use nix::fcntl::{FcntlArg, fcntl};
 use rusty_leveldb::env::{Env, FileLock, Logger, RandomAccess};
 use rusty_leveldb::{Result, Status, StatusCode};
 
+use crate::Reserve;
+
 /// All that reaches the disk, in order. Names are synced as they are made; removals are not.
 pub enum Change<'a> {
     Create,
@@ -44,6 +46,7 @@ type Failure = Rc<RefCell<Option<String>>>;
 pub struct SyncingEnv {
     directory: File,
     failure: Failure,
+    reserve: Option<Rc<Reserve>>,
     locks: RefCell<HashMap<String, File>>,
 }
 
@@ -52,17 +55,27 @@ fn failed(action: &str, path: &Path, error: &io::Error) -> Status {
     Status::new(code, &format!("cannot {action} '{}': {error}", path.display()))
 }
 
+/// Tries again while the disk is full and the reserve gives room.
+fn with_room<T>(reserve: Option<&Reserve>, mut attempt: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    loop {
+        match attempt() {
+            Err(error) if error.kind() == io::ErrorKind::StorageFull && reserve.is_some_and(Reserve::draw) => {}
+            done => return done,
+        }
+    }
+}
+
 impl SyncingEnv {
     /// For the database in this directory.
-    pub fn new(directory: &Path) -> io::Result<Self> {
+    pub fn new(directory: &Path, reserve: Option<Rc<Reserve>>) -> io::Result<Self> {
         let directory = File::open(directory)?;
-        Ok(Self { directory, failure: Failure::default(), locks: RefCell::default() })
+        Ok(Self { directory, failure: Failure::default(), reserve, locks: RefCell::default() })
     }
 
     /// Refuses after an error; remembers the first one.
-    fn change<T>(&self, path: &Path, what: &Change<'_>, change: impl FnOnce() -> io::Result<T>) -> Result<T> {
+    fn change<T>(&self, path: &Path, what: &Change<'_>, change: impl FnMut() -> io::Result<T>) -> Result<T> {
         sound(&self.failure)?;
-        let done = allowed(path, what).and_then(|()| change());
+        let done = allowed(path, what).and_then(|()| with_room(self.reserve.as_deref(), change));
         done.map_err(|error| fail(&self.failure, what.failed(path, &error)))
     }
 }
@@ -97,6 +110,7 @@ struct Synced {
     file: File,
     path: PathBuf,
     failure: Failure,
+    reserve: Option<Rc<Reserve>>,
 }
 
 impl Synced {
@@ -109,7 +123,17 @@ impl Synced {
 
 impl Write for Synced {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.attempt(&Change::Write(bytes), |file| file.write_all(bytes))?;
+        let reserve = self.reserve.clone();
+        self.attempt(&Change::Write(bytes), |file| {
+            let mut rest = bytes;
+            while !rest.is_empty() {
+                match with_room(reserve.as_deref(), || file.write(rest))? {
+                    0 => return Err(io::ErrorKind::WriteZero.into()),
+                    written => rest = &rest[written..],
+                }
+            }
+            Ok(())
+        })?;
         Ok(bytes.len())
     }
 
@@ -153,7 +177,7 @@ impl Env for SyncingEnv {
         self.change(path, &Change::Create, || {
             let file = OpenOptions::new().create(true).truncate(true).write(true).open(path)?;
             self.directory.sync_all()?;
-            let written: Box<dyn Write> = Box::new(Synced { file, path: path.to_owned(), failure: self.failure.clone() });
+            let written: Box<dyn Write> = Box::new(Synced { file, path: path.to_owned(), failure: self.failure.clone(), reserve: self.reserve.clone() });
             Ok(written)
         })
     }
@@ -165,7 +189,7 @@ impl Env for SyncingEnv {
         self.change(path, &Change::Append, || {
             let file = OpenOptions::new().create(true).append(true).open(path)?;
             self.directory.sync_all()?;
-            let written: Box<dyn Write> = Box::new(Synced { file, path: path.to_owned(), failure: self.failure.clone() });
+            let written: Box<dyn Write> = Box::new(Synced { file, path: path.to_owned(), failure: self.failure.clone(), reserve: self.reserve.clone() });
             Ok(written)
         })
     }

@@ -42,6 +42,9 @@ pub enum StorageError {
 pub(crate) const REMEDY: &str = "restore the directory from a copy, or, if it is a replica of a log that a quorum of others \
                                  has, move it away and start again: the replica then catches up with the others";
 
+/// Bytes that a replica sets aside: twice what is written between two compactions.
+const RESERVE: u64 = 64 << 20;
+
 /// One write that has to survive a crash.
 struct Job {
     ticket: Ticket,
@@ -103,7 +106,7 @@ impl Replica {
     fn open(path: &Path) -> Result<(Self, Restored), StorageError> {
         let open_error = |reason: String| StorageError::Open { path: path.to_owned(), reason };
         std::fs::create_dir_all(path).map_err(|error| open_error(error.to_string()))?;
-        let mut database = Database::open(path)?;
+        let mut database = Database::open_with(path, Some(crate::Reserve::new(path, RESERVE).into()))?;
         let mut restored = Restored::default();
         let mut records = database.iterate().map_err(open_error)?;
         while let Some((key, value)) = records.next() {
