@@ -87,6 +87,7 @@ where
     runtime.enable_all().worker_threads(threads.unwrap_or_else(worker_threads));
     let ended = match runtime.build() {
         Ok(runtime) => {
+            runtime.spawn(keep_a_thread());
             let ended = runtime.block_on(run(flags, log));
             runtime.shutdown_background();
             ended
@@ -99,6 +100,15 @@ where
     }
     logging::flush();
     ExitCode::from(ended.code)
+}
+
+/// Keeps a thread for blocking work from ending idle. At the limit of processes no new one can be made, and such work would wait
+/// in silence, the killing of containers with it.
+async fn keep_a_thread() {
+    loop {
+        tokio::task::spawn_blocking(|| ());
+        tokio::time::sleep(std::time::Duration::from_secs(3)).await;
+    }
 }
 
 /// As upstream: the cores of the machine, but at least 8.

@@ -4,6 +4,7 @@
 //! limit that the daemon itself was given: programs size tables by it, or know no larger descriptors than 1,023.
 
 use std::io;
+use std::os::fd::{AsRawFd as _, BorrowedFd};
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 use std::sync::OnceLock;
@@ -17,6 +18,9 @@ const ENOUGH: u64 = 1 << 20;
 
 /// How long to wait before the next attempt when there is no descriptor left.
 const PAUSE: Duration = Duration::from_millis(100);
+
+/// The attempts of ten minutes.
+const ATTEMPTS: u32 = 6000;
 
 /// How long to stay silent about a lack that was logged.
 const SILENCE: Duration = Duration::from_secs(60);
@@ -58,8 +62,46 @@ pub fn as_given(command: &mut Command) -> &mut Command {
     command
 }
 
+fn limit() -> u64 {
+    getrlimit(Resource::RLIMIT_NOFILE).map_or(u64::MAX, |(soft, _)| soft)
+}
+
+/// Whether connections should make room, judged by a new descriptor: that is always the lowest free one.
+pub(crate) fn run_short(newest: BorrowedFd<'_>) -> bool {
+    let limit = limit();
+    u64::from(newest.as_raw_fd().unsigned_abs()) + (limit / 3).min(2048) > limit
+}
+
+/// Refuses new work that would take the last descriptors, which the work in progress needs.
+pub fn check_room() -> Result<(), String> {
+    let limit = limit();
+    // The size is their number since Linux 6.2, and zero before.
+    let open = std::fs::File::open("/proc/self/fd").and_then(|list| {
+        let lowest = u64::from(list.as_raw_fd().unsigned_abs());
+        Ok(list.metadata()?.len().max(lowest))
+    });
+    let open = open.unwrap_or_else(|error| if is_lack(&error) { limit } else { 0 });
+    if open + (limit / 6).min(1024) > limit {
+        return Err(format!(
+            "Too many open files: {open} of {limit} are in use; raise the hard limit"
+        ));
+    }
+    Ok(())
+}
+
+/// Repeats `attempt` while its error says that there is no descriptor left. Blocks.
+pub fn patiently<T>(mut attempt: impl FnMut() -> Result<T, String>) -> Result<T, String> {
+    for _ in 0..ATTEMPTS {
+        match attempt() {
+            Err(error) if error.contains(Errno::EMFILE.desc()) => std::thread::sleep(PAUSE),
+            done => return done,
+        }
+    }
+    attempt()
+}
+
 /// Whether something failed because this program, or the machine, has no descriptor left.
-fn is_lack(error: &io::Error) -> bool {
+pub fn is_lack(error: &io::Error) -> bool {
     matches!(
         error.raw_os_error().map(Errno::from_raw),
         Some(Errno::EMFILE | Errno::ENFILE)

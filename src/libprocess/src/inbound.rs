@@ -5,13 +5,14 @@
 //!     |                                                                                   ^
 //!     +--(end of stream, malformed bytes, too large, Connection: close)-------------------+
 //! ```
-//! An idle connection stays open for ever: peers take its end for the death of this node.
+//! An idle connection that has carried a message stays open for ever: peers take its end for the death of this node.
 //!
 //! Upstream: `internal::receive`, `ProcessManager::handle` in `3rdparty/libprocess/src/process.cpp`.
 
 use std::future::poll_fn;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::os::fd::AsFd as _;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -23,12 +24,13 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::answers::{Answer, Answers};
 use crate::decode::{self, DecodeError, Decoded, Decoder, Incoming, Limits, Sender};
-use crate::descriptors::Refusals;
+use crate::descriptors::{self, Refusals};
 use crate::http::serve::serve;
 use crate::mailbox::Together;
 use crate::message::Message;
 use crate::node::{Delivery, NodeInner};
 use crate::reading::Elsewhere;
+use crate::spare::{self, Spares};
 use crate::tls::Greeted;
 use crate::upid::Upid;
 
@@ -46,10 +48,14 @@ pub(crate) async fn accept(node: Arc<NodeInner>, listener: std::net::TcpListener
     };
     let open = Arc::new(AtomicUsize::new(0));
     let mut refusals = Refusals::default();
+    let spares = Spares::default();
     loop {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
+                if descriptors::is_lack(&error) {
+                    spares.close_some();
+                }
                 refusals.pause(&error).await;
                 continue;
             }
@@ -58,12 +64,17 @@ pub(crate) async fn accept(node: Arc<NodeInner>, listener: std::net::TcpListener
             tracing::warn!("closed a connection of {peer}: too many are open");
             continue;
         }
+        if descriptors::run_short(stream.as_fd()) {
+            // Those that were accepted before may have said something by now.
+            tokio::task::yield_now().await;
+            spares.close_some();
+        }
         open.fetch_add(1, Ordering::Relaxed);
-        let (node, open) = (Arc::clone(&node), Arc::clone(&open));
+        let (node, open, spares) = (Arc::clone(&node), Arc::clone(&open), spares.clone());
         tokio::spawn(async move {
             let mut stop = node.stop.subscribe();
             tokio::select! {
-                () = receive(&node, stream, peer) => {}
+                () = spares.serve(Box::pin(receive(&node, stream, peer))) => {}
                 _ = stop.wait_for(|stop| *stop) => {}
             }
             open.fetch_sub(1, Ordering::Relaxed);
@@ -184,6 +195,7 @@ impl Connection {
             };
             let mut together = Together::default();
             for message in messages {
+                spare::keep();
                 let close = message.close;
                 let answer = self.deliver(message, &mut together).await;
                 self.answers.push(answer);

@@ -95,6 +95,7 @@ mod node;
 mod outbound;
 pub mod processes;
 mod reading;
+mod spare;
 pub mod tls;
 mod upid;
 

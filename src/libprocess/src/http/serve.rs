@@ -43,6 +43,9 @@ pub(crate) async fn serve(node: Arc<NodeInner>, stream: TcpStream, prefix: Bytes
 pub(super) async fn serve_only(node: Arc<NodeInner>, stream: TcpStream, prefix: Bytes, peer: SocketAddr, paths: Option<Arc<[String]>>) {
     let max_header = node.config.max_header.max(8192);
     let service = service_fn(move |request: hyper::Request<Incoming>| {
+        if request.method() != hyper::Method::GET {
+            crate::spare::keep();
+        }
         let (node, paths) = (Arc::clone(&node), paths.clone());
         async move {
             let (parts, body) = request.into_parts();
