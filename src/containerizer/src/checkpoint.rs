@@ -6,10 +6,12 @@
 //!
 //! Upstream: `src/slave/state.hpp`, `3rdparty/stout/include/stout/protobuf.hpp`.
 
+mod seal;
+
 use std::collections::hash_map::RandomState;
 use std::fs::{File, OpenOptions};
 use std::hash::{BuildHasher, Hasher};
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,19 +21,42 @@ use prost::{Message, Name};
 
 /// Writes a file whole, with mode 0600, creating directories on the way.
 pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
+    replace(path, content, |_| Ok(()))
+}
+
+/// `finish` gets the file before it has its name.
+fn replace(path: &Path, content: &[u8], finish: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
     let directory = path.parent().unwrap_or(Path::new("."));
     std::fs::create_dir_all(directory)?;
     let (temporary, mut file) = temporary_file(directory)?;
-    let written = file.write_all(content).and_then(|()| std::fs::rename(&temporary, path));
+    let written = file.write_all(content).and_then(|()| finish(&file)).and_then(|()| std::fs::rename(&temporary, path));
     if written.is_err() {
         let _ = std::fs::remove_file(&temporary);
     }
     written
 }
 
-/// Writes one protobuf message as a file.
+/// Writes one protobuf message as a file, with a checksum.
 pub fn write_message<M: Message>(path: &Path, message: &M) -> io::Result<()> {
-    write(path, &record(message))
+    let content = record(message);
+    replace(path, &content, |file| {
+        seal::put(file, &content);
+        Ok(())
+    })
+}
+
+/// Writes a file with a checksum so that it survives a power cut.
+pub fn write_synced(path: &Path, content: &[u8]) -> io::Result<()> {
+    replace(path, content, |file| {
+        seal::put(file, content);
+        file.sync_all()
+    })?;
+    sync_name(path)
+}
+
+/// Makes it survive a power cut that a path is there, or is not.
+pub fn sync_name(path: &Path) -> io::Result<()> {
+    File::open(path.parent().unwrap_or(Path::new(".")))?.sync_all()
 }
 
 /// Writes several protobuf messages as a file.
@@ -86,6 +111,47 @@ pub enum ReadError {
     /// The text is not what it should be.
     #[error("failed to parse '{0}'")]
     Text(String),
+    /// It is not as it was written.
+    #[error("{0}")]
+    Damaged(String),
+}
+
+/// The content of a file, unless it contradicts its checksum; `None` if there is no file.
+pub fn read_sealed(path: &Path) -> Result<Option<Bytes>, ReadError> {
+    let mut file = match File::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        file => file?,
+    };
+    let mut content = Vec::new();
+    file.read_to_end(&mut content)?;
+    if seal::is_broken(&file, &content) {
+        let why = if content.is_empty() { "it is empty" } else { "its checksum does not match" };
+        return Err(ReadError::Damaged(why.to_owned()));
+    }
+    Ok(Some(content.into()))
+}
+
+/// As [`read_message`], but anything else than exactly what was written is an error, an empty file too.
+pub fn read_sound<M: Message + Name + Default>(path: &Path) -> Result<Option<M>, ReadError> {
+    let Some(content) = read_sealed(path)? else { return Ok(None) };
+    match split_record(&content) {
+        Some((message, [])) => Ok(Some(proto::decode(content.slice_ref(message))?)),
+        Some(_) => Err(ReadError::Damaged("it is longer than its message".to_owned())),
+        None if content.is_empty() => Err(ReadError::Damaged("it is empty".to_owned())),
+        None => Err(ReadError::Truncated),
+    }
+}
+
+/// The process id in a file; `None` if there is no file.
+pub fn read_pid(path: &Path) -> Result<Option<i32>, ReadError> {
+    let Some(content) = read(path)? else { return Ok(None) };
+    let pid = std::str::from_utf8(&content).ok().and_then(|text| text.trim().parse().ok());
+    pid.map(Some).ok_or_else(|| ReadError::Damaged("it holds no process id".to_owned()))
+}
+
+/// Tells the operator of a damaged checkpoint, and what follows from it.
+pub fn report_damage(path: &Path, why: &dyn std::fmt::Display, remedy: &str) {
+    tracing::warn!("Checkpoint '{}' is damaged ({why}): {remedy}. Check the disk unless the power was cut", path.display());
 }
 
 /// The one message in a file; `None` if there is no file or it is empty.
@@ -132,7 +198,8 @@ fn read(path: &Path) -> Result<Option<Bytes>, ReadError> {
     }
 }
 
-fn split_record(content: &[u8]) -> Option<(&[u8], &[u8])> {
+/// The first message of some content, and what follows it.
+pub fn split_record(content: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = content.split_first_chunk::<4>()?;
     let length = usize::try_from(u32::from_ne_bytes(*length)).ok()?;
     (length <= rest.len()).then(|| rest.split_at(length))

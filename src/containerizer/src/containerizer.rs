@@ -315,6 +315,7 @@ impl Containerizer {
 
     pub(crate) fn begin(&self, request: LaunchRequest, owner: Owner) -> Result<Arc<Container>, String> {
         let docker = self.choose(&request)?;
+        libprocess::descriptors::check_room()?;
         let facts = Facts {
             state: State::Provisioning,
             pid: None,

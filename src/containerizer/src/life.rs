@@ -30,6 +30,9 @@ use crate::spawn::Command;
 use crate::switchboard::{self, ContainerIo, Switchboard};
 use crate::{checkpoint, fetcher, launch_info, paths};
 
+/// Containers whose processes are killed at a time; each takes a thread, of which launches need some, too.
+static ENDING: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(128);
+
 /// A helper process that waits to be released.
 struct Forked {
     handle: Handle,
@@ -225,7 +228,11 @@ fn fork(
     };
     let pid = shared.launcher.fork(name, &command, info, parent).map_err(|error| format!("Failed to fork: {error}"))?;
     tracing::info!("Forked child with pid '{pid}' for container '{}'", container.id);
-    let handle = Handle::open(pid).map_err(failed)?;
+    let handle = Handle::open(pid).map_err(|error| {
+        process::end_child(pid);
+        let _ = shared.launcher.destroy(name, None);
+        failed(error)
+    })?;
     container.facts().pid = Some(pid);
     let recorded = record_pid(pid, request.forked_pid_path.as_deref(), runtime);
     if let Err(error) = recorded {
@@ -243,7 +250,7 @@ fn fork(
 fn record_pid(pid: i32, forked_pid_path: Option<&Path>, runtime: &Path) -> Result<(), String> {
     let text = pid.to_string();
     if let Some(path) = forked_pid_path {
-        checkpoint::write(path, text.as_bytes()).map_err(|_| "Could not checkpoint container's pid".to_owned())?;
+        checkpoint::write(path, text.as_bytes()).map_err(|error| format!("Could not checkpoint container's pid: {}", stout::strerror(&error)))?;
     }
     let path = runtime.join(paths::PID);
     checkpoint::write(&path, text.as_bytes()).map_err(|error| {
@@ -357,10 +364,12 @@ async fn end(shared: &Arc<Shared>, container: &Arc<Container>, handle: &Handle) 
     container.facts().state = State::Destroying;
     shared.end_children(container).await;
     let pid = handle.pid();
+    let turn = ENDING.acquire().await;
     let killed = blocking(shared, container, move |shared, container| {
-        shared.launcher.destroy(container.name(), Some(pid))
+        libprocess::descriptors::patiently(|| shared.launcher.destroy(container.name(), Some(pid)))
     })
     .await;
+    drop(turn);
     if let Err(error) = killed {
         shared.counters.destroy_errors.fetch_add(1, Ordering::Relaxed);
         tracing::error!("Failed to kill all processes in container {}: {error}", container.id);

@@ -3,6 +3,9 @@
 //!
 //! Upstream: `stout/os/killtree.hpp`, `src/usage/usage.cpp`, `3rdparty/libprocess/src/reap.cpp`.
 
+mod stranger;
+mod table;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::fd::{AsFd, FromRawFd, OwnedFd};
@@ -13,6 +16,9 @@ use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
+
+pub use self::stranger::{bears_name, boot_time, is_stranger};
+use self::table::Table;
 
 /// What `/proc/<pid>/stat` says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,6 +37,8 @@ pub struct Stat {
     pub user_ticks: u64,
     /// Clock ticks in the kernel.
     pub system_ticks: u64,
+    /// Clock ticks from the boot to its start.
+    pub start_ticks: u64,
     /// Resident pages.
     pub pages: u64,
 }
@@ -38,8 +46,17 @@ pub struct Stat {
 impl Stat {
     /// Reads one; `None` if there is no such process.
     pub fn read(pid: i32) -> Option<Stat> {
-        let text = std::fs::read(format!("/proc/{pid}/stat")).ok()?;
-        parse(&String::from_utf8_lossy(&text))
+        Stat::try_read(pid).ok().flatten()
+    }
+
+    /// A lack of descriptors is an error: it does not mean that the process is gone.
+    fn try_read(pid: i32) -> io::Result<Option<Stat>> {
+        let mut text = [0; 1024];
+        match std::fs::File::open(format!("/proc/{pid}/stat")).and_then(|mut file| io::Read::read(&mut file, &mut text)) {
+            Ok(length) => Ok(parse(&String::from_utf8_lossy(&text[..length]))),
+            Err(error) if libprocess::descriptors::is_lack(&error) => Err(error),
+            Err(_) => Ok(None),
+        }
     }
 }
 
@@ -57,6 +74,7 @@ fn parse(text: &str) -> Option<Stat> {
         session: number(3)?.try_into().ok()?,
         user_ticks: number(11)?.try_into().ok()?,
         system_ticks: number(12)?.try_into().ok()?,
+        start_ticks: number(19)?.try_into().ok()?,
         pages: number(21)?.try_into().unwrap_or(0),
     })
 }
@@ -65,7 +83,7 @@ fn parse(text: &str) -> Option<Stat> {
 pub fn all() -> io::Result<BTreeMap<i32, Stat>> {
     let entries = std::fs::read_dir("/proc")?;
     let pids = entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
-    Ok(pids.filter_map(Stat::read).map(|stat| (stat.pid, stat)).collect())
+    pids.filter_map(|pid| Stat::try_read(pid).transpose()).map(|stat| stat.map(|stat| (stat.pid, stat))).collect()
 }
 
 /// The descendants of `root`, itself included if it is there.
@@ -94,17 +112,6 @@ pub fn task_elsewhere(first: i32) -> Option<i32> {
     all.values().filter(is_second).find(|stat| files(stat.pid).is_some_and(|there| there != here)).map(|stat| stat.pid)
 }
 
-/// Descendants of `root`, the members of the session and process group that it led, and descendants of these.
-fn members(all: &BTreeMap<i32, Stat>, root: i32) -> BTreeSet<i32> {
-    let mut found = descendants(all, root);
-    for stat in all.values().filter(|stat| stat.session == root || stat.group == root) {
-        if !found.contains(&stat.pid) {
-            found.extend(descendants(all, stat.pid));
-        }
-    }
-    found
-}
-
 /// Kills everything that belongs to the container whose first process is, or was, `root`: stops what it finds
 /// until nothing new appears, then kills all. Comes back when nothing is alive any more. Blocks.
 ///
@@ -117,9 +124,8 @@ pub fn kill_all(root: i32, patience: Duration) -> Result<(), String> {
     loop {
         let mut stopped = BTreeSet::new();
         loop {
-            let all = all().map_err(|error| format!("failed to list processes: {}", stout::strerror(&error)))?;
-            let alive = members(&all, root).into_iter().filter(|pid| all.get(pid).is_some_and(|stat| !stat.zombie));
-            let new: Vec<i32> = alive.filter(|pid| !stopped.contains(pid)).collect();
+            let table = Table::fresh().map_err(|error| format!("failed to list processes: {}", stout::strerror(&error)))?;
+            let new: Vec<i32> = table.members(root).into_iter().filter(|pid| !stopped.contains(pid)).collect();
             if new.is_empty() {
                 break;
             }
@@ -264,25 +270,27 @@ mod tests {
     // upstream: OsTest.Killtree
     #[test]
     fn killing_reaches_children_in_sessions_of_their_own() {
-        let mut child = shell("setsid sleep 977 & sleep 976 & wait");
+        let own = std::process::id();
+        let mut child = shell(&format!("setsid sleep 977.{own} & sleep 976.{own} & wait"));
         let pid = child.id() as i32;
-        wait_for(|| running("sleep 977") && running("sleep 976"));
+        wait_for(|| running(&format!("sleep 977.{own}")) && running(&format!("sleep 976.{own}")));
         let usage = usage(&all().unwrap(), pid).unwrap();
         assert!(usage.rss_bytes > 0);
         kill_all(pid, Duration::from_secs(10)).unwrap();
-        assert!(!running("sleep 977") && !running("sleep 976"));
+        assert!(!running(&format!("sleep 977.{own}")) && !running(&format!("sleep 976.{own}")));
         child.wait().unwrap();
     }
 
     // upstream: OsTest.KilltreeNoRoot
     #[test]
     fn killing_finds_the_session_of_a_leader_that_ended() {
-        let mut child = shell("sleep 975 & exit 3");
+        let own = std::process::id();
+        let mut child = shell(&format!("sleep 975.{own} & exit 3"));
         let pid = child.id() as i32;
         assert_eq!(child.wait().unwrap().code(), Some(3));
-        wait_for(|| running("sleep 975"));
+        wait_for(|| running(&format!("sleep 975.{own}")));
         kill_all(pid, Duration::from_secs(10)).unwrap();
-        assert!(!running("sleep 975"));
+        assert!(!running(&format!("sleep 975.{own}")));
     }
 
     #[tokio::test]

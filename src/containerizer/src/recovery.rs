@@ -1,7 +1,10 @@
 //! Containers from before the agent was restarted: those that the agent knows are watched again, with those in them;
-//! so are containers that belong to no executor. All others are orphans and end.
+//! so are containers that belong to no executor. All others are orphans and end, unless they are another agent's.
 //!
 //! Upstream: `MesosContainerizerProcess::recover`, `__recover`.
+
+mod neighbours;
+mod runtime;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -10,6 +13,7 @@ use std::sync::Arc;
 use proto::mesos::ContainerInfo;
 use proto::mesos::slave::{ContainerConfig, ContainerTermination};
 
+pub(crate) use self::neighbours::Neighbours;
 use crate::ContainerId;
 use crate::containerizer::{Container, Containerizer, Facts, Owner, Shared, State};
 use crate::isolator::Recovered;
@@ -56,6 +60,8 @@ struct Survey {
     callers: Vec<Recoverable>,
     /// To be ended, the innermost first.
     orphans: Vec<String>,
+    /// Those of other agents.
+    foreign: Vec<String>,
     /// Sandboxes of nested containers that have ended.
     left: Vec<PathBuf>,
 }
@@ -82,10 +88,14 @@ impl Containerizer {
             let (id, directory) = (container.container.clone(), container.directory.clone());
             match take_over(container, Owner::Agent, None) {
                 Found::Alive(container, handle) => {
+                    runtime::examine(&self.shared.config.runtime_dir, &id, Some(handle.pid()));
                     sandboxes.insert(id, directory);
                     alive.push((container, handle));
                 }
-                Found::Ended(_, pid) => ended.push((id, pid)),
+                Found::Ended(_, pid) => {
+                    runtime::examine(&self.shared.config.runtime_dir, &id, None);
+                    ended.push((id, pid));
+                }
             }
         }
         let survey = self.recover_isolation(known, sandboxes).await?;
@@ -142,17 +152,20 @@ impl Containerizer {
     ) -> Result<Survey, String> {
         let shared = Arc::clone(&self.shared);
         let work = move || {
-            let mut survey = survey(&shared, &known, sandboxes);
+            let neighbours = Neighbours::new(&shared.config);
+            let mut survey = survey(&shared, &known, sandboxes, &neighbours);
             let callers = survey.callers.iter().map(|caller| &caller.container);
             let ids: Vec<ContainerId> = known.iter().chain(callers).map(|id| ContainerId::parse(id)).collect();
             for orphan in shared.launcher.recover(&ids)? {
                 let id = orphan.to_string();
-                if !survey.orphans.contains(&id) {
-                    survey.orphans.push(id);
+                if !survey.orphans.contains(&id) && !survey.foreign.contains(&id) {
+                    let list = if neighbours.own(&id) { &mut survey.foreign } else { &mut survey.orphans };
+                    list.push(id);
                 }
             }
             survey.orphans.sort_by_key(|id| std::cmp::Reverse(id.matches('.').count()));
-            let orphans: Vec<ContainerId> = survey.orphans.iter().map(|id| ContainerId::parse(id)).collect();
+            // Isolators remove what they are not told of, and leave orphans until those are ended.
+            let orphans: Vec<ContainerId> = survey.orphans.iter().chain(&survey.foreign).map(|id| ContainerId::parse(id)).collect();
             let infos = ids.iter().map(|id| launched_with(&shared.config.runtime_dir, id)?.container_info);
             let infos: Vec<Option<ContainerInfo>> = infos.collect();
             let containers = ids.iter().zip(&infos).map(|(id, info)| Recovered { id, info: info.as_ref() });
@@ -171,7 +184,7 @@ pub(crate) fn launched_with(runtime_dir: &Path, id: &ContainerId) -> Option<Cont
 }
 
 /// Sorts what the runtime directory has. `sandboxes` are those of live containers, and get more as they are found.
-fn survey(shared: &Shared, known: &BTreeSet<String>, mut sandboxes: BTreeMap<String, PathBuf>) -> Survey {
+fn survey(shared: &Shared, known: &BTreeSet<String>, mut sandboxes: BTreeMap<String, PathBuf>, neighbours: &Neighbours<'_>) -> Survey {
     let mut survey = Survey::default();
     for id in paths::list(&shared.config.runtime_dir) {
         let runtime = paths::container(&shared.config.runtime_dir, &id);
@@ -179,6 +192,11 @@ fn survey(shared: &Shared, known: &BTreeSet<String>, mut sandboxes: BTreeMap<Str
         if known.contains(&id) {
             continue;
         }
+        if !known.contains(&name.root().to_string()) && neighbours.own(&id) {
+            survey.foreign.push(id);
+            continue;
+        }
+        runtime::examine(&shared.config.runtime_dir, &id, None);
         if runtime.join(paths::TERMINATION).exists() {
             let root = sandboxes.get(&name.root().to_string()).map(|root| paths::nested_sandbox(root, &id));
             survey.left.extend(root.filter(|directory| directory.exists()));
@@ -191,7 +209,7 @@ fn survey(shared: &Shared, known: &BTreeSet<String>, mut sandboxes: BTreeMap<Str
             }
             None => None,
         };
-        let pid = checkpoint::read_number(&runtime.join(paths::PID)).ok().flatten();
+        let pid = runtime::pid(&shared.config.runtime_dir, &id);
         match directory.filter(|_| pid.is_some() && !runtime.join(paths::DESTROY_ON_RECOVERY).exists()) {
             Some(directory) => {
                 if name.parent.is_none() {
@@ -207,8 +225,7 @@ fn survey(shared: &Shared, known: &BTreeSet<String>, mut sandboxes: BTreeMap<Str
 
 fn end_orphan(shared: &Shared, id: &str) {
     tracing::info!("Cleaning up orphan container {id}");
-    let runtime = paths::container(&shared.config.runtime_dir, id);
-    let pid = checkpoint::read_number(&runtime.join(paths::PID)).ok().flatten().filter(|pid| is_helper(*pid, id));
+    let pid = runtime::pid(&shared.config.runtime_dir, id).filter(|pid| is_helper(*pid, id));
     match shared.launcher.destroy(&ContainerId::parse(id), pid) {
         Ok(()) => {
             let status = life::exit_status(&shared.config.runtime_dir, id, None);
@@ -253,7 +270,9 @@ fn is_helper(pid: i32, container: &str) -> bool {
 async fn finish(shared: Arc<Shared>, id: String, pid: Option<i32>) -> Option<ContainerTermination> {
     let work = move || {
         let name = ContainerId::parse(&id);
-        if let Err(error) = shared.launcher.destroy(&name, pid.filter(|pid| nothing_but_leftovers(*pid))) {
+        // Its tasks are reported as ended, so it must not run on if only the agent's checkpoints have lost it.
+        let alive = runtime::pid(&shared.config.runtime_dir, &id).filter(|pid| is_helper(*pid, &id));
+        if let Err(error) = shared.launcher.destroy(&name, alive.or(pid.filter(|pid| nothing_but_leftovers(*pid)))) {
             tracing::error!("Failed to kill what is left of container {id}: {error}");
         }
         let status = life::exit_status(&shared.config.runtime_dir, &id, None);

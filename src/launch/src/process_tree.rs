@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
 
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::unistd::{Pid, getpgid, getsid};
 
 /// A process as `/proc/<pid>/stat` shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,10 +39,6 @@ impl Process {
         }
         Some(process)
     }
-
-    fn belongs_to(&self, parents: &BTreeSet<i32>, groups: &BTreeSet<i32>, sessions: &BTreeSet<i32>) -> bool {
-        parents.contains(&self.parent) || groups.contains(&self.group) || sessions.contains(&self.session)
-    }
 }
 
 /// The name may hold blanks and parentheses: it ends at the last closing one.
@@ -64,9 +60,33 @@ fn parse_stat(stat: &str) -> Option<Process> {
 
 /// All processes that can be seen.
 pub fn processes() -> std::io::Result<Vec<Process>> {
-    let entries = std::fs::read_dir("/proc")?;
-    let pids = entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
-    Ok(pids.filter_map(Process::read).collect())
+    Ok(pids()?.filter_map(Process::read).collect())
+}
+
+fn pids() -> std::io::Result<impl Iterator<Item = i32>> {
+    Ok(std::fs::read_dir("/proc")?.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok()))
+}
+
+/// Opens no file of any process: hundreds of executors may do this at once.
+fn members(group: Option<i32>, session: Option<i32>) -> std::io::Result<Vec<i32>> {
+    if group.is_none() && session.is_none() {
+        return Ok(Vec::new());
+    }
+    let is = |wanted: Option<i32>, found: nix::Result<Pid>| found.is_ok_and(|found| Some(found.as_raw()) == wanted);
+    let belongs = |pid: Option<Pid>| is(group, getpgid(pid)) || is(session, getsid(pid));
+    Ok(pids()?.filter(|pid| belongs(Some(Pid::from_raw(*pid)))).collect())
+}
+
+/// By the kernel's lists where it has them, else by a look at all processes.
+fn children(parent: i32) -> std::io::Result<Vec<i32>> {
+    let listed = || -> std::io::Result<String> {
+        let threads = std::fs::read_dir(format!("/proc/{parent}/task"))?;
+        threads.map(|thread| std::fs::read_to_string(thread?.path().join("children"))).collect()
+    };
+    Ok(match listed() {
+        Ok(text) => text.split_ascii_whitespace().filter_map(|pid| pid.parse().ok()).collect(),
+        Err(_) => processes()?.iter().filter(|process| process.parent == parent).map(|process| process.pid).collect(),
+    })
 }
 
 /// Stops everything that belongs to `root`, then sends `signal` to all of it and lets it go on.
@@ -74,19 +94,18 @@ pub fn processes() -> std::io::Result<Vec<Process>> {
 /// With `root` gone, what is left of the process group and session that it led gets the signal. The group and
 /// session of `root`'s parent are never touched. Gives the trees of processes that were found.
 pub fn signal(root: i32, signal: Signal) -> std::io::Result<Vec<Tree>> {
-    let all = processes()?;
     let mut queue = VecDeque::new();
     let mut groups = BTreeSet::new();
     let mut sessions = BTreeSet::new();
-    match all.iter().find(|process| process.pid == root) {
+    match Process::read(root) {
         Some(process) => {
             queue.push_back(root);
-            if let Some(parent) = all.iter().find(|other| other.pid == process.parent) {
+            if let Some(parent) = Process::read(process.parent) {
                 groups.insert(parent.group);
                 sessions.insert(parent.session);
             }
         }
-        None => queue.extend(all.iter().filter(|p| p.group == root || p.session == root).map(|p| p.pid)),
+        None => queue.extend(members(Some(root), Some(root))?),
     }
 
     let mut found: BTreeMap<i32, Process> = BTreeMap::new();
@@ -99,9 +118,8 @@ pub fn signal(root: i32, signal: Signal) -> std::io::Result<Vec<Tree>> {
         let _ = kill(Pid::from_raw(pid), Signal::SIGSTOP);
         let group = groups.insert(process.group).then_some(process.group);
         let session = sessions.insert(process.session).then_some(process.session);
-        let one = |id: Option<i32>| id.into_iter().collect::<BTreeSet<i32>>();
-        let (parent, group, session) = (one(Some(pid)), one(group), one(session));
-        queue.extend(processes()?.iter().filter(|p| p.belongs_to(&parent, &group, &session)).map(|p| p.pid));
+        queue.extend(members(group, session)?);
+        queue.extend(children(pid)?);
         found.insert(pid, process);
     }
 
@@ -182,8 +200,9 @@ mod tests {
     // upstream: OsTest.Killtree
     #[test]
     fn a_signal_reaches_children_and_other_sessions_of_the_tree() {
+        let own = std::process::id();
         let mut child = Command::new("setsid")
-            .args(["sh", "-c", "setsid sleep 987 & sleep 986 & wait"])
+            .args(["sh", "-c", &format!("setsid sleep 987.{own} & sleep 986.{own} & wait")])
             .stdin(Stdio::null())
             .spawn()
             .unwrap();
@@ -192,15 +211,15 @@ mod tests {
         let sleeping = |text: &str| {
             processes().unwrap().iter().any(|process| process.command == text && !process.zombie)
         };
-        while !(sleeping("sleep 987") && sleeping("sleep 986")) {
+        while !(sleeping(&format!("sleep 987.{own}")) && sleeping(&format!("sleep 986.{own}"))) {
             assert!(Instant::now() < deadline, "the processes did not start");
             std::thread::yield_now();
         }
         let trees = signal(pid, Signal::SIGKILL).unwrap();
-        assert!(draw(&trees).contains("sleep 986"), "{}", draw(&trees));
+        assert!(draw(&trees).contains(&format!("sleep 986.{own}")), "{}", draw(&trees));
         let status = child.wait().unwrap();
         assert!(!status.success());
-        while sleeping("sleep 987") || sleeping("sleep 986") {
+        while sleeping(&format!("sleep 987.{own}")) || sleeping(&format!("sleep 986.{own}")) {
             assert!(Instant::now() < deadline, "some survived");
             std::thread::yield_now();
         }

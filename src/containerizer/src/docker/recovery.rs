@@ -15,7 +15,7 @@ use super::{Facts, Settings, cli, life};
 use crate::ContainerId;
 use crate::containerizer::{Container, Owner, Shared};
 use crate::isolator::Isolator;
-use crate::recovery::{Found, Kind, Recoverable, take_over};
+use crate::recovery::{Found, Kind, Neighbours, Recoverable, take_over};
 
 /// A daemon that is about to start itself may take its time.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -50,7 +50,9 @@ pub(crate) async fn recover(shared: &Arc<Shared>, containers: Vec<Recoverable>) 
     let is_known = |id: &str| shared.containers().contains_key(id) || ended.iter().any(|(container, _)| container.id == id);
     // Executors with containers of their own (`--docker_mesos_image`), which the agent had no time to write down.
     let executors = listed.text.lines().filter(|name| name.strip_suffix(EXECUTOR).and_then(container_id).is_some_and(|id| !is_known(id)));
-    let orphans = names.into_values().chain(executors).filter(|_| settings.kill_orphans).map(str::to_owned).collect();
+    let neighbours = Neighbours::new(&shared.config);
+    let is_foreign = |name: &str| container_id(name.strip_suffix(EXECUTOR).unwrap_or(name)).is_some_and(|id| neighbours.own(id));
+    let orphans = names.into_values().chain(executors).filter(|name| settings.kill_orphans && !is_foreign(name)).map(str::to_owned).collect();
     tokio::spawn(end(Arc::clone(shared), settings, ended, orphans));
     Ok(())
 }
