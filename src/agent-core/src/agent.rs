@@ -20,6 +20,7 @@ mod garbage;
 mod kill_task;
 mod launch_container;
 mod launch_executor;
+mod launch_turn;
 mod operation_status;
 mod ping;
 mod preempt;
@@ -54,6 +55,7 @@ use crate::config::Config;
 use crate::effect::{Effect, Level, Write};
 use crate::event::{DetectedMaster, Event, Signal};
 use crate::gc::GarbageCollector;
+use crate::homes::Homes;
 use crate::ids::{ContainerId, ExecutorId, FrameworkId, Pid, SlaveId, TaskId, Ticket, Uuid};
 use crate::message::{IncomingMessage, OutgoingMessage};
 use crate::random::Random;
@@ -63,6 +65,7 @@ use crate::state::{AgentState, Executor, Framework};
 use crate::status_updates::TaskStatusUpdateManager;
 use crate::time::Time;
 use crate::timers::{Timer, TimerId, Timers};
+use crate::turns::Turns;
 pub(crate) use continuation::Continuation;
 pub(crate) use resource_provider::AfterPublishing;
 use deliver::Delivery;
@@ -127,8 +130,11 @@ pub struct Agent {
     /// Processes of recovered containers.
     recovered_pids: BTreeMap<ContainerId, u32>,
     recovered_old_slaves: Vec<crate::recovered::RecoveredPath>,
+    /// Tasks whose checkpoint is lost and that may still run.
+    forgotten_tasks: Vec<(ContainerId, TaskId)>,
 
     pub(crate) frameworks: OrdMap<FrameworkId, Arc<Framework>>,
+    pub(crate) homes: Homes,
     pub(crate) completed_frameworks: Vector<Arc<Framework>>,
 
     pub(crate) checkpointed_resources: Resources,
@@ -140,6 +146,8 @@ pub struct Agent {
     /// All of these as messages, for readers.
     shared_resources: SharedResources,
     resource_version: Uuid,
+    /// The latest write of them, until it is done.
+    storing_resources: Option<Ticket>,
 
     drain_config: Option<Arc<mesos::DrainConfig>>,
     drain_start: Option<Time>,
@@ -157,7 +165,11 @@ pub struct Agent {
     next_ticket: u64,
     pub(crate) continuations: BTreeMap<Ticket, Continuation>,
     pub(crate) deliveries: BTreeMap<DeliveryId, Delivery>,
-    /// Containers that wait for their checkpoints.
+    /// Of launches that download nothing, and of the others.
+    pub(crate) turns: [Turns; 2],
+    /// Containers that wait for their turn, and whether the master counts on a new executor.
+    waiting_launches: BTreeMap<ContainerId, Option<bool>>,
+    /// Containers that wait for their turn or their checkpoints.
     prepared_launches: BTreeMap<ContainerId, Box<crate::effect::Launch>>,
     pub(crate) status_queries: BTreeMap<(FrameworkId, TaskId), VecDeque<StatusQuery>>,
 
@@ -186,7 +198,9 @@ impl Agent {
             containers_recovered: false,
             recovered_pids: BTreeMap::new(),
             recovered_old_slaves: Vec::new(),
+            forgotten_tasks: Vec::new(),
             frameworks: OrdMap::new(),
+            homes: Homes::default(),
             completed_frameworks: Vector::new(),
             checkpointed_resources: Resources::new(),
             shared_resources: SharedResources::of(&total_resources, &Resources::new(), &BTreeMap::new(), &ResourceProviders::default()),
@@ -194,6 +208,7 @@ impl Agent {
             providers: ResourceProviders::default(),
             total_resources,
             resource_version,
+            storing_resources: None,
             drain_config: None,
             drain_start: None,
             updates: TaskStatusUpdateManager::paused_from_the_start(),
@@ -207,6 +222,8 @@ impl Agent {
             next_ticket: 0,
             continuations: BTreeMap::new(),
             deliveries: BTreeMap::new(),
+            turns: Default::default(),
+            waiting_launches: BTreeMap::new(),
             prepared_launches: BTreeMap::new(),
             status_queries: BTreeMap::new(),
             metrics: Metrics::default(),
@@ -223,6 +240,7 @@ impl Agent {
         }
         self.now = self.now.max(now);
         self.dispatch(event);
+        self.grant_turns();
         std::mem::take(&mut self.effects)
     }
 
@@ -328,6 +346,7 @@ impl Agent {
                 Timer::ExecutorRegistration { framework, executor, container } => {
                     self.executor_registration_timed_out(&framework, &executor, &container);
                 }
+                Timer::LaunchTurn(container) => self.end_turn(&container),
                 Timer::Deliver(id) => self.delivery_progressed(id),
                 Timer::ExecutorShutdown { framework, executor, container } => {
                     self.executor_shutdown_timed_out(&framework, &executor, &container);
@@ -413,15 +432,13 @@ impl Agent {
 
     /// The executor that has this task.
     fn executor_of_task(&self, framework: &FrameworkId, task: &TaskId) -> Option<Arc<Executor>> {
-        let executors = &self.frameworks.get(framework)?.executors;
-        // A command task's executor has its id.
-        let own = executors.get(&ExecutorId::new(task.as_str())).filter(|e| e.has_task(task));
-        own.or_else(|| executors.values().find(|e| e.has_task(task))).cloned()
+        self.executor(framework, self.homes.of_task(framework, task)?)
     }
 
     /// The executor that runs in this container.
     fn executor_of_container(&self, container: &ContainerId) -> Option<Arc<Executor>> {
-        self.frameworks.values().flat_map(|f| f.executors.values()).find(|e| e.container == *container).cloned()
+        let (framework, executor) = self.homes.of_container(container)?;
+        self.executor(framework, executor)
     }
 
     /// After resources or operations changed.

@@ -86,6 +86,8 @@ pub struct Config {
     pub authorizer: Authorizer,
     /// `--registration_backoff_factor`.
     pub registration_backoff_factor: Duration,
+    /// `--max_concurrent_launches`, at least 1.
+    pub max_concurrent_launches: usize,
     /// `--executor_registration_timeout`.
     pub executor_registration_timeout: Duration,
     /// How long a framework's own executor has for itself after its registration, before its first task comes.
@@ -144,6 +146,7 @@ impl Config {
             authentication: None,
             authorizer: Authorizer::default(),
             registration_backoff_factor: Duration::from_secs(1),
+            max_concurrent_launches: 16,
             executor_registration_timeout: Duration::from_mins(1),
             time_to_settle: Duration::ZERO,
             executor_reregistration_timeout: Duration::from_secs(2),

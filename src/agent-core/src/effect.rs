@@ -1,8 +1,8 @@
 //! Everything that an agent can ask of the outside world.
 //!
-//! Effects are executed in order. `Store`s are executed in order among themselves; only where the core waits for
-//! `Event::Stored` before it goes on, the order of a write and of another effect matters, so that the shell may
-//! write in the background.
+//! Effects are executed in order. `Store`s about the same executor, framework or file of the agent are executed in order
+//! among themselves; only where the core waits for `Event::Stored` before it goes on, the order of a write and of another
+//! effect matters, so that the shell may write in the background.
 
 use std::collections::BTreeMap;
 
@@ -111,7 +111,7 @@ pub enum Write {
         /// The run.
         run: RunPath,
     },
-    /// `executor.sentinel`.
+    /// `executor.sentinel`, if the run has a directory.
     Sentinel {
         /// The run.
         run: RunPath,
@@ -160,6 +160,13 @@ pub enum Write {
         /// All that were ever given an id.
         registry: Box<Registry>,
     },
+}
+
+impl Write {
+    /// Such a write may fail, and its launch with it. Any other is tried again until it succeeds.
+    pub fn belongs_to_launch(&self) -> bool {
+        matches!(self, Self::Sandbox { .. } | Self::Executor { .. } | Self::Task { .. })
+    }
 }
 
 /// What is written to a stream, by who reads it.

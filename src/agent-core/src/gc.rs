@@ -1,9 +1,11 @@
 //! Directories that nobody needs any more, and when they go.
 //!
-//! A directory is due `gc_delay` after it was last modified, earlier when the disk fills up.
+//! A directory is due `gc_delay` after it was last modified, earlier when the disk fills up. One is removed at a time,
+//! and what is in a directory before the directory: a launch can take back any that is not just being removed.
 //!
 //! Upstream: src/slave/gc.cpp.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use stout::Duration;
@@ -24,7 +26,6 @@ pub(crate) enum Unscheduled {
 #[derive(Debug, Clone)]
 struct Entry {
     due: Time,
-    removing: bool,
     /// Names under `/files` that go with it.
     detach: Vec<String>,
 }
@@ -32,30 +33,31 @@ struct Entry {
 #[derive(Debug, Default)]
 pub(crate) struct GarbageCollector {
     entries: BTreeMap<String, Entry>,
-    queue: BTreeSet<(Time, String)>,
+    queue: BTreeSet<(Time, Reverse<String>)>,
+    removing: Option<String>,
     /// Paths whose modification time is asked for, with their names under `/files`.
     inspecting: BTreeMap<String, Vec<String>>,
 }
 
 impl GarbageCollector {
     pub(crate) fn schedule(&mut self, path: String, due: Time, detach: Vec<String>) {
-        if self.entries.get(&path).is_some_and(|entry| entry.removing) {
+        if self.removing.as_ref() == Some(&path) {
             return;
         }
         let mut names = detach;
         if let Some(old) = self.entries.remove(&path) {
-            self.queue.remove(&(old.due, path.clone()));
+            self.queue.remove(&(old.due, Reverse(path.clone())));
             names.extend(old.detach);
         }
-        self.queue.insert((due, path.clone()));
-        self.entries.insert(path, Entry { due, removing: false, detach: names });
+        self.queue.insert((due, Reverse(path.clone())));
+        self.entries.insert(path, Entry { due, detach: names });
     }
 
     pub(crate) fn unschedule(&mut self, path: &str) -> Unscheduled {
         let inspected = self.inspecting.remove(path);
         match self.entries.get(path) {
             None => inspected.map_or(Unscheduled::No, |detach| Unscheduled::Yes { detach }),
-            Some(entry) if entry.removing => Unscheduled::Removing,
+            Some(_) if self.removing.as_deref() == Some(path) => Unscheduled::Removing,
             Some(_) => {
                 let detach = self.removed(path);
                 Unscheduled::Yes { detach }
@@ -63,25 +65,18 @@ impl GarbageCollector {
         }
     }
 
-    /// The paths that are due; they count as being removed from now on.
-    pub(crate) fn due(&mut self, now: Time) -> Vec<String> {
-        let mut due = Vec::new();
-        while let Some((at, path)) = self.queue.first().cloned()
-            && at <= now
-        {
-            self.queue.pop_first();
-            if let Some(entry) = self.entries.get_mut(&path) {
-                entry.removing = true;
-                due.push(path);
-            }
-        }
-        due
+    /// The next path that is due; it counts as being removed from now on.
+    pub(crate) fn due(&mut self, now: Time) -> Option<String> {
+        self.next().filter(|at| *at <= now)?;
+        self.removing = self.queue.pop_first().map(|(_, Reverse(path))| path);
+        self.removing.clone()
     }
 
     /// The path is gone (or stays for ever); returns the names to detach.
     pub(crate) fn removed(&mut self, path: &str) -> Vec<String> {
         let Some(entry) = self.entries.remove(path) else { return Vec::new() };
-        self.queue.remove(&(entry.due, path.to_owned()));
+        self.queue.remove(&(entry.due, Reverse(path.to_owned())));
+        self.removing.take_if(|removing| removing == path);
         entry.detach
     }
 
@@ -95,7 +90,7 @@ impl GarbageCollector {
     }
 
     pub(crate) fn next(&self) -> Option<Time> {
-        self.queue.first().map(|(at, _)| *at)
+        self.queue.first().filter(|_| self.removing.is_none()).map(|(at, _)| *at)
     }
 
     pub(crate) fn pending(&self) -> u64 {
@@ -103,8 +98,11 @@ impl GarbageCollector {
     }
 
     /// Brings forward what would go within `within`.
-    pub(crate) fn prune(&mut self, now: Time, within: Duration) -> Vec<String> {
-        self.due(now + within)
+    pub(crate) fn prune(&mut self, now: Time, within: Duration) {
+        let soon: Vec<_> = self.queue.iter().take_while(|(at, _)| *at <= now + within).cloned().collect();
+        for (at, Reverse(path)) in soon {
+            self.schedule(path, at.min(now), Vec::new());
+        }
     }
 }
 
@@ -131,11 +129,11 @@ mod tests {
         gc.schedule("/b".into(), at(20), vec![]);
         gc.schedule("/a".into(), at(10), vec![]);
         assert_eq!(gc.next(), Some(at(10)));
-        assert!(gc.due(at(9)).is_empty());
-        assert_eq!(gc.due(at(10)), ["/a"]);
-        assert_eq!(gc.due(at(30)), ["/b"]);
-        assert_eq!(gc.pending(), 2, "they are being removed");
+        assert!(gc.due(at(9)).is_none());
+        assert_eq!(gc.due(at(10)).unwrap(), "/a");
+        assert_eq!((gc.due(at(30)), gc.next(), gc.pending()), (None, None, 2), "one at a time");
         gc.removed("/a");
+        assert_eq!(gc.due(at(30)).unwrap(), "/b");
         assert_eq!(gc.pending(), 1);
     }
 
@@ -146,7 +144,7 @@ mod tests {
         gc.schedule("/a".into(), at(10), vec!["name".into()]);
         assert_eq!(gc.unschedule("/a"), Unscheduled::Yes { detach: vec!["name".into()] });
         assert_eq!(gc.unschedule("/a"), Unscheduled::No);
-        assert!(gc.due(at(100)).is_empty());
+        assert!(gc.due(at(100)).is_none());
     }
 
     // upstream: GarbageCollectorTest.Prune
@@ -155,8 +153,11 @@ mod tests {
         let mut gc = GarbageCollector::default();
         gc.schedule("/a".into(), at(10), vec![]);
         gc.schedule("/b".into(), at(100), vec![]);
-        assert_eq!(gc.prune(at(0), Duration::from_secs(10)), ["/a"]);
+        gc.prune(at(0), Duration::from_secs(10));
+        assert_eq!(gc.due(at(0)).unwrap(), "/a");
         assert_eq!(gc.unschedule("/a"), Unscheduled::Removing);
+        gc.removed("/a");
+        assert_eq!(gc.next(), Some(at(100)));
     }
 
     #[test]
@@ -165,7 +166,8 @@ mod tests {
         gc.schedule("/a".into(), at(10), vec![]);
         gc.due(at(10));
         gc.schedule("/a".into(), at(20), vec![]);
-        assert!(gc.due(at(30)).is_empty());
+        gc.removed("/a");
+        assert!(gc.due(at(30)).is_none());
     }
 
     #[test]

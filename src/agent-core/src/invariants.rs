@@ -40,6 +40,12 @@ pub fn check(agent: &Agent) -> Result<(), String> {
             return Err(format!("no status is asked for {key:?}"));
         }
     }
+    if !agent.homes.covers(agent.frameworks.values().flat_map(|f| f.executors.values()).map(|executor| &**executor)) {
+        return Err("executors are not found by their containers and tasks".to_owned());
+    }
+    if let Some(container) = agent.turns.iter().flat_map(|turns| turns.taken()).find(|c| agent.homes.of_container(c).is_none()) {
+        return Err(format!("container {container} is gone and still has its turn"));
+    }
     check_continuations(agent)
 }
 
@@ -106,7 +112,7 @@ fn check_continuations(agent: &Agent) -> Result<(), String> {
             | Continuation::AgentInfoStored
             | Continuation::ProviderAdmitted { .. }
             | Continuation::ProviderRemoved { .. }
-            | Continuation::SandboxMade { .. }
+            | Continuation::TasksStored { .. }
             | Continuation::ExecutorStored { .. }
             | Continuation::Deliver(_)
             | Continuation::Reregistered { .. }

@@ -21,6 +21,7 @@ pub mod config;
 pub mod effect;
 pub mod event;
 mod gc;
+mod homes;
 pub mod ids;
 pub mod invariants;
 mod limits;
@@ -36,6 +37,7 @@ pub mod storage_provider;
 pub mod task;
 pub mod time;
 mod timers;
+mod turns;
 
 pub use agent::{Agent, MAX_COMPLETED_FRAMEWORKS};
 pub use config::Config;

@@ -23,7 +23,7 @@ pub struct RecoveredState {
     pub slave: Option<RecoveredSlave>,
     /// Other directories in `<work_dir>/slaves` and `<work_dir>/meta/slaves`, with their modification times.
     pub old_slaves: Vec<RecoveredPath>,
-    /// Errors that were skipped because of `--no-strict`.
+    /// Damaged files, and errors that were skipped because of `--no-strict`.
     pub errors: u64,
 }
 
@@ -105,6 +105,8 @@ pub struct RecoveredTask {
     pub info: Option<mesos::Task>,
     /// `task.updates`, in order.
     pub records: Vec<StatusUpdateRecord>,
+    /// That file was damaged: records may be missing.
+    pub gaps: bool,
 }
 
 /// A container that the containerizer shall take over, or find dead.

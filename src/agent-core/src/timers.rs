@@ -17,6 +17,8 @@ pub(crate) enum Timer {
     PingTimeout,
     /// An executor should have registered by now.
     ExecutorRegistration { framework: FrameworkId, executor: ExecutorId, container: ContainerId },
+    /// A launch has had its turn.
+    LaunchTurn(ContainerId),
     /// An executor may get these tasks now.
     Deliver(DeliveryId),
     /// An executor should have ended by now.

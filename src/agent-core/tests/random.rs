@@ -48,6 +48,7 @@ impl Run {
         let mut config = world::config();
         config.executor_reregistration_retry_interval = seed.is_multiple_of(3).then(|| Duration::from_millis(500));
         config.max_completed_executors_per_framework = 3;
+        config.max_concurrent_launches = if seed.is_multiple_of(2) { 1 } else { 16 };
         let dice = Dice(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
         Self { world: World::registered(config), dice }
     }

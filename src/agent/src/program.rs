@@ -20,7 +20,7 @@ use crate::flags::{AddressFlags, AgentFlags, SecurityFlags};
 use crate::http::{self, Context};
 use crate::local_providers::{LocalProviders, Profiles, Surroundings};
 use crate::shell::{Handle, Input, PROCESS_ID, Parts, Shell};
-use crate::{executor_socket, image_gc, intake, metrics, modules, obstacles, recovery, settings};
+use crate::{executor_socket, image_gc, intake, launcher_dir, metrics, modules, obstacles, process_one, recovery, settings, work_dir_lock};
 
 /// Why an agent could not start.
 #[derive(Debug, thiserror::Error)]
@@ -67,6 +67,9 @@ pub enum StartError {
 
 /// The whole program. Containers outlive it.
 pub fn main() -> ExitCode {
+    if let Some(code) = process_one::split_off() {
+        return code;
+    }
     containerizer::umask::tighten();
     daemon::main("mesos-agent", AgentFlags::from_process(), |flags| &flags.logging, |flags, log| async move {
         let obstacles = quietly(|| obstacles::find(&flags));
@@ -132,13 +135,14 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     let authorizer = authorization::local(flags.security.acls.as_deref()).map_err(StartError::Authorization)?;
     let mut config = settings::config(flags, node.address())?;
     config.authorizer = authorizer.clone();
+    let lock = work_dir_lock::take(&config.work_dir).await.map_err(settings::refuse)?;
     let executor_socket = executor_socket::open(flags).map_err(StartError::ExecutorSocket)?;
     config.domain_socket = executor_socket.as_ref().map(|socket| socket.path.clone());
     let load_limits = modules::load_limits(flags)?;
     let disk_profiles = modules::disk_profiles(flags)?;
     tracing::info!("Agent hostname: {}", config.info.hostname);
     let detector = settings::detector(flags).await?;
-    let (work_dir, strict) = (config.work_dir.clone(), config.strict);
+    let work_dir = config.work_dir.clone();
     authorization::guard(&node, &authorizer);
     let plugins = plugin_volumes(flags, &isolators).map_err(StartError::PluginVolumes)?;
     let mut containers = settings::containerizer(flags, isolators, &work_dir)?;
@@ -150,7 +154,10 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     let (containerizer, notices) = Containerizer::new(containers)
         .map_err(StartError::Containerizer)?;
     let files = daemon::files(&node, http::READONLY, log.file.as_deref().map(|path| (path, "/slave/log")), &authorizer);
-    let first = recover(work_dir.clone(), strict).await;
+    let first = recover(config.clone(), flags.directories.runtime_dir.clone()).await;
+    if let Event::Recovered(state) = &first {
+        launcher_dir::check(config.launcher_dir.as_ref(), recovery::tasks_run(state)).map_err(settings::refuse)?;
+    }
     let mailbox = node.spawn_process(PROCESS_ID)?;
     let (shell, handle) = Shell::new(Parts {
         agent: Agent::new(config),
@@ -219,7 +226,10 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
         let paths = ["api/v1", "api/v1/executor"].map(|path| format!("/{PROCESS_ID}/{path}"));
         node.serve_local(socket.listener, paths.to_vec())?;
     }
-    let ended = tokio::spawn(shell.run());
+    let ended = tokio::spawn(async move {
+        let _lock = lock;
+        shell.run().await
+    });
     Ok(Running { node, handle, ended })
 }
 
@@ -302,8 +312,8 @@ pub(crate) fn read_key(path: &str) -> Result<Vec<u8>, StartError> {
     Ok(key)
 }
 
-async fn recover(work_dir: String, strict: bool) -> Event {
-    let read = tokio::task::spawn_blocking(move || recovery::recover(&work_dir, strict)).await;
+async fn recover(config: agent_core::Config, runtime_dir: String) -> Event {
+    let read = tokio::task::spawn_blocking(move || recovery::recover(&config, runtime_dir.as_ref())).await;
     match read {
         Ok(Ok(state)) => Event::Recovered(Box::new(state)),
         Ok(Err(message)) => Event::RecoveryFailed { message },

@@ -3,42 +3,24 @@
 //! Upstream: `src/slave/state.cpp`, the start of `Slave::recover`.
 
 mod executors;
+mod plausible;
+mod reader;
+mod reservations;
+mod updates;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use agent_core::Time;
+use agent_core::{Config, Time};
 use agent_core::ids::SlaveId;
 use agent_core::recovered::{RecoveredPath, RecoveredSlave, RecoveredState};
-use containerizer::checkpoint;
+use containerizer::{checkpoint, process};
 use proto::mesos;
 use proto::mesos::resource_provider::registry::Registry;
 
+use self::reader::{Found, RESTORED, Reader};
 use crate::storage;
-
-/// Counts what could not be read, or gives up at the first such thing.
-pub(crate) struct Reader {
-    strict: bool,
-    /// Whether what a crash left half done is put in order.
-    repairs: bool,
-    errors: u64,
-}
-
-impl Reader {
-    /// `None` after an error that is tolerated.
-    pub(crate) fn tolerate<T>(&mut self, result: Result<T, String>) -> Result<Option<T>, String> {
-        match result {
-            Ok(value) => Ok(Some(value)),
-            Err(error) if self.strict => Err(error),
-            Err(error) => {
-                tracing::warn!("{error}");
-                self.errors += 1;
-                Ok(None)
-            }
-        }
-    }
-}
 
 /// A path's modification time.
 pub fn modified(path: &Path) -> Option<Time> {
@@ -59,85 +41,127 @@ pub(crate) fn directories(path: &Path) -> Vec<String> {
     names
 }
 
-/// The id that a `latest` link stands for: the base name of what it points at. `Ok(None)` without a link.
-pub(crate) fn latest(link: &Path) -> Result<Option<String>, String> {
-    if link.symlink_metadata().is_err() {
-        return Ok(None);
-    }
-    let target = link
-        .canonicalize()
-        .map_err(|error| format!("Failed to determine latest '{}': {}", link.display(), stout::strerror(&error)))?;
-    Ok(target.file_name().map(|name| name.to_string_lossy().into_owned()))
-}
-
 /// Reads everything. Blocks. An error ends the agent.
-pub fn recover(work_dir: &str, strict: bool) -> Result<RecoveredState, String> {
-    read(work_dir, Reader { strict, repairs: true, errors: 0 })
+pub fn recover(config: &Config, runtime_dir: &Path) -> Result<RecoveredState, String> {
+    let (work_dir, runtime_dir) = (PathBuf::from(&config.work_dir), runtime_dir.to_owned());
+    read(Reader { work_dir, runtime_dir, strict: config.strict, repairs: true, errors: 0 }, Some(&config.info))
 }
 
 /// Reads everything and changes nothing: another agent may be at work there.
-pub fn inspect(work_dir: &str) -> Result<RecoveredState, String> {
-    read(work_dir, Reader { strict: true, repairs: false, errors: 0 })
+pub fn inspect(work_dir: &str, runtime_dir: &str) -> Result<RecoveredState, String> {
+    read(Reader { work_dir: work_dir.into(), runtime_dir: runtime_dir.into(), strict: true, repairs: false, errors: 0 }, None)
 }
 
-fn read(work_dir: &str, mut reader: Reader) -> Result<RecoveredState, String> {
-    let root = PathBuf::from(work_dir);
+/// Whether an executor may still run.
+pub fn tasks_run(state: &RecoveredState) -> bool {
+    let executors = state.slave.iter().flat_map(|slave| &slave.frameworks).flat_map(|framework| &framework.executors);
+    executors.flat_map(|executor| &executor.runs).any(|run| !run.completed && run.forked_pid.is_some())
+}
+
+/// `by_flags` stands in for the agent's info where that is lost.
+fn read(mut reader: Reader, by_flags: Option<&mesos::SlaveInfo>) -> Result<RecoveredState, String> {
+    let root = reader.work_dir.clone();
     let meta = root.join("meta");
     let mut state = RecoveredState::default();
     if meta.exists() {
-        if reader.repairs {
-            reader.tolerate(storage::commit_pending(&root, &meta))?;
-        }
-        if let Some(resources) = reader.tolerate(storage::read_resources(&meta))? {
-            state.resources = resources.resources;
-            state.operations = resources.operations;
-        }
-        state.rebooted = rebooted(&meta)?;
+        state.rebooted = rebooted(&mut reader, &meta)?;
         let link = meta.join("slaves/latest");
-        // Which agent this was must be known, whatever else is missing.
-        if let Some(id) = latest(&link)? {
-            state.slave = recover_slave(&mut reader, &meta, &id, state.rebooted)?;
-            state.old_slaves = old_slaves(&root, &meta, &id);
-        } else {
-            state.old_slaves = old_slaves(&root, &meta, "");
+        let id = reader.latest(&link);
+        match &id {
+            Some(id) => state.slave = recover_slave(&mut reader, &meta, id, state.rebooted, by_flags)?,
+            // Which agent this was must be known, whatever else is missing.
+            None if link.symlink_metadata().is_ok() => {
+                return Err(format!("Failed to determine latest '{}': it is no link to a directory beside it", link.display()));
+            }
+            None => {}
         }
+        state.old_slaves = old_slaves(&root, &meta, id.as_deref().unwrap_or_default());
+        let resources = reservations::read(&mut reader, &meta, tasks_run(&state))?;
+        (state.resources, state.operations) = (resources.resources, resources.operations);
     }
     state.errors = reader.errors;
     Ok(state)
 }
 
-fn rebooted(meta: &Path) -> Result<bool, String> {
-    let path = meta.join("boot_id");
-    let known = checkpoint::read_text(&path).map_err(|error| format!("Failed to read '{}': {error}", path.display()))?;
-    Ok(match known {
-        Some(known) => known != storage::boot_id()?,
-        None => false,
+fn rebooted(reader: &mut Reader, meta: &Path) -> Result<bool, String> {
+    let (path, now) = (meta.join("boot_id"), storage::boot_id()?);
+    // Ids of two boots are not alike.
+    let is_right = |known: &str| known == now || known.bytes().zip(now.bytes()).filter(|(a, b)| a != b).count() > 2;
+    Ok(match reader.text(&path, is_right)? {
+        Found::Nothing => false,
+        Found::Sound(known) => known != now,
+        Found::Damaged(why) => {
+            reader.report(&path, &why, "its age tells whether the machine was restarted, nothing is lost");
+            modified(&path) < process::boot_time().map(to_time)
+        }
     })
 }
 
-fn recover_slave(reader: &mut Reader, meta: &Path, id: &str, rebooted: bool) -> Result<Option<RecoveredSlave>, String> {
+fn recover_slave(
+    reader: &mut Reader,
+    meta: &Path,
+    id: &str,
+    rebooted: bool,
+    by_flags: Option<&mesos::SlaveInfo>,
+) -> Result<Option<RecoveredSlave>, String> {
     let directory = meta.join("slaves").join(id);
     let path = directory.join("slave.info");
-    let info = checkpoint::read_message::<mesos::SlaveInfo>(&path)
-        .map_err(|error| format!("Failed to read agent info from '{}': {error}", path.display()));
-    let Some(Some(mut info)) = reader.tolerate(info)? else {
-        tracing::warn!("Failed to find or empty agent info file '{}'", path.display());
-        return Ok(None);
+    let id = SlaveId::new(id);
+    let mut info = match reader.twice(&path, |info| plausible::agent(info, id.as_str()))? {
+        Found::Sound(info) => info,
+        Found::Damaged(why) => {
+            let by_flags = by_flags.ok_or_else(|| format!("Failed to read agent info from '{}': {why}", path.display()))?;
+            let info = mesos::SlaveInfo { id: Some(id.to_proto()), ..by_flags.clone() };
+            reader.report(&path, &why, "the agent keeps its id and takes the rest from its flags, which must be as they were");
+            reader.repair(&path, || checkpoint::write_synced(&path, &checkpoint::record(&info)));
+            info
+        }
+        Found::Nothing => {
+            tracing::warn!("Failed to find or empty agent info file '{}'", path.display());
+            return Ok(None);
+        }
     };
     resources::upgrade_resources(&mut info.resources);
     let path = directory.join("drain.config");
-    let drain_config = checkpoint::read_message::<mesos::DrainConfig>(&path)
-        .map_err(|error| format!("Failed to read drain config from '{}': {error}", path.display()));
-    let drain_config = reader.tolerate(drain_config)?.flatten();
+    let drain_config = reader.twice::<mesos::DrainConfig>(&path, |_| Ok(()))?;
+    let drain_config = reader.or_lose(&path, drain_config, "the master tells the agent again to drain");
     // To read it is to lock it: another agent may be at work there.
-    let providers = if reader.repairs { storage::read_providers(&directory) } else { Ok(Registry::default()) };
-    let resource_providers = reader.tolerate(providers)?.unwrap_or_default();
+    let resource_providers = if reader.repairs { providers(reader, &directory)? } else { Registry::default() };
     let mut frameworks = Vec::new();
     for name in directories(&directory.join("frameworks")) {
-        let read = executors::framework(reader, &directory.join("frameworks").join(&name), &name, rebooted);
-        frameworks.extend(reader.tolerate(read)?);
+        frameworks.push(executors::framework(reader, &directory.join("frameworks").join(&name), &id, &name, rebooted)?);
     }
-    Ok(Some(RecoveredSlave { id: SlaveId::new(id), info, drain_config, resource_providers, frameworks }))
+    Ok(Some(RecoveredSlave { id, info, drain_config, resource_providers, frameworks }))
+}
+
+fn providers(reader: &mut Reader, slave: &Path) -> Result<Registry, String> {
+    let path = storage::providers_directory(slave);
+    let copy = storage::copy_of(&path);
+    let copied = reader.message::<Registry>(&copy)?;
+    if !path.exists() {
+        return Ok(copied.sound().unwrap_or_default());
+    }
+    if let Err(damage) = state_store::leveldb::verify(&path) {
+        let registry = copied.sound();
+        let remedy = if registry.is_some() { RESTORED } else { "resource providers have to subscribe as new ones" };
+        reader.report(&path, &damage, remedy);
+        reader.put_aside(&path);
+        let registry = registry.unwrap_or_default();
+        reader.repair(&path, || storage::write_providers(slave, &registry));
+        return Ok(registry);
+    }
+    match (storage::read_providers(slave), copied) {
+        (Ok(registry), copied) => {
+            reader.renew(&copy, copied, &registry);
+            Ok(registry)
+        }
+        // The database needs room to be opened.
+        (Err(error), Found::Sound(registry)) => {
+            tracing::warn!("{error}; using '{}'", copy.display());
+            Ok(registry)
+        }
+        (Err(error), _) => reader.tolerate(error).map(|()| Registry::default()),
+    }
 }
 
 fn old_slaves(root: &Path, meta: &Path, current: &str) -> Vec<RecoveredPath> {
@@ -154,4 +178,4 @@ fn old_slaves(root: &Path, meta: &Path, current: &str) -> Vec<RecoveredPath> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

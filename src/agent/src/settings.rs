@@ -131,7 +131,7 @@ fn check_disks(resources: &[mesos::Resource]) -> Result<(), SettingsError> {
 }
 
 fn helper(flags: &AgentFlags, name: &str) -> Result<String, String> {
-    let path = Path::new(&flags.directories.launcher_dir).join(name);
+    let path = crate::launcher_dir::find(flags).join(name);
     let real = path.canonicalize().map_err(|error| stout::strerror(&error))?;
     Ok(real.to_string_lossy().into_owned())
 }
@@ -153,7 +153,7 @@ pub fn config(flags: &AgentFlags, address: Address) -> Result<Config, SettingsEr
     let pid = Pid::new(format!("{PROCESS_ID}@{address}"));
     let mut config = Config::new(pid, info, work_dir, seed);
     config.capabilities = capabilities(flags);
-    config.launcher_dir = flags.directories.launcher_dir.clone();
+    config.launcher_dir = crate::launcher_dir::find(flags).to_string_lossy().into_owned();
     config.command_executor = helper(flags, "mesos-executor");
     config.default_executor = helper(flags, "mesos-default-executor");
     config.sandbox_directory = flags.directories.sandbox_directory.clone();
@@ -189,6 +189,8 @@ pub fn config(flags: &AgentFlags, address: Address) -> Result<Config, SettingsEr
         Reconfiguration::Additive => ReconfigurationPolicy::Additive,
     };
     config.strict = executors.strict;
+    let by_cores = std::thread::available_parallelism().map_or(0, |cores| 4 * cores.get());
+    config.max_concurrent_launches = executors.max_concurrent_launches.unwrap_or(by_cores.max(config.max_concurrent_launches));
     config.executor_registration_timeout = executors.executor_registration_timeout;
     config.time_to_settle = agent_core::config::TIME_TO_SETTLE;
     config.executor_reregistration_timeout = executors.executor_reregistration_timeout;
@@ -388,7 +390,7 @@ pub fn containerizer(
         collect_nested_sandboxes: flags.garbage.gc_non_executor_container_sandboxes,
         heartbeat_interval: flags.executors.http_heartbeat_interval,
         logger: modules::container_logger(flags)?,
-        launcher_dir: absolute(&directories.launcher_dir)?,
+        launcher_dir: crate::launcher_dir::find(flags),
         runtime_dir: absolute(&directories.runtime_dir)?,
         work_dir: PathBuf::from(work_dir),
         frameworks_home: directories.frameworks_home.clone(),

@@ -1,30 +1,37 @@
-//! Checkpoints: one thread carries out the core's writes in order and tells when they are done.
+//! Checkpoints: threads carry out the core's writes in order and tell when they are done.
 //!
 //! What is written is safe from a kill of the agent at any moment: files appear whole by renaming, update streams
-//! grow by appending, and a torn last record is cut off when it is read.
+//! grow by appending, and a torn last record is cut off when it is read. What outlives tasks (the agent's id,
+//! resources, operations, draining) is also synced, and has a copy.
 //!
 //! Upstream: `src/slave/state.hpp`, `src/slave/paths.cpp`, `Slave::checkpointResourceState`.
 
-mod patience;
+mod backlog;
 mod providers;
 mod resources;
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{OpenOptionsExt, symlink};
-use std::path::Path;
-use std::sync::mpsc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, mpsc};
 
 use agent_core::effect::{RunPath, Write};
 use agent_core::ids::Ticket;
 use agent_core::{Event, paths};
 use containerizer::{checkpoint, make_sandbox};
+use nix::errno::Errno;
 use proto::mesos;
+use state_store::Reserve;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 
-pub use providers::read as read_providers;
-pub use resources::{commit_pending, read as read_resources};
+use backlog::Backlog;
+pub(crate) use providers::{directory as providers_directory, read as read_providers, write as write_providers};
+pub(crate) use resources::{Files as ResourceFiles, change as change_resources};
+
+/// Bytes that are set aside, so that tasks can end and their sandboxes be collected when the disk is full.
+const RESERVE: u64 = 8 << 20;
 
 /// What the thread is told.
 enum Order {
@@ -32,39 +39,53 @@ enum Order {
     Then(Box<dyn FnOnce() + Send>),
 }
 
-/// The way to the writing thread. It ends when all of these are gone.
+/// The way to the writing threads. They end when all of these are gone.
 #[derive(Clone)]
 pub struct Storage {
     orders: mpsc::Sender<Order>,
+    /// Changes of resources have a thread of their own: they sync, and may remove large volumes.
+    resources: mpsc::Sender<Order>,
+}
+
+fn serve(inbox: &mpsc::Receiver<Order>, writer: &Writer, reserve: &Reserve, done: &UnboundedSender<Event>) {
+    let write = |write: &Write| writer.write_with(write, reserve);
+    // The loop may have ended.
+    let mut backlog = Backlog::new(write, |ticket, result| drop(done.send(Event::Stored { ticket, result })));
+    loop {
+        let order = match backlog.due_in() {
+            None => inbox.recv().map_err(Into::into),
+            Some(time) if time.is_zero() => Err(mpsc::RecvTimeoutError::Timeout),
+            Some(time) => inbox.recv_timeout(time),
+        };
+        match order {
+            Ok(Order::Store(ticket, writes)) => backlog.store(ticket, writes),
+            Ok(Order::Then(work)) => work(),
+            Err(mpsc::RecvTimeoutError::Timeout) => backlog.retry(),
+            Err(mpsc::RecvTimeoutError::Disconnected) => return,
+        }
+    }
 }
 
 impl Storage {
-    /// Starts the thread. `done` gets an `Event::Stored` for each order.
+    /// Starts the threads. `done` gets an `Event::Stored` for each order.
     pub fn start(work_dir: &str, done: UnboundedSender<Event>) -> io::Result<Self> {
-        let (orders, inbox) = mpsc::channel::<Order>();
-        let writer = Writer { work_dir: work_dir.to_owned(), meta: paths::meta(work_dir) };
-        std::thread::Builder::new().name("checkpoints".to_owned()).spawn(move || {
-            for order in inbox {
-                let (ticket, writes) = match order {
-                    Order::Store(ticket, writes) => (ticket, writes),
-                    Order::Then(work) => {
-                        work();
-                        continue;
-                    }
-                };
-                let result = writes.iter().try_for_each(|write| patience::patiently(write, |write| writer.write(write)));
-                if done.send(Event::Stored { ticket, result }).is_err() {
-                    return;
-                }
-            }
-        })?;
-        Ok(Self { orders })
+        let meta = paths::meta(work_dir);
+        let place = if Path::new(&meta).exists() { &meta } else { work_dir };
+        let reserve = Arc::new(Reserve::new(Path::new(place), RESERVE));
+        let start = |name: &str| {
+            let (orders, inbox) = mpsc::channel();
+            let writer = Writer { work_dir: work_dir.to_owned(), meta: meta.clone() };
+            let (reserve, done) = (Arc::clone(&reserve), done.clone());
+            std::thread::Builder::new().name(name.to_owned()).spawn(move || serve(&inbox, &writer, &reserve, &done)).map(|_| orders)
+        };
+        Ok(Self { orders: start("checkpoints")?, resources: start("resources")? })
     }
 
     /// Makes writes durable, in order.
     pub fn store(&self, ticket: Ticket, writes: Vec<Write>) {
+        let thread = if matches!(writes[..], [Write::Resources { .. }]) { &self.resources } else { &self.orders };
         // The thread lives as long as the loop that reads its answers.
-        let _ = self.orders.send(Order::Store(ticket, writes));
+        let _ = thread.send(Order::Store(ticket, writes));
     }
 
     /// Does something that needs what was ordered before to be there.
@@ -72,13 +93,13 @@ impl Storage {
         let _ = self.orders.send(Order::Then(Box::new(work)));
     }
 
-    /// Waits until all that was ordered before is there.
+    /// Waits until all that was ordered before is there, or is held.
     pub async fn finished(&self) {
-        let (done, finished) = oneshot::channel();
-        self.then(move || {
-            let _ = done.send(());
-        });
-        let _ = finished.await;
+        for thread in [&self.orders, &self.resources] {
+            let (done, finished) = oneshot::channel::<()>();
+            let _ = thread.send(Order::Then(Box::new(move || drop(done))));
+            let _ = finished.await;
+        }
     }
 }
 
@@ -100,6 +121,31 @@ fn save_message<M: prost::Message>(path: &str, message: &M) -> Result<(), String
     checkpoint::write_message(Path::new(path), message).map_err(|error| at(Path::new(path), &error))
 }
 
+/// Where the copy of a checkpoint is.
+pub(crate) fn copy_of(path: impl AsRef<Path>) -> PathBuf {
+    let mut name = path.as_ref().as_os_str().to_owned();
+    name.push(".copy");
+    name.into()
+}
+
+fn save_synced<M: prost::Message>(path: &Path, message: &M) -> Result<(), String> {
+    checkpoint::write_synced(path, &checkpoint::record(message)).map_err(|error| at(path, &error))
+}
+
+fn save_synced_twice<M: prost::Message>(path: &str, message: &M) -> Result<(), String> {
+    save_synced(&copy_of(path), message)?;
+    save_synced(Path::new(path), message)
+}
+
+/// Syncs the names from `path` up to the work directory.
+fn sync_names(path: &Path, work_dir: &Path) -> Result<(), String> {
+    let above = path.ancestors().skip(1).take_while(|above| above.starts_with(work_dir) && *above != work_dir);
+    [path].into_iter().chain(above).try_for_each(|name| match checkpoint::sync_name(name) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(at(name, &error)),
+        Ok(()) | Err(_) => Ok(()),
+    })
+}
+
 /// An empty file whose existence is the fact.
 fn mark(path: &str) -> Result<(), String> {
     let path = Path::new(path);
@@ -115,9 +161,18 @@ fn remove(path: &str) -> Result<(), String> {
 }
 
 /// Points `link` at `target`, replacing what was there.
-fn point(link: &str, target: &str) -> Result<(), String> {
-    remove(link)?;
-    symlink(target, link).map_err(|error| at(Path::new(link), &error))
+pub(crate) fn point(link: impl AsRef<Path>, target: impl AsRef<Path>) -> Result<(), String> {
+    let (link, target) = (link.as_ref(), target.as_ref());
+    let pointed = match symlink(target, link) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            // The old link stays if there is no room for the new one. Apache Mesos would take a second name beside it for a run.
+            let temporary = link.parent().unwrap_or(link).with_extension("latest");
+            let _ = std::fs::remove_file(&temporary);
+            symlink(target, &temporary).and_then(|()| std::fs::rename(&temporary, link))
+        }
+        pointed => pointed,
+    };
+    pointed.map_err(|error| at(link, &error))
 }
 
 /// Resources as agents before 1.4 knew them, where that is possible.
@@ -133,20 +188,46 @@ impl Writer {
         format!("{}/{name}", paths::run(&self.meta, run))
     }
 
+    /// On a full disk the reserve is for what runs, not for launches.
+    fn write_with(&self, write: &Write, reserve: &Reserve) -> Result<(), String> {
+        let full = Errno::ENOSPC.desc();
+        if !reserve.refill() && write.belongs_to_launch() {
+            return Err(format!("Failed to write to '{}': {full}", self.work_dir));
+        }
+        loop {
+            match self.write(write) {
+                Err(error) if error.contains(full) && !write.belongs_to_launch() && reserve.draw() => {}
+                result => return result,
+            }
+        }
+    }
+
+    fn forget(&self, path: &str) -> Result<(), String> {
+        remove(path)?;
+        sync_names(path.as_ref(), self.work_dir.as_ref())
+    }
+
     fn write(&self, write: &Write) -> Result<(), String> {
         match write {
             Write::SlaveInfo { slave, info } => {
                 let directory = paths::slave(&self.meta, slave);
                 let mut info = (**info).clone();
                 downgrade(&mut info.resources);
-                save_message(&format!("{directory}/slave.info"), &info)?;
-                point(&paths::latest_slave(&self.meta), &directory)
+                save_synced_twice(&format!("{directory}/slave.info"), &info)?;
+                point(paths::latest_slave(&self.meta), &directory)?;
+                sync_names(directory.as_ref(), self.work_dir.as_ref())
             }
-            Write::ForgetLatestSlave => remove(&paths::latest_slave(&self.meta)),
-            Write::BootId => save(&format!("{}/boot_id", self.meta), boot_id()?.as_bytes()),
+            Write::ForgetLatestSlave => self.forget(&paths::latest_slave(&self.meta)),
+            Write::BootId => {
+                let (path, id) = (format!("{}/boot_id", self.meta), boot_id()?);
+                if std::fs::read(&path).is_ok_and(|known| known == id.as_bytes()) { Ok(()) } else { save(&path, id.as_bytes()) }
+            }
             Write::Framework { slave, framework, info, pid } => {
                 let directory = paths::framework(&self.meta, slave, framework);
-                save_message(&format!("{directory}/framework.info"), &**info)?;
+                let path = format!("{directory}/framework.info");
+                // All tasks of the framework hang on it. None outlives a power cut, so it is not synced.
+                save_message(&copy_of(&path).to_string_lossy(), &**info)?;
+                save_message(&path, &**info)?;
                 save(&format!("{directory}/framework.pid"), pid.as_str().as_bytes())
             }
             Write::Sandbox { run, user } => self.sandbox(run, user.as_deref()),
@@ -158,6 +239,7 @@ impl Writer {
                 remove(&self.run(run, "pids/libprocess.pid"))?;
                 mark(&self.run(run, "http.marker"))
             }
+            Write::Sentinel { run } if !Path::new(&paths::run(&self.meta, run)).exists() => Ok(()),
             Write::Sentinel { run } => mark(&self.run(run, "executor.sentinel")),
             Write::Task { run, task } => {
                 let id = agent_core::ids::TaskId::from(&task.task_id);
@@ -173,8 +255,8 @@ impl Writer {
             Write::DrainConfig { slave, config } => {
                 let path = format!("{}/drain.config", paths::slave(&self.meta, slave));
                 match config {
-                    Some(config) => save_message(&path, &**config),
-                    None => remove(&path),
+                    Some(config) => save_synced_twice(&path, &**config),
+                    None => self.forget(&path).and_then(|()| remove(&copy_of(&path).to_string_lossy())),
                 }
             }
             Write::Resources { resources, operations } => {

@@ -40,6 +40,10 @@ impl Place {
         flags.address.hostname = Some("localhost".to_owned());
         flags.directories.work_dir = path("work");
         flags.directories.runtime_dir = path("run");
+        // No task is started here, but an agent without any helper is refused.
+        flags.directories.launcher_dir = path("helpers");
+        std::fs::create_dir_all(path("helpers")).unwrap();
+        std::fs::write(path("helpers/mesos-fetcher"), "").unwrap();
         flags.resources.resources = Some("cpus:1;mem:64;disk:10;ports:[31000-31001]".to_owned());
         flags.registration.master = Some(SecurePathOrValue { path: None, value: master.address().to_string() });
         flags.registration.registration_backoff_factor = stout::Duration::from_millis(10);

@@ -75,6 +75,7 @@ impl Agent {
         terminated: bool,
     ) {
         if terminated && executor.terminated_tasks.contains_key(task) {
+            self.homes.remove_task(executor, task.clone());
             self.complete_task(framework, &executor.id, task);
         }
         let finished = |e: &Executor| e.state == ExecutorState::Terminated && !e.has_incomplete_tasks();

@@ -6,6 +6,8 @@ use resources::{Resources, apply_checkpointed_resources};
 
 use super::{Agent, Continuation};
 use crate::effect::{Level, Write};
+use crate::ids::{FrameworkId, Ticket};
+use crate::state::Awaited;
 
 impl Agent {
     pub(super) fn checkpoint_resources(&mut self, resources: Vec<mesos::Resource>) {
@@ -46,5 +48,16 @@ impl Agent {
             operations: self.shared_resources.operations.to_vec(),
         };
         self.store(vec![write], continuation);
+        self.storing_resources = Some(Ticket(self.next_ticket));
+    }
+
+    /// Lets the tasks go on that waited for this write, if it was one of resources.
+    pub(super) fn resources_stored(&mut self, ticket: Ticket) {
+        let Some(latest) = self.storing_resources else { return };
+        self.storing_resources = (latest != ticket).then_some(latest);
+        let waiting: Vec<FrameworkId> = self.frameworks.values().filter(|f| !f.pending.is_empty()).map(|f| f.id.clone()).collect();
+        for framework in waiting {
+            self.no_longer_awaited(&framework, &Awaited::Resources(ticket));
+        }
     }
 }

@@ -11,16 +11,16 @@ use crate::ids::{ContainerId, ExecutorId, FrameworkId, RequestId, ResourceProvid
 /// What a ticket was taken for.
 #[derive(Debug)]
 pub(crate) enum Continuation {
-    /// Only failure matters; the text says what failed.
+    /// Nothing waits for it; the text says what it is.
     Written(&'static str),
     /// An operation; only then the master hears of it.
     OperationStored(Uuid),
     /// The agent's id; only then the agent speaks of it.
     AgentInfoStored,
-    /// An executor's sandbox.
-    SandboxMade { framework: FrameworkId, executor: ExecutorId, container: ContainerId, launch_executor: Option<bool> },
-    /// All that must be durable before an executor is launched.
-    ExecutorStored { framework: FrameworkId, executor: ExecutorId, container: ContainerId },
+    /// An executor's sandbox, and all that must be durable before it is launched.
+    ExecutorStored { framework: FrameworkId, executor: ExecutorId, container: ContainerId, launch_executor: Option<bool> },
+    /// More tasks for an executor that has not registered.
+    TasksStored { container: ContainerId, tasks: Vec<TaskId> },
     /// A resource provider's id; only then it is subscribed.
     ProviderAdmitted { request: RequestId, info: Box<ResourceProviderInfo> },
     /// That a resource provider is gone for good.
@@ -42,54 +42,30 @@ pub(crate) enum Continuation {
 impl Agent {
     pub(super) fn stored(&mut self, ticket: Ticket, result: Result<(), String>) {
         let Some(continuation) = self.continuations.remove(&ticket) else { return };
+        // Only the writes of launches fail. All others are held until they are done (`Write::belongs_to_launch`).
         match continuation {
-            Continuation::SandboxMade { framework, executor, container, launch_executor } => {
+            Continuation::ExecutorStored { framework, executor, container, launch_executor } => match result {
+                Ok(()) => self.launch_executor(&framework, &executor, &container),
+                Err(error) => self.sandbox_failed(&framework, &executor, &container, launch_executor, &error),
+            },
+            Continuation::TasksStored { container, tasks } => {
                 if let Err(error) = result {
-                    self.sandbox_failed(&framework, &executor, &container, launch_executor, &error);
-                } else if !self.frameworks.get(&framework).is_some_and(|f| f.checkpoint()) {
-                    self.launch_executor(&framework, &executor, &container);
+                    self.tasks_not_stored(&container, &tasks, &error);
                 }
             }
-            Continuation::ExecutorStored { framework, executor, container } => match result {
-                Ok(()) => self.launch_executor(&framework, &executor, &container),
-                Err(error) => self.exit(1, format!("Failed to checkpoint executor '{executor}': {error}")),
-            },
             Continuation::Deliver(delivery) => match result {
                 Ok(()) => self.delivery_progressed(delivery),
-                Err(error) => self.exit(1, format!("Failed to checkpoint tasks: {error}")),
+                Err(error) => self.delivery_not_stored(delivery, &error),
             },
-            Continuation::UpdateStored { update, uuid, source } => match result {
-                Ok(()) => self.update_durable(&update, uuid, &source),
-                Err(error) => {
-                    let task = &update.status.task_id.value;
-                    self.exit(1, format!("Failed to handle status update for task {task}: {error}"));
-                }
-            },
-            Continuation::AcknowledgementStored { framework, task, uuid } => match result {
-                Ok(()) => self.acknowledgement_durable(&framework, &task, uuid),
-                Err(error) => {
-                    self.exit(1, format!("Failed to checkpoint acknowledgement for task {task}: {error}"));
-                }
-            },
-            Continuation::OperationStored(uuid) => match result {
-                Ok(()) => self.operation_stored(uuid),
-                Err(error) => self.exit(1, format!("Failed to checkpoint operation {uuid}: {error}")),
-            },
-            Continuation::AgentInfoStored => match result {
-                Ok(()) => self.agent_info_stored(),
-                Err(error) => self.exit(1, format!("Failed to checkpoint agent info: {error}")),
-            },
-            Continuation::ProviderAdmitted { request, info } => match result {
-                Ok(()) => self.provider_subscribed(request, *info),
-                Err(error) => self.exit(1, format!("Failed to store resource provider '{}': {error}", info.name)),
-            },
-            Continuation::ProviderRemoved { request, id } => match result {
-                Ok(()) => self.provider_removed(request, &id),
-                Err(error) => self.exit(1, format!("Failed to store that resource provider {id} is gone: {error}")),
-            },
+            Continuation::UpdateStored { update, uuid, source } => self.update_durable(&update, uuid, &source),
+            Continuation::AcknowledgementStored { framework, task, uuid } => self.acknowledgement_durable(&framework, &task, uuid),
+            Continuation::OperationStored(uuid) => self.operation_stored(uuid),
+            Continuation::AgentInfoStored => self.agent_info_stored(),
+            Continuation::ProviderAdmitted { request, info } => self.provider_subscribed(request, *info),
+            Continuation::ProviderRemoved { request, id } => self.provider_removed(request, &id),
             Continuation::Written(what) => {
                 if let Err(error) = result {
-                    self.exit(1, format!("Failed to checkpoint {what}: {error}"));
+                    self.warn(format!("Failed to checkpoint {what}: {error}"));
                 }
             }
             // These wait for other answers; a confused shell is not to be trusted with them.
@@ -97,6 +73,7 @@ impl Agent {
             | Continuation::ContainerStatus { .. }
             | Continuation::TerminalUpdate { .. } => {}
         }
+        self.resources_stored(ticket);
     }
 
     pub(super) fn resources_updated(&mut self, ticket: Ticket, result: Result<(), String>) {
@@ -123,7 +100,7 @@ impl Agent {
             | Continuation::AgentInfoStored
             | Continuation::ProviderAdmitted { .. }
             | Continuation::ProviderRemoved { .. }
-            | Continuation::SandboxMade { .. }
+            | Continuation::TasksStored { .. }
             | Continuation::ExecutorStored { .. }
             | Continuation::ContainerStatus { .. }
             | Continuation::UpdateStored { .. }

@@ -84,6 +84,12 @@ impl Agent {
         }
     }
 
+    pub(super) fn delivery_not_stored(&mut self, id: DeliveryId, error: &str) {
+        let Some(Delivery { container, mut tasks, groups, .. }) = self.deliveries.remove(&id) else { return };
+        tasks.extend(groups.iter().flat_map(|group| &group.tasks).map(|task| TaskId::from(&task.task_id)));
+        self.tasks_not_stored(&container, &tasks, error);
+    }
+
     /// Tells the containerizer what an executor and its tasks may use now.
     pub(super) fn update_container(&mut self, framework: &FrameworkId, id: &ExecutorId, then: Continuation) {
         let Some(executor) = self.executor(framework, id) else { return };

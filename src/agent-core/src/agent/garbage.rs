@@ -4,6 +4,7 @@ use super::{Agent, Continuation};
 use crate::effect::{Effect, Write};
 use crate::gc::max_allowed_age;
 use crate::ids::FrameworkId;
+use crate::paths;
 use crate::recovered::RecoveredPath;
 use crate::state::Awaited;
 use crate::time::Time;
@@ -44,12 +45,7 @@ impl Agent {
     }
 
     pub(super) fn remove_due_paths(&mut self) {
-        let due = self.gc.due(self.now);
-        self.remove_paths(due);
-    }
-
-    fn remove_paths(&mut self, paths: Vec<String>) {
-        self.effects.extend(paths.into_iter().map(|path| Effect::RemovePath { path }));
+        self.effects.extend(self.gc.due(self.now).map(|path| Effect::RemovePath { path }));
     }
 
     pub(super) fn path_removed(&mut self, path: &str, result: Result<(), String>) {
@@ -70,8 +66,14 @@ impl Agent {
             .map(|f| f.id.clone())
             .collect();
         for framework in waiting {
+            // Its new checkpoint may have gone with the old directory.
+            let checkpoint = self.frameworks.get(&framework).is_some_and(|f| f.checkpoint());
+            if checkpoint && path == paths::framework(&self.meta_dir, &self.slave_id(), &framework) {
+                self.checkpoint_framework(&framework);
+            }
             self.no_longer_awaited(&framework, &awaited);
         }
+        self.remove_due_paths();
     }
 
     pub(super) fn disk_usage(&mut self, used: Option<f64>) {
@@ -83,7 +85,7 @@ impl Agent {
         self.max_allowed_age = max_allowed_age(self.config.gc_delay, self.config.gc_disk_headroom, used);
         let age = self.max_allowed_age;
         self.note(format!("Current disk usage {:.2}%. Max allowed age: {age}", 100.0 * used));
-        let due = self.gc.prune(self.now, self.config.gc_delay - age);
-        self.remove_paths(due);
+        self.gc.prune(self.now, self.config.gc_delay - age);
+        self.remove_due_paths();
     }
 }

@@ -77,6 +77,9 @@ impl Agent {
                 let (tasks, group) = executor.queued_with(task);
                 let message = if group { GROUP_KILLED } else { KILLED };
                 self.kill_undelivered(&framework, &executor.id, &tasks, message);
+                if let Some(idle) = self.executor(&framework, &executor.id).filter(|e| e.queued_tasks.is_empty()) {
+                    self.withdraw_launch(&idle);
+                }
             }
             ExecutorState::Running if executor.queued(task).is_some() => {
                 let (tasks, _) = executor.queued_with(task);

@@ -6,6 +6,7 @@ use proto::mesos::TaskState;
 use proto::mesos::task_status::Reason;
 use resources::Resources;
 
+use super::launch_turn::LONGEST_TURN;
 use super::{AfterPublishing, Agent, Continuation};
 use crate::effect::{Effect, Launch, Level, Write};
 use crate::event::Termination;
@@ -15,7 +16,7 @@ use crate::paths;
 use crate::state::{Executor, ExecutorState, Framework, PendingLaunch};
 use crate::timers::Timer;
 
-fn not_launched(message: String) -> Termination {
+pub(super) fn not_launched(message: String) -> Termination {
     Termination {
         state: Some(TaskState::TaskFailed as i32),
         reason: Some(Reason::ContainerLaunchFailed as i32),
@@ -66,6 +67,7 @@ impl Agent {
         let Some(launch) = self.prepared_launches.get(container) else { return };
         let resources = Resources::from_proto(&launch.config.resources);
         let then = AfterPublishing::Launch { framework: framework.clone(), executor: id.clone(), container: container.clone() };
+        self.timers.set(self.now + LONGEST_TURN, Timer::LaunchTurn(container.clone()));
         self.publish(container, &resources, then);
     }
 
@@ -108,7 +110,7 @@ impl Agent {
         self.timers.set(self.now + self.config.executor_registration_timeout, timer);
     }
 
-    /// The sandbox could not be made, so the executor never was.
+    /// The sandbox or the checkpoints could not be made, so the executor never was.
     pub(super) fn sandbox_failed(
         &mut self,
         id: &FrameworkId,
@@ -118,17 +120,21 @@ impl Agent {
         error: &str,
     ) {
         self.prepared_launches.remove(container);
+        self.end_turn(container);
         let Some(framework) = self.framework(id) else { return };
         let Some(failed) = framework.executors.get(executor).filter(|e| e.container == *container) else { return };
         let tasks: Vec<mesos::TaskInfo> = failed.queued_tasks.iter().map(|task| (**task).clone()).collect();
         if let Some(framework) = self.framework_mut(id) {
             framework.executors.remove(executor);
         }
+        self.homes.remove(failed);
+        self.collect_later(paths::executor(&self.config.work_dir, &failed.run.slave, id, executor), Vec::new());
         if failed.checkpoint {
             // What was checkpointed after the sandbox must not come back after a restart.
             let write = Write::Sentinel { run: failed.run.clone() };
             self.store(vec![write], Continuation::Written("executor sentinel"));
             self.touch_and_collect(paths::run(&self.meta_dir, &failed.run), Vec::new());
+            self.collect_later(paths::executor(&self.meta_dir, &failed.run.slave, id, executor), Vec::new());
         }
         let latest = paths::latest_run(&self.config.work_dir, &failed.run);
         let virtual_path = paths::virtual_sandbox(id, executor);

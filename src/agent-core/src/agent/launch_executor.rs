@@ -191,14 +191,14 @@ impl Agent {
         } else {
             Vector::new()
         };
-        let executor = Executor {
+        let mut executor = Executor {
             id: id.clone(),
             framework: framework.id.clone(),
             info: pending.executor.clone(),
-            container: container.clone(),
+            container,
             directory: paths::run(&self.config.work_dir, &run),
-            run: run.clone(),
-            user: user.clone(),
+            run,
+            user,
             checkpoint: framework.checkpoint(),
             generated_for_command_task: pending.generated,
             state: ExecutorState::Registering,
@@ -217,33 +217,14 @@ impl Agent {
             "Launching executor '{id}' of framework {} in work directory '{}'",
             framework.id, executor.directory
         ));
-        let sandbox = Continuation::SandboxMade {
-            framework: framework.id.clone(),
-            executor: id.clone(),
-            container: container.clone(),
-            launch_executor: pending.launch_executor,
-        };
-        self.store(vec![Write::Sandbox { run: run.clone(), user }], sandbox);
-        if executor.checkpoint {
-            let mut writes = vec![Write::Executor {
-                run: run.clone(),
-                info: Box::new((*executor.info).clone()),
-                generated_for_command_task: pending.generated,
-            }];
-            writes.extend(task_writes(&run, &pending.tasks));
-            let stored = Continuation::ExecutorStored {
-                framework: framework.id.clone(),
-                executor: id.clone(),
-                container: container.clone(),
-            };
-            self.store(writes, stored);
-        }
-        self.attach_sandbox(&executor);
         let launch = self.prepare_launch(framework, &executor, pending);
-        self.prepared_launches.insert(container, launch);
+        // Nothing of it is written before its turn.
+        executor.checkpoint = false;
+        self.homes.add(&executor);
         if let Some(framework) = self.framework_mut(&framework.id) {
             framework.executors.insert(id.clone(), Arc::new(executor));
         }
+        self.wait_for_turn(launch, pending.launch_executor);
     }
 
     pub(super) fn attach_sandbox(&mut self, executor: &Executor) {
@@ -275,7 +256,8 @@ impl Agent {
                 self.enqueue(id, executor, pending);
                 if executor.checkpoint {
                     let writes = task_writes(&executor.run, &pending.tasks);
-                    self.store(writes, Continuation::Written("tasks"));
+                    let tasks = pending.tasks.iter().map(|task| TaskId::from(&task.task_id)).collect();
+                    self.store(writes, Continuation::TasksStored { container: executor.container.clone(), tasks });
                 }
             }
             ExecutorState::Running => {
@@ -297,6 +279,7 @@ impl Agent {
     fn enqueue(&mut self, framework: &FrameworkId, executor: &Executor, pending: &PendingLaunch) {
         let what = describe(&pending.tasks, pending.group);
         self.note(format!("Queued {what} for executor {executor}"));
+        pending.tasks.iter().for_each(|task| self.homes.add_task(executor, TaskId::from(&task.task_id)));
         let Some(executor) = self.executor_mut(framework, &executor.id) else { return };
         for task in &pending.tasks {
             executor.queued_tasks.retain(|queued| queued.task_id != task.task_id);
@@ -307,6 +290,15 @@ impl Agent {
         }
     }
 
+    /// Queued tasks could not be checkpointed. They do not run; the executor's other tasks go on.
+    pub(super) fn tasks_not_stored(&mut self, container: &ContainerId, tasks: &[TaskId], error: &str) {
+        let Some(executor) = self.executor_of_container(container) else { return };
+        let Some(framework) = self.framework(&executor.framework) else { return };
+        let tasks: Vec<mesos::TaskInfo> = tasks.iter().filter_map(|task| executor.queued(task)).map(|task| (**task).clone()).collect();
+        let message = format!("Failed to checkpoint task: {error}");
+        self.drop_tasks(&framework.id, &framework.info, &tasks, Some(&executor.id), Reason::ContainerLaunchFailed, &message);
+    }
+
     /// What the executor's container may use at most.
     pub(super) fn limits_of(&self, executor: &Executor) -> BTreeMap<String, mesos::value::Scalar> {
         let queued = executor.queued_tasks.iter().map(|task| Share::from(&**task));
@@ -315,10 +307,10 @@ impl Agent {
     }
 }
 
-fn task_writes(run: &RunPath, tasks: &[mesos::TaskInfo]) -> Vec<Write> {
+pub(super) fn task_writes<'a>(run: &RunPath, tasks: impl IntoIterator<Item = &'a mesos::TaskInfo>) -> Vec<Write> {
     let task = |task: &mesos::TaskInfo| Write::Task {
         run: run.clone(),
         task: Box::new(create_task(task, TaskState::TaskStaging, &run.framework)),
     };
-    tasks.iter().map(task).collect()
+    tasks.into_iter().map(task).collect()
 }

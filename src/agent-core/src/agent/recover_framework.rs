@@ -102,7 +102,14 @@ impl Agent {
             pending_statuses: OrdMap::new(),
             info: Arc::new(info),
         };
-        for task in run.tasks {
+        for mut task in run.tasks {
+            if !run.completed && (task.info.is_none() || (task.gaps && task.records.is_empty())) {
+                match &mut task.info {
+                    // Its executor has spoken of it, and ends with it. One that is still staging would be given up.
+                    Some(info) if generated => info.state = mesos::TaskState::TaskRunning as i32,
+                    _ => self.forgotten_tasks.push((path.container.clone(), task.id.clone())),
+                }
+            }
             if !run.completed && !task.records.is_empty() {
                 self.updates.recover(path.clone(), &task.id, &task.records);
             }
@@ -115,8 +122,10 @@ impl Agent {
         }
         self.attach_sandbox(&executor);
         if run.completed {
-            self.recover_completed(executor);
-        } else if let Some(framework) = self.framework_mut(&path.framework) {
+            return self.recover_completed(executor);
+        }
+        self.homes.add(&executor);
+        if let Some(framework) = self.framework_mut(&path.framework) {
             framework.executors.insert(executor.id.clone(), Arc::new(executor));
         }
     }

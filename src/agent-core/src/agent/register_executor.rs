@@ -69,6 +69,7 @@ impl Agent {
 
     /// Sends all that is queued, once the writes are done.
     pub(super) fn deliver_queued(&mut self, executor: &Executor, writes: Vec<Write>) {
+        self.end_turn(&executor.container);
         let grouped = |task: &mesos::TaskInfo| {
             executor.queued_groups.iter().any(|group| group.tasks.iter().any(|t| t.task_id == task.task_id))
         };

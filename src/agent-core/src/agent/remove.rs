@@ -12,6 +12,7 @@ impl Agent {
     pub(super) fn remove_executor(&mut self, framework_id: &FrameworkId, id: &ExecutorId) {
         let Some(executor) = self.executor(framework_id, id) else { return };
         self.note(format!("Cleaning up executor {executor}"));
+        self.homes.remove(&executor);
         if let Connection::Http(Some(stream)) = executor.connection {
             self.effects.push(Effect::StreamClose { stream });
         }

@@ -8,6 +8,7 @@ use proto::mesos::TaskState;
 use proto::mesos::internal::{ExecutorReregisteredMessage, ReconnectExecutorMessage, ReregisterExecutorMessage};
 use proto::mesos::task_status::Reason;
 
+use super::send::ToExecutor;
 use super::{Agent, Continuation, UpdateSource};
 use crate::effect::Effect;
 use crate::ids::{ExecutorId, FrameworkId, Pid, TaskId};
@@ -137,6 +138,14 @@ impl Agent {
             if let Some(executor) = self.executor_mut(&executor.framework, &executor.id) {
                 executor.state = ExecutorState::Terminating;
                 executor.pending_termination = Some(Arc::new(termination));
+            }
+        }
+        // Their frameworks will be told that they are lost, so they must not run on.
+        for (container, task) in std::mem::take(&mut self.forgotten_tasks) {
+            let executor = self.executor_of_container(&container).filter(|e| e.state == ExecutorState::Running);
+            if let Some(executor) = executor.filter(|e| !e.launched_tasks.contains_key(&task)) {
+                self.warn(format!("Killing task {task} of executor {executor} because its checkpoint is lost"));
+                self.send_to_executor(&executor, ToExecutor::Kill { task, policy: None });
             }
         }
         if let Some(config) = self.drain_config.clone() {

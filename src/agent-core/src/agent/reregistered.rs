@@ -76,8 +76,7 @@ impl Agent {
 
     /// Whether any executor has this task, or it is pending.
     pub(super) fn has_task(&self, framework: &FrameworkId, task: &TaskId) -> bool {
-        self.has_pending(framework, task)
-            || self.frameworks.get(framework).is_some_and(|f| f.executors.values().any(|e| e.has_task(task)))
+        self.has_pending(framework, task) || self.homes.of_task(framework, task).is_some()
     }
 
     /// Whether this task is pending.

@@ -1,7 +1,7 @@
 //! Tasks arrive from the master (upstream: `Slave::runTask`, `runTaskGroup`, `run`, `_run`).
 //!
-//! They wait as *pending* only while an old directory of the same framework or executor is being removed; then
-//! [`super::launch_executor`] takes them on.
+//! They wait as *pending* only while an old directory of the same framework or executor is being removed, or their
+//! reservations are being stored; then [`super::launch_executor`] takes them on.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use proto::mesos;
 use proto::mesos::TaskState;
 use proto::mesos::internal::{ResourceVersionUuid, RunTaskGroupMessage, RunTaskMessage};
 use proto::mesos::task_status::Reason;
-use resources::upgrade_resources;
+use resources::{Resources, needs_checkpointing, upgrade_resources};
 
 use super::registered::is_path_component;
 use super::{Agent, Continuation};
@@ -36,6 +36,11 @@ struct Assignment {
 }
 
 impl Assignment {
+    fn uses_checkpointed_resources(&self) -> bool {
+        let mut lists = self.tasks.iter().map(|task| &task.resources).chain([&self.executor.resources]);
+        lists.any(|list| !Resources::from_proto(list).filter(needs_checkpointing).is_empty())
+    }
+
     /// For log lines.
     fn describe(&self) -> String {
         describe(&self.tasks, self.group)
@@ -168,6 +173,7 @@ impl Agent {
             }
         }
         awaited.extend(acknowledgements);
+        awaited.extend(self.storing_resources.filter(|_| assignment.uses_checkpointed_resources()).map(Awaited::Resources));
         let pending = Arc::new(PendingLaunch {
             executor: Arc::new(assignment.executor),
             generated: assignment.generated,
@@ -219,13 +225,13 @@ impl Agent {
 
     /// Makes the framework if it is new; returns the directories whose removal must be awaited.
     fn ensure_framework(&mut self, id: &FrameworkId, assignment: &Assignment) -> Vec<Awaited> {
-        if self.frameworks.contains_key(id) {
-            return Vec::new();
-        }
         let slave = self.slave_id();
         let mut awaited = Vec::new();
         for root in [self.config.work_dir.clone(), self.meta_dir.clone()] {
             awaited.extend(self.unschedule(paths::framework(&root, &slave, id)).map(Awaited::Removal));
+        }
+        if self.frameworks.contains_key(id) {
+            return awaited;
         }
         let info = Arc::new(assignment.framework.clone());
         let mut framework = Framework::new(id.clone(), info, assignment.pid.clone());
@@ -274,7 +280,7 @@ impl Agent {
         let same_executor = framework.executors.get(&ExecutorId::from(&assignment.executor.executor_id));
         let same_tasks = assignment.tasks.iter().filter_map(|task| {
             let task = TaskId::from(&task.task_id);
-            framework.executors.values().any(|e| e.terminated_tasks.contains_key(&task)).then_some(task)
+            self.executor_of_task(id, &task).is_some_and(|e| e.terminated_tasks.contains_key(&task)).then_some(task)
         });
         let ended = same_executor.into_iter().flat_map(|executor| executor.terminated_tasks.keys().cloned());
         let mut tasks: Vec<TaskId> = same_tasks.chain(ended).collect();

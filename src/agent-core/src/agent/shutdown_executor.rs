@@ -66,6 +66,9 @@ impl Agent {
             ExecutorState::Terminating | ExecutorState::Terminated => return,
         }
         self.note(format!("Shutting down executor {executor}"));
+        if self.withdraw_launch(&executor) {
+            return;
+        }
         if let Some(executor) = self.executor_mut(framework, id) {
             executor.state = ExecutorState::Terminating;
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, Vector};
 use proto::mesos;
 
-use crate::ids::{ExecutorId, FrameworkId, Pid, TaskId};
+use crate::ids::{ExecutorId, FrameworkId, Pid, TaskId, Ticket};
 use crate::state::Executor;
 
 /// Where a framework is in its life on this agent.
@@ -24,6 +24,8 @@ pub enum Awaited {
     Removal(String),
     /// The acknowledgement of this task's update is being stored; it frees the task's id, or its executor's.
     Acknowledgement(TaskId),
+    /// The write that makes their reservations durable and their volumes exist.
+    Resources(Ticket),
 }
 
 /// Tasks that have arrived and wait for something before they meet their executor: an old directory of the same

@@ -71,7 +71,7 @@ impl Script {
         Ok(())
     }
 
-    /// `agent [recover=cleanup] [policy=additive] [hostname=h] [settle=20ms] [resource-provider]`
+    /// `agent [recover=cleanup] [policy=additive] [hostname=h] [settle=20ms] [launches=1] [resource-provider]`
     fn agent(&mut self, line: &Line<'_>) -> Result<(), String> {
         let mut config: Config = world::config();
         if line.option("recover") == Some("cleanup") {
@@ -88,6 +88,9 @@ impl Script {
         }
         if let Some(time) = line.option("settle") {
             config.time_to_settle = Duration::parse(time).map_err(|error| error.to_string())?;
+        }
+        if let Some(most) = line.option("launches") {
+            config.max_concurrent_launches = most.parse().map_err(|_| "no number")?;
         }
         if line.has("credential") {
             config.authentication = Some(agent_core::config::Authentication {

@@ -112,6 +112,7 @@ impl Script {
             "hold-stores" => world.hold_stores = true,
             "release-stores" => world.release_stores(),
             "hold-removals" => world.hold_removals = true,
+            "finish-removal" => world.finish_removal(),
             "release-removals" => world.release_removals(),
             "disk-used" => world.disk_used = line.word(1)?.parse().map_err(|_| "no number")?,
             "usr1" => world.event(signal()),

@@ -34,7 +34,7 @@ pub struct World {
     pub held: Vec<Ticket>,
     /// While set, launches fail with this text.
     pub fail_launches: Option<String>,
-    /// While set, sandboxes cannot be made.
+    /// While set, sandboxes and checkpoints of launches cannot be made.
     pub fail_sandboxes: Option<String>,
     /// While set, changes of containers' resources fail.
     pub fail_updates: Option<String>,
@@ -141,14 +141,15 @@ impl World {
 
     pub fn advance(&mut self, span: Duration) {
         let end = self.now + span;
+        let mut before = self.now;
         while let Some(at) = self.agent.next_timeout().filter(|at| *at <= end) {
-            let before = self.now;
-            self.now = at.max(before);
+            self.now = at.max(self.now);
             let line = format!("at +{}", self.now.since(before));
             let mark = self.trace.len();
             self.event(Event::Timeout);
             if self.trace.len() > mark {
                 self.trace.insert(mark, line);
+                before = self.now;
             }
         }
         self.now = end;
@@ -185,6 +186,10 @@ impl World {
 
     pub fn release_removals(&mut self) {
         self.hold_removals = false;
+        self.finish_removal();
+    }
+
+    pub fn finish_removal(&mut self) {
         for path in std::mem::take(&mut self.held_removals) {
             self.event(Event::PathRemoved { path, result: Ok(()) });
         }
@@ -231,7 +236,7 @@ impl World {
                 Vec::new()
             }
             Effect::Store { ticket, writes } => {
-                let sandbox = writes.iter().any(|w| matches!(w, agent_core::effect::Write::Sandbox { .. }));
+                let sandbox = writes.iter().any(|w| w.belongs_to_launch());
                 if let (true, Some(error)) = (sandbox, &self.fail_sandboxes) {
                     return vec![Event::Stored { ticket, result: Err(error.clone()) }];
                 }

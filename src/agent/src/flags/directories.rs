@@ -13,8 +13,8 @@ stout::flags! {
         /// for instance `/var/run/mesos`.
         runtime_dir: String = host.runtime_dir(), Implemented;
         /// The directory of the helper programs: containerizer, fetcher,
-        /// executors.
-        launcher_dir: String = "/usr/libexec/mesos", Implemented;
+        /// executors. Where the default does not exist, that of this program.
+        launcher_dir: String = crate::launcher_dir::DEFAULT, Implemented;
         /// What is put in front of relative URIs of executors.
         frameworks_home: String = "", Implemented;
         /// Where Hadoop is installed, to fetch from HDFS. When not given,

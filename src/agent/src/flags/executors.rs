@@ -14,8 +14,12 @@ stout::flags! {
         /// of the one of this agent. For instance
         ///   {"PATH": "/bin:/usr/bin"}
         executor_environment_variables: Option<JsonObject>, Implemented, check only_strings;
-        /// How long a new executor has to register before its container is
-        /// destroyed.
+        /// How many executors are started at a time; the others wait in
+        /// TASK_STAGING. Those that need URIs or an image are counted apart. Four
+        /// for each core when not given, and at least 16.
+        max_concurrent_launches: Option<usize>, Implemented, check at_least_one;
+        /// How long a new executor has to register, from its turn to start, before
+        /// its container is destroyed.
         executor_registration_timeout: Duration = Duration::from_mins(1), Implemented;
         /// How long executors have to come back after a restart of the agent, at
         /// most 15secs. The agent registers with the master after that.
@@ -54,8 +58,9 @@ stout::flags! {
         /// or resources, attributes and the domain may have grown (`additive`).
         /// The master may still refuse other changes, as of the port.
         reconfiguration_policy: String = "equal", Implemented;
-        /// Whether anything that cannot be recovered is fatal. Otherwise what can
-        /// be is recovered.
+        /// Whether a checkpoint that cannot be opened is fatal, and the loss of all
+        /// reservations while no task runs. Other damage is logged and costs only
+        /// what stood in the file.
         strict: bool = true, Implemented;
         /// How many completed executors of a framework are remembered.
         max_completed_executors_per_framework: usize = 150usize, Implemented;
@@ -69,6 +74,10 @@ fn only_strings(variables: &Option<JsonObject>) -> Result<(), String> {
         }
         _ => Ok(()),
     }
+}
+
+fn at_least_one(most: &Option<usize>) -> Result<(), String> {
+    if *most == Some(0) { Err("Expected `--max_concurrent_launches` to be at least 1".to_owned()) } else { Ok(()) }
 }
 
 fn short_reregistration_timeout(timeout: &Duration) -> Result<(), String> {

@@ -1,6 +1,12 @@
 use super::*;
 use std::process::Command;
 
+pub(crate) fn recover(work_dir: &str, strict: bool) -> Result<RecoveredState, String> {
+    let mut config = Config::new(agent_core::ids::Pid::new(""), mesos::SlaveInfo::default(), work_dir, [0; 32]);
+    config.strict = strict;
+    super::recover(&config, &Path::new(work_dir).join("run"))
+}
+
 /// The directory with recorded facts; `None`, loudly, if it is not there.
 fn captures() -> Option<PathBuf> {
     let default = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compat-tests");
@@ -20,8 +26,6 @@ fn unpack(archive: &str, name: &str) -> Option<PathBuf> {
     let status = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(&root).status().unwrap();
     assert!(status.success());
     let work_dir = root.join("var/lib/mesos/agent1");
-    // The links are absolute paths of the machine that was recorded.
-    relink(&work_dir, &work_dir);
     let _ = std::os::unix::fs::symlink(
         work_dir.join("meta/slaves/2a9d1093-e032-4850-beac-9166cd9884e9-S0"),
         work_dir.join("meta/slaves/latest"),
@@ -29,21 +33,6 @@ fn unpack(archive: &str, name: &str) -> Option<PathBuf> {
     // Recorded before another boot.
     std::fs::write(work_dir.join("meta/boot_id"), storage::boot_id().unwrap()).unwrap();
     Some(work_dir)
-}
-
-fn relink(directory: &Path, work_dir: &Path) {
-    for entry in std::fs::read_dir(directory).unwrap().flatten() {
-        let (path, kind) = (entry.path(), entry.file_type().unwrap());
-        if kind.is_symlink() {
-            let target = std::fs::read_link(&path).unwrap();
-            if let Ok(below) = target.strip_prefix("/var/lib/mesos/agent1") {
-                std::fs::remove_file(&path).unwrap();
-                std::os::unix::fs::symlink(work_dir.join(below), &path).unwrap();
-            }
-        } else if kind.is_dir() {
-            relink(&path, work_dir);
-        }
-    }
 }
 
 fn check(archive: &str, name: &str) {

@@ -48,7 +48,7 @@ impl Shell {
             Effect::UpdateResources { ticket, container, resources, limits } => {
                 let containerizer = self.containerizer.clone();
                 self.elsewhere(move || {
-                    let result = containerizer.update(container.as_str(), resources, limits);
+                    let result = libprocess::descriptors::patiently(|| containerizer.update(container.as_str(), resources.clone(), limits.clone()));
                     Event::ResourcesUpdated { ticket, result }
                 });
             }
@@ -61,10 +61,14 @@ impl Shell {
                 let files = self.files.clone();
                 self.storage.then(move || files.detach(&virtual_path));
             }
-            Effect::InspectPath { path } => self.elsewhere(move || {
-                let modified = recovery::modified(path.as_ref());
-                Event::PathInspected { path, modified }
-            }),
+            Effect::InspectPath { path } => {
+                // Thousands come at once after a restart: not a thread for each.
+                let answered = self.answered.clone();
+                self.storage.then(move || {
+                    let modified = recovery::modified(path.as_ref());
+                    let _ = answered.send(Event::PathInspected { path, modified });
+                });
+            }
             Effect::RemovePath { path } => self.remove_path(path),
             Effect::QueryDiskUsage => {
                 let work_dir = PathBuf::from(&self.work_dir);

@@ -10,12 +10,14 @@ use proto::mesos::resource_provider::registry::Registry;
 /// The name of the one variable.
 const NAME: &str = "RESOURCE_PROVIDER_REGISTRAR";
 
-fn directory(slave: &Path) -> PathBuf {
+/// The database of the agent whose checkpoints are in `slave`.
+pub fn directory(slave: &Path) -> PathBuf {
     slave.join("resource_provider_registry")
 }
 
 /// Replaces the registry of the agent whose checkpoints are in `slave`.
 pub fn write(slave: &Path, registry: &Registry) -> Result<(), String> {
+    super::save_synced(&super::copy_of(directory(slave)), registry)?;
     state_store::state::store(&directory(slave), NAME, registry.encode_to_vec().into()).map_err(|error| error.to_string())
 }
 

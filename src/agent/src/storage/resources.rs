@@ -10,19 +10,25 @@ use containerizer::{checkpoint, volume_path};
 use proto::mesos::internal::slave::ResourceState;
 use proto::mesos::{Operation, Resource};
 
-struct Files {
-    target: PathBuf,
-    state: PathBuf,
-    old_target: PathBuf,
-    old_state: PathBuf,
+use super::{copy_of, save_synced, sync_names};
+
+/// Where they are kept. The old files are for agents before 1.7, and have no operations.
+pub struct Files {
+    pub target: PathBuf,
+    pub state: PathBuf,
+    /// Of `state`, in another directory.
+    pub copy: PathBuf,
+    pub old_target: PathBuf,
+    pub old_state: PathBuf,
 }
 
 impl Files {
-    fn new(meta: &Path) -> Self {
+    pub fn new(meta: &Path) -> Self {
         let directory = meta.join("resources");
         Self {
             target: directory.join("resources_and_operations.target"),
             state: directory.join("resources_and_operations.state"),
+            copy: copy_of(&directory),
             old_target: directory.join("resources.target"),
             old_state: directory.join("resources.info"),
         }
@@ -37,13 +43,34 @@ fn failed(what: &str, error: &std::io::Error) -> String {
 pub fn write(work_dir: &Path, meta: &Path, resources: &[Resource], operations: &[Operation]) -> Result<(), String> {
     let files = Files::new(meta);
     let state = ResourceState { operations: operations.to_vec(), resources: resources.to_vec() };
-    let before = current(&files)?.resources;
-    checkpoint::write_message(&files.target, &state).map_err(|error| failed("checkpoint resource target", &error))?;
-    let mut old = resources.to_vec();
+    // If neither can be read no volume is removed.
+    let before = [&files.state, &files.copy].into_iter().map(|path| checkpoint::read_sound::<ResourceState>(path));
+    let mut known = Vec::new();
+    for read in before {
+        match read {
+            Ok(state) => {
+                known = state.unwrap_or_default().resources;
+                break;
+            }
+            Err(checkpoint::ReadError::Io(error)) => return Err(failed("read checkpointed resources", &error)),
+            Err(_) => {}
+        }
+    }
+    resources::upgrade_resources(&mut known);
+    change(work_dir, &files, &known, &state)
+}
+
+/// Makes files and volumes what `state` says. May be repeated after a failure at any step.
+pub fn change(work_dir: &Path, files: &Files, before: &[Resource], state: &ResourceState) -> Result<(), String> {
+    save_synced(&files.target, state)?;
+    let mut old = state.resources.clone();
     super::downgrade(&mut old);
-    checkpoint::write_messages(&files.old_target, &old).map_err(|error| failed("checkpoint resources target", &error))?;
-    sync_volumes(work_dir, &before, resources)?;
-    commit(&files)
+    let old: Vec<u8> = old.iter().flat_map(checkpoint::record).collect();
+    checkpoint::write_synced(&files.old_target, &old).map_err(|error| failed("checkpoint resources target", &error))?;
+    sync_volumes(work_dir, before, &state.resources)?;
+    save_synced(&files.copy, state)?;
+    commit(files)?;
+    sync_names(&files.state, work_dir)
 }
 
 fn commit(files: &Files) -> Result<(), String> {
@@ -59,41 +86,6 @@ fn commit(files: &Files) -> Result<(), String> {
     Ok(())
 }
 
-fn current(files: &Files) -> Result<ResourceState, String> {
-    let error = |path: &Path, error: checkpoint::ReadError| format!("Failed to read resources from '{}': {error}", path.display());
-    let mut state = match checkpoint::read_message::<ResourceState>(&files.state).map_err(|e| error(&files.state, e))? {
-        Some(state) => state,
-        // Agents before 1.7.
-        None => match checkpoint::read_messages::<Resource>(&files.old_state).map_err(|e| error(&files.old_state, e))? {
-            Some((resources, _, _)) => ResourceState { operations: Vec::new(), resources },
-            None => ResourceState::default(),
-        },
-    };
-    resources::upgrade_resources(&mut state.resources);
-    Ok(state)
-}
-
-/// Finishes what a crash interrupted.
-pub fn commit_pending(work_dir: &Path, meta: &Path) -> Result<(), String> {
-    let files = Files::new(meta);
-    let target = checkpoint::read_message::<ResourceState>(&files.target)
-        .map_err(|error| format!("Failed to read resources target: {error}"))?;
-    if let Some(mut target) = target {
-        resources::upgrade_resources(&mut target.resources);
-        sync_volumes(work_dir, &current(&files)?.resources, &target.resources)?;
-        return commit(&files);
-    }
-    if files.old_target.exists() && !files.state.exists() {
-        return commit(&files);
-    }
-    Ok(())
-}
-
-/// The checkpointed resources.
-pub fn read(meta: &Path) -> Result<ResourceState, String> {
-    current(&Files::new(meta))
-}
-
 fn volumes<'a>(work_dir: &'a Path, resources: &'a [Resource]) -> impl Iterator<Item = (PathBuf, &'a Resource)> {
     let persistent = |resource: &&Resource| resource.disk.as_ref().is_some_and(|disk| disk.persistence.is_some());
     resources.iter().filter(persistent).filter_map(move |volume| Some((volume_path(work_dir, volume)?, volume)))
@@ -106,9 +98,10 @@ fn is_mount(volume: &Resource) -> bool {
 }
 
 fn sync_volumes(work_dir: &Path, before: &[Resource], now: &[Resource]) -> Result<(), String> {
-    for (path, _) in volumes(work_dir, now) {
+    for (path, _) in volumes(work_dir, now).filter(|(path, _)| !path.is_dir()) {
         std::fs::create_dir_all(&path)
             .map_err(|error| failed(&format!("create the persistent volume at '{}'", path.display()), &error))?;
+        sync_names(&path, work_dir)?;
     }
     let kept: Vec<PathBuf> = volumes(work_dir, now).map(|(path, _)| path).collect();
     for (path, volume) in volumes(work_dir, before).filter(|(path, _)| !kept.contains(path)) {

@@ -1,4 +1,5 @@
 use super::*;
+use crate::recovery::tests::recover;
 use agent_core::ids::{ContainerId, ExecutorId, FrameworkId, Pid, SlaveId, TaskId, Uuid};
 use proto::mesos::internal::StatusUpdateRecord;
 use std::os::unix::fs::PermissionsExt;
@@ -10,13 +11,20 @@ fn writer(name: &str) -> Writer {
     Writer { meta: paths::meta(&work_dir), work_dir }
 }
 
-fn a_run() -> RunPath {
+pub(super) fn a_run() -> RunPath {
     RunPath {
         slave: SlaveId::new("S0"),
         framework: FrameworkId::new("F"),
         executor: ExecutorId::new("E"),
         container: ContainerId::new("C"),
     }
+}
+
+fn an_update() -> StatusUpdateRecord {
+    let status = mesos::TaskStatus { task_id: TaskId::new("T").to_proto(), ..Default::default() };
+    let (framework_id, uuid) = (a_run().framework.to_proto(), Some(Uuid([7; 16]).to_bytes()));
+    let update = mesos::internal::StatusUpdate { framework_id, status, uuid, ..Default::default() };
+    StatusUpdateRecord { uuid: None, r#type: 0, update: Some(update) }
 }
 
 // upstream: SlaveRecoveryTest.RecoverSlaveState (what is written is what is read)
@@ -35,7 +43,7 @@ fn what_is_written_is_recovered() {
         ..Default::default()
     };
     let executor = mesos::ExecutorInfo { executor_id: ExecutorId::new("E").to_proto(), ..Default::default() };
-    let record = StatusUpdateRecord { uuid: Some(Uuid([7; 16]).to_bytes()), r#type: 1, update: None };
+    let record = an_update();
     let append = || Write::AppendUpdate { run: run.clone(), task: TaskId::new("T"), record: Box::new(record.clone()) };
     let framework_info = mesos::FrameworkInfo { user: "u".to_owned(), name: "n".to_owned(), ..Default::default() };
     let writes = [
@@ -57,7 +65,7 @@ fn what_is_written_is_recovered() {
     }
     let sandbox = std::fs::metadata(paths::latest_run(&writer.work_dir, &run)).unwrap();
     assert_eq!(sandbox.permissions().mode() & 0o777, 0o750);
-    let state = crate::recovery::recover(&writer.work_dir, true).unwrap();
+    let state = recover(&writer.work_dir, true).unwrap();
     let slave = state.slave.unwrap();
     assert_eq!((slave.info.hostname.as_str(), state.rebooted), ("h", false));
     let framework = &slave.frameworks[0];
@@ -90,7 +98,7 @@ fn a_sandbox_for_nobody_that_is_known_is_refused_with_upstreams_text() {
 fn half_a_record_at_the_end_is_cut_off_and_what_follows_is_read() {
     let writer = writer("torn");
     let run = a_run();
-    let record = StatusUpdateRecord { uuid: Some(Uuid([7; 16]).to_bytes()), r#type: 1, update: None };
+    let record = an_update();
     let append = Write::AppendUpdate { run: run.clone(), task: TaskId::new("T"), record: Box::new(record) };
     let info = mesos::SlaveInfo { hostname: "h".to_owned(), ..Default::default() };
     writer.write(&Write::SlaveInfo { slave: SlaveId::new("S0"), info: Box::new(info) }).unwrap();
@@ -100,9 +108,9 @@ fn half_a_record_at_the_end_is_cut_off_and_what_follows_is_read() {
     let records = |state: agent_core::recovered::RecoveredState| {
         state.slave.unwrap().frameworks[0].executors[0].runs[0].tasks[0].records.len()
     };
-    assert_eq!(records(crate::recovery::recover(&writer.work_dir, true).unwrap()), 1);
+    assert_eq!(records(recover(&writer.work_dir, true).unwrap()), 1);
     writer.write(&append).unwrap();
-    assert_eq!(records(crate::recovery::recover(&writer.work_dir, true).unwrap()), 2);
+    assert_eq!(records(recover(&writer.work_dir, true).unwrap()), 2);
     std::fs::remove_dir_all(&writer.work_dir).unwrap();
 }
 
@@ -137,13 +145,13 @@ fn volumes_follow_the_checkpointed_resources_even_over_a_crash() {
     assert!(exists("a") && exists("b"));
     store(&["b"]);
     assert!(!exists("a") && exists("b"));
-    assert_eq!(read_resources(meta).unwrap().resources.len(), 1);
+    assert_eq!(recover(&writer.work_dir, true).unwrap().resources.len(), 1);
     // A crash right after the target was written.
     let target = proto::mesos::internal::slave::ResourceState { resources: vec![volume("c")], ..Default::default() };
     checkpoint::write_message(&meta.join("resources/resources_and_operations.target"), &target).unwrap();
-    commit_pending(root, meta).unwrap();
+    recover(&writer.work_dir, true).unwrap();
     assert!(!exists("b") && exists("c"));
-    assert_eq!(read_resources(meta).unwrap().resources, [volume("c")]);
+    assert_eq!(recover(&writer.work_dir, true).unwrap().resources, [volume("c")]);
     std::fs::remove_dir_all(root).unwrap();
 }
 
@@ -154,11 +162,11 @@ async fn whoever_waits_finds_all_that_was_ordered() {
     let storage = Storage::start(&writer.work_dir, answered).unwrap();
     let (go_on, held) = mpsc::channel();
     storage.then(move || { let _ = held.recv(); });
-    storage.store(Ticket(1), vec![Write::Sentinel { run: a_run() }]);
-    let sentinel = writer.run(&a_run(), "executor.sentinel");
-    assert!(!Path::new(&sentinel).exists());
+    storage.store(Ticket(1), vec![Write::HttpMarker { run: a_run() }]);
+    let marker = writer.run(&a_run(), "http.marker");
+    assert!(!Path::new(&marker).exists());
     go_on.send(()).unwrap();
     storage.finished().await;
-    assert!(Path::new(&sentinel).exists());
+    assert!(Path::new(&marker).exists());
     std::fs::remove_dir_all(&writer.work_dir).unwrap();
 }

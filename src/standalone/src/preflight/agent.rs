@@ -3,22 +3,18 @@
 use std::path::Path;
 
 use agent::flags::AgentFlags;
-use agent::{program, recovery, settings};
+use agent::{launcher_dir, program, recovery, settings};
 use agent_core::recovered::RecoveredState;
 use agent_core::{Agent, Effect, Event, Time};
 use libprocess::{Address, Config, Node};
 
 use super::{Report, flags, peers};
 
-/// What tasks are started with.
-const HELPERS: [&str; 5] =
-    ["mesos-containerizer", "mesos-executor", "mesos-default-executor", "mesos-fetcher", "mesos-io-switchboard"];
-
 /// Checks the flags `argv`, and what they point at.
 pub async fn check(argv: Vec<String>, report: &mut Report) {
     let Some(flags) = flags::tell(AgentFlags::examine(&argv, &flags::environment()), report) else { return };
-    let launcher_dir = Path::new(&flags.directories.launcher_dir);
-    let missing: Vec<&str> = HELPERS.into_iter().filter(|name| !launcher_dir.join(name).exists()).collect();
+    let launcher_dir = launcher_dir::find(&flags);
+    let missing = launcher_dir::missing(&launcher_dir);
     match missing.as_slice() {
         [] => report.fine(format!("the executors and helpers are in {}", launcher_dir.display())),
         _ => report.problem(format!("{} has no {} (see --launcher_dir)", launcher_dir.display(), missing.join(", "))),
@@ -41,7 +37,7 @@ pub async fn check(argv: Vec<String>, report: &mut Report) {
     if !Path::new(work_dir).join("meta").exists() {
         return report.fine(format!("{work_dir} holds no agent: this will be a new one"));
     }
-    match recovery::inspect(work_dir) {
+    match recovery::inspect(work_dir, &flags.directories.runtime_dir) {
         Ok(found) => check_recovery(&flags, address, found, report),
         Err(text) => report.problem(format!("what the agent left in {work_dir} cannot be read: {text}")),
     }
@@ -67,6 +63,9 @@ fn check_recovery(flags: &AgentFlags, address: Address, found: RecoveredState, r
             agent.id,
             agent.frameworks.len()
         ));
+    }
+    if found.errors > 0 {
+        report.warn(format!("{} checkpoints in {work_dir} are damaged: the agent names them when it starts", found.errors));
     }
     if found.rebooted {
         report.warn("the machine was started anew since: no task can be running");

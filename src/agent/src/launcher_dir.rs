@@ -1,0 +1,60 @@
+//! Where the programs are that tasks are started with, and whether they are there.
+
+use std::path::{Path, PathBuf};
+
+use crate::flags::AgentFlags;
+
+/// Where packages put them.
+pub const DEFAULT: &str = "/usr/libexec/mesos";
+
+const PROGRAMS: [&str; 5] = [
+    "mesos-containerizer",
+    "mesos-executor",
+    "mesos-default-executor",
+    "mesos-fetcher",
+    "mesos-io-switchboard",
+];
+
+/// `--launcher_dir` as an absolute path. Without a package the default is the directory of this program.
+pub fn find(flags: &AgentFlags) -> PathBuf {
+    let given = Path::new(&flags.directories.launcher_dir);
+    let beside = std::env::current_exe()
+        .ok()
+        .and_then(|program| Some(program.parent()?.to_owned()));
+    match beside {
+        Some(beside)
+            if given == Path::new(DEFAULT) && !given.exists() && missing(&beside).is_empty() =>
+        {
+            beside
+        }
+        _ => std::path::absolute(given).unwrap_or_else(|_| given.to_owned()),
+    }
+}
+
+/// The programs that a directory lacks.
+pub fn missing(directory: &Path) -> Vec<&'static str> {
+    PROGRAMS
+        .into_iter()
+        .filter(|name| !directory.join(name).exists())
+        .collect()
+}
+
+/// Refuses an agent that could only fail tasks, unless it has some to look after.
+pub(crate) fn check(directory: &Path, tasks_run: bool) -> Result<(), String> {
+    let missing = missing(directory);
+    let text = format!(
+        "'{}' has no {} (see --launcher_dir)",
+        directory.display(),
+        missing.join(", ")
+    );
+    if missing.len() == PROGRAMS.len()
+        && !directory.join("mesos-docker-executor").exists()
+        && !tasks_run
+    {
+        return Err(format!("No task could be started: {text}"));
+    }
+    if !missing.is_empty() {
+        tracing::warn!("{text}: launches that need them will fail");
+    }
+    Ok(())
+}
