@@ -29,18 +29,19 @@ const LAST_CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Runs the program; gives its exit status.
 pub fn main() -> i32 {
     let arguments: Vec<String> = std::env::args_os().map(|text| text.to_string_lossy().into_owned()).collect();
-    let read_file = |path: &str| std::fs::read_to_string(path).map_err(|error| stout::strerror(&error));
+    let read_file = |path: &str| stout::text::of_file(std::fs::read(path));
     let environment = BTreeMap::new();
     let source = Source { argv: &arguments, environment: &environment, prefix: None, read_file: &read_file };
     let (flags, loaded) = stout::flags::load(ExecuteFlags::defaults(), &source);
     if flags.help {
-        println!("{}", flags.usage(None));
+        logging::outln!("{}", flags.usage(None));
         return 0;
     }
-    if let Err(error) = loaded {
-        eprintln!("{}", flags.usage(Some(&error.to_string())));
+    if let Err(error) = &loaded {
+        logging::errln!("{}", flags.usage(Some(&error.to_string())));
         return 1;
     }
+    loaded.iter().flatten().for_each(|warning| logging::errln!("Warning: {warning}"));
     let logging = logging::Logging::start("mesos-execute", &LoggingFlags::defaults());
     let result = match logging {
         Ok(_logging) => prepare(&flags).and_then(|(plan, options)| run(&flags, plan, options)),
@@ -49,7 +50,7 @@ pub fn main() -> i32 {
     match result {
         Ok(()) => 0,
         Err(text) => {
-            eprintln!("EXIT with status 1: {text}");
+            logging::errln!("EXIT with status 1: {text}");
             1
         }
     }
@@ -100,7 +101,7 @@ async fn talk(
         let mut calls = Vec::new();
         for output in output {
             match output {
-                Output::Print(text) => println!("{text}"),
+                Output::Print(text) => logging::outln!("{text}"),
                 Output::Send(call) => calls.push(*call),
                 Output::Fail(text) => return Err(text),
                 Output::Finish => {

@@ -23,7 +23,7 @@ pub fn main() -> i32 {
     let mut arguments: Vec<String> = std::env::args_os().map(|text| text.to_string_lossy().into_owned()).skip(1).collect();
     if arguments.first().is_some_and(|command| command == "help") {
         if arguments.len() == 1 {
-            eprint!("{USAGE}");
+            logging::errln!("{}", USAGE.trim_end());
             return 0;
         }
         arguments.remove(0);
@@ -31,7 +31,7 @@ pub fn main() -> i32 {
         arguments.push("--help".to_owned());
     }
     let Some(command) = arguments.first().cloned() else {
-        eprint!("{USAGE}");
+        logging::errln!("{}", USAGE.trim_end());
         return 1;
     };
     arguments[0] = format!("mesos-log {command}");
@@ -44,7 +44,7 @@ pub fn main() -> i32 {
     match result {
         Ok(()) => 0,
         Err(text) => {
-            eprintln!("{text}");
+            logging::errln!("{text}");
             1
         }
     }
@@ -56,7 +56,7 @@ trait Command: FlagSet + Default {
 }
 
 fn load<F: Command>(arguments: &[String]) -> Result<Loaded<F>, String> {
-    let read_file = |path: &str| std::fs::read_to_string(path).map_err(|error| stout::strerror(&error));
+    let read_file = |path: &str| stout::text::of_file(std::fs::read(path));
     let environment = BTreeMap::new();
     let source = Source { argv: arguments, environment: &environment, prefix: None, read_file: &read_file };
     let (flags, loaded) = stout::flags::load(F::default(), &source);

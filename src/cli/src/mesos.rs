@@ -14,11 +14,12 @@ mod options;
 mod sandbox;
 mod session;
 mod settings;
+mod settings_file;
 mod table;
 mod terminal;
 
 use std::ffi::OsString;
-use std::io;
+use std::io::{self, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, ExitCode};
@@ -79,7 +80,7 @@ pub fn main() -> ExitCode {
         // Whoever reads the output has seen enough.
         Err(Failure(text)) if text == "Broken pipe" => ExitCode::SUCCESS,
         Err(failure) => {
-            eprintln!("Error: {failure}");
+            logging::errln!("Error: {failure}");
             ExitCode::FAILURE
         }
     }
@@ -87,16 +88,16 @@ pub fn main() -> ExitCode {
 
 fn run(arguments: &[OsString]) -> Result<ExitCode, Failure> {
     let Some((command, rest)) = arguments.split_first() else {
-        eprint!("{USAGE}");
+        logging::errln!("{}", USAGE.trim_end());
         return Ok(ExitCode::FAILURE);
     };
     let sub = rest.first().and_then(|sub| sub.to_str()).filter(|sub| !sub.starts_with('-'));
     match (command.to_str().unwrap_or_default(), sub) {
-        ("help", None) | ("--help" | "-h", _) => print!("{USAGE}"),
-        ("help", Some(sub)) if own(sub) => print!("{USAGE}"),
+        ("help", None) | ("--help" | "-h", _) => write!(io::stdout(), "{USAGE}")?,
+        ("help", Some(sub)) if own(sub) => write!(io::stdout(), "{USAGE}")?,
         ("help", Some(sub)) => return Err(other(sub.as_ref(), &["--help".into()])),
-        ("--version", _) => println!("mesos {}", env!("CARGO_PKG_VERSION")),
-        ("config", Some("show")) => print!("{}", settings::show()?),
+        ("--version", _) => writeln!(io::stdout(), "mesos {}", env!("CARGO_PKG_VERSION"))?,
+        ("config", Some("show")) => write!(io::stdout(), "{}", settings::show()?)?,
         ("agent", Some("list")) => asynchronously(lists::agents(Options::parse(&rest[1..], &[], Taken::None)?))?,
         ("task", Some("list")) => asynchronously(lists::tasks(Options::parse(&rest[1..], &["all"], Taken::None)?))?,
         ("task", Some("attach")) => {
@@ -114,7 +115,7 @@ fn run(arguments: &[OsString]) -> Result<ExitCode, Failure> {
         ("scp", _) => asynchronously(copy::run(Options::parse(rest, &[], Taken::Any)?))?,
         ("resolve", _) => asynchronously(settings::resolve(Options::parse(rest, &["verbose"], Taken::Any)?))?,
         ("config" | "task", _) => {
-            eprint!("{USAGE}");
+            logging::errln!("{}", USAGE.trim_end());
             return Ok(ExitCode::FAILURE);
         }
         (option, _) if option.starts_with('-') => {

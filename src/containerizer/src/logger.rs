@@ -76,11 +76,14 @@ stout::flag_groups! {
 }
 
 /// Reads flags from names and values.
-fn load<F: stout::flags::FlagSet + Clone>(flags: F, values: impl Iterator<Item = (String, String)>) -> Result<F, String> {
+fn load<F: stout::flags::FlagSet + Clone>(
+    flags: F,
+    values: impl Iterator<Item = (String, String)>,
+    read_file: fn(&str) -> Result<String, String>,
+) -> Result<F, String> {
     let arguments: Vec<String> =
         std::iter::once(String::new()).chain(values.map(|(name, value)| format!("--{name}={value}"))).collect();
     let environment = std::collections::BTreeMap::new();
-    let read_file = |path: &str| std::fs::read_to_string(path).map_err(|error| stout::strerror(&error));
     let source = Source { argv: &arguments, environment: &environment, prefix: None, read_file: &read_file };
     let (flags, loaded) = stout::flags::load(flags, &source);
     loaded.map_err(|error| error.to_string())?;
@@ -90,7 +93,7 @@ fn load<F: stout::flags::FlagSet + Clone>(flags: F, values: impl Iterator<Item =
 impl Logger {
     /// The logger of a module with these parameters.
     pub fn logrotate(parameters: impl Iterator<Item = (String, String)>) -> Result<Self, String> {
-        Ok(Self::Logrotate(Box::new(load(LogrotateFlags::defaults(), parameters)?)))
+        Ok(Self::Logrotate(Box::new(load(LogrotateFlags::defaults(), parameters, launch::environment::read_file)?)))
     }
 
     /// What the container's standard output and error are to be. Blocks, on a thread of the runtime.
@@ -129,7 +132,7 @@ impl LogrotateFlags {
             let name = variable.name.strip_prefix(&self.programs.environment_variable_prefix)?;
             Some((name.to_lowercase(), variable.value.clone().unwrap_or_default()))
         });
-        load(self.sizes.clone(), own).map_err(|error| format!("Failed to load container logger settings: {error}"))
+        load(self.sizes.clone(), own, stout::flags::no_files).map_err(|error| format!("Failed to load container logger settings: {error}"))
     }
 }
 
@@ -188,6 +191,13 @@ mod tests {
         assert!(error.starts_with("Failed to load container logger settings: "), "{error}");
         assert!(flags.of(&config("LOG_SIZE", "5KB")).is_err(), "unknown settings are errors");
         assert!(flags.of(&config("OTHER_SIZE", "5KB")).is_ok());
+    }
+
+    #[test]
+    fn a_container_has_no_file_read_for_it() {
+        let named = config("CONTAINER_LOGGER_LOGROTATE_STDOUT_OPTIONS", "file:///proc/self/comm");
+        let sizes = parameters(&[]).unwrap().of(&named).unwrap();
+        assert_eq!(sizes.logrotate_stdout_options.as_deref(), Some("file:///proc/self/comm"));
     }
 
     #[test]

@@ -83,7 +83,8 @@ fn configurations(directory: &Path) -> Vec<CsiPluginInfo> {
     let mut found: Vec<CsiPluginInfo> = Vec::new();
     for file in files.into_iter().filter(|file| !file.is_dir()) {
         let read = std::fs::read(&file).map_err(|error| stout::strerror(&error));
-        match read.and_then(|text| proto::json::from_str::<CsiPluginInfo>(&text).map_err(|error| error.to_string())) {
+        let warn = |remark| tracing::warn!("In '{}': {remark}", file.display());
+        match read.and_then(|text| stout::flags::json::message::<CsiPluginInfo>(&text, warn)) {
             Ok(info) if found.iter().any(|other| other.r#type == info.r#type) => {
                 tracing::error!("Skipping '{}': the CSI plugin '{}' is configured already", file.display(), info.r#type);
             }

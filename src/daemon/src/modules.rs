@@ -107,8 +107,9 @@ fn files(directory: &str) -> std::io::Result<Vec<PathBuf>> {
 
 fn manifest(file: &Path) -> Result<Modules, String> {
     let bytes = std::fs::read(file).map_err(|error| stout::strerror(&error))?;
-    let value = stout::flags::json::parse(&stout::text::decode(&bytes))?;
-    proto::json::from_value(&value).map_err(|error| error.to_string())
+    stout::flags::json::message(&bytes, |remark| {
+        tracing::warn!("In '{}': {remark}", file.display())
+    })
 }
 
 #[cfg(test)]
@@ -160,7 +161,7 @@ mod tests {
         std::fs::write(directory.join("a.json"), "{\"libraries\": [\n  # none\n]}").unwrap();
         let errors = Named::read(None, Some(&text)).errors;
         assert!(
-            errors[0].ends_with("(line 2, column 3: JSON has no comments)"),
+            errors[0].ends_with("line 2, column 3: JSON has no comments"),
             "{errors:?}"
         );
         std::fs::remove_dir_all(&directory).unwrap();

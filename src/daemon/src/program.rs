@@ -62,15 +62,15 @@ where
         Err(errors) => {
             let texts = obstacles::texts(&errors);
             let (first, others) = texts.split_first().map_or(("", &[][..]), |(first, others)| (first.as_str(), others));
-            eprintln!("{first}\n\nSee `{name} --help` for a list of supported flags.");
-            others.iter().for_each(|other| eprintln!("Also: {other}"));
+            logging::errln!("{first}\n\nSee `{name} --help` for a list of supported flags.");
+            others.iter().for_each(|other| logging::errln!("Also: {other}"));
             return ExitCode::FAILURE;
         }
     };
     let logging = match Logging::start(name, logging_flags(&flags)) {
         Ok(logging) => logging,
         Err(error) => {
-            eprintln!("{error}");
+            logging::errln!("{error}");
             return ExitCode::FAILURE;
         }
     };

@@ -19,7 +19,7 @@ where
     F: FlagSet + Clone + AsRef<StandardFlags> + AsRef<LoggingFlags>,
 {
     let environment = process_environment::current();
-    let read_file = &process_environment::read_file;
+    let read_file = &stout::flags::no_files;
     let source = Source { argv: arguments, environment: &environment, prefix: None, read_file };
     let flags = match stout::flags::run(defaults.clone(), &source) {
         Ok(Outcome::Print(text)) => {

@@ -4,19 +4,19 @@ use bytes::Bytes;
 use prost::{Message, Name};
 use proto::json::{self, ParseError};
 
-use crate::{ContentType, Rejection};
+use crate::{ContentType, Rejection, body};
 
 /// The call in a body, with the texts of the scheduler, executor and master operator APIs. Validation of its
 /// content (`Expecting 'type' to be present`, ...) is the caller's.
 pub fn parse_call<M: Message + Name + Default>(content_type: ContentType, body: &Bytes) -> Result<M, Rejection> {
     match content_type {
-        ContentType::Json => json::from_str(body).map_err(|error| {
+        ContentType::Json => body::json(body)?.map_err(|error| {
             Rejection::bad_request(match error {
                 ParseError::Json(text) => format!("Failed to parse body into JSON: {text}"),
                 ParseError::Convert(text) => format!("Failed to convert JSON into Call protobuf: {text}"),
             })
         }),
-        ContentType::Protobuf => proto::decode(body.clone())
+        ContentType::Protobuf => body::protobuf(body)?
             .map_err(|_| Rejection::bad_request("Failed to parse body into Call protobuf")),
         ContentType::RecordIo => Err(Rejection::bad_request("Deserializing a RecordIO stream is not supported")),
     }
@@ -25,16 +25,26 @@ pub fn parse_call<M: Message + Name + Default>(content_type: ContentType, body: 
 /// The message in a body, with the texts of the agent's operator API.
 pub fn deserialize<M: Message + Name + Default>(content_type: ContentType, body: &Bytes) -> Result<M, Rejection> {
     match content_type {
-        ContentType::Json => json::from_str(body).map_err(|error| {
+        ContentType::Json => body::json(body)?.map_err(|error| {
             Rejection::bad_request(match error {
                 ParseError::Json(text) => format!("Failed to parse body into JSON: {text}"),
                 ParseError::Convert(text) => text,
             })
         }),
-        ContentType::Protobuf => proto::decode(body.clone())
+        ContentType::Protobuf => body::protobuf(body)?
             .map_err(|_| Rejection::bad_request("Failed to parse body into a protobuf object")),
         ContentType::RecordIo => Err(Rejection::bad_request("Deserializing a RecordIO stream is not supported")),
     }
+}
+
+/// As [`deserialize`], for what a master sends: that is as large as its cluster.
+pub fn parse_answer<M: Message + Name + Default>(content_type: ContentType, body: &Bytes) -> Result<M, Rejection> {
+    let read = match content_type {
+        ContentType::Json => json::from_str(body).ok(),
+        ContentType::Protobuf => proto::decode(body.clone()).ok(),
+        ContentType::RecordIo => None,
+    };
+    read.map_or_else(|| deserialize(content_type, body), Ok)
 }
 
 /// A message as an answer or as one record of a stream, `evolve` + `JSON::Protobuf` in upstream's words.

@@ -7,6 +7,7 @@
 //! Upstream: `src/common/http.{hpp,cpp}`, the first half of `Http::api`, `Http::scheduler`, `Http::executor` in
 //! `src/{master,slave}/http.cpp`, `3rdparty/stout/include/stout/recordio.hpp`.
 
+mod body;
 mod call;
 mod content_type;
 pub mod negotiate;
@@ -15,7 +16,8 @@ pub mod recordio;
 mod rejection;
 pub mod streaming;
 
-pub use call::{deserialize, parse_call, serialize};
+pub use body::parse_value;
+pub use call::{deserialize, parse_answer, parse_call, serialize};
 pub use content_type::ContentType;
 pub use negotiate::negotiate;
 pub use rejection::Rejection;

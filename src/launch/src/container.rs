@@ -93,7 +93,7 @@ fn with_flags<F: FlagSet>(defaults: F, arguments: &[String], help: fn(&F) -> boo
         argv: arguments,
         environment: &environment,
         prefix: Some(ENVIRONMENT_PREFIX),
-        read_file: &environment::read_file,
+        read_file: &stout::flags::no_files,
     };
     let (flags, loaded) = stout::flags::load(defaults, &source);
     if let Err(error) = loaded {

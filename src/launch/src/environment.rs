@@ -16,7 +16,7 @@ pub fn arguments() -> Vec<String> {
     std::env::args_os().map(|argument| argument.to_string_lossy().into_owned()).collect()
 }
 
-/// Reads a file that a flag names with `file://`.
+/// Reads a file that a flag names with `file://`. Programs whose flags come from tasks use [`stout::flags::no_files`].
 pub fn read_file(path: &str) -> Result<String, String> {
-    std::fs::read_to_string(path).map_err(|error| stout::strerror(&error))
+    stout::text::of_file(std::fs::read(path))
 }

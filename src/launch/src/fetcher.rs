@@ -1,19 +1,21 @@
 //! The program `mesos-fetcher`: brings the URIs of one container into its sandbox, past the agent's cache or
 //! through it. What to fetch comes as a `FetcherInfo` in the variable MESOS_FETCHER_INFO.
 //!
-//! Files are copied with `cp`, the network is left to `curl`, HDFS to the `hadoop` client, archives to `tar`,
-//! `unzip` and `gunzip`: what the program cannot do without is named when it is missing.
+//! Files are copied with `cp`, the network is left to `curl`, HDFS to the `hadoop` client, archives to
+//! `libarchive` and `gunzip`: what the program cannot do without is named when it is missing.
 //!
 //! Upstream: `src/launcher/fetcher.cpp`.
 
 mod archive;
+mod cache;
 mod download;
+mod libarchive;
 mod uri;
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use nix::unistd::{Gid, Uid, User, chown, initgroups, setgid, setuid};
+use nix::unistd::{Gid, Uid, User, initgroups, setgid, setuid};
 use proto::mesos::command_info::Uri;
 use proto::mesos::fetcher::FetcherInfo;
 use proto::mesos::fetcher::fetcher_info::{Item, item::Action};
@@ -22,6 +24,7 @@ use stout::flags::{LoggingFlags, LoggingLevel, Outcome, Source, StandardFlags};
 use crate::log::{self, Severity};
 use crate::{environment, error, info, warning};
 
+pub use archive::without_options;
 pub use uri::{basename, is_net};
 
 stout::flag_groups! {
@@ -79,12 +82,12 @@ pub fn main(arguments: &[String]) -> i32 {
 fn run(environment: &BTreeMap<String, String>) -> Result<(), String> {
     let text = environment.get("MESOS_FETCHER_INFO").ok_or("Missing MESOS_FETCHER_INFO environment variable")?;
     info!("Fetcher Info: {text}");
-    let info: FetcherInfo =
+    let mut info: FetcherInfo =
         proto::json::from_str(text.as_bytes()).map_err(|error| format!("Failed to parse FetcherInfo: {error}"))?;
     if info.sandbox_directory.is_empty() {
         return Err("Missing sandbox directory".to_owned());
     }
-    create_cache_directory(&info).map_err(|why| format!("Could not create the fetcher cache directory: {why}"))?;
+    create_cache_directory(&mut info).map_err(|why| format!("Could not create the fetcher cache directory: {why}"))?;
     if let Some(user) = &info.user {
         switch_user(user).map_err(|_| format!("Fetcher could not execute `os::su()` for user '{user}'"))?;
     }
@@ -103,15 +106,19 @@ fn user(name: &str) -> Result<User, String> {
     found.ok_or_else(|| format!("No such user '{name}'"))
 }
 
-fn create_cache_directory(info: &FetcherInfo) -> Result<(), String> {
+fn create_cache_directory(info: &mut FetcherInfo) -> Result<(), String> {
     let Some(directory) = &info.cache_directory else { return Ok(()) };
     if info.items.iter().all(|item| item.action() == Action::BypassCache) {
         return Ok(());
     }
-    std::fs::create_dir_all(directory).map_err(|error| stout::strerror(&error))?;
-    let Some(name) = &info.user else { return Ok(()) };
-    let user = user(name)?;
-    chown(directory.as_str(), Some(user.uid), Some(user.gid)).map_err(|errno| errno.desc().to_owned())
+    match cache::make(directory.as_ref(), info.user.as_deref().map(user).transpose()?.as_ref()) {
+        Err(foreign @ cache::CacheError::Foreign(_)) => {
+            warning!("Fetching past the cache: {foreign}");
+            info.items.iter_mut().for_each(|item| item.set_action(Action::BypassCache));
+            Ok(())
+        }
+        made => made.map_err(|error| error.to_string()),
+    }
 }
 
 /// Files belong to the container's user when that user fetches them.

@@ -52,7 +52,7 @@ stout::flags! {
 /// Runs the program; gives its exit status.
 pub fn main(arguments: &[String]) -> i32 {
     let variables = environment::current();
-    let read_file = &environment::read_file;
+    let read_file = &stout::flags::no_files;
     let source = Source { argv: arguments, environment: &variables, prefix: None, read_file };
     let (flags, loaded) = stout::flags::load(LoggerFlags::defaults(), &source);
     if flags.help {

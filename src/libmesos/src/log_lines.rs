@@ -13,7 +13,7 @@ static LOGGING: OnceLock<Option<Logging>> = OnceLock::new();
 /// Starts logging, the first time. A program that logs by `tracing` itself keeps its own.
 pub fn start() {
     LOGGING.get_or_init(|| {
-        let read_file = |path: &str| std::fs::read_to_string(path).map_err(|error| stout::strerror(&error));
+        let read_file = |path: &str| stout::text::of_file(std::fs::read(path));
         let source = Source { argv: &[], environment: &environment(), prefix: Some("MESOS_"), read_file: &read_file };
         let (flags, loaded) = load(LoggingFlags::defaults(), &source);
         if let Err(error) = loaded {

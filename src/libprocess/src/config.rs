@@ -85,7 +85,8 @@ impl Config {
     /// were called before. Others are ignored.
     pub fn from_vars(vars: impl IntoIterator<Item = (String, String)>) -> Result<Config, ConfigError> {
         let mut config = Config::default();
-        let (new, old): (Vec<_>, Vec<_>) = vars.into_iter().partition(|(name, _)| name.starts_with("LIBPROCESS_"));
+        let vars = vars.into_iter().map(|(name, value)| (name, stout::text::saved_value(&value)));
+        let (new, old): (Vec<_>, Vec<_>) = vars.partition(|(name, _)| name.starts_with("LIBPROCESS_"));
         for (name, value) in old {
             let replaced = new.iter().any(|(other, _)| other.strip_prefix("LIBPROCESS_") == Some(&name));
             if let Some(flag) = name.strip_prefix("SSL_").filter(|_| !replaced) {

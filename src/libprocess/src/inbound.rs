@@ -306,5 +306,10 @@ pub(crate) async fn prepare(
             format!("UPID IP address validation failed: Message from {from} was sent from IP {peer}");
         return Err(Answer::Text("400 Bad Request", text.into()));
     }
+    if node.config.delegate.is_some() && crate::message::is_too_heavy(&incoming.name, &incoming.body) {
+        let text = format!("Dropping '{}' from {peer}: it has too many values to be decoded", incoming.name);
+        tracing::warn!("{text}");
+        return Err(Answer::Text("413 Payload Too Large", text.into()));
+    }
     Ok(Message { from, to: to.into(), name: incoming.name, body: incoming.body })
 }

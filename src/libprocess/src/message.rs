@@ -61,6 +61,15 @@ pub fn encode(from: &Upid, to: &str, name: &str, body: &[u8], out: &mut BytesMut
     }
 }
 
+/// Whether a message would take more memory than a daemon gives to one, which is enough for an agent with 100,000 tasks. Those of
+/// ordinary sizes are not looked at.
+pub(crate) fn is_too_heavy(name: &str, body: &[u8]) -> bool {
+    const ORDINARY: usize = 256 << 10;
+    const MOST: usize = 2 << 30;
+    let weight = |descriptor| stout::room::of_protobuf(descriptor, body, MOST);
+    body.len() > ORDINARY && proto::descriptor::MessageDescriptor::find(name).map_or(0, weight) > MOST
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -6,6 +6,7 @@
 //!
 //! Upstream: src/logging/logging.cpp; glog's file names and line format.
 
+mod console;
 mod files;
 mod line;
 mod writer;

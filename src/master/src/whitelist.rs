@@ -29,14 +29,14 @@ pub async fn follow(path: String, inputs: Inputs) {
 }
 
 async fn tell(path: &str, known: &mut Option<BTreeSet<String>>, inputs: &Inputs) {
-    match tokio::fs::read_to_string(path).await {
+    match stout::text::of_file(tokio::fs::read(path).await) {
         Ok(text) => {
-            let hosts = Some(stout::strings::tokenize(&text, "\n").into_iter().map(str::to_owned).collect());
+            let hosts = Some(text.lines().map(str::trim).filter(|host| !host.is_empty()).map(str::to_owned).collect());
             if hosts != *known {
                 known.clone_from(&hosts);
                 let _ = inputs.send(Input::Event(Event::Whitelist(hosts))).await;
             }
         }
-        Err(error) => tracing::error!("Error reading whitelist file '{path}': {}. Retrying", stout::strerror(&error)),
+        Err(error) => tracing::error!("Error reading whitelist file '{path}': {error}. Retrying"),
     }
 }

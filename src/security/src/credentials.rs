@@ -19,7 +19,7 @@ pub enum CredentialsError {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, CredentialsError> {
-    let shown = || path.display().to_string();
+    let shown = || stout::secrets::path(&path.to_string_lossy()).to_owned();
     let text = std::fs::read(path).map_err(|error| CredentialsError::Unreadable(shown(), stout::strerror(&error)))?;
     if text.is_empty() {
         return Err(CredentialsError::Empty);
@@ -36,20 +36,20 @@ fn read(path: &Path) -> Result<Vec<u8>, CredentialsError> {
 
 /// `{"credentials": [{"principal": ..., "secret": ...}]}`: secrets by principal.
 pub fn read_credentials(path: &Path) -> Result<BTreeMap<String, String>, CredentialsError> {
-    let all: Credentials = parse(&read(path)?, r#"{"credentials": [{"principal": "...", "secret": "..."}]}"#)?;
+    let all: Credentials = parse(path, r#"{"credentials": [{"principal": "...", "secret": "..."}]}"#)?;
     Ok(all.credentials.into_iter().map(|one| (one.principal, one.secret.unwrap_or_default())).collect())
 }
 
 /// `{"principal": ..., "secret": ...}`
 pub fn read_credential(path: &Path) -> Result<Credential, CredentialsError> {
-    parse(&read(path)?, r#"{"principal": "...", "secret": "..."}"#)
+    parse(path, r#"{"principal": "...", "secret": "..."}"#)
 }
 
-/// The error shows nothing of what is in the file: that ends in logs.
-fn parse<T: Message + Default + Name>(text: &[u8], wanted: &str) -> Result<T, CredentialsError> {
-    proto::json::from_str(stout::text::decode(text).as_bytes()).map_err(|error| {
-        let text = error.to_string();
-        let place = text.split(" near: ").next().filter(|text| text.starts_with("syntax error at line") || text.starts_with("Missing required fields"));
+/// The error shows no value of the file: that ends in logs.
+fn parse<T: Message + Default + Name>(path: &Path, wanted: &str) -> Result<T, CredentialsError> {
+    let warn = |remark| tracing::warn!("In credentials file '{}': {remark}", path.display());
+    stout::flags::json::message(&read(path)?, warn).map_err(|text| {
+        let place = Some(text.as_str()).filter(|text| ["syntax error", "Missing required", "Not expecting"].iter().any(|safe| text.starts_with(safe)));
         CredentialsError::Invalid(format!("{}, expecting {wanted}", place.unwrap_or("not what was expected")))
     })
 }

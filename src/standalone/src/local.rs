@@ -77,22 +77,22 @@ pub fn main() -> i32 {
     let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
     let arguments: Vec<String> = std::env::args_os().map(text).collect();
     let environment = std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect();
-    let read_file = |path: &str| std::fs::read_to_string(path).map_err(|error| stout::strerror(&error));
+    let read_file = |path: &str| stout::text::of_file(std::fs::read(path));
     let prefix = Some("MESOS_");
     let source = Source { argv: &arguments, environment: &environment, prefix, read_file: &read_file };
     let (flags, loaded) = stout::flags::load(LocalFlags::defaults(), &source);
     if flags.cluster.help {
-        println!("{}", flags.usage(None));
+        logging::outln!("{}", flags.usage(None));
         return 0;
     }
     if let Err(error) = loaded {
-        eprintln!("{}", flags.usage(Some(&error.to_string())));
+        logging::errln!("{}", flags.usage(Some(&error.to_string())));
         return 1;
     }
     let logging = match Logging::start("mesos-local", &flags.logging) {
         Ok(logging) => logging,
         Err(error) => {
-            eprintln!("{error}");
+            logging::errln!("{error}");
             return 1;
         }
     };

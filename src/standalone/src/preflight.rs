@@ -74,13 +74,13 @@ pub fn main() -> ExitCode {
     let Some(what) = arguments.get(1) else { return usage() };
     if let Ok(pid) = what.parse::<u32>() {
         let error = become_like(pid).unwrap_or_else(|error| format!("process {pid}: {}", stout::strerror(&error)));
-        eprintln!("{error}");
+        logging::errln!("{error}");
         return ExitCode::from(2);
     }
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
-            eprintln!("{}", stout::strerror(&error));
+            logging::errln!("{}", stout::strerror(&error));
             return ExitCode::from(2);
         }
     };
@@ -107,7 +107,7 @@ pub fn main() -> ExitCode {
 }
 
 fn usage() -> ExitCode {
-    eprint!("{USAGE}");
+    logging::errln!("{}", USAGE.trim_end());
     ExitCode::from(2)
 }
 

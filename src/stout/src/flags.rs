@@ -34,7 +34,7 @@ pub use message::{JsonMessage, TextMessage};
 pub use set::help;
 pub use set::{Alias, Flag, FlagSet, Spec, Support};
 pub use standard::StandardFlags;
-pub use value::{Context, FilePath, FlagField, FlagValue, JsonObject, SecurePathOrValue, Strings, Warning};
+pub use value::{Context, FilePath, FlagField, FlagValue, JsonObject, SecurePathOrValue, Strings, Warning, from_saved, no_files};
 
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
 //! Values as Mesos spells them, and the engine behind every command line flag.
 //!
 //! Answers for: [`Duration`], [`Bytes`], [`Version`], [`RateLimit`], number parsing with upstream's
-//! error texts, and [`flags`]. Everything is pure: the
+//! error texts, [`flags`], input that people write ([`text`], [`names`], [`secrets`]) and the [`room`] that input takes. Everything is pure: the
 //! environment, the arguments and the file reader are handed in by the program.
 //!
 //! Does not answer for: resources and attributes (crate `resources`), JSON and its protobuf mapping
@@ -12,8 +12,11 @@
 pub mod bytes;
 pub mod duration;
 pub mod flags;
+pub mod names;
 pub mod number;
 pub mod rate_limit;
+pub mod room;
+pub mod secrets;
 pub mod strings;
 pub mod text;
 pub mod version;

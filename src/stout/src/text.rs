@@ -2,6 +2,8 @@
 //!
 //! Answers for: byte-order marks, UTF-16, line ends, and blanks around the whole. Does not answer for what the text says.
 
+use std::borrow::Cow;
+
 /// The text of a file: UTF-8 or UTF-16, with or without a byte-order mark. Bytes that are neither become U+FFFD.
 pub fn decode(bytes: &[u8]) -> String {
     match bytes {
@@ -14,6 +16,48 @@ pub fn decode(bytes: &[u8]) -> String {
         _ => String::from_utf8_lossy(bytes).into_owned(),
     }
 }
+
+/// The text of a file that was read, or the system's words for why it was not.
+pub fn of_file(read: std::io::Result<Vec<u8>>) -> Result<String, String> {
+    read.map(|bytes| decode(&bytes))
+        .map_err(|error| crate::strerror(&error))
+}
+
+/// JSON in UTF-8 without a byte-order mark, however it was saved. All else, and JSON that is so already, stays as it is.
+pub fn json_bytes(bytes: &[u8]) -> Cow<'_, [u8]> {
+    const FIRST: &[u8] = b"{[ \t\r\n";
+    match bytes {
+        [0xef, 0xbb, 0xbf, rest @ ..] => Cow::Borrowed(rest),
+        [0xff, 0xfe, first, 0, ..]
+        | [0xfe, 0xff, 0, first, ..]
+        | [first, 0, _, 0, ..]
+        | [0, first, 0, _, ..]
+            if FIRST.contains(first) =>
+        {
+            Cow::Owned(decode(bytes).into_bytes())
+        }
+        _ => Cow::Borrowed(bytes),
+    }
+}
+
+/// Where a text has what [`decode`] could not read, or what its writer cannot see. Quotes nothing of it.
+pub fn remark(text: &str) -> Option<String> {
+    text.lines().zip(1..).find_map(|(line, number)| {
+        line.chars().zip(1..).find_map(|(letter, column)| {
+            let what = match letter {
+                char::REPLACEMENT_CHARACTER => {
+                    "a character is not in UTF-8 and is lost; save the file as UTF-8"
+                }
+                _ if INVISIBLE.contains(&letter) => "an invisible character counts as text",
+                _ => return None,
+            };
+            Some(format!("line {number}, column {column}: {what}"))
+        })
+    })
+}
+
+/// What comes along with text that is copied from a page.
+pub(crate) const INVISIBLE: [char; 5] = ['\u{a0}', '\u{200b}', '\u{202f}', '\u{2060}', '\u{feff}'];
 
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
     let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));

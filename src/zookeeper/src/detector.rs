@@ -59,7 +59,7 @@ impl MasterDetector {
         let content;
         let text = match text.strip_prefix("file://") {
             Some(path) => {
-                content = std::fs::read_to_string(path).map_err(|_| UrlError::File(path.to_owned()))?;
+                content = stout::text::of_file(std::fs::read(path)).map_err(|_| UrlError::File(path.to_owned()))?;
                 content.trim()
             }
             None => text,

@@ -66,10 +66,10 @@ impl Url {
         }
         match text.strip_prefix("file://") {
             Some(path) => {
-                let content = std::fs::read_to_string(path).map_err(|_| UrlError::File(path.to_owned()))?;
+                let content = stout::text::of_file(std::fs::read(path)).map_err(|_| UrlError::File(path.to_owned()))?;
                 Url::for_election(content.trim())
             }
-            None => Err(UrlError::Other(text.to_owned())),
+            None => Err(UrlError::Other(stout::secrets::hide(text))),
         }
     }
 

@@ -34,7 +34,9 @@ impl AgentFlags {
     /// What is taken although it has no effect here, beside what loading the flags says.
     pub fn warnings(&self) -> Vec<Warning> {
         let isolation = self.containerizer.read_isolation().0.warnings.into_iter();
-        isolation.chain(self.images.warnings()).chain(self.registration.warnings()).chain(self.security.warnings()).collect()
+        let resources = stout::flags::json::remarks::<proto::mesos::Resource>(self.resources.resources.as_deref().unwrap_or_default());
+        let resources = resources.into_iter().map(|remark| Warning(format!("Flag 'resources': {remark}")));
+        isolation.chain(resources).chain(self.images.warnings()).chain(self.registration.warnings()).chain(self.security.warnings()).collect()
     }
 }
 

@@ -52,7 +52,8 @@ impl Configs {
 
 fn read(file: &Path) -> Result<ResourceProviderInfo, String> {
     let text = std::fs::read(file).map_err(|error| format!("Failed to read the config file: {}", stout::strerror(&error)))?;
-    let info: ResourceProviderInfo = json::from_str(&text).map_err(|error| format!("Not a valid resource provider config: {error}"))?;
+    let info = stout::flags::json::message(&text, |remark| tracing::warn!("In '{}': {remark}", file.display()));
+    let info: ResourceProviderInfo = info.map_err(|error| format!("Not a valid resource provider config: {error}"))?;
     super::validate(&info)?;
     Ok(info)
 }

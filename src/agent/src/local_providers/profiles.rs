@@ -63,8 +63,8 @@ impl Source {
 }
 
 fn parse(text: &[u8]) -> Result<Known, String> {
-    let mapping: DiskProfileMapping =
-        proto::json::from_str(text).map_err(|error| format!("Failed to parse DiskProfileMapping message: {error}"))?;
+    let mapping: DiskProfileMapping = stout::flags::json::message(text, |remark| tracing::warn!("In the disk profiles: {remark}"))
+        .map_err(|error| format!("Failed to parse DiskProfileMapping message: {error}"))?;
     for (name, profile) in &mapping.profile_matrix {
         validate(profile).map_err(|error| format!("Fetched profile mapping failed validation with: Profile '{name}' {error}"))?;
     }

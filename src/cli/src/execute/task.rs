@@ -14,6 +14,7 @@ use proto::mesos::v1::{
 };
 use proto::mesos::{self, Credential};
 use resources::Resources;
+use stout::flags::json;
 
 use super::flags::ExecuteFlags;
 
@@ -81,7 +82,8 @@ pub fn to_v1(resources: &[mesos::Resource]) -> Vec<Resource> {
 }
 
 fn parse_resources(text: &str) -> Result<Vec<Resource>, String> {
-    let parsed = Resources::parse_combined(text, "*");
+    json::remarks::<Resource>(text).iter().for_each(|remark| logging::errln!("Warning: Flag 'resources': {remark}"));
+    let parsed = Resources::parse_combined(text, "*").map_err(|error| json::mistake(text).unwrap_or(error));
     let parsed = parsed.map_err(|error| format!("Failed to parse resources '{text}': {error}"))?;
     Ok(to_v1(&parsed.to_proto()))
 }
@@ -176,7 +178,8 @@ fn variables(object: &BTreeMap<String, Value>) -> Result<Environment, String> {
 fn volumes(flags: &ExecuteFlags) -> Result<Vec<Volume>, String> {
     let Some(text) = &flags.volumes else { return Ok(Vec::new()) };
     let failed = |error: String| format!("Failed to convert '--volumes' to protobuf: {error}");
-    match proto::json::parse_value(text.as_bytes()).map_err(failed)? {
+    json::remarks::<Volume>(text).iter().for_each(|remark| logging::errln!("Warning: Flag 'volumes': {remark}"));
+    match json::parse(text).map_err(failed)? {
         Value::Array(values) => {
             let volume = |value| proto::json::from_value(value).map_err(|error| failed(error.to_string()));
             values.iter().map(volume).collect()

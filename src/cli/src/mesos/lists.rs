@@ -83,11 +83,11 @@ pub async fn processes(options: Options) -> Result<(), Failure> {
         let used = match asked.await {
             Ok(Ok(Ok(used))) => used,
             Ok(Ok(Err(failure))) => {
-                eprintln!("{}: {failure}", agent.hostname);
+                logging::errln!("{}: {failure}", agent.hostname);
                 Vec::new()
             }
             Ok(Err(_)) | Err(_) => {
-                eprintln!("{}: no answer within {patience:?}", agent.hostname);
+                logging::errln!("{}: no answer within {patience:?}", agent.hostname);
                 Vec::new()
             }
         };

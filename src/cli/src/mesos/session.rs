@@ -134,7 +134,7 @@ impl Session {
         tokio::select! {
             ended = output(&mut answer) => ended.map(|()| false),
             left = input => left.map(|()| {
-                eprint!("\r\n");
+                logging::errln!("\r");
                 true
             }),
         }

@@ -1,5 +1,6 @@
 //! Which cluster is meant, and as whom: options, the settings file, defaults (upstream: src/python/cli_new/lib/cli/config.py).
 
+use std::io::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -67,7 +68,7 @@ fn path() -> (PathBuf, bool) {
 /// The file as it is.
 pub fn show() -> Result<String, Failure> {
     let (path, _) = path();
-    std::fs::read_to_string(&path).map_err(|error| Failure::new(format!("{}: {}", path.display(), stout::strerror(&error))))
+    stout::text::of_file(std::fs::read(&path)).map_err(|error| Failure::new(format!("{}: {error}", path.display())))
 }
 
 fn read() -> Result<File, Failure> {
@@ -75,7 +76,8 @@ fn read() -> Result<File, Failure> {
     if !chosen && !path.exists() {
         return Ok(File::default());
     }
-    toml::from_str(&show()?).map_err(|error| Failure::new(format!("{}: {error}", path.display())))
+    let warn = |remark| logging::errln!("Warning: {}: {remark}", path.display());
+    super::settings_file::parse(&show()?, warn).map_err(|error| Failure::new(format!("{}: {error}", path.display())))
 }
 
 /// The leading master, and what to say to agents to be let in.
@@ -99,13 +101,14 @@ async fn leader(place: &str, patience: Duration) -> Result<String, Failure> {
         Some(("https", _)) => return Err(Failure::new("For https set LIBPROCESS_SSL_ENABLED=true and the other LIBPROCESS_SSL_... variables")),
         _ => place,
     };
-    let failed = |error: &dyn std::fmt::Display| Failure::new(format!("Failed to detect master from '{place}': {error}"));
+    let shown = stout::secrets::shown("master", place);
+    let failed = |error: &dyn std::fmt::Display| Failure::new(format!("Failed to detect master from '{shown}': {error}"));
     let find = async {
         let mut detector = MasterDetector::create(place, patience).await.map_err(|error| failed(&error))?;
         let leader = detector.detect(None).await.map_err(|error| failed(&error))?;
         leader.ok_or_else(|| failed(&"nobody leads"))
     };
-    let late = |_| Failure::new(format!("Failed to detect master from '{place}' within {patience:?}"));
+    let late = |_| Failure::new(format!("Failed to detect master from '{shown}' within {patience:?}"));
     let leader = tokio::time::timeout(patience, find).await.map_err(late)??;
     let ip = leader.address.as_ref().and_then(|address| address.ip.clone());
     let ip = ip.unwrap_or_else(|| std::net::Ipv4Addr::from(leader.ip.to_ne_bytes()).to_string());
@@ -121,7 +124,8 @@ pub async fn resolve(options: Options) -> Result<(), Failure> {
         Some(text) => stout::Duration::parse(text).map_err(|error| Failure::new(error.to_string()))?.to_std(),
         None => PATIENCE,
     };
-    println!("{}", leader(master, patience).await?);
+    let leader = leader(master, patience).await?;
+    writeln!(std::io::stdout(), "{leader}")?;
     Ok(())
 }
 

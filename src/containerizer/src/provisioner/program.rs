@@ -15,6 +15,7 @@ pub async fn run(program: &str, arguments: &[String], input: &str) -> Result<Out
     let mut command = Command::new("sh");
     command.args(["-c", &format!("ulimit -v {MEMORY}; exec \"$@\""), "sh", program]).args(arguments);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+    launch::fetcher::without_options(command.as_std_mut());
     descriptors::as_given(command.as_std_mut());
     let mut child = command.spawn().map_err(failed)?;
     if let Some(mut stdin) = child.stdin.take() {

@@ -1,25 +1,26 @@
-//! Unpacking by file name.
+//! Unpacking: the name of a file says whether, its content how.
 
 use std::fs::File;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::{info, wait_status};
+use super::libarchive::Reader;
+use crate::{info, wait_status, warning};
 
 const TAR: [&str; 7] = [".tar", ".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz"];
 
 /// Unpacks `source` into `directory` if its name says that it is packed; gives whether it does.
 pub fn extract(source: &str, directory: &str) -> Result<bool, String> {
     let failed = |why: String| format!("Failed to extract archive '{source}' to '{directory}': {why}");
-    if TAR.iter().any(|ending| source.ends_with(ending)) {
-        let mut tar = Command::new("tar");
-        tar.args(["--no-same-owner", "--no-same-permissions", "-C", directory, "-x", "-f", source]);
-        run(&mut tar, "tar").map_err(failed)?;
-    } else if source.ends_with(".zip") {
-        let mut unzip = Command::new("unzip");
-        unzip.args(["-o", "-q", "-d", directory, source]);
-        run(&mut unzip, "unzip").map_err(failed)?;
+    if TAR.iter().any(|ending| source.ends_with(ending)) || source.ends_with(".zip") {
+        match Reader::new() {
+            Ok(reader) => reader.unpack(source, directory).map_err(failed)?,
+            Err(error) => {
+                warning!("Unpacking with tar or unzip, which understand fewer archives than libarchive (package libarchive13): {error}");
+                by_program(source, directory).map_err(failed)?;
+            }
+        }
     } else if let Some(path) = source.strip_suffix(".gz") {
         let name = Path::new(path).file_name().unwrap_or_default();
         let packed = File::open(source).map_err(|error| failed(stout::strerror(&error)))?;
@@ -34,10 +35,27 @@ pub fn extract(source: &str, directory: &str) -> Result<bool, String> {
     Ok(true)
 }
 
+fn by_program(source: &str, directory: &str) -> Result<(), String> {
+    if source.ends_with(".zip") {
+        return run(Command::new("unzip").args(["-o", "-q", "-d", directory, source]), "unzip");
+    }
+    run(Command::new("tar").args(["--no-same-owner", "--no-same-permissions", "-C", directory, "-x", "-f", source]), "tar")
+}
+
+/// Keeps the options that somebody has set for their own archives away from those of tasks.
+pub fn without_options(command: &mut Command) {
+    for name in ["TAR_OPTIONS", "UNZIP", "UNZIPOPT", "GZIP", "BZIP", "BZIP2", "XZ_OPT", "XZ_DEFAULTS"] {
+        command.env_remove(name);
+    }
+}
+
 fn run(command: &mut Command, name: &str) -> Result<(), String> {
+    without_options(command);
     if name != "gunzip" {
         command.stdin(Stdio::null());
     }
     let status = command.status().map_err(|error| format!("Failed to execute '{name}': {}", stout::strerror(&error)))?;
-    if status.success() { Ok(()) } else { Err(format!("{name} {}", wait_status::describe(status.into_raw()))) }
+    // It has unpacked all, and ignored what came after.
+    let warned = name == "gunzip" && status.code() == Some(2);
+    if status.success() || warned { Ok(()) } else { Err(format!("{name} {}", wait_status::describe(status.into_raw()))) }
 }

@@ -15,6 +15,7 @@ mod send;
 pub(crate) mod serve;
 mod spelling;
 mod turns;
+mod upload;
 
 pub use accept::{accepts_encoding, accepts_media_type};
 pub use query::{DecodeError, Query, percent_decode, percent_encode};
@@ -22,5 +23,6 @@ pub use request::{BodyError, BodyReader, Request};
 pub use response::{Body, BodyReceiver, BodySender, Closed, Response};
 pub use router::{BuiltIn, Endpoint, EndpointHelp, EndpointOptions, HttpHandler, ResponseFuture, Router};
 pub use turns::{Turn, Turns};
+pub use upload::LARGEST_REQUEST;
 
 pub use ::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};

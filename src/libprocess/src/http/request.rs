@@ -71,6 +71,12 @@ pub enum BodyError {
     /// The body is larger than the node accepts ([`crate::Config::max_body`]).
     #[error("body is larger than {0} bytes")]
     TooLarge(usize),
+    /// Other large bodies take all the memory that there is for them.
+    #[error("too many large requests at once; try again")]
+    NoRoom,
+    /// A large body was begun and not completed.
+    #[error("body did not arrive within {0} seconds")]
+    TooSlow(u64),
     /// The client sent something else than it announced, or went away.
     #[error("failed to read body: {0}")]
     Connection(#[from] hyper::Error),
@@ -94,6 +100,16 @@ impl BodyReader {
     /// The same for a body that is compressed, if the headers say so: what is read is decompressed.
     pub(crate) fn decompressed(incoming: hyper::body::Incoming, headers: &HeaderMap) -> BodyReader {
         BodyReader { incoming, inflate: is_gzip(headers).then(Inflate::new) }
+    }
+
+    /// The bytes that the client says are to come; 0 if it does not say.
+    pub(super) fn announced(&self) -> usize {
+        usize::try_from(hyper::body::Body::size_hint(&self.incoming).lower()).unwrap_or(usize::MAX)
+    }
+
+    /// Takes the rest off the connection.
+    pub(super) async fn discard(mut self) {
+        while let Some(Ok(_)) = self.incoming.frame().await {}
     }
 
     /// The next bytes, or `None` at the end. Boundaries mean nothing.

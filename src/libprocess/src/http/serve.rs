@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use ::http::request::Parts;
-use ::http::{HeaderMap, Method, StatusCode, header};
+use ::http::{Method, StatusCode, header};
 use bytes::Bytes;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -21,15 +21,12 @@ use super::authentication::{Authentication, Principal, RequestHead};
 use super::rewind::Rewind;
 use super::spelling::spell;
 use super::router::{EndpointOptions, HttpHandler};
-use super::{BodyError, BodyReader, Query, Request, Response, percent_decode};
+use super::{BodyReader, Query, Request, Response, percent_decode};
 use crate::answers::Answer;
-use crate::decode::{self, gunzip};
+use crate::decode;
 use crate::http::send::Sent;
 use crate::node::{Delivery, NodeInner};
 use crate::reading::{Elsewhere, Within};
-
-/// Compressed bodies below this size are decompressed at once.
-const SMALL: usize = 4096;
 
 /// Headers that one request may have.
 const MAX_HEADERS: usize = 512;
@@ -140,9 +137,9 @@ fn sender(parts: &Parts) -> Option<&[u8]> {
 
 /// Delivers a message that came on a connection with other requests.
 async fn message(node: &NodeInner, peer: SocketAddr, from: &[u8], parts: &Parts, body: Incoming) -> Response {
-    let body = match read(node, &parts.headers, body).await {
+    let body = match BodyReader::decompressed(body, &parts.headers).receive(node.config.max_body).await {
         Ok(body) => body,
-        Err(error) => return refusal(&error),
+        Err(error) => return error.response(),
     };
     let (to, name) = decode::receiver(parts.uri.path());
     let incoming = decode::Incoming { from: decode::sender(from), to, name, body, close: false };
@@ -199,7 +196,8 @@ async fn request(
     let (body, reader) = if streaming {
         (Bytes::new(), Some(BodyReader::decompressed(body, &parts.headers)))
     } else {
-        let body = read(node, &parts.headers, body).await.map_err(|error| Box::new(refusal(&error)))?;
+        let limit = node.config.max_body.min(super::LARGEST_REQUEST);
+        let body = BodyReader::decompressed(body, &parts.headers).receive(limit).await.map_err(|error| Box::new(error.response()))?;
         (body, None)
     };
     let principal = match options {
@@ -247,28 +245,3 @@ async fn admit(
     }
     Ok(principal)
 }
-
-/// Reads a whole body, decompressed.
-async fn read(node: &NodeInner, headers: &HeaderMap, body: Incoming) -> Result<Bytes, BodyError> {
-    let limit = node.config.max_body;
-    let body = BodyReader::new(body).read_all(limit).await?;
-    if !super::request::is_gzip(headers) {
-        return Ok(body);
-    }
-    let body = match body.len() {
-        0..SMALL => gunzip(&body, limit),
-        _ => Elsewhere::new(&node.handle, async move { gunzip(&body, limit) }).await.unwrap_or(Err(decode::DecodeError::Gzip)),
-    };
-    body.map_err(|error| match error {
-        decode::DecodeError::BodyTooLarge(limit) => BodyError::TooLarge(limit),
-        error => BodyError::Gzip(std::io::Error::other(error)),
-    })
-}
-
-fn refusal(error: &BodyError) -> Response {
-    match error {
-        BodyError::TooLarge(_) => Response::text(StatusCode::PAYLOAD_TOO_LARGE, error.to_string()),
-        BodyError::Connection(_) | BodyError::Gzip(_) => Response::bad_request(error.to_string()),
-    }
-}
-

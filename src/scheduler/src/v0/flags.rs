@@ -33,7 +33,7 @@ stout::flags! {
 impl Options {
     /// These options with what the environment says instead.
     pub fn with_environment(self, environment: &BTreeMap<String, String>) -> Result<Options, FlagsError> {
-        let read_file = |path: &str| std::fs::read_to_string(path).map_err(|error| stout::strerror(&error));
+        let read_file = |path: &str| stout::text::of_file(std::fs::read(path));
         let source = Source { argv: &[], environment, prefix: Some("MESOS_"), read_file: &read_file };
         let (flags, loaded) = load(
             DriverFlags {

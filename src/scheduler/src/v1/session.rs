@@ -195,7 +195,7 @@ impl Session<'_> {
             }
             Step::Read(Some(Ok(records))) => {
                 for record in records {
-                    let notice = match http_api::deserialize::<Event>(self.options.content_type, &record) {
+                    let notice = match http_api::parse_answer::<Event>(self.options.content_type, &record) {
                         Ok(event) => Notice::Event(Box::new(event)),
                         Err(rejection) => error_event(format!("Failed to de-serialize event: {}", rejection.text)),
                     };
@@ -300,7 +300,7 @@ fn result(options: &Options, whole: &Whole) -> Result<ApiResult, CallError> {
     let mut result = ApiResult { status_code: u32::from(whole.code), ..ApiResult::default() };
     match whole.code {
         200 if !whole.body.is_empty() => {
-            let response = http_api::deserialize::<Response>(options.content_type, &whole.body);
+            let response = http_api::parse_answer::<Response>(options.content_type, &whole.body);
             result.response = Some(response.map_err(|rejection| CallError::Response(rejection.text))?);
         }
         200 | 202 => {}

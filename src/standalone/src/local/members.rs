@@ -19,7 +19,7 @@ pub fn environment(mut environment: BTreeMap<String, String>) -> BTreeMap<String
 }
 
 fn read_file(path: &str) -> Result<String, String> {
-    std::fs::read_to_string(path).map_err(|error| stout::strerror(&error))
+    stout::text::of_file(std::fs::read(path))
 }
 
 fn load<F>(

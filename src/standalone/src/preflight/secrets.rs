@@ -2,38 +2,8 @@
 
 use std::collections::BTreeMap;
 
-/// These may hold secrets themselves instead of the name of a file.
-const FLAGS: [&str; 6] = [
-    "credential",
-    "credentials",
-    "docker_config",
-    "executor_secret_key",
-    "http_credentials",
-    "jwt_secret_key",
-];
-
-/// What stands for a secret.
-pub const HIDDEN: &str = "***";
-
-/// A text with the passwords of all ZooKeeper URLs hidden, wherever it came from.
-pub fn hide(text: &str) -> String {
-    let mut shown = String::new();
-    let mut rest = text;
-    while let Some(start) = rest.find("zk://") {
-        let (before, url) = rest.split_at(start + "zk://".len());
-        shown.push_str(before);
-        let end = url
-            .find(|letter: char| letter.is_whitespace() || "'\"".contains(letter))
-            .unwrap_or(url.len());
-        // The last one: a password may have one itself.
-        let identity = url[..end].rfind('@').unwrap_or(0);
-        if identity > 0 {
-            shown.push_str(HIDDEN);
-        }
-        rest = &url[identity..];
-    }
-    shown + rest
-}
+use stout::secrets::FLAGS;
+pub use stout::secrets::{HIDDEN, hide};
 
 /// A command line as people may see it.
 pub fn hide_arguments(arguments: &[String]) -> String {

@@ -1,18 +1,89 @@
 //! JSON that people write by hand: where a mistake is, and what was expected there.
 
+use std::collections::BTreeSet;
+
+use prost::{Message, Name};
 use proto::json::Value;
+
+use crate::{names, text};
 
 /// Parses JSON. To upstream's error it adds the place of the mistake, and what is wrong there.
 pub fn parse(text: &str) -> Result<Value, String> {
     proto::json::parse_value(text.as_bytes()).map_err(|error| match mistake(text) {
-        Some(mistake) if error.starts_with("syntax error") => format!("{error} ({mistake})"),
-        _ => error,
+        Some(mistake) => format!("{error} ({mistake})"),
+        None => error,
     })
+}
+
+/// Parses JSON that may hold secrets: the error quotes nothing of it.
+pub fn parse_secret(text: &str) -> Result<Value, String> {
+    proto::json::parse_value(text.as_bytes()).map_err(|_| match mistake(text) {
+        Some(mistake) => format!("syntax error at {mistake}"),
+        None => "syntax error at line 1: it does not begin with { as JSON does".to_owned(),
+    })
+}
+
+/// The message in a file, however that was saved. `warn` hears of all in it that has no effect.
+pub fn message<M: Message + Name + Default>(
+    file: &[u8],
+    warn: impl FnMut(String),
+) -> Result<M, String> {
+    let text = text::decode(file);
+    let (message, ignored) = convert(&parse_secret(&text)?)?;
+    text::remark(&text)
+        .into_iter()
+        .chain(repeated_keys(&text))
+        .chain(ignored)
+        .for_each(warn);
+    Ok(message)
+}
+
+/// A value as a message, and what of it is ignored. A field that is missing is often a mistyped one, so the error has that, too.
+pub fn convert<M: Message + Name + Default>(value: &Value) -> Result<(M, Vec<String>), String> {
+    let ignored = names::ignored::<M>(value);
+    match proto::json::from_value(value) {
+        Ok(message) => Ok((message, ignored)),
+        Err(error) if ignored.is_empty() || !error.to_string().starts_with("Missing") => {
+            Err(error.to_string())
+        }
+        Err(error) => Err(format!("{error} ({})", ignored.join(" "))),
+    }
+}
+
+/// What has no effect in a text that is JSON for `M` or a list of them. Nothing for other texts.
+pub fn remarks<M: Name>(text: &str) -> Vec<String> {
+    parse(text)
+        .map(|value| [repeated_keys(text), names::ignored::<M>(&value)].concat())
+        .unwrap_or_default()
+}
+
+/// A sentence for each key that stands in its object a second time. The text is well-formed.
+pub fn repeated_keys(text: &str) -> Vec<String> {
+    let mut objects: Vec<BTreeSet<&str>> = Vec::new();
+    let (mut found, mut line, mut string, mut begun) = (Vec::new(), 1, "", None);
+    let mut bytes = text.bytes().enumerate();
+    while let Some((at, byte)) = bytes.next() {
+        match (byte, begun) {
+            (b'\\', Some(_)) => _ = bytes.next(),
+            (b'"', Some(start)) => (string, begun) = (&text[start..at], None),
+            (b'"', None) => begun = Some(at + 1),
+            (b'\n', None) => line += 1,
+            (b'{', None) => objects.push(BTreeSet::new()),
+            (b'}', None) => _ = objects.pop(),
+            (b':', None) if objects.last_mut().is_some_and(|keys| !keys.insert(string)) => {
+                found.push(format!(
+                    "line {line}: key '{string}' is repeated; only the last one counts"
+                ));
+            }
+            _ => {}
+        }
+    }
+    found
 }
 
 /// What is wrong with a text that is meant to be an object or an array: `line 3, column 5: trailing comma`.
 pub fn mistake(text: &str) -> Option<String> {
-    if !text.trim_start().starts_with(['{', '[']) {
+    if !text.trim_start().starts_with(['{', '[', '#', '/']) {
         return None;
     }
     let text = text.trim_end();
@@ -34,6 +105,12 @@ pub fn mistake(text: &str) -> Option<String> {
     let what = error.to_string();
     let what = match what.split(" at line ").next().unwrap_or(&what) {
         _ if rest.is_some_and(|rest| rest.starts_with(['#', '/'])) => "JSON has no comments",
+        _ if rest.is_some_and(|rest| rest.starts_with(['\'', '‘', '’', '“', '”', '„'])) => {
+            "JSON takes only straight double quotes"
+        }
+        _ if rest.is_some_and(|rest| rest.starts_with(text::INVISIBLE)) => {
+            "an invisible character that is no blank"
+        }
         "EOF while parsing an object" => "the closing } is missing",
         "EOF while parsing a list" => "the closing ] is missing",
         "EOF while parsing a string" => "the closing quote is missing",
@@ -83,6 +160,15 @@ mod tests {
             "line 1, column 9: the closing ] is missing"
         );
         assert_eq!((mistake("cpus:4"), mistake("{}")), (None, None));
+    }
+
+    #[test]
+    fn a_key_is_repeated_only_within_its_own_object() {
+        let text = "{\"a\": {\"a\": \"\\\":{\", \"b\": 1}, \"b\": [{\"b\": 1}],\n\"a\": 2}";
+        assert_eq!(
+            repeated_keys(text),
+            ["line 2: key 'a' is repeated; only the last one counts"]
+        );
     }
 
     #[test]

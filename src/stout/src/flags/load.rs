@@ -4,7 +4,7 @@ use super::error::FlagsError;
 use super::set::{Flag, FlagSet, Support};
 use super::standard::StandardFlags;
 use super::value::{Context, Warning};
-use crate::{MESOS_VERSION, strings};
+use crate::{MESOS_VERSION, secrets, strings};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::{Deref, DerefMut};
@@ -28,6 +28,7 @@ pub struct Loaded<F> {
     program: String,
     names: BTreeMap<&'static str, &'static str>,
     defaults: BTreeMap<&'static str, String>,
+    files: BTreeMap<&'static str, String>,
 }
 
 impl<F> Deref for Loaded<F> {
@@ -100,8 +101,8 @@ fn loading<F: FlagSet>(defaults: F, source: &Source<'_>, first_error_only: bool)
     let program = source.argv.first().map(|path| basename(path)).unwrap_or_default();
     let shown = table.iter().filter_map(|(name, flag)| Some((*name, (flag.stringify)(&defaults)?)));
     let defaults_shown = shown.collect();
-    let flags = Loaded { values: defaults, program, names: BTreeMap::new(), defaults: defaults_shown };
-    let context = Context { read_file: source.read_file, warnings: Vec::new() };
+    let flags = Loaded { values: defaults, program, names: BTreeMap::new(), defaults: defaults_shown, files: BTreeMap::new() };
+    let context = Context { read_file: source.read_file, warnings: Vec::new(), flag: "" };
     let mut loading = Loading { table: &table, flags, context, first_error_only, errors: Vec::new() };
     loading.all(source);
     let Loading { flags, context, errors, .. } = loading;
@@ -178,12 +179,29 @@ impl<'a, F: FlagSet> Loading<'a, F> {
             (true, true, Some(value)) => return Err(FlagsError::NegatedWithValue { name, value: value.to_owned() }),
             (_, false, Some(value)) => value,
         };
-        (flag.load)(&mut self.flags.values, text, &mut self.context)
-            .map_err(|error| FlagsError::Value { name: name.clone(), value: text.to_owned(), error })?;
+        self.value(flag, text).map_err(|error| FlagsError::Value { name: name.clone(), value: secrets::shown(flag.spec.name, text), error })?;
         let alias = flag.spec.alias.filter(|alias| alias.name == plain);
         self.flags.names.insert(flag.spec.name, alias.map_or(flag.spec.name, |alias| alias.name));
         if alias.is_some_and(|alias| alias.deprecated) {
             self.context.warn(format!("Loaded deprecated flag '{name}'"));
+        }
+        Ok(())
+    }
+
+    /// Variables come with the line ends and byte-order marks of the files in which they were set. Those are left out where the value
+    /// makes no sense with them; elsewhere an agent or a directory may be known by just that text.
+    fn value(&mut self, flag: &Flag<F>, given: &str) -> Result<(), String> {
+        self.context.flag = flag.spec.name;
+        let clean = given.trim_start_matches('\u{feff}').trim_end_matches(strings::WHITESPACE);
+        match (flag.load)(&mut self.flags.values, given, &mut self.context) {
+            Err(error) if clean != given => (flag.load)(&mut self.flags.values, clean, &mut self.context).map_err(|_| error)?,
+            Ok(()) if clean != given && !clean.starts_with(['{', '[']) => {
+                self.context.remark(["the line end, blank or byte-order mark around its value counts as part of it".to_owned()]);
+            }
+            loaded => loaded?,
+        }
+        if let Some(path) = clean.strip_prefix("file://").or(clean.starts_with('/').then_some(clean)) {
+            self.flags.files.insert(flag.spec.name, path.to_owned());
         }
         Ok(())
     }
@@ -268,8 +286,23 @@ impl<F: FlagSet> Loaded<F> {
         self.names.contains_key(name)
     }
 
+    /// The file that a flag named, with `file://` or by an absolute path.
+    pub fn file_of(&self, name: &str) -> Option<&str> {
+        self.files.get(name).map(String::as_str)
+    }
+
     /// What `/flags` shows: the name that was used (else the flag's own), and the value; absent ones are left out.
+    /// Secrets are masked; for those from a file stands its path.
     pub fn effective(&self) -> BTreeMap<String, String> {
+        let mut shown = self.unmasked();
+        for (name, value) in &mut shown {
+            let file = self.file_of(name).filter(|_| secrets::FLAGS.contains(&name.as_str()));
+            *value = file.map_or_else(|| secrets::shown(name, value), str::to_owned);
+        }
+        shown
+    }
+
+    fn unmasked(&self) -> BTreeMap<String, String> {
         let mut shown = BTreeMap::new();
         for flag in F::flags() {
             let given = self.names.get(flag.spec.name);
@@ -286,7 +319,7 @@ impl<F: FlagSet> Loaded<F> {
     /// The flags as environment variables for a program that has the same flags.
     pub fn to_environment(&self, prefix: &str) -> BTreeMap<String, String> {
         let variable = |(name, value): (String, String)| (format!("{prefix}{}", name.to_ascii_uppercase()), value);
-        self.effective().into_iter().map(variable).collect()
+        self.unmasked().into_iter().map(variable).collect()
     }
 
     /// The text of `--help`, after `message` if there is one.

@@ -30,6 +30,9 @@ crate::flags! {
         /// How log lines look: `glog`, as Mesos always wrote them, or `json`, one
         /// object per line.
         log_format: LogFormat = LogFormat::Glog, Implemented, shown_when_given true;
+        /// Removes this program's files from `--log_dir` when nothing has been
+        /// written to them for so many days. With 0 they are kept.
+        cleanup_log_files: u16 = 0u16, Implemented, shown_when_given true;
     }
 }
 

@@ -24,7 +24,7 @@ impl<M> Deref for JsonMessage<M> {
 impl<M: Message + Name + Default> FlagValue for JsonMessage<M> {
     fn parse(text: &str, context: &mut Context<'_>) -> Result<Self, String> {
         let value = context.json_object(text)?;
-        proto::json::from_value(&value).map(Self).map_err(|error| error.to_string())
+        context.message(&value).map(Self)
     }
 
     fn stringify(&self) -> String {
@@ -52,7 +52,7 @@ impl<M> Deref for TextMessage<M> {
 impl<M: Message + Name + Default> FlagValue for TextMessage<M> {
     fn parse(text: &str, context: &mut Context<'_>) -> Result<Self, String> {
         let value = context.json_object(text)?;
-        let message = proto::json::from_value(&value).map_err(|error| error.to_string())?;
+        let message = context.message(&value)?;
         let mut shown = String::new();
         if let Some(descriptor) = MessageDescriptor::of::<M>() {
             text_format::print(&mut shown, descriptor, &value);

@@ -23,13 +23,46 @@ impl fmt::Display for Warning {
 pub struct Context<'a> {
     pub(super) read_file: &'a dyn Fn(&str) -> Result<String, String>,
     pub(super) warnings: Vec<Warning>,
+    /// The name of the flag that is being read.
+    pub(super) flag: &'static str,
+}
+
+/// In the place of a reader of files, for values that come from tasks: `file://path` stands for itself.
+pub fn no_files(path: &str) -> Result<String, String> {
+    Ok(format!("file://{path}"))
+}
+
+/// One flag's value from the content of its file, and what to warn of.
+pub fn from_saved<T: FlagValue>(flag: &'static str, content: &str) -> Result<(T, Vec<Warning>), String> {
+    let mut context = Context { read_file: &no_files, warnings: Vec::new(), flag };
+    context.remark(crate::text::remark(content));
+    let value = T::parse(&crate::text::saved_value(content), &mut context)?;
+    Ok((value, context.warnings))
 }
 
 impl Context<'_> {
     /// The content of a file that a flag names, without what editors put around it.
-    pub fn read(&self, path: &str) -> Result<String, String> {
+    pub fn read(&mut self, path: &str) -> Result<String, String> {
         let content = (self.read_file)(path).map_err(|error| format!("Error reading file '{path}': {error}"))?;
-        Ok(crate::text::saved_value(&content))
+        let value = crate::text::saved_value(&content);
+        self.remark(crate::text::remark(&value));
+        // JSON keeps the empty lines before it, so that those of its mistakes are those of the file.
+        let before = content.len() - content.trim_start().len();
+        let lines = if value.starts_with(['{', '[']) && json::mistake(&value).is_some() { &content[..before] } else { "" };
+        Ok(format!("{lines}{value}"))
+    }
+
+    /// Leaves warnings that name the flag.
+    pub(super) fn remark(&mut self, remarks: impl IntoIterator<Item = String>) {
+        let flag = self.flag;
+        self.warnings.extend(remarks.into_iter().map(|remark| Warning(format!("Flag '{flag}': {remark}"))));
+    }
+
+    /// A JSON object as a message; warns of what is ignored.
+    pub(super) fn message<M: prost::Message + prost::Name + Default>(&mut self, value: &Value) -> Result<M, String> {
+        let (message, ignored) = json::convert(value)?;
+        self.remark(ignored);
+        Ok(message)
     }
 
     /// Leaves a warning.
@@ -49,11 +82,11 @@ impl Context<'_> {
 
     /// Parses a JSON object given inline or as the absolute path of a file; the value is an object for certain.
     pub fn json_object(&mut self, text: &str) -> Result<Value, String> {
-        let parsed = if text.starts_with('/') {
-            json::parse(&self.read_without_scheme(text)?)?
-        } else {
-            json::parse(text)?
-        };
+        // More than one line is JSON that begins with a comment.
+        let is_path = text.starts_with('/') && !text.contains(['\n', '{']);
+        let text = if is_path { self.read_without_scheme(text)? } else { text.trim_start_matches('\u{feff}').to_owned() };
+        let parsed = if crate::secrets::FLAGS.contains(&self.flag) { json::parse_secret(&text)? } else { json::parse(&text)? };
+        self.remark(json::repeated_keys(&text));
         match parsed {
             Value::Object(_) => Ok(parsed),
             _ => Err("Unexpected JSON type parsed".to_owned()),

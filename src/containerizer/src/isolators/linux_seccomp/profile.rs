@@ -134,7 +134,7 @@ fn rule(item: &Object) -> Result<Option<Syscall>, String> {
 
 /// The profile as containers are launched with it.
 pub fn parse(json: &[u8]) -> Result<ContainerSeccompProfile, String> {
-    let json = proto::json::parse_value(json)?;
+    let json = stout::flags::json::parse(&stout::text::decode(json))?;
     let json = object(&json).ok_or("Unexpected JSON type parsed")?;
     let default_action = action(field(json, "defaultAction", OF_ALL, text)?)?;
     let map = all(field(json, "archMap", OF_ALL, array)?, "archMap", "object", object)?;

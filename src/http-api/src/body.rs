@@ -1,0 +1,134 @@
+//! Bodies of requests, from anybody: decoded only where there is memory for what they become.
+//!
+//! JSON may come as it was saved in a file, with a byte-order mark or in UTF-16.
+
+use bytes::Bytes;
+use http::StatusCode;
+use prost::{Message, Name};
+use proto::DecodeError;
+use proto::descriptor::MessageDescriptor;
+use proto::json::{self, ParseError, Value};
+use stout::room::{self, Room, Share};
+
+use crate::Rejection;
+
+const MIB: usize = 1 << 20;
+
+/// What the requests that are being decoded may take together, and so one of them.
+const MOST: usize = 1024 * MIB;
+
+/// What of that may be JSON values.
+const MOST_FOR_VALUES: usize = MOST / 2;
+
+/// A request that takes less never waits for room, whatever others send.
+const LITTLE: usize = 8 * MIB;
+
+/// A shorter message takes little more than that, and is not looked at beforehand.
+const SHORT: usize = 4096;
+
+static DECODING: Room = Room::new(MOST);
+
+fn reserve(share: &mut Share<'_>, bytes: usize, limit: usize) -> Result<(), Rejection> {
+    if bytes > limit {
+        let text = format!(
+            "The request has too many values: decoding it would take more than {} MiB of memory. Send it in parts",
+            limit / MIB
+        );
+        return Err(Rejection {
+            status: StatusCode::PAYLOAD_TOO_LARGE,
+            text,
+        });
+    }
+    if bytes > LITTLE && !share.grow_to(bytes) {
+        let text = "Too many large requests are being decoded at once. Try again".to_owned();
+        return Err(Rejection {
+            status: StatusCode::SERVICE_UNAVAILABLE,
+            text,
+        });
+    }
+    Ok(())
+}
+
+fn decoded_size<M: Name>(wire: &[u8]) -> usize {
+    if wire.len() < SHORT {
+        return 0;
+    }
+    MessageDescriptor::of::<M>().map_or(0, |descriptor| room::of_protobuf(descriptor, wire, MOST))
+}
+
+/// The message in a protobuf body, or what is wrong with it; the outer error is want of room.
+pub(crate) fn protobuf<M: Message + Name + Default>(
+    body: &Bytes,
+) -> Result<Result<M, DecodeError>, Rejection> {
+    let mut share = DECODING.share();
+    reserve(&mut share, decoded_size::<M>(body), MOST)?;
+    Ok(proto::decode(body.clone()))
+}
+
+/// As [`protobuf`], for JSON.
+pub(crate) fn json<M: Message + Name + Default>(
+    body: &[u8],
+) -> Result<Result<M, ParseError>, Rejection> {
+    let text = stout::text::json_bytes(body);
+    let descriptor = if text.len() < SHORT {
+        None
+    } else {
+        MessageDescriptor::of::<M>()
+    };
+    let Some(descriptor) = descriptor else {
+        return Ok(json::from_str(&text));
+    };
+    let mut share = DECODING.share();
+    reserve(
+        &mut share,
+        room::of_json(&text, MOST_FOR_VALUES),
+        MOST_FOR_VALUES,
+    )?;
+    let value = json::parse_value(&text).map_err(ParseError::Json);
+    let wire = match value
+        .and_then(|value| json::message_to_wire(descriptor, &value).map_err(ParseError::Convert))
+    {
+        Ok(wire) => wire,
+        Err(error) => return Ok(Err(error)),
+    };
+    reserve(&mut share, decoded_size::<M>(&wire), MOST)?;
+    Ok(proto::decode(wire).map_err(|error| match error {
+        DecodeError::MissingRequired(paths) => {
+            ParseError::Convert(format!("Missing required fields: {paths}"))
+        }
+        other => ParseError::Convert(other.to_string()),
+    }))
+}
+
+/// The JSON that is sent to an endpoint outside of the v1 APIs. None needs more than a schedule for 100,000 machines does.
+pub fn parse_value(body: &[u8]) -> Result<Value, String> {
+    const LIMIT: usize = 128 * MIB;
+    let text = stout::text::json_bytes(body);
+    let mut share = DECODING.share();
+    reserve(&mut share, room::of_json(&text, LIMIT), LIMIT).map_err(|rejection| rejection.text)?;
+    json::parse_value(&text)
+}
+
+#[cfg(test)]
+mod tests {
+    use proto::mesos::v1::scheduler::Call;
+
+    use super::*;
+
+    #[test]
+    fn there_is_room_for_twenty_thousand_launches_in_one_call() {
+        let resource = r#"{"name":"cpus","type":"SCALAR","scalar":{"value":1},"allocation_info":{"role":"r"}}"#;
+        let resources = [resource; 4].join(",");
+        let task = format!(
+            r#"{{"name":"n","task_id":{{"value":"t"}},"agent_id":{{"value":"a"}},"command":{{}},"resources":[{resources}]}}"#
+        );
+        let launches =
+            vec![format!(r#"{{"type":"LAUNCH","launch":{{"task_infos":[{task}]}}}}"#); 100]
+                .join(",");
+        let text = format!(r#"{{"accept":{{"operations":[{launches}]}}}}"#);
+        let call: Call = json(text.as_bytes()).unwrap().unwrap();
+        assert_eq!(Ok(&call), json::from_str(text.as_bytes()).as_ref());
+        assert!(200 * room::of_json(text.as_bytes(), MOST) < MOST_FOR_VALUES);
+        assert!(200 * decoded_size::<Call>(&call.encode_to_vec()) < MOST);
+    }
+}

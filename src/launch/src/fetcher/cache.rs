@@ -1,0 +1,66 @@
+//! The directory of a user in the agent's cache. The cache is below `/tmp` by default, where anybody may have come first.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
+use std::path::Path;
+
+use nix::errno::Errno;
+use nix::fcntl::{OFlag, openat};
+use nix::sys::stat::{Mode, mkdirat};
+use nix::unistd::{User, geteuid};
+
+/// Why there is no directory.
+#[derive(Debug, thiserror::Error)]
+pub enum CacheError {
+    /// Somebody else decides what is in it, or where it leads.
+    #[error(
+        "'{0}' belongs to another user, or is a link; remove it, or choose another --fetcher_cache_dir"
+    )]
+    Foreign(String),
+    #[error("{}", stout::strerror(.0))]
+    Failed(#[from] io::Error),
+}
+
+/// Makes `directory`: the cache itself, or with a user that user's directory in it.
+pub fn make(directory: &Path, user: Option<&User>) -> Result<(), CacheError> {
+    let foreign = |path: &Path| CacheError::Foreign(path.display().to_string());
+    let trusted = |uid| uid == 0 || uid == geteuid().as_raw();
+    let cache = user.and(directory.parent()).unwrap_or(directory);
+    let is_foreign_link = |path: &&Path| {
+        path.symlink_metadata()
+            .is_ok_and(|found| found.is_symlink() && !trusted(found.uid()))
+    };
+    if let Some(link) = cache.ancestors().find(is_foreign_link) {
+        return Err(foreign(link));
+    }
+    std::fs::create_dir_all(cache)?;
+    let opened = File::options()
+        .read(true)
+        .custom_flags(libc::O_DIRECTORY)
+        .open(cache)?;
+    if !trusted(opened.metadata()?.uid()) {
+        return Err(foreign(cache));
+    }
+    let (Some(user), Some(name)) = (user, directory.file_name()) else {
+        return Ok(());
+    };
+    match mkdirat(&opened, name, Mode::from_bits_truncate(0o755)) {
+        Ok(()) | Err(Errno::EEXIST) => {}
+        Err(errno) => return Err(io::Error::from(errno).into()),
+    }
+    match openat(
+        &opened,
+        name,
+        OFlag::O_DIRECTORY | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC,
+        Mode::empty(),
+    ) {
+        Ok(own) => Ok(fchown(
+            own,
+            Some(user.uid.as_raw()),
+            Some(user.gid.as_raw()),
+        )?),
+        Err(Errno::ELOOP | Errno::ENOTDIR) => Err(foreign(directory)),
+        Err(errno) => Err(io::Error::from(errno).into()),
+    }
+}

@@ -1,0 +1,196 @@
+//! Unpacking by `libarchive`, which tells the kind of an archive from its content. Apache Mesos has the same library inside, so the
+//! same archives are understood. It is loaded when the first one comes.
+
+use std::ffi::{CStr, CString, OsStr, c_char, c_int, c_void};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Component, Path, PathBuf};
+
+use libloading::Library;
+
+use crate::warning;
+
+const LIBRARY: &str = "libarchive.so.13";
+
+/// `ARCHIVE_OK`, `ARCHIVE_EOF` and `ARCHIVE_WARN`.
+const OK: c_int = 0;
+const END: c_int = 1;
+const WARNING: c_int = -20;
+
+/// `ARCHIVE_EXTRACT_TIME` alone: files belong to who unpacks them, and the umask counts.
+const OPTIONS: c_int = 0x4;
+
+type Pointer = *mut c_void;
+type GetName = unsafe extern "C" fn(Pointer) -> *const c_char;
+type SetName = unsafe extern "C" fn(Pointer, *const c_char);
+
+/// One `struct archive` for reading, with the functions of the library.
+pub struct Reader {
+    archive: Pointer,
+    free: unsafe extern "C" fn(Pointer) -> c_int,
+    open: unsafe extern "C" fn(Pointer, *const c_char, usize) -> c_int,
+    next: unsafe extern "C" fn(Pointer, *mut Pointer) -> c_int,
+    extract: unsafe extern "C" fn(Pointer, Pointer, c_int) -> c_int,
+    error: GetName,
+    /// The path of an entry, and the target of a hard link.
+    names: [(GetName, SetName); 2],
+    /// Last: the functions are in it.
+    _library: Library,
+}
+
+impl Reader {
+    /// For all formats and compressions. The error: this machine lacks the library.
+    pub fn new() -> Result<Self, libloading::Error> {
+        type Support = unsafe extern "C" fn(Pointer) -> c_int;
+        // SAFETY: the types are those of archive.h and archive_entry.h of this major version; the functions do not outlive the library.
+        unsafe {
+            let library = Library::new(LIBRARY)?;
+            let new: unsafe extern "C" fn() -> Pointer = *library.get("archive_read_new")?;
+            let formats: Support = *library.get("archive_read_support_format_all")?;
+            let filters: Support = *library.get("archive_read_support_filter_all")?;
+            let reader = Self {
+                free: *library.get("archive_read_free")?,
+                open: *library.get("archive_read_open_filename")?,
+                next: *library.get("archive_read_next_header")?,
+                extract: *library.get("archive_read_extract")?,
+                error: *library.get("archive_error_string")?,
+                names: [
+                    (
+                        *library.get("archive_entry_pathname")?,
+                        *library.get("archive_entry_copy_pathname")?,
+                    ),
+                    (
+                        *library.get("archive_entry_hardlink")?,
+                        *library.get("archive_entry_copy_hardlink")?,
+                    ),
+                ],
+                archive: new(),
+                _library: library,
+            };
+            assert!(!reader.archive.is_null(), "out of memory");
+            formats(reader.archive);
+            filters(reader.archive);
+            Ok(reader)
+        }
+    }
+
+    /// Unpacks the file `source` into `directory`.
+    pub fn unpack(self, source: &str, directory: &str) -> Result<(), String> {
+        let sandbox = Sandbox::at(directory).map_err(|error| stout::strerror(&error))?;
+        let source = CString::new(source).map_err(|error| error.to_string())?;
+        use_utf8();
+        // SAFETY: the archive lives as long as `self`, and the name is a C string.
+        if unsafe { (self.open)(self.archive, source.as_ptr(), 64 << 10) } != OK {
+            return Err(self.error());
+        }
+        loop {
+            let mut entry = std::ptr::null_mut();
+            // SAFETY: the archive is open.
+            match unsafe { (self.next)(self.archive, &raw mut entry) } {
+                END => return Ok(()),
+                OK => {}
+                WARNING => warning!("While reading an archive header: {}", self.error()),
+                _ => return Err(format!("Failed to read archive header: {}", self.error())),
+            }
+            for (get, set) in self.names {
+                // SAFETY: the entry lives until the next one is read, its name until it is set; the new name is copied.
+                unsafe {
+                    let name = get(entry);
+                    if !name.is_null() {
+                        let place = sandbox.place(CStr::from_ptr(name))?;
+                        set(entry, place.as_ptr());
+                    }
+                }
+            }
+            // SAFETY: the entry is the archive's current one.
+            if unsafe { (self.extract)(self.archive, entry, OPTIONS) } != OK {
+                return Err(self.error());
+            }
+        }
+    }
+
+    fn error(&self) -> String {
+        // SAFETY: the text, if there is one, lives until the next call with this archive.
+        unsafe {
+            let text = (self.error)(self.archive);
+            if text.is_null() {
+                "The archive is damaged".to_owned()
+            } else {
+                CStr::from_ptr(text).to_string_lossy().trim_end().to_owned()
+            }
+        }
+    }
+}
+
+impl Drop for Reader {
+    fn drop(&mut self) {
+        // SAFETY: it was made by `new`, and is not used again.
+        unsafe { (self.free)(self.archive) };
+    }
+}
+
+/// The library converts names to the thread's character set, which is ASCII until another is chosen.
+fn use_utf8() {
+    // SAFETY: the names are C strings, and the locale is never freed.
+    unsafe {
+        let mut locales = [c"C.UTF-8", c"en_US.UTF-8"]
+            .into_iter()
+            .map(|name| libc::newlocale(libc::LC_CTYPE_MASK, name.as_ptr(), std::ptr::null_mut()));
+        if let Some(locale) = locales.find(|locale| !locale.is_null()) {
+            libc::uselocale(locale);
+        }
+    }
+}
+
+/// Where entries may go.
+struct Sandbox {
+    root: PathBuf,
+    /// Where the links lead that were there before: without mounts, volumes are such links.
+    volumes: Vec<PathBuf>,
+}
+
+impl Sandbox {
+    fn at(directory: &str) -> std::io::Result<Self> {
+        let root = Path::new(directory).canonicalize()?;
+        let links = root
+            .read_dir()?
+            .flatten()
+            .map(|entry| entry.path())
+            .filter(|path| path.is_symlink());
+        Ok(Self {
+            volumes: links.filter_map(|link| link.canonicalize().ok()).collect(),
+            root,
+        })
+    }
+
+    /// The path for a name in an archive. An absolute one begins at the sandbox.
+    fn place(&self, name: &CStr) -> Result<CString, String> {
+        let name = Path::new(OsStr::from_bytes(name.to_bytes()));
+        let mut path = self.root.clone();
+        for part in name.components() {
+            match part {
+                Component::ParentDir => {
+                    return Err(format!("Path contains '..': '{}'", name.display()));
+                }
+                Component::Normal(part) => path.push(part),
+                Component::RootDir | Component::CurDir | Component::Prefix(_) => {}
+            }
+        }
+        let above = path
+            .ancestors()
+            .skip(1)
+            .find_map(|directory| directory.canonicalize().ok());
+        let inside = |real: PathBuf| {
+            self.volumes
+                .iter()
+                .chain([&self.root])
+                .any(|allowed| real.starts_with(allowed))
+        };
+        if path != self.root && !above.is_some_and(inside) {
+            return Err(format!(
+                "'{}' leads out of the sandbox through a link",
+                name.display()
+            ));
+        }
+        CString::new(path.as_os_str().as_bytes()).map_err(|error| error.to_string())
+    }
+}

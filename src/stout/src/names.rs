@@ -1,0 +1,121 @@
+//! Names that people mistype: what means nothing in the JSON of a message, and what was probably meant.
+
+use proto::descriptor::{FieldDescriptor, MessageDescriptor};
+use proto::json::Value;
+
+/// The one of `known` that is most like `name`, capital letters aside.
+pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let name = name.to_lowercase();
+    known
+        .into_iter()
+        .min_by_key(|known| distance(&name, &known.to_lowercase()))
+}
+
+/// How many characters have to be added, removed or replaced to get from one name to the other.
+fn distance(from: &str, to: &str) -> usize {
+    let mut row: Vec<usize> = (0..=to.chars().count()).collect();
+    for (index, letter) in from.chars().enumerate() {
+        let mut next = vec![index + 1];
+        for ((above, other), diagonal) in row.iter().skip(1).zip(to.chars()).zip(&row) {
+            let left = next.last().copied().unwrap_or_default();
+            next.push(
+                (diagonal + usize::from(letter != other))
+                    .min(above + 1)
+                    .min(left + 1),
+            );
+        }
+        row = next;
+    }
+    row.last().copied().unwrap_or_default()
+}
+
+/// A sentence for each key and each value of an enum that is ignored when `value` is read as `M`, or as a list of them.
+pub fn ignored<M: prost::Name>(value: &Value) -> Vec<String> {
+    let mut found = Vec::new();
+    if let Some(descriptor) = MessageDescriptor::of::<M>() {
+        each(value, "", &mut |value, path| {
+            message(value, descriptor, path, &mut found)
+        });
+    }
+    found
+}
+
+/// Visits a value, or its elements.
+fn each(value: &Value, path: &str, visit: &mut dyn FnMut(&Value, &str)) {
+    match value {
+        Value::Array(values) => {
+            for (index, value) in values.iter().enumerate() {
+                each(value, &format!("{path}[{index}]"), visit);
+            }
+        }
+        _ => visit(value, path),
+    }
+}
+
+fn message(value: &Value, descriptor: MessageDescriptor, path: &str, found: &mut Vec<String>) {
+    let Value::Object(members) = value else {
+        return;
+    };
+    for (name, value) in members {
+        let path = if path.is_empty() {
+            name.clone()
+        } else {
+            format!("{path}.{name}")
+        };
+        let known = if descriptor.is_map_entry() {
+            "value"
+        } else {
+            name
+        };
+        match descriptor.field_by_name(known) {
+            Some(known) => each(value, &path, &mut |value, path| {
+                field(value, known, path, found)
+            }),
+            None => found.push(format!(
+                "unknown key '{path}' is ignored{}",
+                hint(name, descriptor.fields().map(FieldDescriptor::name))
+            )),
+        }
+    }
+}
+
+fn field(value: &Value, descriptor: FieldDescriptor, path: &str, found: &mut Vec<String>) {
+    if let Some(inner) = descriptor.message() {
+        message(value, inner, path, found);
+    } else if let (Some(values), Value::String(name)) = (descriptor.enumeration(), value)
+        && values.number_of(name).is_none()
+    {
+        found.push(format!(
+            "the unknown value of '{path}' is ignored{}",
+            hint(name, values.values().map(|(name, _)| name))
+        ));
+    }
+}
+
+/// The end of a sentence about an unknown name: `; did you mean 'x'?`
+pub fn hint<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+    nearest(name, known)
+        .map(|nearest| format!("; did you mean '{nearest}'?"))
+        .unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_ignored_is_named_with_its_place_and_the_nearest_name() {
+        let task =
+            br#"{"taskId": {}, "limits": {"cpus": {"valeu": 1}}, "health_check": {"type": "http"},
+                        "resources": [{"name": "cpus"}, {"scaler": {}}]}"#;
+        assert_eq!(
+            ignored::<proto::mesos::TaskInfo>(&proto::json::parse_value(task).unwrap()),
+            [
+                "the unknown value of 'health_check.type' is ignored; did you mean 'HTTP'?",
+                "unknown key 'limits.cpus.valeu' is ignored; did you mean 'value'?",
+                "unknown key 'resources[1].scaler' is ignored; did you mean 'scalar'?",
+                "unknown key 'taskId' is ignored; did you mean 'task_id'?",
+            ]
+        );
+    }
+}
