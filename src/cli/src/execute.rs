@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use http_api::ContentType;
 use proto::mesos::v1::scheduler::Call;
 use scheduler::v1::{Client, Notice, Options};
-use stout::flags::{LoggingFlags, Source};
+use stout::flags::{Source};
 use tokio::time::{sleep_until, timeout};
 
 use command_scheduler::{CommandScheduler, Output};
@@ -42,7 +42,7 @@ pub fn main() -> i32 {
         return 1;
     }
     loaded.iter().flatten().for_each(|warning| logging::errln!("Warning: {warning}"));
-    let logging = logging::Logging::start("mesos-execute", &LoggingFlags::defaults());
+    let logging = logging::Logging::start("mesos-execute", &logging::flags_from_env());
     let result = match logging {
         Ok(_logging) => prepare(&flags).and_then(|(plan, options)| run(&flags, plan, options)),
         Err(error) => Err(error.to_string()),

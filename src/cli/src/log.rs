@@ -14,7 +14,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use replicated_log::{Restored, Ticket, Write};
 use state_store::StorageError;
 use state_store::leveldb::Storage;
-use stout::flags::{FlagSet, Loaded, LoggingFlags, Source};
+use stout::flags::{FlagSet, Loaded, Source};
 
 const USAGE: &str = "Usage: mesos-log <command> [OPTIONS]\n\nAvailable commands:\n    help\n    initialize\n    read\n    replica\n";
 
@@ -64,7 +64,7 @@ fn load<F: Command>(arguments: &[String]) -> Result<Loaded<F>, String> {
         return Err(flags.usage(None));
     }
     loaded.map_err(|error| flags.usage(Some(&error.to_string())))?;
-    let logging = logging::Logging::start("mesos-log", &LoggingFlags::defaults()).map_err(|error| error.to_string())?;
+    let logging = logging::Logging::start("mesos-log", &logging::flags_from_env()).map_err(|error| error.to_string())?;
     // Until the program ends.
     std::mem::forget(logging);
     Ok(flags)

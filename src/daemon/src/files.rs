@@ -15,5 +15,10 @@ pub fn files(node: &Node, realm: &str, log: Option<(&str, &str)>, authorizer: &A
     {
         tracing::error!("Failed to attach log file '{path}': {error}");
     }
+    if let Some((path, name)) = log {
+        let (files, path, name) = (files.clone(), path.to_owned(), name.to_owned());
+        let readers = readers(authorizer, Action::AccessMesosLog, None);
+        logging::on_new_file(move || drop(files.attach(&path, &name, readers.clone())));
+    }
     files
 }

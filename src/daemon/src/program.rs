@@ -67,13 +67,16 @@ where
             return ExitCode::FAILURE;
         }
     };
-    let logging = match Logging::start(name, logging_flags(&flags)) {
+    // Log shippers look for `mesos-slave.INFO` where the agent is started by that name.
+    let started_as = std::env::args_os().next().and_then(|path| Some(std::path::Path::new(&path).file_name()?.to_str()?.to_owned()));
+    let logging = match Logging::start(started_as.as_deref().unwrap_or(name), logging_flags(&flags)) {
         Ok(logging) => logging,
         Err(error) => {
             logging::errln!("{error}");
             return ExitCode::FAILURE;
         }
     };
+    logging::unused_variables().iter().for_each(|text| tracing::warn!("{text}"));
     warnings.iter().for_each(|warning| tracing::warn!("{}", warning.0));
     tracing::info!("Starting {name} {}", stout::MESOS_VERSION);
     match descriptors::raise() {

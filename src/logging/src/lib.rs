@@ -1,13 +1,14 @@
 //! Log lines of the daemons: glog's shape or JSON, to standard error and to files in `--log_dir`.
 //!
 //! Answers for what a line looks like, where it goes, and that writing it never holds up the program: lines pass
-//! through a bounded queue to a thread of their own, and what does not fit is counted and said later. Does not
-//! answer for rotation beyond one set of files per start, as upstream.
+//! through a bounded queue to a thread of their own, and what does not fit is counted and said later. Files roll over
+//! by glog's rules.
 //!
 //! Upstream: src/logging/logging.cpp; glog's file names and line format.
 
 mod console;
 mod files;
+mod glog;
 mod line;
 mod writer;
 
@@ -19,8 +20,11 @@ use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 use tracing_subscriber::registry::LookupSpan;
 
+pub use files::on_new_file;
+pub use glog::{flags_from_env, unused_variables};
 pub use line::{Severity, glog_line, json_line};
 use writer::Writer;
+pub use writer::lost_lines;
 
 /// Why logging could not start.
 #[derive(Debug, thiserror::Error)]
@@ -54,19 +58,25 @@ impl Logging {
             LoggingLevel::Error => Severity::Error,
         };
         let files = match &flags.log_dir {
-            Some(directory) => Some(files::Files::create(name, directory, threshold).map_err(|error| LoggingError::Directory {
+            Some(directory) => Some(files::Files::create(name, directory, threshold, flags).map_err(|error| LoggingError::Directory {
                 directory: directory.clone(),
                 reason: stout::strerror(&error),
             })?),
             None => None,
         };
         let info_file = files.as_ref().and_then(|files| files.path_of(threshold));
-        let writer = Arc::new(Writer::start(files, !flags.quiet));
+        let writer = Arc::new(Writer::start(files, flags));
         STARTED.set(writer.clone()).map_err(|_| LoggingError::Twice)?;
         let verbosity = Arc::new(AtomicU32::new(std::env::var("GLOG_v").ok().and_then(|v| v.parse().ok()).unwrap_or(0)));
         let layer = Lines { writer: writer.clone(), verbosity: verbosity.clone(), threshold, format: flags.log_format };
         let subscriber = tracing_subscriber::registry().with(layer);
         tracing::subscriber::set_global_default(subscriber).map_err(|_| LoggingError::Twice)?;
+        match threshold {
+            _ if flags.log_dir.is_none() => {}
+            Severity::Info => tracing::info!("INFO level logging started!"),
+            Severity::Warning => tracing::warn!("WARNING level logging started!"),
+            Severity::Error => tracing::error!("ERROR level logging started!"),
+        }
         Ok(Self { writer, verbosity, info_file })
     }
 

@@ -69,7 +69,7 @@ async fn read_call(request: &mut Request, types: &MediaTypes) -> Result<(Call, B
     let mut taken = BytesMut::from(request.body.as_ref());
     let (content_type, body) = match (types.message_content, &mut request.reader) {
         (None, Some(reader)) => {
-            (types.content, reader.read_all(LARGEST_CALL).await.map_err(|error| unreadable(error.to_string()))?)
+            (types.content, reader.receive(LARGEST_CALL).await.map_err(|error| error.response())?)
         }
         (None, None) => (types.content, request.body.clone()),
         (Some(content_type), reader) => {

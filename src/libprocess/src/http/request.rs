@@ -88,28 +88,33 @@ pub enum BodyError {
 /// A body that is read while it arrives. The client is held back while nobody reads.
 #[derive(Debug)]
 pub struct BodyReader {
-    incoming: hyper::body::Incoming,
+    /// Gone once the body is refused.
+    incoming: Option<hyper::body::Incoming>,
     inflate: Option<Inflate>,
 }
 
 impl BodyReader {
     pub(crate) fn new(incoming: hyper::body::Incoming) -> BodyReader {
-        BodyReader { incoming, inflate: None }
+        BodyReader { incoming: Some(incoming), inflate: None }
     }
 
     /// The same for a body that is compressed, if the headers say so: what is read is decompressed.
     pub(crate) fn decompressed(incoming: hyper::body::Incoming, headers: &HeaderMap) -> BodyReader {
-        BodyReader { incoming, inflate: is_gzip(headers).then(Inflate::new) }
+        BodyReader { incoming: Some(incoming), inflate: is_gzip(headers).then(Inflate::new) }
     }
 
     /// The bytes that the client says are to come; 0 if it does not say.
     pub(super) fn announced(&self) -> usize {
-        usize::try_from(hyper::body::Body::size_hint(&self.incoming).lower()).unwrap_or(usize::MAX)
+        usize::try_from(self.incoming.as_ref().map_or(0, |incoming| hyper::body::Body::size_hint(incoming).lower())).unwrap_or(usize::MAX)
     }
 
     /// Takes the rest off the connection.
-    pub(super) async fn discard(mut self) {
-        while let Some(Ok(_)) = self.incoming.frame().await {}
+    pub(super) fn discard(&mut self) -> impl Future<Output = ()> + use<> {
+        let incoming = self.incoming.take();
+        async move {
+            let Some(mut incoming) = incoming else { return };
+            while let Some(Ok(_)) = incoming.frame().await {}
+        }
     }
 
     /// The next bytes, or `None` at the end. Boundaries mean nothing.
@@ -118,7 +123,7 @@ impl BodyReader {
             if let Some(data) = self.inflate.as_mut().and_then(|inflate| inflate.next().transpose()) {
                 return Some(data.map_err(BodyError::from));
             }
-            let data = match self.incoming.frame().await {
+            let data = match self.incoming.as_mut()?.frame().await {
                 Some(Ok(frame)) => frame.into_data().unwrap_or_default(),
                 Some(Err(error)) => return Some(Err(error.into())),
                 None => {

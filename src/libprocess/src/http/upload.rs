@@ -33,7 +33,7 @@ impl AsRef<[u8]> for Held {
 
 impl BodyReader {
     /// The whole body of a request, if it is not larger than `limit` and there is room for it.
-    pub async fn receive(mut self, limit: usize) -> Result<Bytes, BodyError> {
+    pub async fn receive(&mut self, limit: usize) -> Result<Bytes, BodyError> {
         let received = self.collect(limit).await;
         if matches!(received, Err(BodyError::TooLarge(_) | BodyError::NoRoom)) {
             // Most clients look for an answer only when they have sent all.

@@ -47,7 +47,7 @@ const NO_SUCH_JSON: &str = "Unexpected JSON type parsed";
 
 /// The messages of a JSON array; the error is for the client.
 fn list<M: Message + Name + Default>(text: &[u8]) -> Result<Vec<M>, String> {
-    match json::parse_value(text)? {
+    match http_api::parse_value(text)? {
         json::Value::Array(values) => {
             values.iter().map(|value| json::from_value(value).map_err(|error| error.to_string())).collect()
         }
@@ -57,7 +57,7 @@ fn list<M: Message + Name + Default>(text: &[u8]) -> Result<Vec<M>, String> {
 
 /// A JSON object; the error is for the client.
 fn object(text: &[u8]) -> Result<json::Value, String> {
-    match json::parse_value(text)? {
+    match http_api::parse_value(text)? {
         value @ json::Value::Object(_) => Ok(value),
         _ => Err(NO_SUCH_JSON.to_owned()),
     }
@@ -144,7 +144,7 @@ async fn weights(context: Arc<Context>, request: Request) -> Response {
     };
     match request.method.as_str() {
         "GET" => Response::json(weight_list(&state, &context.asker(&request).viewer()), request.jsonp()),
-        "PUT" => match json::parse_value(&request.body) {
+        "PUT" => match http_api::parse_value(&request.body) {
             Ok(json::Value::Array(_)) => match list(&request.body) {
                 Ok(weights) => perform(&context, context.asker(&request).principal(), OperatorCall::UpdateWeights(weights)).await,
                 Err(error) => {

@@ -17,7 +17,7 @@ crate::flags! {
         /// there are no files. Standard error gets the same lines either way.
         log_dir: Option<String>, Implemented;
         /// How many seconds a log line may wait in memory before it is written at
-        /// the latest. Lines never wait here.
+        /// the latest. Here none waits more than 10 ms.
         logbufsecs: i32 = 0, Implemented;
         /// Whether scheduler and executor drivers that run inside this process
         /// set up logging of their own in the same way. The HTTP APIs are not
