@@ -97,7 +97,7 @@ def test_the_metrics_are_those_of_the_snapshot(master):
 def test_prometheus_reads_the_same_metrics(master):
     response = http.get(master.address, "/metrics/prometheus")
     assert (response.status, response.header("Content-Type")) == (200, "text/plain; version=0.0.4; charset=utf-8")
-    samples = [re.fullmatch(r'([a-z_][a-z0-9_]*)(\{[^{}]*\})? (\S+)', line).groups() for line in response.text.splitlines()]
+    samples = [re.fullmatch(r'([a-z_][a-z0-9_]*)(\{[^{}]*\})? (\S+)', line).groups() for line in response.text.splitlines() if line[0] != "#"]
     assert len(samples) >= len(http.get_json(master.address, "/metrics/snapshot"))
     assert ("mesos_master_elected", None, "1") in samples
     assert all(isinstance(float(value), float) for _, _, value in samples)

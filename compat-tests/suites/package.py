@@ -70,6 +70,7 @@ echo r7 >/etc/mesos-slave/attributes/rack
 touch '/etc/mesos-slave/?no-systemd_enable_support' '/etc/mesos-slave/?no-logger' '/etc/mesos-master/?no-logger'
 rm -rf /var/lib/mesos
 dpkg --force-depends --force-confold -i {package}
+test -s /usr/share/mesos/monitoring/alerts.yml -a -s /usr/share/mesos/monitoring/dashboard.json
 mesos-init-wrapper master &
 daemons=$!
 mesos-init-wrapper slave &
@@ -205,6 +206,14 @@ def arguments(tmp_path, role, files):
     ran = subprocess.run([wrapper, role], capture_output=True, env=plain_environment())
     assert ran.returncode == 0, ran
     return sorted(ran.stdout.decode().split("\0")[:-1]), ran.stderr.decode().replace(f"{tmp_path}/etc/", "").splitlines()
+
+
+def test_an_agent_keeps_the_name_of_its_log_files(tmp_path):
+    program(tmp_path / "usr/sbin/mesos-slave", "printf 'as slave\\0'")
+    settings = {"mesos-slave/log_dir": str(tmp_path)}
+    assert arguments(tmp_path, "agent", settings)[0] == [f"--log_dir={tmp_path}"]
+    (tmp_path / "mesos-slave.INFO").touch()
+    assert arguments(tmp_path, "agent", settings)[0] == ["as slave"]
 
 
 def test_settings_of_the_agent_win_over_those_of_the_slave(tmp_path):

@@ -110,6 +110,12 @@ def test_helpers_read_no_file_that_a_value_names(tmp_path: Path) -> None:
     assert "Error reading file" not in run("mesos-executor", f"--working_directory=file://{tmp_path}/absent")
 
 
+def test_the_host_name_of_a_container_names_no_file(tmp_path: Path) -> None:
+    said = run("mesos-containerizer", "network-cni-setup", f"--hostname=file://{tmp_path}/absent")
+    assert "pid" in said
+    assert "Error reading file" not in said
+
+
 def test_tools_go_on_when_nobody_reads_their_output(pair: list[Any], tmp_path: Path) -> None:
     master = f"--master={pair[0].address}"
     reader, writer = os.pipe()

@@ -25,6 +25,8 @@ pub mod obstacles;
 mod process_one;
 pub mod program;
 pub mod recovery;
+mod reload;
+mod series;
 pub mod settings;
 pub mod shell;
 pub mod storage;

@@ -9,6 +9,7 @@ use agent_core::event::Signal;
 use agent_core::{Agent, Event};
 use containerizer::{Containerizer, PluginVolumes};
 use daemon::obstacles::{quietly, together};
+use daemon::reload::Reload;
 use daemon::{Ended, Listen, ListenError, LogControl, Proofs, Signals, authorization};
 use libprocess::metrics::Metrics;
 use libprocess::Node;
@@ -20,7 +21,7 @@ use crate::flags::{AddressFlags, AgentFlags, SecurityFlags};
 use crate::http::{self, Context};
 use crate::local_providers::{LocalProviders, Profiles, Surroundings};
 use crate::shell::{Handle, Input, PROCESS_ID, Parts, Shell};
-use crate::{executor_socket, image_gc, intake, launcher_dir, metrics, modules, obstacles, process_one, recovery, settings, work_dir_lock};
+use crate::{executor_socket, image_gc, intake, launcher_dir, metrics, modules, obstacles, process_one, recovery, reload, series, settings, work_dir_lock};
 
 /// Why an agent could not start.
 #[derive(Debug, thiserror::Error)]
@@ -87,7 +88,9 @@ async fn run(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Ended, Start
     // Before the node listens: who finds the agent may signal it.
     let mut signals = Signals::new()?;
     let mut unregister = signal(SignalKind::user_defined1())?;
+    let hangups = signal(SignalKind::hangup())?;
     let running = start(flags, log).await?;
+    tokio::spawn(running.reload.on(hangups));
     let mut ended = running.ended;
     loop {
         tokio::select! {
@@ -106,6 +109,8 @@ pub struct Running {
     pub node: Node,
     /// The way into its loop.
     pub handle: Handle,
+    /// What SIGHUP reads again.
+    pub reload: Reload,
     /// Completes when the loop ends.
     pub ended: tokio::task::JoinHandle<Ended>,
 }
@@ -127,12 +132,15 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
         let disabled = rules.disabled_endpoints.as_ref();
         node.disable_endpoints(disabled.map(|endpoints| endpoints.paths.clone()).unwrap_or_default());
     }
+    let mut reload = Reload::new(&node, flags);
     let credential = match &flags.registration.credential {
-        Some(path) => Some(security::read_credential(path.0.as_ref()).map_err(|error| StartError::Credentials(error, "credential"))?),
+        Some(path) => Some(reload::credential(&mut reload, &path.0).map_err(|error| StartError::Credentials(error, "credential"))?),
         None => None,
     };
-    let executor_key = protect(&node, &flags.security)?;
+    let executor_key = protect(&node, &flags.security, &mut reload)?;
     let authorizer = authorization::local(flags.security.acls.as_deref()).map_err(StartError::Authorization)?;
+    reload.acls(flags.security.acls.as_ref(), &authorizer, || ());
+    reload.firewall(flags.security.firewall_rules.as_ref());
     let mut config = settings::config(flags, node.address())?;
     config.authorizer = authorizer.clone();
     let lock = work_dir_lock::take(&config.work_dir).await.map_err(settings::refuse)?;
@@ -179,6 +187,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     let version = daemon::build_version();
     let all_metrics = Metrics::new();
     metrics::install(&all_metrics, &handle, &containerizer, flags.directories.fetcher_cache_size, began.1);
+    series::install(&all_metrics, &handle, &containerizer, &authorizer);
     for (name, pulls) in pulls {
         pulls.into_iter().for_each(|pulls| metrics::measure_pulls(&all_metrics, name, pulls));
     }
@@ -230,11 +239,11 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
         let _lock = lock;
         shell.run().await
     });
-    Ok(Running { node, handle, ended })
+    Ok(Running { node, handle, reload, ended })
 }
 
 /// Authenticates HTTP requests, as far as the flags want that; gives the key of the executors' tokens.
-fn protect(node: &Node, flags: &SecurityFlags) -> Result<Option<Vec<u8>>, StartError> {
+fn protect(node: &Node, flags: &SecurityFlags, reload: &mut Reload) -> Result<Option<Vec<u8>>, StartError> {
     let secrets = match &flags.http_credentials {
         Some(path) => Some(security::read_credentials(path.0.as_ref()).map_err(|error| StartError::Credentials(error, "http_credentials"))?),
         None => None,
@@ -246,6 +255,7 @@ fn protect(node: &Node, flags: &SecurityFlags) -> Result<Option<Vec<u8>>, StartE
     let realms = realms(flags);
     let proofs = Proofs { names: flags.authenticators(), credentials: secrets.as_ref(), key: key.as_deref() };
     daemon::protect(node, &realms, proofs).map_err(StartError::Authentication)?;
+    reload::http_credentials(reload, flags, secrets, key.clone());
     Ok(key)
 }
 

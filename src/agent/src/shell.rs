@@ -113,7 +113,7 @@ pub struct Parts {
     /// Who leads.
     pub detector: MasterDetector,
     /// Whom the master is told that this agent belongs to.
-    pub credential: Option<proto::mesos::Credential>,
+    pub credential: Option<watch::Receiver<proto::mesos::Credential>>,
     /// Signs the tokens with which executors tell this agent who they are.
     pub executor_key: Option<Vec<u8>>,
     /// The first event: what was recovered.
@@ -132,7 +132,7 @@ pub struct Shell {
     storage: Storage,
     work_dir: String,
     detection: Detection,
-    credential: Option<proto::mesos::Credential>,
+    credential: Option<watch::Receiver<proto::mesos::Credential>>,
     executor_key: Option<Vec<u8>>,
     inbox: mpsc::Receiver<Input>,
     /// What the outside world answers to effects. Never full: there are no more answers than effects.

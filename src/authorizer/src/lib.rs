@@ -17,7 +17,7 @@ mod objects;
 mod tests;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError, RwLock};
 
 use proto::mesos::AcLs;
 
@@ -69,14 +69,29 @@ struct Rules {
     permissive: bool,
 }
 
+impl Rules {
+    fn new(acls: &AcLs) -> Result<Self, AclError> {
+        Ok(Self { lists: action::lists(acls)?, permissive: acls.permissive() })
+    }
+}
+
 /// The access control lists. Clones share them.
 #[derive(Debug, Clone, Default)]
-pub struct Authorizer(Option<Arc<Rules>>);
+pub struct Authorizer(Option<Arc<RwLock<Rules>>>);
 
 impl Authorizer {
     /// From `--acls`.
     pub fn new(acls: &AcLs) -> Result<Self, AclError> {
-        Ok(Self(Some(Arc::new(Rules { lists: action::lists(acls)?, permissive: acls.permissive() }))))
+        Ok(Self(Some(Arc::new(RwLock::new(Rules::new(acls)?)))))
+    }
+
+    /// Puts other lists in force, for all clones at once. An open authorizer stays open; an [`Approver`] keeps its verdicts.
+    pub fn replace(&self, acls: &AcLs) -> Result<(), AclError> {
+        let new = Rules::new(acls)?;
+        if let Some(rules) = &self.0 {
+            *rules.write().unwrap_or_else(PoisonError::into_inner) = new;
+        }
+        Ok(())
     }
 
     /// Whether there are no lists at all.
@@ -92,6 +107,7 @@ impl Authorizer {
     /// What one subject may do, for questions about many objects.
     pub fn approver(&self, subject: Subject<'_>, action: Action) -> Approver {
         let Some(rules) = &self.0 else { return Approver::everything() };
+        let rules = rules.read().unwrap_or_else(PoisonError::into_inner);
         let name = match subject {
             Subject::Anyone => None,
             Subject::Named(name) => Some(name),

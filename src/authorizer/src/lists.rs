@@ -46,33 +46,10 @@ fn nearest(name: &str, descriptor: MessageDescriptor) -> String {
         .iter()
         .find(|(old, _)| *old == name)
         .map(|(_, new)| (*new).to_owned());
-    let alike = || {
-        descriptor
-            .fields()
-            .map(|field| field.name())
-            .min_by_key(|known| distance(name, known))
-    };
+    let alike = || stout::names::nearest(name, descriptor.fields().map(|field| field.name()));
     renamed
         .or_else(|| alike().map(str::to_owned))
         .unwrap_or_default()
-}
-
-/// How many characters have to be added, removed or replaced to get from one name to the other.
-fn distance(from: &str, to: &str) -> usize {
-    let mut row: Vec<usize> = (0..=to.chars().count()).collect();
-    for (index, letter) in from.chars().enumerate() {
-        let mut next = vec![index + 1];
-        for ((above, other), diagonal) in row.iter().skip(1).zip(to.chars()).zip(&row) {
-            let left = next.last().copied().unwrap_or_default();
-            next.push(
-                (diagonal + usize::from(letter != other))
-                    .min(above + 1)
-                    .min(left + 1),
-            );
-        }
-        row = next;
-    }
-    row.last().copied().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -15,6 +15,8 @@ pub mod modules;
 pub mod obstacles;
 mod program;
 mod realms;
+pub mod reload;
+pub mod series;
 mod version;
 
 pub use acls::Acls;

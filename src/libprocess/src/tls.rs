@@ -12,6 +12,7 @@
 //! Upstream: `3rdparty/libprocess/src/openssl.cpp`, `src/ssl/openssl_socket.cpp`, `src/posix/libevent`.
 
 mod config;
+mod reload;
 mod verify;
 
 use std::io;
@@ -19,13 +20,15 @@ use std::net::{IpAddr, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream as StdUnixStream;
 use std::pin::Pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use openssl::error::ErrorStack;
 use openssl::ssl::{Ssl, SslContext, SslFiletype, SslMethod, SslOptions, SslSessionCacheMode, SslVerifyMode};
 use tokio::net::{TcpStream, UnixStream};
 use tokio_openssl::SslStream;
+
+use crate::metrics::lock;
 
 pub use config::{HostnameValidation, TlsConfig};
 
@@ -55,7 +58,7 @@ pub enum TlsError {
 /// What a node needs to speak TLS. Clones share it.
 #[derive(Clone)]
 pub struct Tls {
-    context: SslContext,
+    context: Arc<Mutex<SslContext>>,
     config: Arc<TlsConfig>,
 }
 
@@ -110,7 +113,7 @@ impl Tls {
             }
         }
         context.set_options(SslOptions::CIPHER_SERVER_PREFERENCE | SslOptions::NO_SSLV2);
-        Ok(Some(Tls { context: context.build(), config: Arc::new(config.clone()) }))
+        Ok(Some(Tls { context: Arc::new(Mutex::new(context.build())), config: Arc::new(config.clone()) }))
     }
 
     /// As the environment of this program asks for it; read once.
@@ -136,7 +139,7 @@ impl Tls {
                 return Ok(Greeted::Plain(stream));
             }
         }
-        let mut ssl = Ssl::new(&self.context)?;
+        let mut ssl = Ssl::new(&lock(&self.context))?;
         if self.config.require_client_cert {
             ssl.set_verify(SslVerifyMode::PEER | SslVerifyMode::FAIL_IF_NO_PEER_CERT);
         }
@@ -162,7 +165,7 @@ impl Tls {
     async fn handshake(&self, address: SocketAddr, host: Option<&str>) -> io::Result<TcpStream> {
         let stream = TcpStream::connect(address).await?;
         let _ = stream.set_nodelay(true);
-        let mut ssl = Ssl::new(&self.context)?;
+        let mut ssl = Ssl::new(&lock(&self.context))?;
         if let Some(host) = host {
             ssl.set_hostname(host)?;
         }

@@ -117,6 +117,7 @@ impl Master {
             Event::StreamClosed { connection } => self.stream_closed(connection),
             Event::OperatorCall { request, call, principal } => self.operator_call(request, *call, principal.as_ref()),
             Event::Whitelist(hosts) => self.update_whitelist(hosts),
+            Event::RateLimits(limits) => self.update_rate_limits(*limits),
             Event::Timeout => {}
         }
     }

@@ -78,8 +78,7 @@ impl Throttle {
 
     /// Takes in what a framework with this principal sent.
     pub(crate) fn hold(&mut self, principal: Option<&str>, arrival: Arrival) -> Held {
-        let own = principal.and_then(|principal| self.of_principals.get_mut(principal));
-        let Some(queue) = own.map_or(self.shared.as_mut(), Option::as_mut) else { return Held::Not(arrival) };
+        let Some(queue) = self.queue_of(principal) else { return Held::Not(arrival) };
         if matches!(arrival, Arrival::Message { .. }) {
             if queue.messages >= queue.capacity {
                 return Held::Exceeds(queue.capacity);
@@ -88,6 +87,11 @@ impl Throttle {
         }
         queue.limiter.ask(arrival);
         Held::Waits
+    }
+
+    fn queue_of(&mut self, principal: Option<&str>) -> Option<&mut Queue> {
+        let own = principal.and_then(|principal| self.of_principals.get_mut(principal));
+        own.map_or(self.shared.as_mut(), Option::as_mut)
     }
 
     fn queues(&mut self) -> impl Iterator<Item = &mut Queue> {
@@ -110,6 +114,28 @@ impl Throttle {
 }
 
 impl Master {
+    /// The limits in force.
+    pub fn rate_limits(&self) -> &RateLimits {
+        &self.config.rate_limits
+    }
+
+    /// What waits goes on waiting under the new limits, in its order and whatever their capacities.
+    pub(crate) fn update_rate_limits(&mut self, limits: RateLimits) {
+        let mut old = std::mem::replace(&mut self.throttle, Throttle::new(&limits));
+        self.config.rate_limits = limits;
+        for arrival in old.queues().flat_map(|queue| queue.limiter.withdraw_all()) {
+            let (Arrival::Message { from, .. } | Arrival::Exited(from)) = &arrival;
+            let sender = self.framework_pids.get(from).and_then(|id| self.state.frameworks.get(id));
+            match self.throttle.queue_of(sender.and_then(|sender| sender.info.principal.as_deref())) {
+                Some(queue) => {
+                    queue.messages += u64::from(matches!(arrival, Arrival::Message { .. }));
+                    queue.limiter.ask(arrival);
+                }
+                None => self.arrived(arrival),
+            }
+        }
+    }
+
     /// A message of a framework: counted, and handled when its turn comes.
     pub(crate) fn receive_from_framework(
         &mut self,

@@ -26,6 +26,7 @@ pub use election::{ElectionFlags, OnLostLeadership};
 pub use operation::OperationFlags;
 pub use registry::{Registry, RegistryFlags};
 pub use security::SecurityFlags;
+pub(crate) use security::check_rates;
 
 use stout::flags::{self, FlagsError, Loaded, LoggingFlags, Outcome, Source, StandardFlags};
 

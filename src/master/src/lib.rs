@@ -20,6 +20,8 @@ pub mod metrics;
 pub mod obstacles;
 pub mod program;
 pub mod registrar;
+mod reload;
+mod series;
 pub mod settings;
 pub mod shell;
 pub mod streams;

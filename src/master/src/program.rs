@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use daemon::modules::Named;
 use daemon::obstacles::{quietly, together};
+use daemon::reload::Reload;
 use daemon::{Listen, ListenError, LogControl, Proofs, Signals, authorization};
 use libprocess::http::Turns;
 use libprocess::metrics::Metrics;
@@ -15,6 +16,7 @@ use master_core::{Event, Recipient};
 use security::Authenticator;
 use state_store::{Log, LogConfig};
 use stout::flags::Loaded;
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{mpsc, watch};
 
 use crate::election::Election;
@@ -24,7 +26,7 @@ use crate::registrar::{Registrar, Storage, Timers};
 use crate::shell::{AllocationTimers, Ended, Handle, Input, Shell};
 use crate::subscribers::Subscribers;
 use crate::views::endpoints::Identity;
-use crate::{intake, metrics, obstacles, settings, whitelist};
+use crate::{intake, metrics, obstacles, reload, series, settings, whitelist};
 
 /// Why a master could not start.
 #[derive(Debug, thiserror::Error)]
@@ -77,7 +79,9 @@ pub fn main() -> ExitCode {
 
 async fn run(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<String, StartError> {
     let mut signals = Signals::new()?;
+    let hangups = signal(SignalKind::hangup())?;
     let running = start(flags, log).await?;
+    tokio::spawn(running.reload.on(hangups));
     tokio::select! {
         ended = running.ended => Ok(ended.unwrap_or(Ended::Stopped).to_string()),
         ended = signals.die() => Ok(ended.text),
@@ -90,6 +94,8 @@ pub struct Running {
     pub node: Node,
     /// The way into its loop.
     pub handle: Handle,
+    /// What SIGHUP reads again.
+    pub reload: Reload,
     /// Completes when the loop ends.
     pub ended: tokio::task::JoinHandle<Ended>,
 }
@@ -120,7 +126,12 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     let subscribers = Subscribers::start(flags.operation.max_operator_event_stream_subscribers);
     let (mut shell, handle) = Shell::new(config.clone(), node.clone(), subscribers.clone());
     let mailbox = node.spawn_process("master")?;
-    let authenticator = authenticator(flags, &node)?;
+    let (mut reload, streams) = (Reload::new(&node, flags), subscribers.clone());
+    // A stream shows what its reader might see when it began.
+    reload.acls(flags.security.acls.as_ref(), &config.authorizer, move || streams.disconnect());
+    reload.firewall(flags.security.firewall_rules.as_ref());
+    reload::rate_limits(&mut reload, &flags.security, handle.inputs().clone());
+    let authenticator = authenticator(flags, &node, &mut reload)?;
     if let Some(authenticator) = &authenticator {
         shell.set_authenticator(authenticator.clone());
     }
@@ -131,6 +142,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     let registrar = Registrar::new(storage.clone(), registrar_timers(&all_metrics));
     shell.set_registrar(registrar.clone());
     metrics::install(&all_metrics, &handle, &subscribers, &registrar, flags.operation.publish_per_framework_metrics);
+    series::install(&all_metrics, handle.clone());
     allocation_timers(&all_metrics).into_iter().for_each(|timers| shell.set_allocation_timers(timers));
     processes::install(&node, Standard {
         readonly_realm: Some(http::READONLY.to_owned()),
@@ -194,7 +206,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
             },
         }
     });
-    Ok(Running { node, handle, ended })
+    Ok(Running { node, handle, reload, ended })
 }
 
 async fn bind(flags: &MasterFlags) -> Result<Node, StartError> {
@@ -211,7 +223,7 @@ pub(crate) const NO_CREDENTIALS: &str = "Failed to start master with authenticat
                                          'crammd5': Authentication requires credentials";
 
 /// What agents, drivers and HTTP requests authenticate with; `None` without `--credentials`.
-fn authenticator(flags: &MasterFlags, node: &Node) -> Result<Option<Authenticator>, StartError> {
+fn authenticator(flags: &MasterFlags, node: &Node, reload: &mut Reload) -> Result<Option<Authenticator>, StartError> {
     let security = &flags.security;
     let credentials = match &security.credentials {
         Some(path) => Some(security::read_credentials(path.0.as_ref())?),
@@ -226,7 +238,10 @@ fn authenticator(flags: &MasterFlags, node: &Node) -> Result<Option<Authenticato
     let realms = realms(security);
     let proofs = Proofs { names: "basic", credentials: credentials.as_ref(), key: None };
     daemon::protect(node, &realms, proofs).map_err(StartError::Authentication)?;
-    Ok(credentials.map(|credentials| Authenticator::new(credentials, security.authentication_v0_timeout.to_std())))
+    let Some(credentials) = credentials else { return Ok(None) };
+    let authenticator = Authenticator::new(credentials.clone(), security.authentication_v0_timeout.to_std());
+    reload::credentials(reload, security, credentials, authenticator.clone());
+    Ok(Some(authenticator))
 }
 
 /// The realms whose requests have to authenticate.

@@ -20,7 +20,7 @@ pub struct Authenticator(Arc<Inner>);
 
 struct Inner {
     /// Secrets by principal.
-    credentials: BTreeMap<String, String>,
+    credentials: Mutex<BTreeMap<String, String>>,
     /// How long a session may take.
     timeout: Duration,
     peers: Mutex<HashMap<Upid, Peer>>,
@@ -35,7 +35,12 @@ enum Peer {
 impl Authenticator {
     /// Knows these secrets by principal.
     pub fn new(credentials: BTreeMap<String, String>, timeout: Duration) -> Self {
-        Self(Arc::new(Inner { credentials, timeout, peers: Mutex::default() }))
+        Self(Arc::new(Inner { credentials: Mutex::new(credentials), timeout, peers: Mutex::default() }))
+    }
+
+    /// Knows these secrets from now on. Who has authenticated stays so while connected.
+    pub fn replace(&self, credentials: BTreeMap<String, String>) {
+        *self.0.credentials.lock().unwrap_or_else(PoisonError::into_inner) = credentials;
     }
 
     fn peers(&self) -> MutexGuard<'_, HashMap<Upid, Peer>> {
@@ -131,7 +136,8 @@ impl Authenticator {
     fn check(&self, answer: &[u8], challenge: &[u8]) -> Option<String> {
         let text = std::str::from_utf8(answer).ok()?;
         let (principal, _) = text.rsplit_once(' ')?;
-        let secret = self.0.credentials.get(principal)?;
+        let credentials = self.0.credentials.lock().unwrap_or_else(PoisonError::into_inner);
+        let secret = credentials.get(principal)?;
         let expected = digest::response(principal, secret, challenge);
         digest::same(expected.as_bytes(), answer).then(|| principal.to_owned())
     }

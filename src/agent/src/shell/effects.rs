@@ -88,6 +88,7 @@ impl Shell {
         let (node, answered) = (self.node.clone(), self.answered.clone());
         tokio::spawn(async move {
             let agent = node.upid(PROCESS_ID);
+            let credential = credential.borrow().clone();
             let attempted = security::authenticate(&node, &master, &agent, &credential);
             let result = match tokio::time::timeout(timeout.to_std(), attempted).await {
                 Ok(result) => result.map_err(|error| error.to_string()),

@@ -5,6 +5,7 @@
 //!
 //! Upstream: `3rdparty/libprocess/include/process/metrics/*.hpp`, `src/metrics/metrics.cpp`.
 
+pub mod exposition;
 mod history;
 mod timer;
 
@@ -17,6 +18,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use stout::Duration;
 use tokio::task::JoinSet;
 
+use crate::http::Request;
+use exposition::Exposition;
+
 pub use history::Statistics;
 pub use timer::Timer;
 
@@ -25,6 +29,15 @@ pub type GaugeFuture = Pin<Box<dyn Future<Output = Option<f64>> + Send>>;
 
 /// Several metrics that are computed together.
 pub type SourceFuture = Pin<Box<dyn Future<Output = Vec<(String, f64)>> + Send>>;
+
+/// Series for Prometheus alone.
+#[derive(Clone)]
+pub(crate) struct Collector {
+    pub(crate) endpoint: Option<(&'static str, &'static str)>,
+    pub(crate) collect: Arc<Collect>,
+}
+
+type Collect = dyn Fn(&Request, &mut Exposition) + Send + Sync;
 
 #[derive(Clone)]
 enum Metric {
@@ -49,6 +62,7 @@ pub enum MetricsError {
 #[derive(Clone, Default)]
 pub struct Metrics {
     metrics: Arc<Mutex<BTreeMap<String, Metric>>>,
+    pub(crate) collectors: Arc<Mutex<Vec<Collector>>>,
 }
 
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -116,6 +130,16 @@ impl Metrics {
         read: impl Fn() -> SourceFuture + Send + Sync + 'static,
     ) -> Result<(), MetricsError> {
         self.add(name, Metric::Source(Arc::new(read)))
+    }
+
+    /// Adds series that only `/metrics/prometheus` has; `collect` may block. If they tell what an `endpoint` (process and path)
+    /// tells, they are left out while that is disabled.
+    pub fn collector(
+        &self,
+        endpoint: Option<(&'static str, &'static str)>,
+        collect: impl Fn(&Request, &mut Exposition) + Send + Sync + 'static,
+    ) {
+        lock(&self.collectors).push(Collector { endpoint, collect: Arc::new(collect) });
     }
 
     /// Removes a metric (timers with their `_ms`) or a source.

@@ -17,7 +17,7 @@ use crate::metrics::Metrics;
 use crate::{ConfigError, Node};
 
 /// Metrics by name.
-type Values = BTreeMap<String, f64>;
+pub(super) type Values = BTreeMap<String, f64>;
 
 /// How often snapshots may be taken. Requests above it wait.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -87,44 +87,36 @@ impl Limiter {
 
 pub(super) fn install(node: &Node, metrics: Metrics, realm: Option<String>, limit: SnapshotRateLimit) {
     let limiter = Limiter::new(limit).map(Arc::new);
-    let endpoint = |answer: fn(&Values, &Request) -> Response| {
-        let (metrics, limiter) = (metrics.clone(), limiter.clone());
-        let endpoint = Endpoint::new(move |request| snapshot(metrics.clone(), limiter.clone(), request, answer));
-        match &realm {
-            Some(realm) => endpoint.realm(realm),
-            None => endpoint,
-        }
+    let protected = |endpoint: Endpoint| match &realm {
+        Some(realm) => endpoint.realm(realm),
+        None => endpoint,
     };
+    let prometheus = protected(prometheus::endpoint(node, metrics.clone()));
+    let json = protected(Endpoint::new(move |request| snapshot(metrics.clone(), limiter.clone(), request)));
     let help = |text: &str, form: &str| {
         let about = "With `timeout` (a duration such as `5secs`), metrics that are not known\nafter that time are left out.";
         HelpText::new(text).description(&format!("{form}\n\n{about}")).authenticated()
     };
-    let json = endpoint(json).help(help("The current values of all metrics.", "A flat JSON object: names and numbers."));
-    let prometheus = endpoint(|values, _| {
-        let values = values.iter().map(|(name, value)| (name.as_str(), *value));
-        Response::with_type(prometheus::MEDIA_TYPE, prometheus::text(values))
-    });
+    let json = json.help(help("The current values of all metrics.", "A flat JSON object: names and numbers."));
     let prometheus = prometheus.help(help("The current values of all metrics, for Prometheus.", "Its text format."));
     node.route("metrics", Arc::new(Router::new().route("/snapshot", json).route("/prometheus", prometheus)));
 }
 
-async fn snapshot(
-    metrics: Metrics,
-    limiter: Option<Arc<Limiter>>,
-    request: Request,
-    answer: fn(&Values, &Request) -> Response,
-) -> Response {
-    let timeout = match request.query.get("timeout") {
-        None => None,
-        Some(text) => match Duration::parse(text) {
-            Ok(timeout) => Some(timeout),
-            Err(error) => return Response::bad_request(format!("Invalid timeout '{text}': {error}.\n")),
-        },
+/// How long a request wants to wait for slow metrics.
+pub(super) fn timeout(request: &Request) -> Result<Option<Duration>, String> {
+    let parse = |text| Duration::parse(text).map_err(|error| format!("Invalid timeout '{text}': {error}.\n"));
+    request.query.get("timeout").map(parse).transpose()
+}
+
+async fn snapshot(metrics: Metrics, limiter: Option<Arc<Limiter>>, request: Request) -> Response {
+    let timeout = match timeout(&request) {
+        Ok(timeout) => timeout,
+        Err(text) => return Response::bad_request(text),
     };
     if let Some(limiter) = limiter {
         limiter.acquire().await;
     }
-    answer(&metrics.snapshot(timeout).await, &request)
+    json(&metrics.snapshot(timeout).await, &request)
 }
 
 fn json(values: &Values, request: &Request) -> Response {

@@ -117,7 +117,7 @@ impl SecurityFlags {
     }
 }
 
-fn check_rates(limits: &RateLimits) -> Result<(), String> {
+pub(crate) fn check_rates(limits: &RateLimits) -> Result<(), String> {
     let mut principals = BTreeSet::new();
     for limit in &limits.limits {
         if !principals.insert(&limit.principal) {

@@ -1,0 +1,165 @@
+"""`/metrics/prometheus` as a real Prometheus reads it, with the alert rules and the dashboard of the package."""
+
+import json
+import re
+import shutil
+import subprocess
+import urllib.parse
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any
+
+import pytest
+from harness import cluster as clusters
+from harness import http
+from harness.v1_scheduler import V1Scheduler
+from harness.v1_tasks import MULTI, task
+from harness.waiting import eventually
+
+pytestmark = [pytest.mark.ours_only("an addition of ours"), pytest.mark.skipif(not shutil.which("prometheus"), reason="not installed: prometheus")]
+
+PACKAGED = clusters.REPOSITORY / "scripts/packaging/monitoring"
+NAME = 'my "app" \\ 100% ä+/b'
+
+
+def run_task(stack: ExitStack, master: Any, agent: Any) -> None:
+    stack.callback(agent.reap)
+    scheduler = V1Scheduler(master.address, name=NAME, roles=["eng/active"], capabilities=MULTI, principal="ops/1").subscribe()
+    stack.callback(scheduler.close)
+    offers = scheduler.offers()
+    labels = [{"key": "app.team", "value": "a\nb"}, {"key": "app-team", "value": "again"}, {"key": "token", "value": "hunter2"}]
+    scheduler.launch(offers, [task("web", offers[0], labels={"labels": labels}), task("huge", offers[0], cpus=100)])
+    scheduler.update_to("web", "TASK_RUNNING")
+
+
+@pytest.fixture(scope="module")
+def watched() -> Iterator[list[Any]]:
+    """A master with quota, an agent with a task, and a Prometheus that has scraped both."""
+    with ExitStack() as stack:
+        master = clusters.OurMaster({"registry": "replicated_log"})
+        agent = clusters.OurAgent(master.address, {"attributes": "rack:r1;zone:2"})
+        server = clusters.Daemon("prometheus", clusters.free_port())
+        for daemon in master, agent, server:
+            stack.callback(daemon.remove)
+        params = {"attributes": ["rack,zone"], "task_labels": ["app.team"]}
+        targets = [{"targets": [master.start().address, agent.start().address]}]
+        job = {"job_name": "mesos", "metrics_path": "/metrics/prometheus", "params": params, "static_configs": targets}
+        config = {"global": {"scrape_interval": "1s"}, "scrape_configs": [job], "rule_files": [str(PACKAGED / "alerts.yml")]}
+        (server.directory / "config").write_text(json.dumps(config))
+        flags = ["--config.file=config", "--storage.tsdb.path=data", f"--web.listen-address={server.address}"]
+        server.spawn(["prometheus", *flags], clusters.plain_environment(), cwd=server.directory)
+        quota = {"role": "eng", "guarantees": {"cpus": {"value": 1}}, "limits": {"cpus": {"value": 2}}}
+        assert http.post_json(master.address, "/api/v1", {"type": "UPDATE_QUOTA", "update_quota": {"quota_configs": [quota]}}).status == 200
+        run_task(stack, master, agent)
+        server.until(lambda: http.get(server.address, "/-/ready").status == 200, 60, "is ready")
+        for kind in "master", "slave":
+            server.until(lambda kind=kind: query(server, f"sum_over_time(mesos_{kind}_tasks_running[5m]) > 1"), 60, "has scraped twice")
+        yield [master, agent, server]
+
+
+def query(server: Any, expression: str) -> list[float]:
+    answer = http.get_json(server.address, f"/api/v1/query?query={urllib.parse.quote(expression)}")
+    return [float(series["value"][1]) for series in answer["data"]["result"]]
+
+
+def scrape(daemon: Any, parameters: str = "") -> str:
+    answer = http.get(daemon.address, f"/metrics/prometheus{parameters}")
+    assert answer.status == 200
+    return str(answer.text)
+
+
+def test_every_series_has_its_type_and_help(watched: list[Any]) -> None:
+    for text in map(scrape, watched[:2]):
+        assert re.findall(r"# TYPE (\S+) untyped", text) == []
+        checked = subprocess.run(["promtool", "check", "metrics"], input=text, text=True, capture_output=True, check=False)
+        # The names are those that people's queries have, whatever today's conventions say.
+        assert [line for line in checked.stderr.splitlines() if not re.search('" suffix|metric names? should not', line)] == []
+        assert "hunter2" not in text
+
+
+VALUES = {
+    f"mesos_master_framework_tasks_active_task_running{{framework_name={json.dumps(NAME)}}}": 1,
+    'mesos_master_framework_suppressed{role="eng/active"}': 0,
+    'count(mesos_frameworks_messages_received{principal="ops/1"})': 1,
+    'sum(mesos_allocator_mesos_quota_consumed{resource="cpus"})': 0.5,
+    'mesos_allocator_mesos_quota_consumed_with_subroles{role="eng",resource="cpus"}': 0.5,
+    'count(mesos_build_info{version="1.11.0"})': 2,
+    "count(process_open_fds < process_max_fds and process_resident_memory_bytes > 1e6 and process_cpu_seconds_total > 0)": 2,
+    # As mesos_exporter has them.
+    'mesos_master_cpus{type="free"}': 3.5,
+    'mesos_master_mem{type="percent"}': 64 / 4096,
+    'mesos_master_disk{type="total"} + mesos_master_gpus': 10000,
+    'mesos_master_slaves_state{state="connected_active"}': 1,
+    'mesos_master_task_states_current{state="unreachable"}': 0,
+    'mesos_master_task_states_exit_total{state="errored"}': 1,
+    'mesos_master_task_state_counts_by_source_reason{state="error",source="master",reason="task_invalid"}': 1,
+    'mesos_master_messages{type="launch_tasks"}': 1,
+    'mesos_master_allocator_role_quota_guarantee{role="eng",resource="cpus"}': 1,
+    "count(mesos_master_event_queue_length)": 3,
+    "count(mesos_master_allocation_run_ms and mesos_master_allocation_run_latency_ms and mesos_registrar_state_store_ms)": 9,
+    "count(mesos_master_uptime_seconds and mesos_master_allocation_run_ms_count)": 1,
+    "mesos_slave_mem_used_bytes / mesos_slave_mem_bytes": 64 / 4096,
+    "mesos_slave_ports_unreserved": 1001,
+    'count(mesos_slave_attributes{rack="r1",zone="2"})': 2,
+    'mesos_slave_executor_state{state="running"}': 1,
+    'mesos_slave_task_labels{task_id="web",app_team="a\\nb"}': 1,
+    'mesos_agent_mem_limit_bytes{id="web"}': 96 << 20,
+}
+
+
+@pytest.mark.parametrize("expression", VALUES, ids=lambda text: re.findall(r"(?:mesos|process)_\w+", text)[0])
+def test_a_query_gives_what_the_cluster_has(watched: list[Any], expression: str) -> None:
+    assert eventually(lambda: query(watched[2], expression)) == [VALUES[expression]]
+
+
+def test_the_dashboard_and_the_alerts_ask_for_series_that_exist(watched: list[Any]) -> None:
+    panels = json.loads((PACKAGED / "dashboard.json").read_text())["panels"]
+    asked = [target["expr"].replace("$job", "mesos").replace("$__rate_interval", "5m") for panel in panels for target in panel["targets"]]
+    for expression in asked + re.findall(r"(?:mesos|process)_\w+", (PACKAGED / "alerts.yml").read_text()):
+        eventually(lambda expression=expression: query(watched[2], expression), what=expression)
+
+
+def test_alerts_fire_for_trouble_that_lasts(tmp_path: Path) -> None:
+    def case(alert: str, series: dict[str, str]) -> object:
+        def firing(at: str, samples: list[object]) -> object:
+            return {"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": at, "exp_samples": samples}
+
+        checks = [firing("5m", []), firing("15m", [{"labels": f'{{alertname="{alert}"}}', "value": 1}])]
+        return {"interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()], "promql_expr_test": checks}
+
+    falls, rises = "1+0x5 0+0x10", "0+0x5 1+0x10"
+    cases = [
+        case("MesosNoLeader", {'mesos_master_elected{instance="a"}': falls, 'mesos_master_elected{instance="b"}': "0+0x16"}),
+        case("MesosSeveralLeaders", {'mesos_master_elected{instance="a"}': rises, 'mesos_master_elected{instance="b"}': "1+0x16"}),
+        case("MesosAgentsUnreachable", {"mesos_master_slave_unreachable_completed": rises}),
+        case("MesosReloadFailed", {"mesos_config_last_reload_successful": falls}),
+        case("MesosDaemonRestarts", {"process_start_time_seconds": "1+0x5 2+1x10", "mesos_build_info": "1+0x16"}),
+    ]
+    (tmp_path / "cases").write_text(json.dumps({"rule_files": [str(PACKAGED / "alerts.yml")], "tests": cases}))
+    subprocess.run(["promtool", "check", "rules", PACKAGED / "alerts.yml"], check=True)
+    subprocess.run(["promtool", "test", "rules", tmp_path / "cases"], check=True)
+
+
+def test_a_scrape_does_not_wait_for_readers_of_the_snapshot(daemons: Callable[..., Any]) -> None:
+    master = daemons(clusters.OurMaster(environment={"LIBPROCESS_METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT": "1/1days"})).start()
+    http.get_json(master.address, "/metrics/snapshot")
+    assert all("\nmesos_master_elected 1\n" in scrape(master) for _ in range(3))
+
+
+def test_series_of_single_agents_and_tasks_can_be_left_out(watched: list[Any]) -> None:
+    for daemon, label in zip(watched, ['{slave="', '"web"'], strict=False):
+        assert (label in scrape(daemon), label in scrape(daemon, "?details=false")) == (True, False)
+
+
+def test_a_scrape_shows_nothing_that_other_endpoints_hide(daemons: Callable[..., Any]) -> None:
+    master = daemons(clusters.OurMaster({"firewall_rules": json.dumps({"disabled_endpoints": {"paths": ["/master/state"]}})})).start()
+    acls = {
+        "view_tasks": [{"principals": {"type": "ANY"}, "users": {"type": "NONE"}}],
+        "get_endpoints": [{"principals": {"type": "NONE"}, "paths": {"values": ["/monitor/statistics"]}}],
+    }
+    agent = daemons(clusters.OurAgent(master.address, {"acls": json.dumps(acls)})).start()
+    with ExitStack() as stack:
+        run_task(stack, master, agent)
+        assert '{slave="' not in scrape(master)
+        assert '"web"' not in scrape(agent)

@@ -1,0 +1,95 @@
+# Alert rules for Prometheus. The masters of one cluster have the same labels but for `instance`; jobs are named mesos...
+groups:
+  - name: mesos
+    rules:
+      - alert: MesosDaemonDown
+        expr: up{job=~"mesos.*"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer scrapes."
+      - alert: MesosNoLeader
+        expr: max without (instance) (mesos_master_elected) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No master leads. Tasks run on, but none starts. Check ZooKeeper and the quorum."
+      - alert: MesosSeveralLeaders
+        expr: sum without (instance) (mesos_master_elected) > 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Several masters lead. Compare their --zk."
+      - alert: MesosDaemonRestarts
+        expr: changes(process_start_time_seconds[30m]) > 2 and on (instance) mesos_build_info
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps restarting. Look for EXIT in its log."
+      - alert: MesosReplicaNotRecovered
+        expr: mesos_registrar_log_recovered == 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "The replica of {{ $labels.instance }} does not count for the quorum."
+      - alert: MesosMasterBacklog
+        expr: mesos_master_event_queue_messages > 500
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Messages pile up in {{ $labels.instance }}. Find the framework that sends most."
+      - alert: MesosAgentsUnreachable
+        expr: increase(mesos_master_slave_unreachable_completed[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Agents have become unreachable. The leader's log names them."
+      - alert: MesosAgentNotRegistered
+        expr: mesos_slave_registered == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not registered with a master."
+      - alert: MesosTasksLost
+        expr: increase(mesos_master_task_states_exit_total{state=~"lost|dropped|gone"}[15m]) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: "Tasks end as {{ $labels.state }}."
+      - alert: MesosLaunchesFail
+        expr: increase(mesos_slave_container_launch_errors[15m]) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: "Containers fail to start on {{ $labels.instance }}. Its log has the reasons."
+      - alert: MesosClusterFull
+        expr: mesos_master_cpus_percent > 0.9 or mesos_master_mem_percent > 0.9 or mesos_master_disk_percent > 0.9
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 90 % of the processors, memory or disk are allocated."
+      - alert: MesosRoleAtLimit
+        expr: mesos_allocator_mesos_quota_consumed_with_subroles / mesos_allocator_mesos_quota_limit > 0.95
+        for: 30m
+        labels: {severity: info}
+        annotations:
+          summary: "The role {{ $labels.role }} is at its limit of {{ $labels.resource }}."
+      - alert: MesosAgentDiskFull
+        expr: mesos_slave_executor_directory_max_allowed_age_secs == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The work directory of {{ $labels.instance }} is so full that no ended sandbox is kept."
+      - alert: MesosFewDescriptors
+        expr: process_open_fds / process_max_fds > 0.8 and on (instance) mesos_build_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is running out of file descriptors."
+      - alert: MesosReloadFailed
+        expr: mesos_config_last_reload_successful == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refused a file at SIGHUP, and may not start with it."
+      - alert: MesosLogLinesLost
+        expr: increase(mesos_log_lines_lost_total[15m]) > 0
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} loses log lines. Check its disk and syslog."

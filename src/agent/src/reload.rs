@@ -1,0 +1,54 @@
+//! What an agent does with the files that SIGHUP has it read again.
+
+use std::collections::BTreeMap;
+
+use daemon::Proofs;
+use daemon::reload::Reload;
+use proto::mesos::Credential;
+use security::{CredentialsError, read_credential};
+use tokio::sync::watch;
+
+use crate::flags::SecurityFlags;
+use crate::program::realms;
+
+/// Reads `--credential`, and follows it.
+pub(crate) fn credential(
+    reload: &mut Reload,
+    path: &str,
+) -> Result<watch::Receiver<Credential>, CredentialsError> {
+    let first = read_credential(path.as_ref())?;
+    let (sender, receiver) = watch::channel(first.clone());
+    let read = |path: &str| read_credential(path.as_ref()).map_err(|error| error.to_string());
+    reload.file(("credential", path), first, read, move |_, new| {
+        sender.send_replace(new.clone());
+        Ok(format!(
+            "the next authentication is with the new credential of '{}'",
+            new.principal
+        ))
+    });
+    Ok(receiver)
+}
+
+/// `--http_credentials`. The key stays: running executors hold tokens that it has signed.
+pub(crate) fn http_credentials(
+    reload: &mut Reload,
+    flags: &SecurityFlags,
+    known: Option<BTreeMap<String, String>>,
+    key: Option<Vec<u8>>,
+) {
+    let (Some(path), Some(known)) = (&flags.http_credentials, known) else {
+        return;
+    };
+    let (realms, names) = (realms(flags), flags.authenticators().to_owned());
+    reload.credentials(("http_credentials", &path.0), known, move |node, new| {
+        daemon::protect(
+            node,
+            &realms,
+            Proofs {
+                names: &names,
+                credentials: Some(new),
+                key: key.as_deref(),
+            },
+        )
+    });
+}

@@ -1,0 +1,64 @@
+//! What a master does with the files that SIGHUP has it read again.
+
+use std::collections::BTreeMap;
+
+use daemon::Proofs;
+use daemon::reload::{Reload, changes};
+use master_core::Event;
+use proto::mesos::RateLimits;
+use security::Authenticator;
+
+use crate::flags::{SecurityFlags, check_rates};
+use crate::program::realms;
+use crate::shell::{Input, Inputs};
+
+/// `--credentials`, for HTTP and for agents and drivers.
+pub(crate) fn credentials(
+    reload: &mut Reload,
+    flags: &SecurityFlags,
+    known: BTreeMap<String, String>,
+    authenticator: Authenticator,
+) {
+    let Some(path) = &flags.credentials else {
+        return;
+    };
+    let realms = realms(flags);
+    reload.credentials(("credentials", &path.0), known, move |node, new| {
+        authenticator.replace(new.clone());
+        daemon::protect(
+            node,
+            &realms,
+            Proofs {
+                names: "basic",
+                credentials: Some(new),
+                key: None,
+            },
+        )
+    });
+}
+
+/// `--rate_limits`.
+pub(crate) fn rate_limits(reload: &mut Reload, flags: &SecurityFlags, inputs: Inputs) {
+    let by_principal = |all: &RateLimits| -> BTreeMap<_, _> {
+        let shared = (
+            "aggregate_default".to_owned(),
+            (all.aggregate_default_qps, all.aggregate_default_capacity),
+        );
+        all.limits
+            .iter()
+            .map(|limit| (limit.principal.clone(), (limit.qps, limit.capacity)))
+            .chain([shared])
+            .collect()
+    };
+    reload.flag(
+        "rate_limits",
+        flags.rate_limits.as_ref(),
+        move |old, new| {
+            check_rates(new)?;
+            inputs
+                .blocking_send(Input::Event(Event::RateLimits(Box::new(new.clone()))))
+                .map_err(|_| "the master is ending".to_owned())?;
+            Ok(changes(&by_principal(old), &by_principal(new)))
+        },
+    );
+}
