@@ -314,6 +314,18 @@ def executor_in(scheduler, name, offer, command=None, resources=(0.1, 32), **mor
                        resources=messages.resources(*resources, ports=[(p, p) for p in ports], role="compat"))
 
 
+@pytest.mark.ours_only("Apache Mesos gives them to the executor, too")
+def test_variables_of_a_task_and_of_its_check_do_not_reach_the_programs_that_run_as_root(cluster, v1):
+    if cluster.kind not in ("ours", "mixed"):
+        pytest.skip("the programs of Apache Mesos have no guards")
+    # With this, docker's program could ask its daemon nothing.
+    own = {"environment": {"variables": [{"name": "DOCKER_API_VERSION", "value": "0.1"}]}}
+    check = {"type": "COMMAND", "command": {"value": "test $DOCKER_API_VERSION = 0.1"} | own, "delay_seconds": 0, "interval_seconds": 0.2}
+    scheduler = start(v1)
+    launch(scheduler, {"value": "sleep 1000"} | own, health_check=check)
+    assert next(s for s in scheduler.acknowledged("t") if "healthy" in s or s["state"] not in RAN).get("healthy")
+
+
 def launch_all(scheduler, cases):
     """One task for each, with executors of their own, from one offer; gives how they failed."""
     offers = scheduler.offers()

@@ -35,6 +35,7 @@ mod reregister_executor;
 mod reregistered;
 mod run_task;
 mod send;
+mod senders;
 mod shutdown;
 mod shutdown_executor;
 mod shutdown_framework;

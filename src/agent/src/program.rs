@@ -127,6 +127,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     daemon::hardening::disable_guards(flags.security.disabled_guards.as_deref());
     let node = Node::bind(listen(&flags.address).config()?).await?;
     tracing::info!("Mesos agent started on ({})@{}", 1, node.address());
+    daemon::hardening::warn_of_open_access(&node, &flags.security.accesses());
     daemon::warn_of_loopback(node.address(), "Agent", "master(s)");
     if let Some(rules) = &flags.security.firewall_rules {
         let disabled = rules.disabled_endpoints.as_ref();

@@ -233,6 +233,15 @@ impl Shell {
         }
     }
 
+    fn handle(&mut self, event: Event) -> Vec<agent_core::effect::Effect> {
+        if let Event::Message { from, message } = &event
+            && daemon::hardening::refuses_sender(from, self.agent.impersonated(from, message))
+        {
+            return Vec::new();
+        }
+        self.agent.handle(self.clock.now(), event)
+    }
+
     /// Handles what is there, then shows readers the result, then lets the effects out: who gets an answer sees at
     /// least what it is about.
     fn batch(&mut self, first: Input) {
@@ -247,7 +256,7 @@ impl Shell {
                     event
                 }
             };
-            effects.extend(self.agent.handle(self.clock.now(), event));
+            effects.extend(self.handle(event));
             next = match self.answers.try_recv() {
                 Ok(event) => Some(Input::Event(event)),
                 Err(_) => self.inbox.try_recv().ok(),
@@ -256,7 +265,7 @@ impl Shell {
         if let Some(input) = next {
             // Taken, but not handled: its turn comes first next time.
             match input {
-                Input::Event(event) => effects.extend(self.agent.handle(self.clock.now(), event)),
+                Input::Event(event) => effects.extend(self.handle(event)),
                 Input::Request { request, event, accept, answer } => {
                     self.requests.insert(request, (accept, answer));
                     effects.extend(self.agent.handle(self.clock.now(), event));

@@ -309,7 +309,10 @@ fn append(path: &Path, record: &[u8]) -> io::Result<()> {
 
 fn touch(path: &Path) -> Result<(), String> {
     let now = std::time::SystemTime::now();
-    match File::open(path).and_then(|file| file.set_modified(now)) {
+    // A task may have put a link or a FIFO in the place of a nested container's sandbox.
+    let touch = |held: guards::Held| if held.metadata()?.is_dir() { File::open(held.path())?.set_modified(now) } else { Ok(()) };
+    match containerizer::hold_sandbox(path).and_then(touch) {
+        Err(error) if guards::is_refusal(&error) || error.kind() == io::ErrorKind::NotADirectory => Ok(()),
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(at(path, &error)),
         Ok(()) | Err(_) => Ok(()),
     }

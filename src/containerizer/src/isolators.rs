@@ -48,7 +48,7 @@ pub fn create(config: &Config, provisioner: &Arc<Provisioner>) -> Result<Isolato
         let filesystem = filesystem_linux::FilesystemLinux::new(config);
         isolators.push(Box::new(filesystem.map_err(|e| format!("Failed to create isolator 'filesystem/linux': {e}"))?));
     } else {
-        isolators.push(Box::new(filesystem_posix::FilesystemPosix { work_dir: config.work_dir.clone() }));
+        isolators.push(Box::new(filesystem_posix::FilesystemPosix { work_dir: config.work_dir.clone(), runtime_dir: config.runtime_dir.clone() }));
     }
     if has("posix/cpu") {
         isolators.push(Box::new(posix::Cpu));

@@ -10,7 +10,7 @@ use proto::mesos::environment::variable::Type;
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::{CommandInfo, Environment};
 
-fn variable(name: &str, value: &str) -> Variable {
+pub(crate) fn variable(name: &str, value: &str) -> Variable {
     Variable { name: name.to_owned(), r#type: None, value: Some(value.to_owned()), secret: None }
 }
 
@@ -41,6 +41,8 @@ pub fn make(
     let sandbox = sandbox.to_string_lossy().into_owned();
     let rootfs = config.rootfs.as_ref();
     let mut variables = around.info.environment.as_ref().map(|environment| environment.variables.clone()).unwrap_or_default();
+    // What the executor of a task was not given: see `confinement`.
+    variables.extend(around.info.task_environment.iter().flat_map(|withheld| withheld.variables.clone()));
     variables.extend(environment.iter().map(|(name, value)| variable(name, value)));
     if !session {
         variables.push(variable("MESOS_SANDBOX", rootfs.map_or(&config.directory, |_| &sandbox)));
@@ -61,6 +63,10 @@ pub fn make(
     if task {
         command.arguments.extend(about_the_task(isolators.task_environment, &isolators.task_supplementary_groups));
         command.arguments.extend(rootfs.map(|rootfs| format!("--rootfs={rootfs}")));
+        // The image may be that of `--default_container_info`, which the executor's command does not know.
+        if rootfs.is_some() && !command.arguments.iter().any(|argument| argument.starts_with("--user=")) {
+            command.arguments.extend(config.user.as_ref().map(|user| format!("--user={user}")));
+        }
     }
     let working_directory = match rootfs {
         _ if session => session_directory(&around, &sandbox),
@@ -74,6 +80,7 @@ pub fn make(
         // The executor changes the root for its task, and then the user.
         user: if task && rootfs.is_some() { Some("root".to_owned()) } else { config.user.clone() },
         rootfs: rootfs.filter(|_| !task).cloned(),
+        no_new_privileges: isolators.no_new_privileges.or(around.info.no_new_privileges),
         task_environment: None,
         task_supplementary_groups: Vec::new(),
         ..isolators

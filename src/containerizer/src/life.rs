@@ -159,7 +159,9 @@ fn prepare(shared: &Shared, container: &Container, request: &LaunchRequest) -> R
     });
     let in_task = around.as_ref().is_some_and(|around| around.config.task_info.is_some());
     let sandbox = &shared.config.sandbox_directory;
-    let mut info = launch_info::make(&request.config, &request.environment, isolated, around, sandbox);
+    let mut info = crate::confinement::apply(&request.config, &shared.config.launcher_dir, isolated, |config, isolated| {
+        launch_info::make(config, &request.environment, isolated, around, sandbox)
+    })?;
     let io = open_io(shared, container, &request.config, &runtime)?;
     if let Some(terminal) = &io.terminal {
         info.tty_slave_path = Some(terminal.clone());
@@ -218,8 +220,12 @@ fn fork(
         let target = if in_task { process::task_elsewhere(target).unwrap_or(target) } else { target };
         environment.insert("MESOS_CONTAINERIZER_NAMESPACE_MNT_TARGET".to_owned(), target.to_string());
     }
+    environment.extend(crate::confinement::variables(&request.config));
+    let in_image = request.config.rootfs.is_some() || info.enter_namespaces.contains(&libc::CLONE_NEWNS);
+    let helper = in_image.then(|| crate::helper::Program::at(&program)).transpose().map_err(failed)?;
+    let sealed = helper.as_ref().map(|helper| helper.sealed()).transpose().map_err(failed)?;
     let command = Command {
-        path: &program,
+        path: sealed.as_ref().unwrap_or(&program),
         arguments: &[program.to_string_lossy().into_owned(), "launch".to_owned()],
         environment: &environment,
         standard: [io.stdin.as_raw_fd(), io.stdout.as_raw_fd(), io.stderr.as_raw_fd()],

@@ -151,10 +151,5 @@ impl Containerizer {
 }
 
 fn remove(what: &str, path: &Path) -> Result<(), String> {
-    match std::fs::remove_dir_all(path) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(format!("Failed to remove the {what} directory: {}", stout::strerror(&error)))
-        }
-        Ok(()) | Err(_) => Ok(()),
-    }
+    sandbox::remove(path).map_err(|error| format!("Failed to remove the {what} directory: {}", stout::strerror(&error)))
 }

@@ -3,33 +3,110 @@
 //! Upstream: `src/slave/container_loggers/sandbox.cpp`, `FetcherProcess::run` in
 //! `src/slave/containerizer/fetcher.cpp`.
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io;
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
-use std::path::{Path, PathBuf};
+use std::os::unix::fs::{MetadataExt, fchown};
+use std::path::Path;
 
+use guards::{Guard, Held};
 use nix::unistd::User;
 
 /// Gives a path, not what is below it, to a user and the user's group. The error is upstream's text after
 /// `Failed to chown ...: `.
 pub fn chown_to_user(path: &Path, user: &str) -> Result<(), String> {
+    let (uid, gid) = ids(user)?;
+    std::os::unix::fs::lchown(path, Some(uid), Some(gid))
+        .map_err(|error| stout::strerror(&error))
+}
+
+/// A user's number, and that of its group.
+pub fn ids(user: &str) -> Result<(u32, u32), String> {
     let found = User::from_name(user).map_err(|errno| errno.desc().to_owned())?;
     let found = found.ok_or_else(|| format!("No such user '{user}'"))?;
-    std::os::unix::fs::lchown(path, Some(found.uid.as_raw()), Some(found.gid.as_raw()))
-        .map_err(|error| stout::strerror(&error))
+    Ok((found.uid.as_raw(), found.gid.as_raw()))
+}
+
+/// The part of a sandbox's path that no task shapes, and the rest: `containers/<id>` once for each level of nesting.
+pub fn split(directory: &Path) -> (&Path, &Path) {
+    let mut outermost = directory;
+    while let Some(around) = outermost.parent().filter(|parent| parent.ends_with("containers")).and_then(Path::parent) {
+        outermost = around;
+    }
+    (outermost, directory.strip_prefix(outermost).unwrap_or(directory))
+}
+
+/// A sandbox, reached through no link of the tasks around it.
+pub fn hold(directory: &Path) -> io::Result<Held> {
+    let (outermost, nested) = split(directory);
+    Held::trusted(outermost)?.find(nested)
+}
+
+/// Removes a sandbox, or a directory of sandboxes. Volumes that are still mounted in it are taken away, not emptied.
+pub fn remove(directory: &Path) -> io::Result<()> {
+    let (outermost, _) = split(directory);
+    let above = outermost.parent().filter(|_| outermost == directory).unwrap_or(outermost);
+    let rest = directory.strip_prefix(above).unwrap_or(directory);
+    let removed = Held::trusted(above).and_then(|above| {
+        let location = above.location()?.join(rest);
+        detach(|target| target.starts_with(&location))?;
+        above.remove_all(rest)
+    });
+    removed.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
+}
+
+/// Takes away the mounts at the places that are `wanted`.
+pub fn detach(wanted: impl Fn(&Path) -> bool) -> io::Result<()> {
+    let root = Held::trusted("/")?;
+    let table = linux::mounts::table()?;
+    let each = table.iter().rev().filter(|mount| wanted(&mount.target)).map(|mount| {
+        // The table has no links, but a directory above a mount may have been exchanged for one since.
+        let target = root.find(mount.target.strip_prefix("/").unwrap_or(&mount.target))?;
+        linux::mounts::detach(&target.path())
+    });
+    // One that stays does not keep the others.
+    let results: Vec<io::Result<()>> = each.collect();
+    results.into_iter().collect()
 }
 
 /// Makes a directory that only its owner and the owner's group can look into, and gives it to `user`. The error is
 /// upstream's text.
 pub fn make(directory: &Path, user: Option<&str>) -> Result<(), String> {
-    std::fs::create_dir_all(directory).map_err(|error| format!("Failed to create directory: {}", stout::strerror(&error)))?;
-    std::fs::set_permissions(directory, std::fs::Permissions::from_mode(0o750))
-        .map_err(|error| format!("Failed to chmod directory: {}", stout::strerror(&error)))?;
-    let Some(user) = user else { return Ok(()) };
-    chown_to_user(directory, user).map_err(|error| {
-        let _ = std::fs::remove_dir(directory);
-        format!("Failed to chown directory to '{user}': {error}")
-    })
+    let failed = |what: &'static str| move |error| format!("Failed to {what} directory: {}", stout::strerror(&error));
+    let not_given = |error: String| format!("Failed to chown directory to '{}': {error}", user.unwrap_or_default());
+    let (outermost, nested) = split(directory);
+    // No task can write above the outermost sandbox.
+    std::fs::create_dir_all(outermost.parent().unwrap_or(outermost)).map_err(failed("create"))?;
+    let owner = user.map(ids).transpose().map_err(not_given)?;
+    let outermost = std::fs::create_dir_all(outermost).and_then(|()| Held::trusted(outermost)).map_err(failed("create"))?;
+    let made = outermost.make_directories(nested).map_err(failed("create"))?;
+    let uid = owner.map_or_else(|| nix::unistd::geteuid().as_raw(), |(uid, _)| uid);
+    if Guard::SandboxLinks.is_on() && is_of_another(&made, &outermost, uid).map_err(failed("create"))? {
+        return Err(Guard::SandboxLinks.refusal("It is there already, with the files of another user"));
+    }
+    made.chmod(0o750).map_err(failed("chmod"))?;
+    let Some((uid, gid)) = owner else { return Ok(()) };
+    made.chown(uid, gid).map_err(|error| not_given(stout::strerror(&error)))?;
+    nested.ancestors().skip(1).try_for_each(|above| outermost.find(above)?.let_pass(uid, gid)).map_err(failed("chmod"))
+}
+
+/// A task can rename directories in its sandbox that it cannot read: it must not get them as a new container's sandbox.
+fn is_of_another(made: &Held, outermost: &Held, uid: u32) -> io::Result<bool> {
+    let (owner, around) = (made.metadata()?.uid(), outermost.metadata()?.uid());
+    Ok(around != 0 && owner != uid && owner != around && made.list()?.next().is_some())
+}
+
+/// Makes the directory of a SANDBOX_PATH volume, unless something is there. It belongs to whom the sandbox belongs.
+pub fn make_volume(directory: &Path, path: &Path) -> Result<(), String> {
+    let made = hold(directory).and_then(|sandbox| match sandbox.find(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            let (owner, volume) = (sandbox.metadata()?, sandbox.make_directories(path)?);
+            // One with files in it was moved here meanwhile, and may be another user's.
+            if volume.list()?.next().is_none() { volume.chown(owner.uid(), owner.gid()) } else { Ok(()) }
+        }
+        found => found.map(drop),
+    });
+    let volume = directory.join(path);
+    made.map_err(|error| format!("Failed to create the directory '{}' in the sandbox: {}", volume.display(), stout::strerror(&error)))
 }
 
 /// The two files, open for appending.
@@ -41,22 +118,16 @@ pub struct Output {
     pub stderr: File,
 }
 
-/// Which file, and its path.
-fn files(directory: &Path) -> [(&'static str, PathBuf); 2] {
-    [("stdout", directory.join("stdout")), ("stderr", directory.join("stderr"))]
-}
-
-fn append(path: &Path) -> io::Result<File> {
-    OpenOptions::new().create(true).append(true).mode(0o644).open(path)
-}
-
 /// Creates the files if they are not there and opens them.
 pub fn open(directory: &Path, user: Option<&str>) -> Result<Output, String> {
-    let [stdout, stderr] = files(directory).map(|(name, path)| {
-        let file = append(&path)
+    let [stdout, stderr] = ["stdout", "stderr"].map(|name| {
+        let path = directory.join(name);
+        let file = hold(directory)
+            .and_then(|sandbox| sandbox.append(name, 0o644))
             .map_err(|error| format!("Failed to create '{name}' file: {}", stout::strerror(&error)))?;
         if let Some(user) = user {
-            chown_to_user(&path, user)
+            ids(user)
+                .and_then(|(uid, gid)| fchown(&file, Some(uid), Some(gid)).map_err(|error| stout::strerror(&error)))
                 .map_err(|error| format!("Failed to chown '{}' to user '{user}' : {error}", path.display()))?;
         }
         Ok(file)

@@ -23,6 +23,7 @@ use launch::{error, warning};
 use proto::mesos::{CheckStatusInfo, ContainerId, TaskInfo};
 
 use crate::agent_api::AgentApi;
+pub use crate::helper::ImageTask;
 use crate::net::{Interest, Ready};
 use checker::Checker;
 use health::Health;
@@ -35,9 +36,9 @@ pub enum Place {
     Here {
         /// Variables, besides the check's own.
         environment: BTreeMap<String, String>,
-        /// The task's process, if its files are others.
-        files_of: Option<i32>,
     },
+    /// In the image of the task.
+    Image(Box<ImageTask>),
     /// In containers that the agent starts within that of the task.
     Nested {
         /// Who starts them.
@@ -63,7 +64,7 @@ impl Place {
     fn network(&self) -> Option<&Arc<File>> {
         match self {
             Place::Docker { network, .. } => network.as_ref(),
-            Place::Here { .. } | Place::Nested { .. } => None,
+            Place::Here { .. } | Place::Image(_) | Place::Nested { .. } => None,
         }
     }
 }

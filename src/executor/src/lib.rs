@@ -26,6 +26,7 @@ pub mod default_executor;
 pub mod docker;
 pub mod driver;
 pub mod environment;
+mod helper;
 mod program;
 mod session;
 mod transport;

@@ -34,6 +34,7 @@ where
         }
     };
     let flags: &F = &flags;
+    guards::inherit();
     match set_up_logging(flags.as_ref()).and_then(|()| run(flags, environment)) {
         Ok(status) => status,
         Err(Failed(text)) => {

@@ -4,6 +4,7 @@
 //! to that descriptor. Making, writing, mounting and removing walk one name at a time and follow no link. Reading
 //! ([`Held::follow`]) follows links and then checks where the descriptor lies. Neither needs a recent kernel.
 
+mod image;
 mod passage;
 
 use std::ffi::OsStr;
@@ -19,6 +20,7 @@ use nix::sys::stat::{Mode, mkdirat};
 use nix::unistd::{Gid, Uid, fchownat, symlinkat};
 
 use crate::Guard;
+pub use image::within;
 
 const HOLD: OFlag = OFlag::O_PATH.union(OFlag::O_CLOEXEC);
 
@@ -117,8 +119,7 @@ impl Held {
             .strip_prefix(self.location()?)
             .map_err(|_| outside())?;
         // By way of /proc/PID/root a link reaches other mount namespaces, where any file can have such a path.
-        let (here, there) = (self.find(inside)?.metadata()?, found.metadata()?);
-        if (here.dev(), here.ino()) != (there.dev(), there.ino()) {
+        if !self.find(inside)?.is(&found)? {
             return Err(outside());
         }
         Ok(found)
@@ -237,6 +238,12 @@ impl Held {
     /// Type, owner, size and times.
     pub fn metadata(&self) -> io::Result<Metadata> {
         self.file.metadata()
+    }
+
+    /// Whether both are the same file, as a bind mount and its source are.
+    pub fn is(&self, other: &Held) -> io::Result<bool> {
+        let (one, other) = (self.metadata()?, other.metadata()?);
+        Ok((one.dev(), one.ino()) == (other.dev(), other.ino()))
     }
 
     /// Changes the owner of this, not of what is in it.

@@ -9,7 +9,9 @@
 //! and a row in docs/operate/security.md.
 
 mod beneath;
+mod core_files;
 mod switches;
 
-pub use beneath::{Held, is_refusal};
+pub use beneath::{Held, is_refusal, within};
+pub use core_files::leave_no_core_file;
 pub use switches::{Guard, VARIABLE, disabled, inherit, parse};

@@ -32,6 +32,26 @@ macro_rules! guards {
 guards! {
     /// Nothing is made, written, mounted or removed through a link that a task can have made.
     SandboxLinks = "sandbox_links",
+    /// An executor that runs as root for a task gets none of the task's variables.
+    ExecutorEnvironment = "executor_environment",
+    /// The checks of a task with an image run as the task's user.
+    CheckUser = "check_user",
+    /// Executors and nested containers run as users that `run_tasks` was asked about.
+    ExecutorUser = "executor_user",
+    /// Setuid programs give nothing to a user who has changed the host's files with volumes.
+    VolumeSetuid = "volume_setuid",
+    /// Setuid programs give nothing to a user who brings an image.
+    ImageSetuid = "image_setuid",
+    /// Containers with images are started by a copy of the helper that cannot be written.
+    SealedLauncher = "sealed_launcher",
+    /// A libprocess message counts only if it comes from the peer that it speaks for.
+    MessageSenders = "message_senders",
+    /// The replicated log listens to its members alone.
+    LogMembers = "log_members",
+    /// A page of another origin changes nothing, and frames no page.
+    BrowserOrigin = "browser_origin",
+    /// Daemons, which hold secrets, leave no core file.
+    CoreFiles = "core_files",
 }
 
 impl Guard {

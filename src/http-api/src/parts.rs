@@ -3,6 +3,7 @@
 
 use proto::json::{Object, Protobuf};
 use proto::mesos::{CommandInfo, ContainerStatus, Labels, NetworkInfo, TaskStatus};
+use validation::secrets::Redact;
 
 /// One status of a task.
 pub fn status(o: &mut Object<'_>, status: &TaskStatus) {
@@ -57,7 +58,7 @@ pub fn command(o: &mut Object<'_>, command: &CommandInfo) {
         o.field("value", value);
     }
     o.field("argv", &command.arguments);
-    o.optional("environment", command.environment.as_ref().map(Protobuf));
+    o.optional("environment", command.environment.redacted().as_ref().map(Protobuf));
     o.array("uris", |a| {
         for uri in &command.uris {
             a.object(|o| {

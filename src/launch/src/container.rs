@@ -15,11 +15,13 @@ mod limits;
 mod network;
 mod root;
 mod supervise;
+mod untrusted;
 
 use stout::flags::{FlagSet, Source};
 
 use crate::environment;
 use flags::{LaunchFlags, NetworkFlags};
+pub use untrusted::VARIABLE as UNTRUSTED_DIRECTORIES;
 
 /// What the environment variables that are flags begin with.
 pub const ENVIRONMENT_PREFIX: &str = "MESOS_CONTAINERIZER_";

@@ -311,5 +311,6 @@ pub(crate) async fn prepare(
         tracing::warn!("{text}");
         return Err(Answer::Text("413 Payload Too Large", text.into()));
     }
-    Ok(Message { from, to: to.into(), name: incoming.name, body: incoming.body })
+    node.check_sender(&from, peer.ip()).map_err(|text| Answer::Text("400 Bad Request", text.into()))?;
+    Ok(Message { from, source: Some(peer.ip()), to: to.into(), name: incoming.name, body: incoming.body })
 }

@@ -205,7 +205,7 @@ mod tests {
     use super::*;
 
     fn message(size: usize) -> Message {
-        Message { from: Upid::default(), to: "a".into(), name: "n".into(), body: vec![0; size].into() }
+        Message { from: Upid::default(), source: None, to: "a".into(), name: "n".into(), body: vec![0; size].into() }
     }
 
     fn deliver(to: &MailboxSender, message: Message) -> Result<(), Message> {

@@ -17,6 +17,8 @@ use crate::upid::Upid;
 pub struct Message {
     /// The sender as it names itself; empty when it could not be parsed.
     pub from: Upid,
+    /// Where its connection comes from; `None` within this node.
+    pub source: Option<std::net::IpAddr>,
     /// The id of the receiving process of this node.
     pub to: Arc<str>,
     /// The full name of the protobuf message.

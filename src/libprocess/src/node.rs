@@ -2,6 +2,8 @@
 //!
 //! Upstream: `ProcessManager` in `3rdparty/libprocess/src/process.cpp`.
 
+mod senders;
+
 use std::collections::{BTreeSet, HashMap};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -46,6 +48,7 @@ pub(crate) struct NodeInner {
     authenticators: RwLock<HashMap<String, Arc<dyn Authenticator>>>,
     authorization: RwLock<HashMap<String, AuthorizationCallback>>,
     counters: Counters,
+    senders: Mutex<senders::Senders>,
 }
 
 #[derive(Default)]
@@ -121,6 +124,7 @@ impl Node {
             authenticators: RwLock::default(),
             authorization: RwLock::default(),
             counters: Counters::default(),
+            senders: Mutex::default(),
         });
         let mut stop = inner.stop.subscribe();
         let accepting = Arc::clone(&inner);
@@ -234,7 +238,7 @@ impl Node {
         read(&self.inner.delegate).clone()
     }
 
-    /// Answers these exact paths with 403: `/master/flags`, or `/flags` for the delegate.
+    /// Answers these endpoints with 403, however a request spells them: `/master/flags`, or `/flags` for the delegate.
     pub fn disable_endpoints(&self, paths: impl IntoIterator<Item = String>) {
         *write(&self.inner.firewall) = paths.into_iter().map(|path| normalized(&path)).collect();
     }
@@ -328,7 +332,7 @@ impl NodeInner {
     fn send(self: &Arc<Self>, from_id: &str, to: &Upid, name: &str, body: Bytes) {
         let from = Upid::new(from_id, self.address);
         if to.address == self.address {
-            let message = Message { from, to: to.id.as_str().into(), name: name.to_owned(), body };
+            let message = Message { from, to: to.id.as_str().into(), name: name.to_owned(), body, source: None };
             self.push(&to.id, Event::Message(message));
         } else {
             self.outbound.send(self, &from, to, name, body);
@@ -337,6 +341,9 @@ impl NodeInner {
 
     /// Puts an event of this node into a mailbox, if there is one.
     pub(crate) fn push(&self, id: &str, event: Event) {
+        if let Event::Exited(upid) = &event {
+            lock(&self.senders).exited(upid.address);
+        }
         let processes = read(&self.processes);
         match processes.get(id).and_then(|process| process.mailbox.as_ref()) {
             Some(mailbox) => mailbox.push_local(event),

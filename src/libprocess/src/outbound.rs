@@ -165,6 +165,11 @@ impl Outbound {
         }
     }
 
+    /// Whether a process of this node has a link to one at this address.
+    pub(crate) fn is_linked(&self, address: Address) -> bool {
+        lock(&self.peers).get(&address).is_some_and(|peer| !peer.links.is_empty())
+    }
+
     /// Forgets the links of a process that has ended.
     pub(crate) fn forget(&self, linker: &str) {
         for peer in lock(&self.peers).values_mut() {

@@ -66,12 +66,14 @@ pub fn around<'a>(table: &'a [Mount], path: &Path) -> Option<&'a Mount> {
 pub fn bind(source: &Path, target: &Path, read_only: bool) -> io::Result<()> {
     let none: Option<&str> = None;
     mount(Some(source), target, none, MsFlags::MS_BIND, none)?;
-    if read_only {
-        // The kernel does not do both at once.
-        let flags = MsFlags::MS_BIND | MsFlags::MS_REMOUNT | MsFlags::MS_RDONLY;
-        mount(none, target, none, flags, none)?;
-    }
-    Ok(())
+    // The kernel does not do both at once.
+    if read_only { make_read_only(target) } else { Ok(()) }
+}
+
+/// Forbids writing through a bind mount.
+pub fn make_read_only(target: &Path) -> io::Result<()> {
+    let none: Option<&str> = None;
+    Ok(mount(none, target, none, MsFlags::MS_BIND | MsFlags::MS_REMOUNT | MsFlags::MS_RDONLY, none)?)
 }
 
 /// Makes a directory for everybody whose files are in memory, `size` bytes at most.

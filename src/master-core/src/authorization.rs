@@ -48,6 +48,25 @@ pub(crate) fn task(authorizer: &Authorizer, framework: &FrameworkInfo, task: &Ta
     Err(format!("launch task {} of framework {id} under user '{user}'", task.task_id.value))
 }
 
+/// A user that a framework may not run tasks as, but as whom a task group would run something of the framework's choice: its
+/// executor, unless that is the default one on the host's files, or the command of a check.
+pub(crate) fn other_user<'a>(
+    authorizer: &Authorizer,
+    framework: &'a FrameworkInfo,
+    executor: &'a proto::mesos::ExecutorInfo,
+    tasks: &'a [TaskInfo],
+) -> Option<&'a str> {
+    let own_files = executor.container.as_ref().is_some_and(|container| {
+        let image = container.docker.is_some() || container.mesos.as_ref().is_some_and(|mesos| mesos.image.is_some());
+        image || container.volumes.iter().any(|volume| volume.container_path.starts_with('/'))
+    });
+    let of_executor = (executor.command.is_some() || own_files).then(|| authorizer::executor_user(executor, framework));
+    let checks = tasks.iter().filter_map(|task| Some(&task.check.as_ref()?.command.as_ref()?.command));
+    let health_checks = tasks.iter().filter_map(|task| task.health_check.as_ref()?.command.as_ref());
+    let mut users = checks.chain(health_checks).filter_map(|command| command.user.as_deref()).chain(of_executor);
+    users.find(|user| !authorizer.approves(Subject::new(framework.principal.as_deref()), Action::RunTask, Some(user)))
+}
+
 /// Whether an agent may register, with what is reserved in its configuration.
 pub(crate) fn agent(authorizer: &Authorizer, principal: Option<&Principal>, info: &SlaveInfo) -> bool {
     let subject = subject(principal);

@@ -56,6 +56,8 @@ pub struct Config {
     pub registry_max_agent_count: usize,
     pub require_agent_domain: bool,
     pub root_submissions: bool,
+    /// If `run_tasks` is also asked about the executors and checks of task groups: what the text of a refusal ends in.
+    pub executor_user_guard: Option<String>,
     /// `--roles`: the only roles that frameworks may use, beside `*`.
     pub roles: Option<BTreeSet<String>>,
     /// `--weights`, used when the registry holds none.
@@ -106,6 +108,7 @@ impl Config {
             registry_max_agent_count: 100 * 1024,
             require_agent_domain: false,
             root_submissions: true,
+            executor_user_guard: None,
             roles: None,
             weights: BTreeMap::new(),
             has_authenticator: false,

@@ -124,15 +124,21 @@ pub fn install(node: &Node, context: Arc<Context>, webui: &Path) {
             .help(HelpText::new("Removes a framework and kills its tasks.").authenticated()),
     );
     node.route("master", Arc::new(webui::provide(router, webui)));
-    let registrar = context.registrar.clone();
+    let of_registry = context.clone();
 
     let help = HelpText::new("The agents that offer constraints keep from frameworks, by role.").authenticated();
     let constraints = Endpoint::new(move |request| reads::offer_constraints(context.clone(), request));
     node.route("allocator", Arc::new(Router::new().route("/offer_constraints_debug", constraints.realm(READONLY).help(help))));
 
     let registry = Endpoint::new(move |request| {
-        let registry = registrar.registry();
+        let registry = of_registry.registrar.registry();
+        // It has all reservations, weights and quota, and the maintenance schedule.
+        let needed = [Action::ViewRole, Action::GetQuota, Action::GetMaintenanceSchedule];
+        let allowed = needed.into_iter().all(|action| of_registry.asker(&request).may(action));
         async move {
+            if !allowed {
+                return Response::forbidden();
+            }
             let body = match registry {
                 Some(registry) => {
                     let mut out = String::new();

@@ -114,6 +114,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     let info = settings::master_info(flags, uuid::Uuid::new_v4().to_string(), node.address());
     let config = settings::config(flags, info.clone())?;
     tracing::info!("Master {} ({}) started on {}", info.id, info.hostname(), node.address());
+    daemon::hardening::warn_of_open_access(&node, &flags.security.accesses());
     daemon::warn_of_loopback(node.address(), "Master", "schedulers or agents");
     flags.security.admission().iter().for_each(|line| tracing::info!("{line}"));
     if flags.allocation.roles.is_some() {

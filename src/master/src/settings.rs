@@ -80,6 +80,8 @@ pub fn config(flags: &MasterFlags, info: MasterInfo) -> Result<Config, SettingsE
     config.authenticate_frameworks = flags.security.authenticate_frameworks;
     config.authenticate_agents = flags.security.authenticate_agents;
     config.root_submissions = flags.security.root_submissions;
+    let guard = guards::Guard::ExecutorUser;
+    config.executor_user_guard = guard.is_on().then(|| guard.refusal(""));
     config.authorizer = daemon::authorization::local(flags.security.acls.as_deref()).map_err(refuse)?;
     config.rate_limits = flags.security.rate_limits.as_deref().cloned().unwrap_or_default();
 

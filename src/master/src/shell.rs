@@ -276,6 +276,11 @@ impl Shell {
     }
 
     fn input(&mut self, input: Input, steps: &mut Vec<Step>) {
+        if let Input::Event(Event::Message { from, message, .. }) = &input
+            && daemon::hardening::refuses_sender(from, self.master.impersonated(from, message))
+        {
+            return;
+        }
         match input {
             Input::Event(event) => self.take(event, steps),
             Input::Request { answer, .. } if self.master.state().leadership == Leadership::Follower => {

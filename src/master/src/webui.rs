@@ -15,7 +15,7 @@ macro_rules! files {
 }
 
 const APP: BuiltIn = files!("app": "api.js" "dom.js" "format.js" "main.js" "pages/agents.js" "pages/executor.js" "pages/frameworks.js"
-    "pages/home.js" "pages/maintenance.js" "pages/offers.js" "pages/roles.js" "pages/sandbox.js");
+    "pages/home.js" "pages/maintenance.js" "pages/offers.js" "pages/roles.js" "pages/sandbox.js" "relay.html");
 const ASSETS: BuiltIn = files!("assets": "mesos.css");
 
 /// Serves the UI that is installed in `directory` (`--webui_dir`), such as that of Apache Mesos; without one, ours.

@@ -2,7 +2,7 @@
 //! src/log/network.hpp).
 //!
 //! The replica is the process `log-replica(1)`, what was agreed on is told by `log-network(1)`, and each question to
-//! one member is a process `__req_res__(N)` that ends with the answer.
+//! one member is a process `__req_res__(N)` that ends with the answer. N is random, so only who was asked can answer.
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
@@ -16,6 +16,7 @@ use zookeeper::{GroupError, ReplicaGroup};
 use crate::leveldb::{Storage, StorageError};
 
 mod actor;
+mod senders;
 mod wire;
 
 /// Where the log is and who has to agree.

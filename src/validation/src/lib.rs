@@ -7,6 +7,7 @@ pub mod call;
 pub mod command;
 pub mod container;
 pub mod id;
+pub mod secrets;
 pub mod uuid;
 
 /// `Ok`, or the text of the refusal.

@@ -1,7 +1,7 @@
 //! Who may do what.
 
 use daemon::Acls;
-use daemon::hardening::known_guards;
+use daemon::hardening::{Access, known_guards};
 use proto::mesos::internal::Firewall;
 use stout::flags::{FilePath, FlagsError, TextMessage, Warning};
 
@@ -43,6 +43,15 @@ stout::flags! {
 }
 
 impl SecurityFlags {
+    /// What authentication keeps from strangers.
+    pub fn accesses(&self) -> [Access; 3] {
+        [
+            (self.authenticate_http_readwrite, "run commands as any user", "authenticate_http_readwrite"),
+            (self.authenticate_http_executors, "subscribe as an executor", "authenticate_http_executors"),
+            (self.authenticate_http_readonly, "read sandboxes and the state", "authenticate_http_readonly"),
+        ]
+    }
+
     /// The names of the HTTP authenticators.
     pub fn authenticators(&self) -> &str {
         match &self.http_authenticators {

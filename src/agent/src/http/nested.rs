@@ -94,6 +94,9 @@ pub async fn launch(context: &Context, request: &Request, order: Order) -> Respo
     if !context.may_launch(request, &order) {
         return Response::forbidden();
     }
+    if let Some(text) = context.beyond_executor(request, &order) {
+        return Response::text(StatusCode::FORBIDDEN, text);
+    }
     let command_info = order.command.unwrap_or_default();
     let mut config = ContainerConfig {
         user: command_info.user.clone().filter(|_| context.switch_user),

@@ -4,6 +4,7 @@
 
 use authorizer::{Action, executor_user};
 use containerizer::ContainerId;
+use guards::Guard;
 use libprocess::http::Request;
 use proto::mesos::slave::ContainerClass;
 
@@ -25,6 +26,26 @@ fn within_own(request: &Request, container: &ContainerId) -> Option<bool> {
 }
 
 impl Context {
+    /// Why an executor, known by its token, may not launch this: unless it is root, it stays in its own container, with its
+    /// own user and those of its tasks.
+    pub fn beyond_executor(&self, request: &Request, order: &Order) -> Option<String> {
+        let own = within_own(request, &order.container).filter(|_| self.switch_user && Guard::ExecutorUser.is_on())?;
+        let asking = ContainerId::top_level(request.principal.as_ref()?.claims.get("cid")?);
+        let its_user = user_around(self, &asking);
+        if its_user.as_deref() == Some("root") {
+            return None;
+        }
+        if !own {
+            return Some(Guard::ExecutorUser.refusal("An executor launches containers within its own alone"));
+        }
+        let user = order.command.as_ref()?.user.as_ref();
+        let snapshot = self.handle.state();
+        let mut tasks = executor_of(&snapshot, &asking).into_iter().flat_map(|executor| executor.launched_tasks.values());
+        let known = user == its_user.as_ref() || tasks.any(|task| task.user.as_ref() == user);
+        let user = user.filter(|_| !known)?;
+        Some(Guard::ExecutorUser.refusal(format_args!("Neither the executor nor one of its tasks has the user '{user}'")))
+    }
+
     /// Whether this may be done to the container: `nested` if it is in another one, `alone` if not.
     pub fn may_touch(&self, request: &Request, container: &ContainerId, nested: Action, alone: Action) -> bool {
         if self.authorizer.is_open() {

@@ -169,15 +169,8 @@ impl Shell {
         let work_dir = PathBuf::from(&self.work_dir);
         self.elsewhere(move || {
             let inside = PathBuf::from(&path).starts_with(&work_dir) && !path.split('/').any(|part| part == "..");
-            // A volume that is still mounted in a sandbox must not be emptied with it.
-            let detached = linux::mounts::detach_below(path.as_ref(), true);
-            let result = if let Err(error) = detached {
-                Err(format!("volumes in it cannot be unmounted: {}", stout::strerror(&error)))
-            } else if inside {
-                match std::fs::remove_dir_all(&path) {
-                    Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(stout::strerror(&error)),
-                    Ok(()) | Err(_) => Ok(()),
-                }
+            let result = if inside {
+                containerizer::remove_sandbox(path.as_ref()).map_err(|error| stout::strerror(&error))
             } else {
                 Err("not under the work directory".to_owned())
             };

@@ -7,6 +7,7 @@ use proto::json::{Object, Protobuf};
 use proto::mesos::framework_info::capability::Type;
 use proto::mesos::{Resource, Task, TaskInfo};
 use resources::Resources;
+use validation::secrets::Redact;
 
 /// A framework.
 #[allow(deprecated)] // FrameworkInfo.role
@@ -81,8 +82,8 @@ fn task(o: &mut Object<'_>, task: &Task) {
         labels(o, list);
     }
     o.optional("discovery", task.discovery.as_deref().map(Protobuf));
-    o.optional("container", task.container.as_deref().map(Protobuf));
-    o.optional("health_check", task.health_check.as_deref().map(Protobuf));
+    o.optional("container", task.container.redacted().as_deref().map(Protobuf));
+    o.optional("health_check", task.health_check.redacted().as_deref().map(Protobuf));
 }
 
 fn queued_task(o: &mut Object<'_>, task: &TaskInfo) {

@@ -9,6 +9,7 @@ use proto::json::{self, Array, Object, V1};
 use proto::mesos::agent::Response;
 use proto::mesos::agent::response::{self, Type, get_executors, get_frameworks};
 use proto::mesos::{Task, TaskState};
+use validation::secrets::Redact;
 
 use super::all_frameworks;
 
@@ -33,7 +34,7 @@ fn executors(snapshot: &Snapshot) -> impl Iterator<Item = &Executor> {
 
 fn tasks(snapshot: &Snapshot) -> response::GetTasks {
     let staging = |framework: &agent_core::ids::FrameworkId, task: &proto::mesos::TaskInfo| {
-        create_task(task, TaskState::TaskStaging, framework)
+        create_task(task, TaskState::TaskStaging, framework).redacted()
     };
     let mut found = response::GetTasks::default();
     for framework in all_frameworks(snapshot) {
@@ -42,9 +43,9 @@ fn tasks(snapshot: &Snapshot) -> response::GetTasks {
     }
     for executor in executors(snapshot) {
         found.queued_tasks.extend(executor.queued_tasks.iter().map(|task| staging(&executor.framework, task)));
-        found.launched_tasks.extend(executor.launched_tasks.values().map(|task| (**task).clone()));
-        found.terminated_tasks.extend(executor.terminated_tasks.values().map(|task| (**task).clone()));
-        found.completed_tasks.extend(executor.completed_tasks.iter().map(|task| (**task).clone()));
+        found.launched_tasks.extend(executor.launched_tasks.values().map(|task| task.redacted()));
+        found.terminated_tasks.extend(executor.terminated_tasks.values().map(|task| task.redacted()));
+        found.completed_tasks.extend(executor.completed_tasks.iter().map(|task| task.redacted()));
     }
     found
 }
@@ -58,7 +59,7 @@ fn frameworks(snapshot: &Snapshot) -> response::GetFrameworks {
 }
 
 fn get_executors(snapshot: &Snapshot) -> response::GetExecutors {
-    let entry = |executor: &Executor| get_executors::Executor { executor_info: (*executor.info).clone() };
+    let entry = |executor: &Executor| get_executors::Executor { executor_info: executor.info.redacted() };
     let live = all_frameworks(snapshot).flat_map(|framework| framework.executors.values());
     let completed = all_frameworks(snapshot).flat_map(|framework| framework.completed_executors.iter());
     response::GetExecutors {

@@ -97,7 +97,11 @@ fn environment(request: &LaunchRequest) -> BTreeMap<String, String> {
     let mut environment = request.environment.clone();
     let command = request.config.executor_info.as_ref().and_then(|info| info.command.as_ref());
     let own = command.and_then(|command| command.environment.as_ref()).into_iter().flat_map(|own| &own.variables);
-    environment.extend(own.map(|variable| (variable.name.clone(), variable.value().to_owned())));
+    // They are the task's, and this executor is root.
+    if !guards::Guard::ExecutorEnvironment.is_on() {
+        environment.extend(own.map(|variable| (variable.name.clone(), variable.value().to_owned())));
+    }
+    environment.insert(guards::VARIABLE.to_owned(), guards::disabled());
     environment.entry("PATH".to_owned()).or_insert_with(|| PATH.to_owned());
     environment
 }

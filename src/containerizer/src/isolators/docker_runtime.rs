@@ -40,7 +40,11 @@ impl Isolator for DockerRuntime {
         }
         // The executor of a command task is on the host's file system. It is told.
         let directory = directory.map(|directory| format!("--working_directory={directory}"));
-        let command = command.map(|command| format!("--task_command={}", proto::json::to_string(&command)));
+        let command = command.map(|mut command| {
+            // Everybody can read arguments; executors take no secret from here.
+            command.environment.iter_mut().for_each(|environment| environment.variables.retain(|one| one.secret.is_none()));
+            format!("--task_command={}", proto::json::to_string(&command))
+        });
         let arguments: Vec<String> = directory.into_iter().chain(command).collect();
         Ok(ContainerLaunchInfo {
             task_environment: environment,

@@ -8,14 +8,15 @@
 
 use std::path::{Path, PathBuf};
 
+use guards::Held;
 use linux::mounts;
 use proto::mesos::Resource;
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::volume::Mode;
 
-use super::filesystem_posix::{own, persistence_id, volume_path, volumes};
+use super::filesystem_posix::{one_at_a_time, own, persistence_id, volume_path, volumes};
 use super::{host_volumes, rootfs};
-use crate::{Config, ContainerId, checkpoint, paths};
+use crate::{Config, ContainerId, checkpoint, paths, sandbox};
 use crate::isolator::{Isolator, Update};
 
 /// `filesystem/linux`.
@@ -74,7 +75,7 @@ impl FilesystemLinux {
     fn furnish(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
         let Some(rootfs) = &config.rootfs else { return Ok(ContainerLaunchInfo::default()) };
         let devices = paths::container(&self.runtime_dir, &id.to_string()).join(paths::DEVICES);
-        rootfs::make_devices_directory(&devices, config.user.as_deref())?;
+        rootfs::make_devices_directory(&devices)?;
         let places = rootfs::Places {
             rootfs: Path::new(rootfs),
             devices: &devices,
@@ -91,20 +92,32 @@ impl FilesystemLinux {
 
     fn mount(&self, directory: &Path, volume: &Resource, name: &str) -> Result<(), String> {
         let target = directory.join(name);
+        let _alone = one_at_a_time(volume);
         // Known from before the agent was restarted; a link is from a time with `filesystem/posix`.
         let table = mounts::table().map_err(|error| format!("Failed to get mount table: {}", stout::strerror(&error)))?;
-        if target.is_symlink() || target.canonicalize().is_ok_and(|real| table.iter().any(|mount| mount.target == real)) {
+        let linked = target.read_link().is_ok_and(|original| Some(original) == volume_path(&self.work_dir, volume));
+        if linked || directory.canonicalize().is_ok_and(|real| table.iter().any(|mount| mount.target == real.join(name))) {
             return Ok(());
         }
         let Some(source) = volume_path(&self.work_dir, volume) else {
             return Err(format!("Unsupported disk source of persistent volume '{}'", persistence_id(volume)));
         };
-        own(directory, &source)?;
-        std::fs::create_dir_all(&target).map_err(|error| {
+        let is_source = |path: &Path| Held::trusted(path).and_then(|held| held.is(&Held::trusted(&source)?)).unwrap_or(false);
+        own(directory, volume, &source, || table.iter().any(|mount| container_of(&mount.target).is_some() && is_source(&mount.target)))?;
+        let made = sandbox::hold(directory).and_then(|sandbox| Ok((sandbox.make_directories(name)?, sandbox)));
+        let (point, sandbox) = made.map_err(|error| {
             format!("Failed to create persistent volume mount point at '{}': {}", target.display(), stout::strerror(&error))
         })?;
         let mode = volume.disk.as_ref().and_then(|disk| disk.volume.as_ref()).map(|volume| volume.mode());
-        mounts::bind(&source, &target, mode == Some(Mode::Ro)).map_err(|error| {
+        let mounted = mounts::bind(&source, &point.path(), false).and_then(|()| {
+            // `point` is what the volume covers; the volume has to be looked up.
+            let found = sandbox.find(name)?;
+            if !is_source(&found.path()) {
+                return Err(std::io::Error::other("the mount point was moved"));
+            }
+            if mode == Some(Mode::Ro) { mounts::make_read_only(&found.path()) } else { Ok(()) }
+        });
+        mounted.map_err(|error| {
             format!(
                 "Failed to mount persistent volume from '{}' to '{}': {}",
                 source.display(),
@@ -120,7 +133,13 @@ impl FilesystemLinux {
         for (_, name) in volumes(before).filter(|(volume, _)| !has(now, volume)) {
             let target = directory.join(name);
             // Only an empty directory is removed: never what is in a volume.
-            mounts::detach(&target).and_then(|()| std::fs::remove_dir(&target)).map_err(|error| {
+            let removed = sandbox::hold(directory).and_then(|sandbox| {
+                if !target.is_symlink() {
+                    mounts::detach(&sandbox.find(name)?.path())?;
+                }
+                sandbox.remove(name)
+            });
+            removed.map_err(|error| {
                 format!("Failed to unmount unneeded persistent volume at '{}': {}", target.display(), stout::strerror(&error))
             })?;
         }
@@ -128,10 +147,18 @@ impl FilesystemLinux {
     }
 }
 
-/// Whether a path is in the sandbox of a container: `.../runs/<id>/...`.
+/// The executor's container in whose sandbox a path is.
+fn container_of(path: &Path) -> Option<&str> {
+    let names: Vec<&str> = path.iter().map(|name| name.to_str().unwrap_or_default()).collect();
+    names.windows(8).find_map(|names| match *names {
+        ["slaves", _, "frameworks", _, "executors", _, "runs", container] => Some(container),
+        _ => None,
+    })
+}
+
+/// Whether a path is in the sandbox of a container. A nested one has no mounts here, and any name that it likes.
 fn is_of(path: &Path, id: &ContainerId) -> bool {
-    let names: Vec<_> = path.iter().collect();
-    names.windows(2).any(|pair| pair == ["runs", id.value.as_str()])
+    id.parent.is_none() && container_of(path) == Some(id.value.as_str())
 }
 
 impl Isolator for FilesystemLinux {
@@ -168,14 +195,7 @@ impl Isolator for FilesystemLinux {
     }
 
     fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
-        let table = mounts::table().map_err(|error| format!("Failed to get mount table: {}", stout::strerror(&error)))?;
-        let own = table.iter().rev().filter(|mount| is_of(&mount.target, id));
-        let errors = own.filter_map(|mount| {
-            let error = mounts::detach(&mount.target).err()?;
-            Some(format!("Failed to unmount volume '{}': {}", mount.target.display(), stout::strerror(&error)))
-        });
-        let errors: Vec<String> = errors.collect();
-        if errors.is_empty() { Ok(()) } else { Err(errors.join(", ")) }
+        sandbox::detach(|target| is_of(target, id)).map_err(|error| format!("Failed to unmount volume: {}", stout::strerror(&error)))
     }
 }
 

@@ -3,15 +3,16 @@
 //!
 //! Upstream: `src/slave/containerizer/mesos/isolators/filesystem/posix.cpp`, `paths::getPersistentVolumePath`.
 
-use std::os::unix::fs::{MetadataExt, lchown, symlink};
+use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use libprocess::http::percent_encode;
 use proto::mesos::resource::disk_info::source;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::Resource;
 
-use crate::ContainerId;
+use crate::{ContainerId, checkpoint, paths, sandbox};
 use crate::isolator::{Isolator, Update};
 
 /// `filesystem/posix`.
@@ -19,6 +20,22 @@ use crate::isolator::{Isolator, Update};
 pub struct FilesystemPosix {
     /// Where persistent volumes are.
     pub work_dir: PathBuf,
+    /// Where the containers that may use them are known.
+    pub runtime_dir: PathBuf,
+}
+
+impl FilesystemPosix {
+    /// Whether the sandbox of a running container has the agent's link to a volume.
+    fn is_linked(&self, original: &Path) -> bool {
+        let config = |id: String| paths::container(&self.runtime_dir, &id).join(paths::CONFIG);
+        let configs = paths::list(&self.runtime_dir).into_iter().map(config);
+        let configs = configs.filter_map(|path| checkpoint::read_message::<ContainerConfig>(&path).ok().flatten());
+        let is_link = |entry: std::fs::DirEntry| {
+            entry.path().read_link().is_ok_and(|target| target == original) && entry.metadata().is_ok_and(|link| link.uid() == 0)
+        };
+        let mut sandboxes = configs.filter_map(|config| sandbox::hold(Path::new(&config.directory)).ok());
+        sandboxes.any(|sandbox| sandbox.list().is_ok_and(|entries| entries.flatten().any(is_link)))
+    }
 }
 
 impl Isolator for FilesystemPosix {
@@ -35,17 +52,17 @@ impl Isolator for FilesystemPosix {
     }
 
     fn prepare(&self, _: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
-        prepare(&self.work_dir, config)?;
+        prepare(self, config)?;
         Ok(ContainerLaunchInfo::default())
     }
 
     fn update(&self, _: &ContainerId, new: &Update<'_>) -> Result<(), String> {
-        update(&self.work_dir, new.directory, new.before, new.resources)
+        update(self, new.directory, new.before, new.resources)
     }
 }
 
 /// Refuses what links cannot give, and links the executor's volumes.
-fn prepare(work_dir: &Path, config: &ContainerConfig) -> Result<(), String> {
+fn prepare(places: &FilesystemPosix, config: &ContainerConfig) -> Result<(), String> {
     let info = config.executor_info.as_ref();
     if let Some(container) = info.and_then(|info| info.container.as_ref()) {
         if container.mesos.as_ref().is_some_and(|mesos| mesos.image.is_some()) {
@@ -56,24 +73,25 @@ fn prepare(work_dir: &Path, config: &ContainerConfig) -> Result<(), String> {
         }
     }
     let resources = info.map(|info| info.resources.as_slice()).unwrap_or_default();
-    update(work_dir, Path::new(&config.directory), &[], resources)
+    update(places, Path::new(&config.directory), &[], resources)
 }
 
 /// Brings the links of a sandbox from what `before` asks for to what `now` asks for.
-fn update(work_dir: &Path, directory: &Path, before: &[Resource], now: &[Resource]) -> Result<(), String> {
+fn update(places: &FilesystemPosix, directory: &Path, before: &[Resource], now: &[Resource]) -> Result<(), String> {
     let same = |one: &Resource, other: &Resource| persistence_id(one) == persistence_id(other);
     for volume in volumes(before).filter(|volume| !volumes(now).any(|kept| same(volume.0, kept.0))) {
         let link = directory.join(volume.1);
-        std::fs::remove_file(&link).map_err(|_| {
+        sandbox::hold(directory).and_then(|sandbox| sandbox.remove(volume.1)).map_err(|_| {
             format!("Failed to remove the symlink for the unneeded persistent volume at '{}'", link.display())
         })?;
     }
     for (volume, container_path) in volumes(now).filter(|volume| !volumes(before).any(|old| same(volume.0, old.0))) {
-        let Some(original) = volume_path(work_dir, volume) else {
+        let Some(original) = volume_path(&places.work_dir, volume) else {
             return Err(format!("Unsupported disk source of persistent volume '{}'", persistence_id(volume)));
         };
-        own(directory, &original)?;
-        add_link(&original, &directory.join(container_path))?;
+        let _alone = one_at_a_time(volume);
+        own(directory, volume, &original, || places.is_linked(&original))?;
+        add_link(&original, directory, container_path)?;
     }
     Ok(())
 }
@@ -118,13 +136,23 @@ pub fn csi_target(mounts: &Path, volume: &str) -> PathBuf {
     mounts.join(percent_encode(volume)).join("target")
 }
 
-/// A container that does not run as root gets the volume for its own.
-pub(super) fn own(directory: &Path, original: &Path) -> Result<(), String> {
+/// Held from the question whether a shared volume is in use until it is.
+pub(super) fn one_at_a_time(volume: &Resource) -> Option<MutexGuard<'static, ()>> {
+    static SHARING: Mutex<()> = Mutex::new(());
+    volume.shared.is_some().then(|| SHARING.lock().unwrap_or_else(PoisonError::into_inner))
+}
+
+/// A container that does not run as root gets the volume for its own, unless others use it.
+pub(super) fn own(directory: &Path, volume: &Resource, original: &Path, in_use: impl FnOnce() -> bool) -> Result<(), String> {
     let sandbox = std::fs::metadata(directory).map_err(|error| {
         format!("Failed to get ownership for '{}': {}", directory.display(), stout::strerror(&error))
     })?;
     let (uid, gid) = (sandbox.uid(), sandbox.gid());
     if uid == 0 || std::fs::metadata(original).is_ok_and(|volume| volume.uid() == uid && volume.gid() == gid) {
+        return Ok(());
+    }
+    if volume.shared.is_some() && in_use() {
+        tracing::info!("The shared persistent volume at '{}' keeps its owner: another container uses it", original.display());
         return Ok(());
     }
     lchown(original, Some(uid), Some(gid)).map_err(|error| {
@@ -136,7 +164,8 @@ pub(super) fn own(directory: &Path, original: &Path) -> Result<(), String> {
     })
 }
 
-fn add_link(original: &Path, link: &Path) -> Result<(), String> {
+fn add_link(original: &Path, directory: &Path, name: &str) -> Result<(), String> {
+    let link = directory.join(name);
     if link.symlink_metadata().is_ok() {
         // Known from before the agent was restarted.
         let (here, there) = (link.canonicalize(), original.canonicalize());
@@ -145,7 +174,7 @@ fn add_link(original: &Path, link: &Path) -> Result<(), String> {
             _ => Err(format!("The existing symlink '{}' does not point to '{}'", link.display(), original.display())),
         };
     }
-    symlink(original, link).map_err(|_| {
+    sandbox::hold(directory).and_then(|sandbox| sandbox.link(name, original)).map_err(|_| {
         format!("Failed to symlink persistent volume from '{}' to '{}'", original.display(), link.display())
     })
 }
@@ -156,6 +185,10 @@ mod tests {
     use proto::mesos::resource::disk_info::Persistence;
     use proto::mesos::resource::{DiskInfo, ReservationInfo};
     use proto::mesos::{ContainerInfo, ExecutorInfo, Volume};
+
+    fn at(root: &Path) -> FilesystemPosix {
+        FilesystemPosix { work_dir: root.to_owned(), runtime_dir: root.join("run") }
+    }
 
     fn volume(id: &str, path: &str) -> Resource {
         Resource {
@@ -179,11 +212,11 @@ mod tests {
         std::fs::create_dir_all(&sandbox).unwrap();
         std::fs::create_dir_all(&stored).unwrap();
         let now = [volume("id1", "data"), volume("id2", "../etc")];
-        update(&root, &sandbox, &[], &now).unwrap();
-        update(&root, &sandbox, &[], &now).unwrap();
+        update(&at(&root), &sandbox, &[], &now).unwrap();
+        update(&at(&root), &sandbox, &[], &now).unwrap();
         assert_eq!(std::fs::read_link(sandbox.join("data")).unwrap(), stored);
         assert_eq!(std::fs::read_dir(&sandbox).unwrap().count(), 1);
-        update(&root, &sandbox, &now, &[]).unwrap();
+        update(&at(&root), &sandbox, &now, &[]).unwrap();
         assert_eq!(std::fs::read_dir(&sandbox).unwrap().count(), 0);
         std::fs::remove_dir_all(root).unwrap();
     }
@@ -193,6 +226,6 @@ mod tests {
         let container = ContainerInfo { volumes: vec![Volume::default()], ..ContainerInfo::default() };
         let executor_info = ExecutorInfo { container: Some(container), ..ExecutorInfo::default() };
         let config = ContainerConfig { executor_info: Some(executor_info), ..ContainerConfig::default() };
-        assert_eq!(prepare(Path::new("/"), &config).unwrap_err(), "Volumes in ContainerInfo is not supported");
+        assert_eq!(prepare(&at(Path::new("/")), &config).unwrap_err(), "Volumes in ContainerInfo is not supported");
     }
 }

@@ -5,6 +5,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use guards::Held;
 use linux::mounts;
 use proto::mesos::Volume;
 use proto::mesos::mount_propagation::Mode as Propagation;
@@ -13,7 +14,7 @@ use proto::mesos::volume::Mode;
 use proto::mesos::volume::source::{Type, sandbox_path};
 
 use super::{docker_volume, rootfs, volume_csi, volume_secret};
-use crate::ContainerId;
+use crate::{ContainerId, sandbox};
 
 /// Where a volume comes from.
 enum Source {
@@ -64,21 +65,21 @@ fn inside(path: &Path) -> Result<&Path, String> {
     if leaves { Err(format!("Path '{}' of a volume leaves the sandbox", path.display())) } else { Ok(path) }
 }
 
-fn create(path: &Path, directory: bool) -> Result<(), String> {
-    let parent = if directory { path } else { path.parent().unwrap_or(path) };
-    let made = std::fs::create_dir_all(parent).and_then(|()| {
-        if directory { Ok(()) } else { std::fs::OpenOptions::new().create(true).append(true).open(path).map(drop) }
-    });
+/// Makes a mount point below `base`, which is a sandbox or a root file system.
+fn create(base: &Path, path: &Path, directory: bool) -> Result<Held, String> {
+    let made = sandbox::hold(base).and_then(|held| held.make_mount_point(path.strip_prefix(base).unwrap_or(path), directory));
     made.map_err(|error| format!("Failed to create the mount point at '{}': {}", path.display(), stout::strerror(&error)))
 }
 
-fn from_sandbox(sandbox: &Path, path: &Path) -> Result<PathBuf, String> {
-    let path = sandbox.join(inside(path)?);
-    if !path.exists() {
-        create(&path, true)?;
-        super::filesystem_posix::own(sandbox, &path)?;
+/// The result has no links below the sandbox: the helper, which mounts it, follows none.
+fn from_sandbox(directory: &Path, path: &Path) -> Result<PathBuf, String> {
+    let source = directory.join(inside(path)?);
+    let found = sandbox::hold(directory).and_then(|held| Ok((held.follow(path)?.location()?, held.location()?)));
+    if let Some(real) = found.as_ref().ok().and_then(|(real, base)| real.strip_prefix(base).ok()) {
+        return Ok(directory.join(real));
     }
-    Ok(path)
+    sandbox::make_volume(directory, path)?;
+    Ok(source)
 }
 
 /// A path of the host. One that does not exist is made if it is below one of `creatable`.
@@ -97,7 +98,10 @@ fn from_host(path: PathBuf, creatable: &[PathBuf]) -> Result<PathBuf, String> {
              whitelisted"
         ));
     }
-    std::fs::create_dir_all(&path)
+    // Tasks write in the directories that were made for them before.
+    let allowed = creatable.iter().filter(|allowed| path.starts_with(allowed)).max().unwrap_or(&path);
+    std::fs::create_dir_all(allowed)
+        .and_then(|()| Held::trusted(allowed)?.make_directories(path.strip_prefix(allowed).unwrap_or(&path)))
         .map_err(|error| format!("Failed to create the host path at '{shown}': {}", stout::strerror(&error)))?;
     Ok(path)
 }
@@ -133,11 +137,11 @@ pub fn mount_point(config: &ContainerConfig, sandbox_directory: &Path, path: &st
             };
         };
         let target = rootfs::within(rootfs, at)?;
-        create(&target, directory)?;
+        create(rootfs, &target, directory)?;
         return Ok(target);
     }
     let target = Path::new(&config.directory).join(inside(at)?);
-    create(&target, directory)?;
+    create(Path::new(&config.directory), &target, directory)?;
     // By then the sandbox is mounted there.
     rootfs.map_or(Ok(target), |rootfs| Ok(rootfs::within(rootfs, sandbox_directory)?.join(at)))
 }

@@ -3,11 +3,11 @@
 //! Upstream: the part with `rootfs` of `src/slave/containerizer/mesos/isolators/filesystem/linux.cpp`,
 //! `copyDeviceNode` in `src/linux/fs.cpp`.
 
-use std::collections::VecDeque;
-use std::ffi::OsString;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
-use std::path::{Component, Path, PathBuf};
+use std::path::Path;
 
+use guards::Held;
+pub use guards::within;
 use libc::{MS_BIND, MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY, MS_REC, MS_STRICTATIME};
 use nix::sys::stat::{Mode, SFlag, mknod};
 use proto::mesos::slave::container_file_operation::{Parameters, Symlink};
@@ -30,37 +30,6 @@ const LINKS: [(&str, &str); 5] = [
     ("/proc/self/fd", "fd"), ("/proc/self/fd/0", "stdin"), ("/proc/self/fd/1", "stdout"), ("/proc/self/fd/2", "stderr"),
     ("pts/ptmx", "ptmx"),
 ];
-
-/// Where a container's `path` is on the host. Links in an image lead to places in the image.
-pub fn within(rootfs: &Path, path: &Path) -> Result<PathBuf, String> {
-    let mut found = PathBuf::new();
-    let mut rest: VecDeque<OsString> = path.iter().map(OsString::from).collect();
-    let mut links = 0;
-    while let Some(part) = rest.pop_front() {
-        match Path::new(&part).components().next() {
-            Some(Component::Normal(_)) => {}
-            Some(Component::ParentDir) => {
-                found.pop();
-                continue;
-            }
-            _ => continue,
-        }
-        let next = found.join(&part);
-        let Ok(target) = std::fs::read_link(rootfs.join(&next)) else {
-            found = next;
-            continue;
-        };
-        links += 1;
-        if links > 40 {
-            return Err(format!("Too many links at '{}' in the container's image", path.display()));
-        }
-        if target.is_absolute() {
-            found = PathBuf::new();
-        }
-        target.iter().rev().for_each(|part| rest.push_front(part.to_owned()));
-    }
-    Ok(rootfs.join(found))
-}
 
 fn mount(source: &str, target: &Path, kind: Option<&str>, options: Option<&str>, flags: libc::c_ulong) -> ContainerMountInfo {
     ContainerMountInfo {
@@ -112,7 +81,8 @@ pub fn furnish(places: &Places<'_>, shared_memory: bool, privileged: bool) -> Re
         mounts.push(bind(&places.devices.join(name), &dev.join(name), 0));
     }
     let sandbox = within(rootfs, places.sandbox_directory)?;
-    std::fs::create_dir_all(&sandbox).map_err(|error| {
+    let inside = sandbox.strip_prefix(rootfs).unwrap_or(&sandbox);
+    Held::trusted(rootfs).and_then(|image| image.make_directories(inside)).map_err(|error| {
         format!("Failed to create sandbox mount point at '{}': {}", sandbox.display(), stout::strerror(&error))
     })?;
     mounts.push(bind(places.sandbox, &sandbox, MS_REC));
@@ -137,13 +107,11 @@ pub fn link(source: &str, target: &Path) -> ContainerFileOperation {
     }
 }
 
-/// Makes the directory for devices, for their user alone.
-pub fn make_devices_directory(directory: &Path, user: Option<&str>) -> Result<(), String> {
-    let made = std::fs::create_dir_all(directory)
-        .and_then(|()| std::fs::set_permissions(directory, std::fs::Permissions::from_mode(0o700)));
-    let made = made.map_err(|error| stout::strerror(&error));
-    made.and_then(|()| user.map_or(Ok(()), |user| crate::sandbox::chown_to_user(directory, user)))
-        .map_err(|error| format!("Failed to create container devices directory: {error}"))
+/// Makes the directory for devices, for root alone: the container gets each by a mount.
+pub fn make_devices_directory(directory: &Path) -> Result<(), String> {
+    std::fs::create_dir_all(directory)
+        .and_then(|()| std::fs::set_permissions(directory, std::fs::Permissions::from_mode(0o700)))
+        .map_err(|error| format!("Failed to create container devices directory: {}", stout::strerror(&error)))
 }
 
 fn copy_device(source: &Path, target: &Path) -> std::io::Result<()> {

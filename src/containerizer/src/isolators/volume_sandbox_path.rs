@@ -3,15 +3,14 @@
 //!
 //! Upstream: `src/slave/containerizer/mesos/isolators/volume/sandbox_path.cpp`.
 
-use std::os::unix::fs::{MetadataExt, lchown, symlink};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Component, Path};
 
 use proto::mesos::Volume;
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::volume::Mode;
 use proto::mesos::volume::source::{self, SandboxPath, sandbox_path};
 
-use crate::ContainerId;
+use crate::{ContainerId, sandbox};
 use crate::isolator::Isolator;
 
 /// `volume/sandbox_path`.
@@ -83,31 +82,18 @@ fn link(id: &ContainerId, config: &ContainerConfig, volume: &Volume, wanted: &Sa
     let own = Path::new(&config.directory);
     // A nested sandbox is <parent's>/containers/<id>.
     let parent = own.parent().and_then(Path::parent).ok_or("Failed to locate the sandbox for the parent container")?;
-    let source = make(parent, &wanted.path)?;
+    let source = parent.join(&wanted.path);
+    // It may be a link, as a persistent volume is: the task follows it with its own rights.
+    if !source.exists() {
+        sandbox::make_volume(parent, Path::new(&wanted.path))?;
+    }
     if volume.mode == Mode::Ro as i32 {
         tracing::warn!("Allowing read-write access to read-only volume '{}' of container {id}", source.display());
     }
     let target = own.join(&volume.container_path);
-    symlink(&source, &target).map_err(|error| {
+    sandbox::hold(own).and_then(|own| own.link(&volume.container_path, &source)).map_err(|error| {
         format!("Failed to symlink '{}' -> '{}': {}", source.display(), target.display(), stout::strerror(&error))
     })
-}
-
-/// The directory; one that is made here belongs to whom the sandbox belongs.
-fn make(sandbox: &Path, path: &str) -> Result<PathBuf, String> {
-    let source = sandbox.join(path);
-    if source.exists() {
-        return Ok(source);
-    }
-    let shown = source.display();
-    std::fs::create_dir_all(&source).map_err(|error| {
-        format!("Failed to create the directory '{shown}' in the sandbox: {}", stout::strerror(&error))
-    })?;
-    let owned = sandbox.metadata().and_then(|owner| lchown(&source, Some(owner.uid()), Some(owner.gid())));
-    owned.map_err(|error| {
-        format!("Failed to change the ownership of the SANDBOX_PATH volume at '{shown}': {}", stout::strerror(&error))
-    })?;
-    Ok(source)
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@
 //! Upstream: `src/slave/containerizer/mesos/isolators/volume/secret.cpp`.
 
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use proto::mesos::slave::container_file_operation::{Operation, Parameters, Rename};
 use proto::mesos::slave::{
@@ -17,7 +17,7 @@ use proto::mesos::volume::{Mode, source::Type};
 
 use super::{environment_secret, host_volumes};
 use crate::isolator::Isolator;
-use crate::{Config, ContainerId, paths};
+use crate::{Config, ContainerId, paths, sandbox};
 
 /// `volume/secret`.
 #[derive(Debug)]
@@ -58,26 +58,11 @@ fn mount(source: &Path, target: &Path, kind: Option<&str>, flags: libc::c_ulong)
 
 /// Where the container has the volume; makes a file or directory there that it can be mounted on.
 pub fn target(config: &ContainerConfig, sandbox_directory: &Path, volume: &Volume, directory: bool) -> Result<PathBuf, String> {
-    if config.rootfs.is_some() {
-        return host_volumes::mount_point(config, sandbox_directory, &volume.container_path, directory);
+    let at = Path::new(&volume.container_path);
+    if config.rootfs.is_none() && at.is_absolute() && !at.exists() {
+        return Err(format!("Absolute container path '{}' does not exist", at.display()));
     }
-    let (sandbox, at) = (Path::new(&config.directory), Path::new(&volume.container_path));
-    if at.is_absolute() {
-        return if at.exists() { Ok(at.to_owned()) } else { Err(format!("Absolute container path '{}' does not exist", at.display())) };
-    }
-    if at.components().any(|part| matches!(part, Component::ParentDir)) {
-        return Err(format!("Path '{}' of a volume leaves the sandbox", at.display()));
-    }
-    let target = sandbox.join(at);
-    if directory {
-        std::fs::create_dir_all(&target).map_err(failed("Failed to create the target of the mount at", &target))?;
-        return Ok(target);
-    }
-    let parent = target.parent().unwrap_or(sandbox);
-    std::fs::create_dir_all(parent).map_err(failed("Failed to create the target mount file directory at", parent))?;
-    let file = std::fs::OpenOptions::new().create(true).append(true).open(&target);
-    file.map_err(failed("Failed to create the target mount file at", &target))?;
-    Ok(target)
+    host_volumes::mount_point(config, sandbox_directory, &volume.container_path, directory)
 }
 
 impl VolumeSecret {
@@ -138,8 +123,10 @@ impl Isolator for VolumeSecret {
         let directory = self.of(id);
         create_private(&directory).map_err(failed("Failed to create container directory at", &directory))?;
         let sandbox = Path::new(&config.directory);
-        let memory = sandbox.join(format!("{}-{}", paths::SECRETS, uuid::Uuid::new_v4()));
-        std::fs::create_dir(&memory).map_err(failed("Failed to create sandbox secret root directory at", &memory))?;
+        let name = format!("{}-{}", paths::SECRETS, uuid::Uuid::new_v4());
+        let memory = sandbox.join(&name);
+        let made = sandbox::hold(sandbox).and_then(|sandbox| sandbox.make_directories(&name));
+        made.map_err(failed("Failed to create sandbox secret root directory at", &memory))?;
         let mut file_operations = vec![mount(Path::new("ramfs"), &memory, Some("ramfs"), 0)];
         for volume in volumes {
             file_operations.extend(self.place(id, config, &memory, volume)?);

@@ -156,7 +156,7 @@ mod tests {
     fn a_check_that_takes_too_long_ends_with_a_result() {
         let check = r#"{"type":"COMMAND","command":{"command":{"value":"exec sleep 1000"}},"delay_seconds":0,"timeout_seconds":5}"#;
         let spec = Spec::of_check(&proto::json::from_str(check.as_bytes()).unwrap()).unwrap();
-        let place = Place::Here { environment: [("PATH".to_owned(), "/usr/bin:/bin".to_owned())].into(), files_of: None };
+        let place = Place::Here { environment: [("PATH".to_owned(), "/usr/bin:/bin".to_owned())].into() };
         let began = Instant::now();
         let mut checker = Checker::new(began, spec, "t", &place);
         let mut after = |seconds| checker.progress(began + Duration::from_secs(seconds), &Ready::default());

@@ -47,18 +47,21 @@ impl Probe {
         let failed = |why| Ending::Result(Err(why));
         match target {
             Target::Command(command) => match place {
-                Place::Here { environment, files_of } => start_command(command, environment, *files_of).map(Probe::Command).map_err(failed),
+                Place::Here { environment } => start_command(command, environment).map(Probe::Command).map_err(failed),
+                Place::Image(task) => start_process(task.inside(command.clone())).map(Probe::Command).map_err(failed),
                 Place::Nested { agent, container } => {
                     Session::start(agent, container, command, leftover).map(|session| Probe::Session(Box::new(session)))
                 }
                 Place::Docker { docker, container, environment, .. } => {
                     let arguments = docker.exec(container, command);
                     let value = arguments.first().cloned();
-                    let command = CommandInfo { shell: Some(false), value, arguments, ..command.clone() };
-                    start_command(&command, environment, None).map(Probe::Command).map_err(failed)
+                    // They would be the variables of docker's program, which runs as root.
+                    let own = command.environment.clone().filter(|_| !guards::Guard::ExecutorEnvironment.is_on());
+                    let command = CommandInfo { shell: Some(false), value, arguments, environment: own, ..command.clone() };
+                    start_command(&command, environment).map(Probe::Command).map_err(failed)
                 }
             },
-            Target::Http { url } => start_curl(url, place.network()).map(Probe::Http).map_err(failed),
+            Target::Http { url } => start_curl(url, place).map(Probe::Http).map_err(failed),
             Target::Tcp { address } => connect_from(place.network(), *address).map(Probe::Tcp).map_err(failed),
         }
     }
@@ -125,7 +128,6 @@ impl Probe {
 fn start_command(
     info: &CommandInfo,
     environment: &BTreeMap<String, String>,
-    files_of: Option<i32>,
 ) -> Result<Process, String> {
     let mut command = if info.shell() {
         let mut shell = Command::new("sh");
@@ -143,12 +145,10 @@ fn start_command(
     if let Some(environment) = &info.environment {
         command.envs(environment.variables.iter().map(|variable| (&variable.name, variable.value())));
     }
-    if let Some(pid) = files_of {
-        let files = File::open(format!("/proc/{pid}/ns/mnt"));
-        let files = files.map_err(|error| format!("Failed to enter the mount namespace of the task: {}", stout::strerror(&error)))?;
-        // SAFETY: `setns` may be called between fork and exec, and the descriptor lives until after it.
-        unsafe { command.pre_exec(move || Ok(setns(&files, CloneFlags::CLONE_NEWNS)?)) };
-    }
+    start_process(command)
+}
+
+fn start_process(mut command: Command) -> Result<Process, String> {
     // Both outputs go where the executor's log lines go.
     let output = || std::io::stderr().as_raw_fd();
     command.stdin(Stdio::null()).stdout(duplicate(output())?).stderr(Stdio::inherit());
@@ -163,12 +163,16 @@ fn duplicate(fd: i32) -> Result<Stdio, String> {
     }
 }
 
-fn start_curl(url: &str, network: Option<&Arc<File>>) -> Result<Process, String> {
+fn start_curl(url: &str, place: &Place) -> Result<Process, String> {
     let mut command = Command::new("curl");
     // The task's environment is this executor's: a proxy in it knows nothing of this host.
-    command.args(["-s", "-S", "-L", "-k", "--noproxy", "*", "-w", "%{http_code}", "-o", "/dev/null", "-g", url]);
+    let arguments = ["-s", "-S", "-L", "-k", "--noproxy", "*", "-w", "%{http_code}", "-o", "/dev/null", "-g", url];
+    command.args(arguments);
+    if let Place::Image(task) = place {
+        command = task.beside("curl", &arguments);
+    }
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    if let Some(network) = network.cloned() {
+    if let Some(network) = place.network().cloned() {
         // SAFETY: one system call, on a descriptor that is open, between fork and exec.
         unsafe { command.pre_exec(move || setns(&*network, CloneFlags::CLONE_NEWNET).map_err(Into::into)) };
     }

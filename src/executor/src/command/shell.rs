@@ -13,6 +13,7 @@ use super::flags::{ExecutorFlags, TaskFlags};
 use super::plan::{self, TaskSettings};
 use super::spawn;
 use crate::checks::{Checks, Place, Report};
+use crate::helper::ImageTask;
 use crate::net;
 use crate::program::{self, ChildSignals};
 use crate::{Environment, Failed, Notice, Transport, v0, v1};
@@ -27,6 +28,8 @@ fn run(flags: &TaskFlags, mut variables: BTreeMap<String, String>) -> Result<i32
     let http = variables.get("MESOS_HTTP_COMMAND_EXECUTOR").is_some_and(|value| value == "1");
     // The task must not have it.
     variables.remove("MESOS_EXECUTOR_AUTHENTICATION_TOKEN");
+    variables.remove(guards::VARIABLE);
+    variables.remove(launch::container::UNTRUSTED_DIRECTORIES);
     let config = Config { shutdown_grace_period: environment.shutdown_grace_period, http };
     let executor = CommandExecutor::new(config, program::session(&environment)?);
     let settings = TaskSettings::parse(flags)?;
@@ -38,7 +41,7 @@ fn run(flags: &TaskFlags, mut variables: BTreeMap<String, String>) -> Result<i32
         Box::new(v0::Driver::start(environment, now)?)
     };
     let mut shell =
-        Shell { flags, settings, variables, transport, executor, checks: Checks::default(), task: None, exit: None };
+        Shell { flags, settings, variables, transport, executor, checks: Checks::default(), task: None, in_image: None, exit: None };
     Ok(shell.run(&children))
 }
 
@@ -60,6 +63,8 @@ struct Shell<'a> {
     checks: Checks,
     /// The task's process.
     task: Option<i32>,
+    /// Until its checks start.
+    in_image: Option<Box<ImageTask>>,
     exit: Option<i32>,
 }
 
@@ -135,8 +140,8 @@ impl Shell<'_> {
             Effect::Log(severity, text) => log::write(severity, "executor.rs", line!(), format_args!("{text}")),
             Effect::Launch(task) => return Some(Input::Launched(self.launch(&task))),
             Effect::StartChecks(task) => {
-                let files_of = self.task.filter(|_| self.flags.rootfs.is_some());
-                self.checks.start(now, &task, &Place::Here { environment: self.variables.clone(), files_of });
+                let place = self.in_image.take().map_or_else(|| Place::Here { environment: self.variables.clone() }, Place::Image);
+                self.checks.start(now, &task, &place);
             }
             Effect::StopChecks => self.checks.stop(),
             Effect::Terminate(pid) => {
@@ -159,6 +164,9 @@ impl Shell<'_> {
         }
         let pid = spawn::spawn(self.flags, &plan.launch_info)?;
         self.task = Some(pid);
+        if self.flags.rootfs.is_some() {
+            self.in_image = Some(Box::new(ImageTask { program: spawn::program(self.flags), info: plan.launch_info, pid }));
+        }
         Ok(pid)
     }
 }

@@ -1,12 +1,13 @@
 //! Starting a task's process through `mesos-containerizer launch`.
 
 use std::os::unix::process::CommandExt;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use nix::unistd::User;
 use proto::mesos::slave::ContainerLaunchInfo;
 
 use super::flags::TaskFlags;
+use crate::helper;
 
 /// Where the task has a root file system of its own, the executor runs as root, and so far the sandbox is root's.
 pub fn give_sandbox_to(user: &str) -> Result<(), String> {
@@ -16,12 +17,16 @@ pub fn give_sandbox_to(user: &str) -> Result<(), String> {
     std::os::unix::fs::chown(".", uid, gid).map_err(|error| failed(&stout::strerror(&error)))
 }
 
+/// Which helper starts the task.
+pub fn program(flags: &TaskFlags) -> String {
+    let sealed = flags.rootfs.as_ref().and_then(|_| helper::sealed());
+    sealed.unwrap_or_else(|| format!("{}/mesos-containerizer", flags.launcher_dir))
+}
+
 /// Starts it and gives its process id. The process leads a session of its own, unless it has a terminal.
 pub fn spawn(flags: &TaskFlags, launch_info: &ContainerLaunchInfo) -> Result<i32, String> {
-    let path = format!("{}/mesos-containerizer", flags.launcher_dir);
-    let mut command = Command::new(&path);
-    command.arg0("mesos-containerizer").arg("launch");
-    command.arg(format!("--launch_info={}", proto::json::to_string(launch_info)));
+    let path = program(flags);
+    let mut command = helper::command(&path, launch_info);
     if flags.rootfs.is_some() {
         command.arg("--unshare_namespace_mnt");
     }

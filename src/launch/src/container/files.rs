@@ -4,20 +4,58 @@
 //! Upstream: `prepareMounts`, `maskPath` and `executeFileOperation` in
 //! `src/slave/containerizer/mesos/launch.cpp`.
 
-use std::path::Path;
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use guards::Held;
 use linux::mounts::{self, Mount};
-use nix::errno::Errno;
 use nix::mount::{MsFlags, mount};
 use proto::mesos::slave::{ContainerFileOperation, ContainerLaunchInfo, ContainerMountInfo};
 use proto::mesos::slave::container_file_operation::Parameters;
 
 use super::Failure;
+use super::untrusted::Untrusted;
 use crate::wait_status;
 
+/// Whether a mount puts something of the framework's choice in the place of the host's files. Those come last: root must not
+/// meet them.
+fn covers_host(one: &ContainerMountInfo, untrusted: &Untrusted) -> bool {
+    flags(one).contains(MsFlags::MS_BIND) && untrusted.is_of_host(&one.target)
+}
+
+/// Makes the mounts that [`prepare_mounts`] and [`execute`] have left out.
+pub fn cover_host(info: &ContainerLaunchInfo, mut untrusted: Untrusted) -> Result<(), Failure> {
+    let of_operations = info.file_operations.iter().filter_map(|operation| match &operation.parameters {
+        Some(Parameters::Mount(one)) => Some(one),
+        _ => None,
+    });
+    let mut covering = Vec::new();
+    for one in info.mounts.iter().chain(of_operations).filter(|one| covers_host(one, &untrusted)) {
+        // Before any of them can cover the way to it.
+        let source = untrusted.find(one.source()).and_then(|found| found.map_or_else(|| Held::trusted(one.source()), Ok));
+        covering.push((one, source.map_err(not_mounted(one))?));
+    }
+    for (one, source) in covering {
+        if info.mounts.iter().any(|other| flags(other).contains(MsFlags::MS_SHARED)) {
+            stay_inside(one)?;
+        }
+        if !untrusted.is_of_host(&one.target) {
+            create_target(one, &untrusted)?;
+        }
+        make_from(Some(source), one, &untrusted).map_err(not_mounted(one))?;
+        untrusted.add(&one.target);
+    }
+    Ok(())
+}
+
+fn not_mounted(one: &ContainerMountInfo) -> impl FnOnce(io::Error) -> Failure {
+    move |error| Failure::io(format!("Failed to mount '{}'", proto::json::to_string(one)), &error)
+}
+
 /// Makes the mounts of a container that has a mount namespace of its own.
-pub fn prepare_mounts(info: &ContainerLaunchInfo) -> Result<(), Failure> {
+pub fn prepare_mounts(info: &ContainerLaunchInfo, untrusted: &Untrusted) -> Result<(), Failure> {
     if !info.clone_namespaces.contains(&libc::CLONE_NEWNS) {
         if info.mounts.is_empty() {
             return Ok(());
@@ -26,7 +64,7 @@ pub fn prepare_mounts(info: &ContainerLaunchInfo) -> Result<(), Failure> {
     }
     let (shared, mounts): (Vec<_>, Vec<_>) = info.mounts.iter().partition(|one| flags(one).contains(MsFlags::MS_SHARED));
     hide_changes(&shared)?;
-    for one in mounts {
+    for one in mounts.into_iter().filter(|one| !covers_host(one, untrusted)) {
         // Parts of `/proc` that are made read-only; not every kernel has them all.
         if one.source.as_ref() == Some(&one.target) && !Path::new(&one.target).exists() {
             continue;
@@ -34,8 +72,8 @@ pub fn prepare_mounts(info: &ContainerLaunchInfo) -> Result<(), Failure> {
         if !shared.is_empty() {
             stay_inside(one)?;
         }
-        create_target(one)?;
-        make(one).map_err(|errno| Failure::errno(format!("Failed to mount '{}'", proto::json::to_string(one)), errno))?;
+        create_target(one, untrusted)?;
+        make(one, untrusted)?;
     }
     Ok(())
 }
@@ -75,43 +113,59 @@ fn flags(mount: &ContainerMountInfo) -> MsFlags {
     MsFlags::from_bits_retain(libc::c_ulong::from(mount.flags()))
 }
 
-fn make(one: &ContainerMountInfo) -> Result<(), Errno> {
-    let flags = flags(one);
-    mount(one.source.as_deref(), one.target.as_str(), one.r#type.as_deref(), flags, one.options.as_deref())?;
-    let read_only = MsFlags::MS_BIND | MsFlags::MS_RDONLY;
-    if flags.contains(read_only) {
-        // The kernel does not do both at once.
-        let none: Option<&str> = None;
-        mount(none, one.target.as_str(), none, read_only | MsFlags::MS_REMOUNT, none)?;
+fn path_of(held: Option<&Held>, otherwise: &str) -> PathBuf {
+    held.map_or_else(|| otherwise.into(), Held::path)
+}
+
+fn make(one: &ContainerMountInfo, untrusted: &Untrusted) -> Result<(), Failure> {
+    untrusted.find(one.source()).and_then(|source| make_from(source, one, untrusted)).map_err(not_mounted(one))
+}
+
+fn make_from(source: Option<Held>, one: &ContainerMountInfo, untrusted: &Untrusted) -> io::Result<()> {
+    let (flags, target) = (flags(one), untrusted.find(&one.target)?);
+    let from = one.source.as_deref().map(|path| path_of(source.as_ref(), path));
+    mount(from.as_deref(), &path_of(target.as_ref(), &one.target), one.r#type.as_deref(), flags, one.options.as_deref())?;
+    if flags.contains(MsFlags::MS_BIND | MsFlags::MS_RDONLY) {
+        // The kernel does not do both at once; `target` is what lies below the mount.
+        let mounted = untrusted.find(&one.target)?;
+        mounts::make_read_only(&path_of(mounted.as_ref(), &one.target))?;
     }
     Ok(())
 }
 
 /// A mount needs something to cover: a directory, or a file if its source is one.
-fn create_target(mount: &ContainerMountInfo) -> Result<(), Failure> {
+fn create_target(mount: &ContainerMountInfo, untrusted: &Untrusted) -> Result<(), Failure> {
     let target = Path::new(&mount.target);
     let Some(source) = mount.source.as_deref().filter(|_| !target.exists()) else { return Ok(()) };
+    let directory = Path::new(source).metadata().map_or(true, |source| source.is_dir());
+    let failed = |error| Failure::io(format!("Failed to create mount target '{}'", target.display()), &error);
+    if let Some((base, rest)) = untrusted.split(&mount.target) {
+        return Held::trusted(base).and_then(|base| base.make_mount_point(rest, directory)).map(drop).map_err(failed);
+    }
     if let Some(parent) = target.parent() {
         let what = || format!("Failed to create mount target directory '{}'", parent.display());
         std::fs::create_dir_all(parent).map_err(|error| Failure::io(what(), &error))?;
     }
-    let source = Path::new(source);
-    let created = if !source.exists() || source.is_dir() {
+    let created = if directory {
         std::fs::create_dir(target)
     } else {
         std::fs::File::create(target).map(drop)
     };
-    created.map_err(|error| Failure::io(format!("Failed to create mount target '{}'", target.display()), &error))
+    created.map_err(failed)
 }
 
 /// Hides a file or directory from the container.
-pub fn mask(target: &str) -> Result<(), Failure> {
-    let path = Path::new(target);
+pub fn mask(target: &str, untrusted: &Untrusted) -> Result<(), Failure> {
+    if !Path::new(target).exists() {
+        return Ok(());
+    }
+    let held = untrusted.find(target).map_err(|error| Failure::io(format!("Failed to mask '{target}'"), &error))?;
+    let path = &path_of(held.as_ref(), target);
     let none: Option<&str> = None;
     let done = if path.is_file() {
-        mount(Some("/dev/null"), target, none, MsFlags::MS_BIND | MsFlags::MS_RDONLY, none)
+        mount(Some("/dev/null"), path, none, MsFlags::MS_BIND | MsFlags::MS_RDONLY, none)
     } else if path.is_dir() {
-        mount(none, target, Some("tmpfs"), MsFlags::MS_RDONLY, Some("size=0"))
+        mount(none, path, Some("tmpfs"), MsFlags::MS_RDONLY, Some("size=0"))
     } else {
         Ok(())
     };
@@ -119,17 +173,24 @@ pub fn mask(target: &str) -> Result<(), Failure> {
 }
 
 /// Does one operation; one without details is refused.
-pub fn execute(operation: &ContainerFileOperation) -> Result<(), Failure> {
+pub fn execute(operation: &ContainerFileOperation, untrusted: &Untrusted) -> Result<(), Failure> {
     let text = || proto::json::to_string(operation);
     match operation.parameters.as_ref() {
         Some(Parameters::Symlink(link)) => {
             let what = || format!("Failed to link '{}' as '{}'", link.source(), link.target());
-            std::os::unix::fs::symlink(link.source(), link.target()).map_err(|error| Failure::io(what(), &error))
+            let linked = match untrusted.split(link.target()) {
+                Some((base, rest)) => Held::trusted(base).and_then(|base| base.link(rest, Path::new(link.source()))),
+                None => std::os::unix::fs::symlink(link.source(), link.target()),
+            };
+            linked.map_err(|error| Failure::io(what(), &error))
         }
-        Some(Parameters::Mount(one)) => {
-            make(one).map_err(|e| Failure::errno(format!("Failed to mount '{}'", proto::json::to_string(one)), e))
-        }
-        Some(Parameters::Rename(names)) => rename(names.source(), names.target()),
+        Some(Parameters::Mount(one)) if covers_host(one, untrusted) => Ok(()),
+        Some(Parameters::Mount(one)) => make(one, untrusted),
+        Some(Parameters::Rename(names)) => match untrusted.split(names.target()) {
+            Some((base, rest)) => move_file(names.source(), base, rest)
+                .map_err(|error| Failure::io(format!("Failed to rename '{}' to '{}'", names.source(), names.target()), &error)),
+            None => rename(names.source(), names.target()),
+        },
         Some(Parameters::Mkdir(directory)) => {
             let target = directory.target();
             let made = if directory.recursive() { std::fs::create_dir_all(target) } else { std::fs::create_dir(target) };
@@ -138,6 +199,14 @@ pub fn execute(operation: &ContainerFileOperation) -> Result<(), Failure> {
         }
         None => Err(Failure(format!("File operation '{}' lacks its details", text()))),
     }
+}
+
+/// Brings a file of the agent below a directory of tasks.
+fn move_file(source: &str, base: &Path, path: &Path) -> io::Result<()> {
+    let mut file = std::fs::File::open(source)?;
+    let mut copy = Held::trusted(base)?.create(path, file.metadata()?.mode())?;
+    io::copy(&mut file, &mut copy)?;
+    std::fs::remove_file(source)
 }
 
 /// Across file systems `mv` does what `rename` cannot.

@@ -1,7 +1,7 @@
 //! The flags of `mesos-containerizer launch` and `mesos-containerizer network-cni-setup`.
 
 stout::flags! {
-    /// Flags of `launch`; the agent gives them as environment variables, executors as arguments.
+    /// Flags of `launch`; the agent and executors give them as environment variables, which other users cannot read.
     pub struct LaunchFlags {
         /// Prints this help message
         help: bool = false, Implemented;

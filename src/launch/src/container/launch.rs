@@ -1,14 +1,17 @@
 //! `mesos-containerizer launch`: from a `ContainerLaunchInfo` to a running command.
 //!
-//! Order: status file, signal handlers, the byte on the control pipe, terminal, mount namespace, mounts and
-//! file operations, preparation commands, root file system, limits, working directory, system calls, user, capabilities,
+//! Order: status file, signal handlers, the byte on the control pipe, terminal, all that is looked up in the host's files,
+//! mount namespace, mounts and file operations, preparation commands, volumes that cover the host's files, root file system,
+//! limits, working directory, system calls, user, capabilities,
 //! privileges, command.
 //!
 //! Upstream: `src/slave/containerizer/mesos/launch.cpp`.
 
 use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
 use std::process::Command;
 
+use guards::Held;
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::unistd::ForkResult;
@@ -19,6 +22,7 @@ use proto::mesos::slave::ContainerLaunchInfo;
 use super::capabilities::Capabilities;
 use super::command::{self, Executable};
 use super::flags::LaunchFlags;
+use super::untrusted::Untrusted;
 use super::{Failure, files, identity, limits, root, supervise};
 use crate::seccomp::Filter;
 use crate::wait_status;
@@ -26,6 +30,9 @@ use crate::wait_status;
 /// Becomes the container, or its parent. Comes back only if `--help`-like checks fail early; any later failure
 /// ends the process with exit status 1.
 pub fn execute(flags: &LaunchFlags) -> i32 {
+    guards::inherit();
+    // Started from a sealed copy, it is named after a descriptor.
+    let _ = nix::sys::prctl::set_name(c"mesos-containerizer");
     let Err(Failure(text)) = try_execute(flags);
     if !text.is_empty() {
         eprintln!("{text}");
@@ -46,7 +53,6 @@ fn try_execute(flags: &LaunchFlags) -> Result<std::convert::Infallible, Failure>
     if info.tty_slave_path.is_some() {
         take_terminal()?;
     }
-    prepare(flags, &info)?;
     let user = match &info.user {
         Some(user) => identity::find(user, &info.supplementary_groups)?,
         None => None,
@@ -60,6 +66,7 @@ fn try_execute(flags: &LaunchFlags) -> Result<std::convert::Infallible, Failure>
         Some(profile) => Some(filter(profile, capabilities.as_ref())?),
         None => None,
     };
+    prepare(flags, &info)?;
     if let Some(target) = flags.namespace_mnt_target {
         enter_mount_namespace(target)?;
     }
@@ -71,7 +78,7 @@ fn try_execute(flags: &LaunchFlags) -> Result<std::convert::Infallible, Failure>
         limits::install(rlimits)?;
     }
     if let Some(directory) = &info.working_directory {
-        enter_directory(directory)?;
+        enter_directory(directory, info.rootfs.is_some())?;
     }
     if let Some(filter) = &filter {
         filter.load().map_err(|error| Failure(error.to_string()))?;
@@ -158,14 +165,16 @@ fn prepare(flags: &LaunchFlags, info: &ContainerLaunchInfo) -> Result<(), Failur
         eprintln!("Preparing rootfs at '{directory}'");
         root::validate(directory)?;
     }
-    files::prepare_mounts(info).map_err(|Failure(why)| Failure(format!("Failed to prepare mounts: {why}")))?;
+    let untrusted = Untrusted::inherited();
+    files::prepare_mounts(info, &untrusted).map_err(|Failure(why)| Failure(format!("Failed to prepare mounts: {why}")))?;
     for target in &info.masked_paths {
-        if let Err(Failure(why)) = files::mask(target) {
+        if let Err(Failure(why)) = files::mask(target, &untrusted) {
             eprintln!("Failed to mask container paths: {why}");
         }
     }
-    info.file_operations.iter().try_for_each(files::execute)?;
-    info.pre_exec_commands.iter().try_for_each(run_preparation)
+    info.file_operations.iter().try_for_each(|operation| files::execute(operation, &untrusted))?;
+    info.pre_exec_commands.iter().try_for_each(run_preparation)?;
+    files::cover_host(info, untrusted).map_err(|Failure(why)| Failure(format!("Failed to prepare mounts: {why}")))
 }
 
 /// Runs a preparation command, as the agent's user.
@@ -199,12 +208,22 @@ fn enter_mount_namespace(target: i32) -> Result<(), Failure> {
 }
 
 /// Creates the directory if the image forgot to.
-fn enter_directory(directory: &str) -> Result<(), Failure> {
-    if let Err(error) = std::fs::create_dir_all(directory) {
-        eprintln!("Failed to create working directory '{directory}': {}", stout::strerror(&error));
-    }
-    let what = || format!("Failed to chdir into current working directory '{directory}'");
-    std::env::set_current_dir(directory).map_err(|error| Failure::io(what(), &error))
+fn enter_directory(directory: &str, in_image: bool) -> Result<(), Failure> {
+    let failed = |error| Failure::io(format!("Failed to chdir into current working directory '{directory}'"), &error);
+    let sandbox = if in_image { None } else { Untrusted::inherited().find(directory).map_err(failed)? };
+    let held = match sandbox {
+        Some(sandbox) => sandbox,
+        None => {
+            // Links count by their text: those in `/proc` would lead root out of the image.
+            let path = guards::within(Path::new("/"), &std::path::absolute(directory).map_err(failed)?).map_err(Failure)?;
+            let (root, path) = (Held::trusted("/").map_err(failed)?, path.strip_prefix("/").unwrap_or(&path));
+            if let Err(error) = root.make_directories(path) {
+                eprintln!("Failed to create working directory '{directory}': {}", stout::strerror(&error));
+            }
+            root.find(path).map_err(failed)?
+        }
+    };
+    nix::unistd::fchdir(&held).map_err(|errno| failed(errno.into()))
 }
 
 fn forbid_new_privileges(value: bool) -> Result<(), Failure> {

@@ -4,6 +4,7 @@
 
 mod accept;
 pub mod authentication;
+mod browser;
 pub mod client;
 mod local;
 mod query;

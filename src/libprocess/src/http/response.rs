@@ -25,6 +25,8 @@ pub enum Body {
     Stream(BodyReceiver),
     /// A file, read while it is sent. 404 if it is not there or is a directory.
     Path(PathBuf),
+    /// The same for a file that is open.
+    File(std::fs::File),
 }
 
 /// The reading end of a streamed body, which the server owns.

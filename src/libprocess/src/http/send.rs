@@ -47,6 +47,10 @@ impl Sent {
                 Some(sent) => sent,
                 None => return Box::pin(Sent::of(Response::not_found(), gzip)).await,
             },
+            Body::File(file) => match stream(file.into()).await {
+                Some(sent) => sent,
+                None => return Box::pin(Sent::of(Response::not_found(), gzip)).await,
+            },
         };
         let mut sent = hyper::Response::new(sent);
         *sent.status_mut() = status;
@@ -74,7 +78,10 @@ fn gzip(bytes: &[u8]) -> io::Result<Bytes> {
 async fn open(path: &Path) -> Option<Sent> {
     // Opening a FIFO must not wait for its writer.
     let mut options = tokio::fs::OpenOptions::new();
-    let mut file = options.read(true).custom_flags(nix::libc::O_NONBLOCK).open(path).await.ok()?;
+    stream(options.read(true).custom_flags(nix::libc::O_NONBLOCK).open(path).await.ok()?).await
+}
+
+async fn stream(mut file: tokio::fs::File) -> Option<Sent> {
     let metadata = file.metadata().await.ok()?;
     if !metadata.is_file() {
         return None;

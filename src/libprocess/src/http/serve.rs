@@ -47,6 +47,7 @@ pub(super) async fn serve_only(node: Arc<NodeInner>, stream: TcpStream, prefix: 
         async move {
             let (parts, body) = request.into_parts();
             let gzip = super::accepts_encoding(&parts.headers, "gzip");
+            let browser = super::browser::asks(&parts.headers);
             let path = parts.uri.path();
             let answer = if paths.is_none_or(|paths| paths.iter().any(|known| known == path)) {
                 answer(&node, peer, parts, body).await
@@ -58,6 +59,7 @@ pub(super) async fn serve_only(node: Arc<NodeInner>, stream: TcpStream, prefix: 
                 Answered::Now(response) => Sent::of(response, gzip).await,
                 Answered::By(handler, request) => handle(&node, handler, *request, gzip).await,
             };
+            super::browser::instruct(sent.headers_mut(), browser);
             spell(&mut sent);
             Ok::<_, Infallible>(sent)
         }
@@ -104,6 +106,15 @@ async fn answer(node: &Arc<NodeInner>, peer: SocketAddr, parts: Parts, body: Inc
         return Response::text(StatusCode::FORBIDDEN, format!("Endpoint '{}' is disabled", target.full_path)).into();
     }
     let Some(Some(handler)) = node.handler(&target.id) else { return Response::not_found().into() };
+    // What the request reaches, however it is spelled.
+    let found = handler.options(&target.path).map(|options| options.name).filter(|name| !name.is_empty());
+    let endpoint = format!("/{}{}", target.id, found.as_ref().unwrap_or(&target.path));
+    if node.is_disabled(&target.id, &endpoint) {
+        return Response::text(StatusCode::FORBIDDEN, format!("Endpoint '{endpoint}' is disabled")).into();
+    }
+    if let Some(text) = super::browser::refusal(&parts.method, &endpoint, &parts.headers) {
+        return Response::text(StatusCode::FORBIDDEN, text).into();
+    }
     match request(node, peer, &target, handler.as_ref(), parts, body).await {
         Ok(request) => Answered::By(handler, Box::new(request)),
         Err(response) => (*response).into(),

@@ -20,6 +20,7 @@ mod register;
 mod remove;
 mod reregister;
 mod returned;
+mod senders;
 mod status_update;
 mod unreachable;
 mod update;

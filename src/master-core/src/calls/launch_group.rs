@@ -31,6 +31,11 @@ impl Master {
             let text = authorization::task(&self.config.authorizer, &framework.info, task).err()?;
             Some(format!("Task '{}' is not authorized to{text}", task.task_id.value))
         });
+        let forbidden = forbidden.or_else(|| {
+            let guard = self.config.executor_user_guard.as_ref()?;
+            let user = authorization::other_user(&self.config.authorizer, &framework.info, &executor, &task_group.tasks)?;
+            Some(format!("Task group is not authorized to run its executor or a check under user '{user}'{guard}"))
+        });
         if let Some(text) = forbidden {
             let update = MasterUpdate::new(TaskState::TaskError, task_status::Reason::TaskGroupUnauthorized, text);
             self.refuse_tasks(id, &task_group.tasks, &update);

@@ -8,6 +8,7 @@ use proto::Writer;
 use proto::mesos::{self, TaskState, TaskStatus};
 use proto::numbers::mesos::{task as number, value};
 use resources::Form;
+use validation::secrets::Redact;
 
 use crate::Resources;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
@@ -113,8 +114,8 @@ impl Task {
                 labels
             }),
             discovery: task.discovery,
-            container: task.container,
-            health_check: task.health_check,
+            container: task.container.redacted(),
+            health_check: task.health_check.redacted(),
             kill_policy: task.kill_policy,
             user: task.user.map(Into::into),
             limits: task.limits,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use proto::mesos::internal as m;
 use proto::mesos::{TaskInfo, TaskState, TaskStatus, task_status};
+use validation::secrets::Redact;
 
 use crate::Resources;
 use crate::effect::OperatorEvent;
@@ -26,8 +27,8 @@ pub(crate) fn staging_task(info: &TaskInfo, framework: &FrameworkId, resources: 
     let details = TaskDetails {
         labels: info.labels.clone(),
         discovery: info.discovery.clone().map(Box::new),
-        container: info.container.clone().map(Box::new),
-        health_check: info.health_check.clone().map(Box::new),
+        container: info.container.redacted().map(Box::new),
+        health_check: info.health_check.redacted().map(Box::new),
         kill_policy: info.kill_policy,
         user: user.map(Into::into),
         limits: info.limits.clone(),

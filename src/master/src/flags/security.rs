@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use daemon::Acls;
-use daemon::hardening::known_guards;
+use daemon::hardening::{Access, known_guards};
 use proto::mesos::internal::Firewall;
 use proto::mesos::RateLimits;
 use stout::Duration;
@@ -63,6 +63,17 @@ stout::flags! {
 }
 
 impl SecurityFlags {
+    /// What authentication keeps from strangers.
+    pub fn accesses(&self) -> [Access; 5] {
+        [
+            (self.authenticate_frameworks, "run tasks with a scheduler driver", "authenticate_frameworks"),
+            (self.authenticate_http_frameworks, "run tasks through the scheduler API", "authenticate_http_frameworks"),
+            (self.authenticate_agents, "register an agent and receive tasks", "authenticate_agents"),
+            (self.authenticate_http_readwrite, "tear down frameworks and destroy volumes", "authenticate_http_readwrite"),
+            (self.authenticate_http_readonly, "read the state and the log", "authenticate_http_readonly"),
+        ]
+    }
+
     /// HTTP authenticators that this build does not have: the flag, its value, and whether any request would meet it.
     fn unknown_authenticators(&self) -> Vec<(&'static str, &str, bool)> {
         let operators = self.authenticate_http_readonly || self.authenticate_http_readwrite;

@@ -10,6 +10,7 @@ use prost::{Message, Name};
 use proto::mesos::master::response::{Type, get_agents, get_executors};
 use proto::numbers::mesos::master::response as number;
 use proto::{Writer, json, mesos};
+use validation::secrets::Redact;
 
 use super::answer::Answer;
 use super::viewer::Viewer;
@@ -130,7 +131,7 @@ fn get_executors(answer: &mut Answer<'_, '_>, state: &State) {
     use number::get_executors as number;
     let executors = model::executors(state);
     answer.list::<get_executors::Executor, _>((number::EXECUTORS, "executors"), executors, |writer, (agent, info)| {
-        writer.made(number::executor::EXECUTOR_INFO, info);
+        writer.made(number::executor::EXECUTOR_INFO, &info.redacted());
         agent.encode(writer, number::executor::SLAVE_ID);
     });
 }

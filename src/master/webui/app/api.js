@@ -4,7 +4,6 @@
 export class AnotherLeads extends Error {}
 
 const PATIENCE = 20000 // ms until an agent counts as out of reach
-let requests = 0
 
 // What GET of a master's endpoint answers, as JSON.
 export async function master(path, parameters = {}) {
@@ -30,26 +29,26 @@ export function agentHost(agent) {
   return `//${agent.hostname}:${agent.port}`
 }
 
-// What GET of an endpoint of another host answers.
+// What GET of an endpoint of another host answers. Its script runs in a frame without this page's origin; only data comes back.
 export function elsewhere(address, parameters = {}) {
-  const name = `answer${++requests}`
-  const script = document.createElement('script')
-  script.src = `${address}?${new URLSearchParams({ ...parameters, jsonp: name })}`
   return new Promise((resolve, reject) => {
-    const failed = () => reject(new Error(`${new URL(script.src).host} does not answer, or refuses`))
-    const timer = setTimeout(failed, PATIENCE)
-    globalThis[name] = resolve
-    script.onerror = failed
-    script.onload = () => setTimeout(failed) // nothing, if the answer was there
-    document.head.append(script)
-    const done = () => {
+    const url = new URL(`${address}?${new URLSearchParams({ ...parameters, jsonp: 'answer' })}`, location.href)
+    const frame = document.createElement('iframe')
+    const { port1, port2 } = new MessageChannel()
+    const done = (answer) => {
       clearTimeout(timer)
-      script.remove()
-      // A late answer finds somebody who ignores it.
-      globalThis[name] = () => {}
+      port1.close()
+      frame.remove()
+      if (answer) resolve(answer)
+      else reject(new Error(`${url.host} does not answer, or refuses`))
     }
-    script.addEventListener('load', done)
-    script.addEventListener('error', done)
+    const timer = setTimeout(done, PATIENCE)
+    port1.onmessage = ({ data }) => done(data)
+    frame.sandbox = 'allow-scripts'
+    frame.hidden = true
+    frame.src = 'app/relay.html'
+    frame.addEventListener('load', () => frame.contentWindow.postMessage(url.href, '*', [port2]), { once: true })
+    document.body.append(frame)
   })
 }
 

@@ -1,16 +1,18 @@
 //! The task that owns the core: takes messages, finished writes, commands and time, and carries effects out in order.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use libprocess::{Event as Arrival, LinkMode, Mailbox, Node, SpawnError, Upid};
+use libprocess::{Address, Event as Arrival, LinkMode, Mailbox, Node, SpawnError, Upid};
 use proto::mesos::internal::log::action;
 use replicated_log::{Caller, Config, Effect, Event, Peer, RequestId, Response, Restored, Ticket};
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 
+use super::senders::{self, Senders};
 use super::wire::{self, Incoming};
 use super::{Addresses, Command, Elected, LogConfig, LogError, LogStatus, Term};
 use crate::leveldb::{Storage, StorageError};
@@ -36,6 +38,9 @@ struct Actor {
     members: BTreeSet<Upid>,
     callers: BTreeMap<u64, Upid>,
     next_caller: u64,
+    senders: Senders,
+    /// Questions to members, for the addresses that they answer from.
+    probes: JoinSet<Option<(Address, IpAddr)>>,
     /// The processes that wait for answers.
     questions: HashMap<RequestId, Vec<JoinHandle<()>>>,
     answers: mpsc::UnboundedSender<(RequestId, Peer, Response)>,
@@ -81,6 +86,8 @@ pub fn spawn(
         members: BTreeSet::from([address.clone()]),
         callers: BTreeMap::new(),
         next_caller: 0,
+        senders: Senders::default(),
+        probes: JoinSet::new(),
         questions: HashMap::new(),
         answers,
         recovered: false,
@@ -116,6 +123,10 @@ impl Actor {
             };
             tokio::select! {
                 event = mailbox.recv() => match event {
+                    Some(Arrival::Message(message)) if !self.senders.admits(&message) => {
+                        self.senders.hold(Instant::now(), message);
+                        self.review_senders();
+                    }
                     Some(Arrival::Message(message)) => self.message(&message.from, &message.name, &message.body),
                     Some(Arrival::Exited(_)) => {}
                     None => break,
@@ -127,6 +138,10 @@ impl Actor {
                 },
                 Some(result) = done.recv() => self.done(result),
                 Some((request, peer, response)) = answered.recv() => self.handle(Event::Response { request, peer, response }),
+                Some(probed) = self.probes.join_next() => if let Ok(Some((member, source))) = probed {
+                    self.senders.learn(member, source);
+                    self.review_senders();
+                },
                 () = timer => self.handle(Event::Timeout),
             }
         }
@@ -156,8 +171,21 @@ impl Actor {
         }
     }
 
+    fn review_senders(&mut self) {
+        let (admitted, to_ask) = self.senders.review(Instant::now());
+        admitted.iter().for_each(|message| self.message(&message.from, &message.name, &message.body));
+        for member in to_ask {
+            let Some((asking, mut mailbox)) = Asking::start(&self.node, &member, &replicated_log::Request::Recover(Default::default())) else { continue };
+            self.probes.spawn(async move {
+                let _asking = asking;
+                let Arrival::Message(answer) = tokio::time::timeout(senders::PATIENCE, mailbox.recv()).await.ok()?? else { return None };
+                Some((member.address, answer.source?))
+            });
+        }
+    }
+
     fn message(&mut self, from: &Upid, name: &str, body: &Bytes) {
-        match wire::incoming(name, body) {
+        match wire::incoming(name, body).filter(Incoming::is_plausible) {
             Some(Incoming::Learned(action)) => self.handle(Event::Learned(action)),
             Some(Incoming::Request(request)) => {
                 self.next_caller += 1;
@@ -270,6 +298,7 @@ impl Actor {
         members.insert(self.node.upid(&self.replica));
         for peer in &members {
             if peer.address != self.node.address() {
+                self.senders.add(peer);
                 // A fresh connection: the old one may be dead without anybody knowing.
                 self.node.link(&self.network, peer, LinkMode::Reconnect);
             }
@@ -278,6 +307,7 @@ impl Actor {
         self.members = members;
         self.publish();
         self.handle(Event::Peers(numbers));
+        self.review_senders();
     }
 
     fn publish(&self) {
@@ -332,9 +362,7 @@ impl Actor {
     /// A process for one question to one member.
     fn ask(&mut self, to: Peer, request: RequestId, message: &replicated_log::Request) {
         let Some(address) = self.peers.address(to.0).cloned() else { return };
-        let id = self.node.generate_id("__req_res__");
-        let Ok(mailbox) = self.node.spawn_process(&id) else { return };
-        let asking = Asking { node: self.node.clone(), id: id.clone() };
+        let Some((asking, mailbox)) = Asking::start(&self.node, &address, message) else { return };
         let answers = self.answers.clone();
         let task = tokio::spawn(async move {
             let (_asking, mut mailbox) = (asking, mailbox);
@@ -347,8 +375,6 @@ impl Actor {
             }
         });
         self.questions.entry(request).or_default().push(task);
-        let (name, body) = wire::request(message);
-        self.node.send(&id, &address, &name, body);
     }
 }
 
@@ -356,6 +382,17 @@ impl Actor {
 struct Asking {
     node: Node,
     id: String,
+}
+
+impl Asking {
+    /// Sends a question; the answer comes to the mailbox.
+    fn start(node: &Node, to: &Upid, message: &replicated_log::Request) -> Option<(Asking, Mailbox)> {
+        let id = format!("__req_res__({})", uuid::Uuid::new_v4().as_u64_pair().1);
+        let mailbox = node.spawn_process(&id).ok()?;
+        let (name, body) = wire::request(message);
+        node.send(&id, to, &name, body);
+        Some((Asking { node: node.clone(), id }, mailbox))
+    }
 }
 
 impl Drop for Asking {

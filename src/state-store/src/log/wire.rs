@@ -13,6 +13,19 @@ pub enum Incoming {
     Learned(Action),
 }
 
+impl Incoming {
+    /// Proposals and positions count up from 0. One near the end, once stored, could never be outbid.
+    pub fn is_plausible(&self) -> bool {
+        let highest = match self {
+            Incoming::Request(Request::Promise(promise)) => promise.proposal.max(promise.position()),
+            Incoming::Request(Request::Write(write)) => write.proposal.max(write.position),
+            Incoming::Request(Request::Recover(_)) => 0,
+            Incoming::Learned(action) => action.promised.max(action.performed()).max(action.position),
+        };
+        highest < 1 << 62
+    }
+}
+
 fn encoded<M: Message + Name>(message: &M) -> (String, Bytes) {
     (proto::full_name::<M>(), message.encode_to_vec().into())
 }

@@ -130,8 +130,8 @@ async fn download(files: Files, request: Request) -> Response {
         Ok(path) => path,
         Err(text) => return Response::bad_request(text),
     };
-    let real = match files.download(&path, request.principal.clone()).await {
-        Ok(real) => real,
+    let (file, real) = match files.download(&path, request.principal.clone()).await {
+        Ok(found) => found,
         Err(FilesError::NotFound) => return Response::not_found(),
         Err(FilesError::Unauthorized) => return Response::forbidden(),
         Err(error) => return refusal(error),
@@ -139,11 +139,19 @@ async fn download(files: Files, request: Request) -> Response {
     let extension = real.extension().and_then(|extension| extension.to_str());
     let media_type = extension.and_then(crate::mime::type_of).unwrap_or("application/octet-stream");
     let mut response = Response::with_type(media_type, "");
-    if let Some(name) = real.file_name().and_then(|name| name.to_str()) {
-        response.set(header::CONTENT_DISPOSITION, &format!("attachment; filename={name}"));
-    }
-    response.body = Body::Path(real);
+    response.set(header::CONTENT_DISPOSITION, &attachment(&real.file_name().unwrap_or_default().to_string_lossy()));
+    response.body = Body::File(file);
     response
+}
+
+/// A task chooses the name. Whatever it is, the header must be valid: without it a browser would show the file as a page.
+fn attachment(name: &str) -> String {
+    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+".contains(&byte);
+    if name.bytes().all(|byte| plain(byte) || b" :@()=".contains(&byte)) {
+        return format!("attachment; filename={name}");
+    }
+    let encode = |byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };
+    format!("attachment; filename*=UTF-8''{}", name.bytes().map(encode).collect::<String>())
 }
 
 fn debug(files: &Files, request: &Request) -> Response {
@@ -158,6 +166,15 @@ fn debug(files: &Files, request: &Request) -> Response {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_name_gives_a_header_with_one_parameter() {
+        for letter in '\0'..'\u{3000}' {
+            let value = attachment(&format!("x{letter}.html"));
+            assert!(header::HeaderValue::from_str(&value).is_ok_and(|value| value.to_str().is_ok()), "{value}");
+            assert_eq!(value.matches([';', ',', '"']).count(), 1, "{value}");
+        }
+    }
 
     #[test]
     fn bytes_that_are_not_text_pass_unchanged_and_the_rest_is_escaped() {

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+use guards::Held;
 use nix::libc;
 use nix::unistd::{Gid, Group, Uid, User};
 use proto::json;
@@ -56,16 +57,28 @@ impl FileInfo {
     }
 }
 
-/// The entries of a directory; none if it cannot be listed.
-pub(super) fn list(directory: &Path, shown: &str) -> Vec<FileInfo> {
+/// A link is shown as what it leads to, unless another user's leads out of `root`: then that is none of its business.
+fn look_at(root: &Path, entry: &std::fs::DirEntry) -> std::io::Result<std::fs::Metadata> {
+    let own = entry.metadata()?;
+    if !own.is_symlink() {
+        return Ok(own);
+    }
+    if own.uid() == Uid::effective().as_raw() {
+        return entry.path().metadata();
+    }
+    Held::trusted(root)?.follow(entry.path()).map_or(Ok(own), |found| found.metadata())
+}
+
+/// The entries of a directory in `root`; none if it cannot be listed.
+pub(super) fn list(root: &Path, directory: &Held, shown: &str) -> Vec<FileInfo> {
     let mut found = BTreeMap::new();
     let mut names = Names::default();
-    for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
+    for entry in directory.list().into_iter().flatten().flatten() {
         let real = entry.path();
-        let metadata = match real.metadata() {
+        let metadata = match look_at(root, &entry) {
             Ok(metadata) => metadata,
             Err(error) => {
-                tracing::warn!("found '{}' but cannot look at it: {error}", real.display());
+                tracing::warn!("found '{}' in '{shown}' but cannot look at it: {error}", entry.file_name().display());
                 continue;
             }
         };

@@ -11,11 +11,11 @@ mod info;
 
 use std::collections::{BTreeMap, HashMap};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use bytes::Bytes;
+use guards::Held;
 use nix::errno::Errno;
 use nix::libc;
 
@@ -125,8 +125,8 @@ impl Files {
         let path = self.admit(path, principal).await?;
         let files = self.clone();
         blocking(move || {
-            let real = files.resolve(&path)?;
-            Ok(info::list(&real, &shown))
+            let (root, directory) = files.resolve(&path)?;
+            Ok(info::list(&root, &directory, &shown))
         })
         .await
     }
@@ -141,19 +141,19 @@ impl Files {
     ) -> Result<Readable, FilesError> {
         let path = self.admit(path, principal).await?;
         let files = self.clone();
-        blocking(move || read(&files.resolve(&path)?, offset, length)).await
+        blocking(move || read(&files.resolve(&path)?.1, offset, length)).await
     }
 
-    /// The real path of a file that may be downloaded.
-    pub async fn download(&self, path: &str, principal: Option<Arc<Principal>>) -> Result<PathBuf, FilesError> {
+    /// A file that may be downloaded, and its real path.
+    pub async fn download(&self, path: &str, principal: Option<Arc<Principal>>) -> Result<(std::fs::File, PathBuf), FilesError> {
         let path = self.admit(path, principal).await?;
         let files = self.clone();
         blocking(move || {
-            let real = files.resolve(&path)?;
-            if real.is_dir() {
+            let (_, found) = files.resolve(&path)?;
+            if found.path().is_dir() {
                 return Err(FilesError::Invalid("Cannot download a directory.\n".into()));
             }
-            Ok(real)
+            found.read().and_then(|file| Ok((file, found.location()?))).map_err(|_| FilesError::NotFound)
         })
         .await
     }
@@ -171,35 +171,21 @@ impl Files {
         }
     }
 
-    /// The real path behind a normalized virtual one: the longest attached prefix counts.
-    fn resolve(&self, path: &str) -> Result<PathBuf, FilesError> {
+    /// What is attached, and what in it a normalized virtual path means: the longest attached prefix counts.
+    fn resolve(&self, path: &str) -> Result<(PathBuf, Held), FilesError> {
         let (root, rest) = {
             let attached = self.attached.read().unwrap_or_else(PoisonError::into_inner);
             prefixes(path)
                 .find_map(|(prefix, rest)| Some((attached.get(prefix)?.path.clone(), rest.to_owned())))
                 .ok_or(FilesError::NotFound)?
         };
-        if !root.is_dir() {
-            return if rest.is_empty() { Ok(root) } else { Err(FilesError::NotFound) };
-        }
-        let wanted = if rest.is_empty() { root.clone() } else { root.join(&rest) };
-        let real = match wanted.canonicalize() {
-            Ok(real) => real,
-            Err(error) => {
-                return Err(match error.raw_os_error() {
-                    Some(libc::ENOENT | libc::ENOTDIR) => FilesError::NotFound,
-                    _ => FilesError::Invalid(format!(
-                        "Failed to determine canonical path of '{}': {}.\n",
-                        wanted.display(),
-                        text(&error)
-                    )),
-                });
-            }
-        };
-        if !real.starts_with(&root) {
-            return Err(FilesError::Invalid(format!("'{}' is inaccessible.\n", wanted.display())));
-        }
-        Ok(real)
+        let wanted = root.join(&rest);
+        let found = Held::trusted(&root).and_then(|root| if rest.is_empty() { Ok(root) } else { root.follow(&rest) });
+        found.map(|found| (root, found)).map_err(|error| match error.raw_os_error() {
+            Some(libc::ENOENT | libc::ENOTDIR) => FilesError::NotFound,
+            _ if guards::is_refusal(&error) => FilesError::Invalid(format!("'{}' is inaccessible.\n", wanted.display())),
+            _ => FilesError::Invalid(format!("Failed to determine canonical path of '{}': {}.\n", wanted.display(), text(&error))),
+        })
     }
 }
 
@@ -213,21 +199,16 @@ async fn blocking<T: Send + 'static>(
     }
 }
 
-fn read(path: &Path, offset: u64, length: Option<u64>) -> Result<Readable, FilesError> {
-    if path.is_dir() {
+fn read(found: &Held, offset: u64, length: Option<u64>) -> Result<Readable, FilesError> {
+    if found.path().is_dir() {
         return Err(FilesError::Invalid("Cannot read a directory.\n".into()));
     }
     let failed = |what: &str, error: io::Error| {
-        let error = format!("Failed to {what} file at '{}': {}", path.display(), text(&error));
+        let error = format!("Failed to {what} file at '{}': {}", found.location().unwrap_or_default().display(), text(&error));
         tracing::warn!("{error}");
         FilesError::Unknown(format!("{error}.\n"))
     };
-    // Opening a FIFO must not wait for its writer.
-    let mut file = std::fs::OpenOptions::new()
-        .read(true)
-        .custom_flags(libc::O_NONBLOCK)
-        .open(path)
-        .map_err(|error| failed("open", error))?;
+    let mut file = found.read().map_err(|error| failed("open", error))?;
     let size = file.seek(SeekFrom::End(0)).map_err(|error| failed("open", error))?;
     let left = size.saturating_sub(offset);
     let length = length.unwrap_or(left).min(MAX_PAGES * page_size()).min(left);

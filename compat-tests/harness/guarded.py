@@ -1,0 +1,196 @@
+"""A cluster for tasks of `nobody`, with a scratch directory in the place of root's files. The agent has a mount namespace of its own."""
+
+import base64
+import contextlib
+import io
+import itertools
+import json
+import os
+import pathlib
+import shutil
+import tarfile
+from collections.abc import Iterator
+from typing import Any
+
+from . import cluster as clusters
+from . import http, messages
+from .site import under
+from .tasks import command_task
+from .v1_scheduler import V1Scheduler
+from .v1_tasks import MULTI, NO_FILTER
+from .waiting import eventually
+
+Json = dict[str, Any]
+NOBODY, PRIVATE = 65534, "text for root alone"
+ENDS = ["TASK_FINISHED", "TASK_FAILED", "TASK_ERROR", "TASK_KILLED", "TASK_LOST", "TASK_GONE"]
+BUSYBOX = shutil.which("busybox")
+ISOLATORS = "filesystem/linux,docker/runtime,namespaces/pid,volume/secret,volume/image,linux/capabilities"
+
+
+def image(name: str = "plain", **more: Any) -> Json:
+    return {"type": "MESOS", "mesos": {"image": {"type": "DOCKER", "docker": {"name": name}}}} | more
+
+
+def secret(text: str) -> Json:
+    return {"type": "VALUE", "value": {"data": base64.b64encode(text.encode()).decode()}}
+
+
+def sandbox_path(kind: str, path: str, at: str) -> Json:
+    return {"mode": "RW", "container_path": at, "source": {"type": "SANDBOX_PATH", "sandbox_path": {"type": kind, "path": path}}}
+
+
+def with_volumes(*volumes: Json) -> Json:
+    return {"type": "MESOS", "volumes": list(volumes)}
+
+
+def archive(entries: dict[str, bytes | pathlib.Path]) -> bytes:
+    """A path as content is the target of a link."""
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w") as tar:
+        for path, content in entries.items():
+            entry = tarfile.TarInfo(path)
+            entry.mode = 0o755
+            if isinstance(content, bytes):
+                entry.size = len(content)
+                tar.addfile(entry, io.BytesIO(content))
+            else:
+                entry.type, entry.linkname = tarfile.SYMTYPE, str(content)
+                tar.addfile(entry)
+    return packed.getvalue()
+
+
+class Guarded:
+    """`private` is root's, and has one file, `file`."""
+
+    def __init__(self, launcher: str, master_flags: Json, flags: Json) -> None:
+        self.master = clusters.OurMaster(flags={"allocation_interval": "20ms"} | master_flags)
+        self.agent = under("unshare", "--mount")(self.master.address)
+        self.directory, self.launcher = self.agent.directory, launcher
+        self.directory.chmod(0o755)
+        self.private, self.names = self.directory / "private", (f"n{number}" for number in itertools.count())
+        self.private.mkdir(0o700)
+        self.restore()
+        self.agent.flags = {"isolation": "posix/cpu,volume/sandbox_path", "registration_backoff_factor": "10ms"}
+        self.agent.flags |= {"resources": "cpus:64;mem:65536;disk:1000;disk(dev):100", "launcher_dir": self.helpers()}
+        if launcher == "linux":
+            self.agent.flags |= {"launcher": "linux", "isolation": ISOLATORS, "cgroups_root": self.directory.name, "image_providers": "docker"}
+            self.agent.flags |= {"docker_registry": self.directory, "docker_store_dir": self.directory / "store"}
+            self.add_image("plain")
+        self.agent.flags |= flags
+        self.scheduler = V1Scheduler(self.master.address, user="root", roles=["dev"], capabilities=[*MULTI, {"type": "SHARED_RESOURCES"}])
+        self.headers: dict[str, str] = {}
+
+    def helpers(self) -> pathlib.Path:
+        """Where `nobody` can run them."""
+        if all(above.stat().st_mode & 1 for above in (clusters.BIN_DIR.resolve() / "any").parents):
+            return clusters.BIN_DIR
+        for name in clusters.Cluster.HELPERS:
+            shutil.copy(clusters.BIN_DIR / name, self.directory)
+        return self.directory
+
+    def restore(self) -> None:
+        shutil.rmtree(self.private)
+        self.private.mkdir(0o700)
+        (self.private / "file").write_text(PRIVATE)
+
+    def root_files(self) -> Json:
+        paths = [self.private, *self.private.rglob("*")]
+        return {path.name: (path.stat().st_uid, path.stat().st_mode, path.stat().st_mtime_ns, path.is_file() and path.read_text()) for path in paths}
+
+    def add_image(self, name: str, **config: Any) -> Json:
+        """Busybox, and a link `/out` whose text is the path of `private`."""
+        files: dict[str, bytes | pathlib.Path] = {"bin/busybox": pathlib.Path(str(BUSYBOX)).read_bytes(), "out": self.private}
+        files |= {f"bin/{program}": pathlib.Path("busybox") for program in "sh cat id sleep grep mv env httpd".split()}
+        layer = name.encode().hex().ljust(64, "0")
+        about, names = {"id": layer, "config": {"Env": ["PATH=/bin"]} | config}, {name: {"latest": layer}}
+        saved = archive(
+            {f"{layer}/json": json.dumps(about).encode(), f"{layer}/layer.tar": archive(files), "repositories": json.dumps(names).encode()}
+        )
+        (self.directory / f"{name}.tar").write_bytes(saved)
+        return image(name)
+
+    def accept(self, *operations: Json) -> None:
+        """With all that is offered; comes back when the rest is offered again."""
+        offers = [offer for event in self.scheduler.of_type("OFFERS") for offer in event["offers"]["offers"] if not offer.get("used")]
+        since = self.scheduler.mark()
+        for offer in offers:
+            offer["used"] = True
+        self.scheduler.accept(offers, list(operations), filters=NO_FILTER)
+        self.scheduler.wait(
+            "OFFERS", lambda event: any(r["name"] == "cpus" and r["scalar"]["value"] > 32 for r in event["offers"]["offers"][0]["resources"]), since
+        )
+
+    def task(self, command: str | Json, user: str = "nobody", disks: tuple[Json, ...] = (), **more: Any) -> Json:
+        info = {"value": command} if isinstance(command, str) else command
+        task = command_task(next(self.names), self.scheduler.offers()[0], info | {"user": user}, **more)
+        return task | {"resources": [*task["resources"], *disks]}
+
+    def launch(self, command: str | Json, **more: Any) -> str:
+        task = self.task(command, **more)
+        self.accept({"type": "LAUNCH", "launch": {"task_infos": [task]}})
+        return task["name"]
+
+    def launch_group(self, task: Json, **executor: Any) -> str:
+        info = {"type": "DEFAULT", "executor_id": task["task_id"], "framework_id": {"value": self.scheduler.framework_id}}
+        info |= {"resources": messages.resources(0.1, 32, 1, role="dev")} | executor
+        self.accept({"type": "LAUNCH_GROUP", "launch_group": {"executor": info, "task_group": {"tasks": [task]}}})
+        return task["name"]
+
+    def end(self, name: str) -> Json:
+        return next(status for status in self.scheduler.acknowledged(name, seconds=60) if status["state"] in ENDS)
+
+    def sandbox(self, name: str) -> pathlib.Path:
+        return eventually(lambda: list(self.agent.work_dir.glob(f"slaves/*/frameworks/*/executors/{name}/runs/latest")))[0].resolve()
+
+    def output(self, command: str | Json, **more: Any) -> str:
+        """Of a task that ends well."""
+        name = self.launch(command, **more)
+        assert self.end(name)["state"] == "TASK_FINISHED", (self.end(name), (self.sandbox(name) / "stderr").read_text())
+        return (self.sandbox(name) / "stdout").read_text().strip()
+
+    def running(self, first: str = "true", command: Json | None = None, **more: Any) -> pathlib.Path:
+        """The sandbox of a task that has done `first`, and stays."""
+        sandbox = self.sandbox(self.launch({"value": f"{first} && : > $MESOS_SANDBOX/ready && sleep 1000"} | (command or {}), **more))
+        eventually((sandbox / "ready").exists, 60, f"{sandbox} is ready")
+        return sandbox
+
+    def call(self, kind: str, sandbox: pathlib.Path, name: str, **fields: Any) -> Any:
+        """About a container within that of the sandbox."""
+        call = {"type": kind, kind.lower(): {"container_id": {"value": name, "parent": {"value": sandbox.name}}} | fields}
+        return http.post_json(self.agent.address, "/api/v1", call, self.headers)
+
+    def processes(self, sandbox: pathlib.Path) -> list[pathlib.Path]:
+        """`/proc/PID` of the container's helper, and of its executor."""
+        helper = (self.directory / "run/containers" / sandbox.name / "pid").read_text()
+        return [pathlib.Path("/proc", helper), next(path.parent for path in pathlib.Path("/proc").glob("[0-9]*/status") if is_child(path, helper))]
+
+
+def is_child(status: pathlib.Path, parent: str) -> bool:
+    try:
+        return f"\nPPid:\t{parent}\n" in status.read_text()
+    except OSError:
+        return False
+
+
+@contextlib.contextmanager
+def started(launcher: str, master_flags: Json | None = None, **flags: Any) -> Iterator[Guarded]:
+    site = Guarded(launcher, master_flags or {}, flags)
+    with contextlib.ExitStack() as ending:
+        ending.callback(remove_cgroups, site.directory.name)
+        for daemon in (site.master, site.agent):
+            ending.callback(daemon.remove)
+            ending.callback(daemon.reap)
+            daemon.start()
+        ending.callback(site.scheduler.close)
+        site.scheduler.subscribe().offers()
+        yield site
+        site.scheduler.call("TEARDOWN")
+        eventually(lambda: not list(site.directory.glob("run/containers/*")), 30, "all containers have ended")
+
+
+def remove_cgroups(name: str) -> None:
+    hierarchies = pathlib.Path("/sys/fs/cgroup")
+    for root in [hierarchies / name, *hierarchies.glob(f"*/{name}")]:
+        for directory, _, _ in os.walk(root, topdown=False):
+            with contextlib.suppress(OSError):
+                os.rmdir(directory)

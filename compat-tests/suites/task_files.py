@@ -1,0 +1,181 @@
+"""Root makes, mounts, removes and sends nothing through a link of a task or an image. After each case root's files are as before."""
+
+import os
+import pathlib
+import urllib.parse
+
+import pytest
+
+from harness import guarded, http
+from harness.guarded import NOBODY, PRIVATE, image, sandbox_path, with_volumes
+from harness.messages import scalar
+from harness.waiting import eventually
+from suites.cgroups import why_not
+
+REASON = why_not() or (None if guarded.BUSYBOX else "not installed: busybox")
+pytestmark = [pytest.mark.ours_only("Apache Mesos has no guards"), pytest.mark.skipif(bool(REASON), reason=str(REASON))]
+REFUSAL = "refused by the guard 'sandbox_links'; --disabled_guards=sandbox_links"
+linux = pytest.mark.parametrize("site", ["linux"], indirect=True)
+
+
+@pytest.fixture(scope="module")
+def sites():
+    with guarded.started("posix", gc_non_executor_container_sandboxes="true", gc_delay="0secs") as collecting:
+        with guarded.started("posix") as posix, guarded.started("linux") as isolated:
+            yield {"posix": posix, "linux": isolated, "collecting": collecting}
+
+
+@pytest.fixture(params=["posix", "linux"])
+def site(request, sites):
+    site = sites[request.param]
+    site.restore()
+    before = site.root_files()
+    yield site
+    assert site.root_files() == before
+
+
+def nested(site, sandbox, name, command="echo text", **more):
+    return site.call("LAUNCH_CONTAINER", sandbox, name, command={"value": command}, **more)
+
+
+def refused(response):
+    return response.status >= 400 and REFUSAL in response.text
+
+
+def volume(site, **more):
+    """A new persistent volume at `data`, and where it lies."""
+    name = next(site.names)
+    disk = {"persistence": {"id": name}, "volume": {"mode": "RW", "container_path": "data"}}
+    made = scalar("disk", 1.0, reservations=[{"type": "STATIC", "role": "dev"}], allocation_info={"role": "dev"}, disk=disk, **more)
+    site.accept({"type": "CREATE", "create": {"volumes": [made]}})
+    return made, site.agent.work_dir / "volumes/roles/dev" / name
+
+
+def test_a_task_in_a_group_of_another_user_reaches_its_sandbox_and_lists_no_other(site):
+    task = site.task("echo text > $MESOS_SANDBOX/file && ! ls $MESOS_SANDBOX/../..")
+    assert site.end(site.launch_group(task))["state"] == "TASK_FINISHED"
+
+
+def test_a_nested_sandbox_and_its_output_are_not_made_through_links(site):
+    links = f"ln -s {site.private} a && ln -s {site.private}/new b/stdout && ln -s {site.private}/file c/stderr"
+    sandbox = site.running(f"mkdir containers && (cd containers && mkdir b c && {links})")
+    assert [name for name in "abc" if not refused(nested(site, sandbox, name))] == []
+    assert nested(site, sandbox, "d").status == 200
+
+
+def test_a_nested_sandbox_is_not_removed_through_a_link(site):
+    sandbox = site.running(f"ln -s {site.private.parent} containers")
+    assert refused(site.call("REMOVE_CONTAINER", sandbox, site.private.name))
+
+
+@pytest.mark.parametrize("site", ["collecting"], indirect=True)
+def test_a_nested_sandbox_is_not_collected_through_a_link(site):
+    sandbox = site.running()
+    assert nested(site, sandbox, site.private.name, f"cd {sandbox} && mv containers moved && ln -s {site.private.parent} containers").status == 200
+    eventually(lambda: REFUSAL in site.agent.log() or not site.private.exists(), what="the collector has come")
+
+
+def test_a_volume_of_the_parent_is_not_made_through_a_link_but_may_be_one_that_stays_inside(site):
+    sandbox = site.running(f"ln -s {site.private} out && mkdir v1 && ln -s v1 current")
+    assert refused(nested(site, sandbox, "a", container=with_volumes(sandbox_path("PARENT", "out/new", "v"))))
+    assert nested(site, sandbox, "b", ": > v/made", container=with_volumes(sandbox_path("PARENT", "current", "v"))).status == 200
+    eventually((sandbox / "v1/made").exists)
+
+
+def test_a_mount_point_is_not_made_through_a_link(site):
+    sandbox = site.running(f"mkdir -p containers/a containers/b && ln -s {site.private} containers/a/out && cp -P containers/a/out containers/b")
+    assert refused(nested(site, sandbox, "a", container=with_volumes(sandbox_path("PARENT", "v", "out/new"))))
+    if site.launcher == "linux":
+        secret = {"mode": "RO", "container_path": "out/new", "source": {"type": "SECRET", "secret": guarded.secret("s")}}
+        assert refused(nested(site, sandbox, "b", container=with_volumes(secret)))
+
+
+@linux
+@pytest.mark.parametrize("container", [with_volumes(), image()], ids=["host", "image"])
+def test_a_link_that_is_fetched_after_the_agent_has_looked_is_not_mounted(site, container):
+    (site.directory / "link.tar").write_bytes(guarded.archive({"v": site.private}))
+    command = {"value": "true", "uris": [{"value": str(site.directory / "link.tar")}]}
+    name = site.launch(command, container=container | {"volumes": [sandbox_path("SELF", "v", "/mnt")]})
+    assert site.end(name)["state"] == "TASK_FAILED"
+    assert REFUSAL in (site.sandbox(name) / "stderr").read_text()
+
+
+@linux
+def test_a_link_in_one_volume_does_not_lead_the_next_out_of_the_image(site):
+    volumes = [{"mode": "RW", "container_path": at} | image()["mesos"] for at in ("/v", "/v/out/new")]
+    name = site.launch("true", container=image(volumes=volumes))
+    assert site.end(name)["state"] == "TASK_FAILED"
+    assert REFUSAL in (site.sandbox(name) / "stderr").read_text()
+
+
+@linux
+def test_the_working_directory_of_an_image_is_in_the_image(site):
+    container = site.add_image("through-proc", WorkingDir=f"/proc/1/root{site.private}/new")
+    assert site.output("pwd", container=container) == f"{site.private}/new"
+
+
+@linux
+def test_devices_are_made_where_the_user_cannot_write(site):
+    sandbox = site.running("echo > /dev/null", container=image())
+    devices = (site.directory / "run/containers" / sandbox.name / "devices").stat()
+    assert (devices.st_uid, devices.st_mode & 0o777) == (0, 0o700)
+
+
+def test_files_are_read_through_links_that_stay_inside_and_no_others(site):
+    sandbox = site.running(f"echo own > own && ln -s $PWD/own inside && ln -s {site.private}/file outside && mkfifo fifo")
+    answers = [http.get(site.agent.address, f"/files/download?path={sandbox}/{name}") for name in ("inside", "outside", "fifo")]
+    assert ([answer.status for answer in answers], answers[0].text) == ([200, 400, 404], "own\n")
+    listed = {os.path.basename(entry["path"]): entry["mode"][0] for entry in http.get_json(site.agent.address, f"/files/browse?path={sandbox}")}
+    assert (listed["inside"], listed["outside"]) == ("-", "l")
+
+
+@pytest.mark.parametrize("site", ["posix"], indirect=True)
+def test_a_file_that_is_exchanged_for_a_link_while_it_is_read_stays_the_tasks(site):
+    exchange = f'until (-e "stop") {{ symlink "{site.private}/file", "new"; rename "new", "f"; link "own", "new"; rename "new", "f" }}'
+    sandbox = site.running(f"echo own > own && (perl -e '{exchange}' &)")
+    try:
+        eventually(lambda: os.path.lexists(sandbox / "f"))
+        texts = {http.get(site.agent.address, f"/files/{how}path={sandbox}/f").text for how in ["download?", "read?offset=0&"] * 150}
+    finally:
+        (sandbox / "stop").touch()
+    assert "own\n" in texts and PRIVATE not in "".join(texts)
+
+
+def test_a_file_is_a_download_whatever_its_name(site):
+    sandbox = site.running("""echo '<p>' > "$(printf 'x\\001.html')" """)
+    answer = http.get(site.agent.address, "/files/download?path=" + urllib.parse.quote(f"{sandbox}/x\x01.html"))
+    assert answer.header("Content-Disposition") == "attachment; filename*=UTF-8''x%01.html"
+    assert answer.header("X-Content-Type-Options") == "nosniff" and answer.header("Content-Security-Policy").startswith("sandbox")
+
+
+def mounts(site):
+    return pathlib.Path(f"/proc/{site.agent.process.pid}/mountinfo").read_text()
+
+
+@linux
+def test_a_nested_container_that_is_named_like_anothers_leaves_its_volumes(site):
+    other, own = site.running(disks=(volume(site)[0],)), site.running()
+    assert nested(site, own, other.name).status == site.call("WAIT_CONTAINER", own, other.name).status == 200
+    assert f"{other}/data" in mounts(site)
+
+
+@linux
+def test_a_volume_for_a_running_executor_is_not_mounted_where_a_link_leads(site):
+    first = site.launch_group(site.task("sleep 1000"))
+    site.scheduler.update_to(first, "TASK_RUNNING")
+    (site.sandbox(first) / "data").symlink_to(site.private)
+    os.lchown(site.sandbox(first) / "data", NOBODY, NOBODY)
+    status = site.end(site.launch_group(site.task("true", disks=(volume(site)[0],)), executor_id={"value": first}))
+    assert REFUSAL in status["message"] and str(site.private) not in mounts(site)
+
+
+def test_a_shared_volume_keeps_its_owner_while_it_is_used(site):
+    shared, path = volume(site, shared={})
+    sandbox = site.running(": > data/file", disks=(shared,))
+    other = site.running("ls data/file", user="daemon", disks=(shared,))
+    assert path.stat().st_uid == NOBODY
+    for one in (sandbox, other):
+        site.scheduler.kill(one.parents[1].name)
+        site.end(one.parents[1].name)
+    eventually(lambda: not any((site.directory / "run/containers" / one.name).exists() for one in (sandbox, other)), what="both have ended")
+    site.output(": > data/other", user="daemon", disks=(shared,))

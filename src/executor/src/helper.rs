@@ -1,0 +1,104 @@
+//! Running commands through `mesos-containerizer launch`: a task's, and those of its checks.
+
+use std::fs::File;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+
+use nix::fcntl::{FcntlArg, fcntl};
+use proto::mesos::CommandInfo;
+use proto::mesos::slave::ContainerLaunchInfo;
+
+/// The helper for a task with an image: the sealed copy that started this executor, if there is one.
+pub fn sealed() -> Option<String> {
+    let path = format!("/proc/{}/exe", nix::unistd::getppid());
+    let seals = fcntl(File::open(&path).ok()?, FcntlArg::F_GET_SEALS).ok()?;
+    let name = std::fs::read_link(&path).ok()?;
+    (seals & libc::F_SEAL_WRITE != 0
+        && name
+            .to_string_lossy()
+            .starts_with("/memfd:mesos-containerizer"))
+    .then_some(path)
+}
+
+/// `info` has secrets, so it is no argument: every user can read those.
+pub fn command(program: &str, info: &ContainerLaunchInfo) -> Command {
+    let mut command = Command::new(program);
+    command.arg0("mesos-containerizer").arg("launch");
+    command.env(
+        "MESOS_CONTAINERIZER_LAUNCH_INFO",
+        proto::json::to_string(info),
+    );
+    command
+}
+
+/// A running task whose executor has other files, and is root.
+#[derive(Debug, Clone)]
+pub struct ImageTask {
+    /// The helper that started it.
+    pub program: String,
+    /// What the helper was told.
+    pub info: ContainerLaunchInfo,
+    /// Its process.
+    pub pid: i32,
+}
+
+impl ImageTask {
+    fn with_its_rights(&self, command: CommandInfo) -> ContainerLaunchInfo {
+        let mut info = ContainerLaunchInfo {
+            command: Some(command),
+            ..ContainerLaunchInfo::default()
+        };
+        if guards::Guard::CheckUser.is_on() {
+            info.user.clone_from(&self.info.user);
+            info.supplementary_groups
+                .clone_from(&self.info.supplementary_groups);
+            info.effective_capabilities
+                .clone_from(&self.info.effective_capabilities);
+            info.bounding_capabilities
+                .clone_from(&self.info.bounding_capabilities);
+        }
+        info
+    }
+
+    /// A command with the task's files, user, capabilities and variables.
+    pub fn inside(&self, mut check: CommandInfo) -> Command {
+        let own = check.environment.take().unwrap_or_default().variables;
+        let mut environment = self.info.environment.clone().unwrap_or_default();
+        environment
+            .variables
+            .retain(|of_task| own.iter().all(|one| one.name != of_task.name));
+        environment.variables.extend(own);
+        if check.arguments.is_empty() {
+            check.arguments.extend(check.value.clone());
+        }
+        let info = ContainerLaunchInfo {
+            environment: Some(environment),
+            ..self.with_its_rights(check)
+        };
+        let mut command = command(&self.program, &info);
+        command.arg(format!("--namespace_mnt_target={}", self.pid));
+        command
+    }
+
+    /// A program of the host as the task's user. Of the executor's variables it gets `PATH` and `LD_LIBRARY_PATH`.
+    pub fn beside(&self, program: &str, arguments: &[&str]) -> Command {
+        let arguments = [&[program], arguments]
+            .concat()
+            .into_iter()
+            .map(str::to_owned)
+            .collect();
+        let check = CommandInfo {
+            shell: Some(false),
+            value: Some(program.to_owned()),
+            arguments,
+            ..CommandInfo::default()
+        };
+        let mut command = command(&self.program, &self.with_its_rights(check));
+        for (name, _) in
+            std::env::vars_os().filter(|(name, _)| name != "PATH" && name != "LD_LIBRARY_PATH")
+        {
+            command.env_remove(name);
+        }
+        command
+    }
+}
