@@ -62,14 +62,14 @@ def test_a_file_is_made_for_its_first_line(start: Start, logs: Path, level: str,
 
 def test_variables_say_where_links_are_and_who_may_read(start: Start, logs: Path, tmp_path: Path) -> None:
     master = start({"quiet": "true"}, log_link=tmp_path, logfile_mode=0o600, log_prefix=0, alsologtostderr="true", colorlogtostderr=1)
-    eventually(lambda: "\nElected as the leading master!" in current(tmp_path))
+    eventually(lambda: "\nINFO level logging started!" in current(tmp_path))
     assert {file.stat().st_mode & 0o777 for file in logs.iterdir()} == {0o600}
     eventually(lambda: "\x1b[0;33m" in master.log())
 
 
 def test_flags_win_over_variables(start: Start, logs: Path, target: str) -> None:
     master = start(minloglevel=2, logtostderr=1, stderrthreshold=2)
-    eventually(lambda: all("Elected as the leading master!" in text for text in (current(logs), master.log())))
+    eventually(lambda: all("INFO level logging started!" in text for text in (current(logs), master.log())))
     assert target == "upstream" or "GLOG_minloglevel has no effect: --logging_level decides" in master.log()
 
 
@@ -126,7 +126,7 @@ def test_only_old_files_of_the_program_as_it_was_started_are_cleaned_up(daemons:
 @ours
 def test_lines_that_nobody_takes_are_counted(daemons: Start, tmp_path: Path) -> None:
     master = daemons(clusters.OurMaster())
-    flags = ["--ip=127.0.0.1", f"--port={master.port}", "--registry=in_memory", "--log_format=json"]
+    flags = ["--ip=127.0.0.1", f"--port={master.port}", "--registry=in_memory", "--log_format=json", "--no-publish_per_framework_metrics"]
     master.process = subprocess.Popen([master.program, *flags], stderr=subprocess.PIPE, env=clusters.plain_environment(), cwd=tmp_path)
     eventually(lambda: http.post_json(master.address, "/api/v1", {"type": "GET_VERSION"}).status == 200)
     count = eventually(lambda: say(master, "n" * 500_000) or lost(master), 60, interval=0)

@@ -78,7 +78,8 @@ def test_each_file_counts_by_itself(either: Start, tmp_path: Path) -> None:
     assert "\nmesos_config_last_reload_successful 0" in http.get(daemon.address, "/metrics/prometheus").text
     save(acls, {})
     assert "removed 'view_flags'" in hang_up(daemon)
-    assert status(daemon, "/flags") == 200
+    assert all("/files/debug" in http.get_json(daemon.address, path)["flags"]["firewall_rules"] for path in ("/flags", "/state"))
+    assert "/files/debug" in str(http.post_json(daemon.address, "/api/v1", {"type": "GET_FLAGS"}).json())
 
 
 def test_what_needs_a_restart_is_named(either: Start, tmp_path: Path) -> None:
@@ -94,7 +95,8 @@ def test_new_lists_hold_for_frameworks_and_end_the_streams_of_operators(own_mast
     operator = Operator(master)
     save(tmp_path / "acls", {"permissive": False})
     hang_up(master)
-    operator.wait_end()
+    with operator.connection:
+        eventually(lambda: operator.stream.next() is None)
     call = {"type": "SUBSCRIBE", "subscribe": {"framework_info": {"user": "root", "name": "late"}}}
     assert "Not authorized" in http.post_json(master.address, "/api/v1/scheduler", call).text
 

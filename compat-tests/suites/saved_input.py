@@ -73,6 +73,22 @@ def test_what_has_no_effect_in_a_file_is_named(own_master: Start, tmp_path: Path
     assert "line 2, column 27: a character is not in UTF-8" in master.log()
 
 
+def test_an_empty_file_and_old_line_ends_are_named(daemons: Start, tmp_path: Path) -> None:
+    flags = {"resources": saved(tmp_path / "r", ""), "attributes": saved(tmp_path / "a", "a:b\rc:d")}
+    agent = daemons(clusters.OurAgent(f"127.0.0.1:{clusters.free_port()}", flags)).start(wait=False)
+    agent.until(lambda: "Flag 'resources': the file is empty" in agent.log(), 20, "warns")
+    assert "Flag 'attributes': line 1, column 4: a carriage return alone" in agent.log()
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [("", "it is empty"), ("```json\n{}\n```", "Markdown"), ('{"run_tasks": [{"users": {"type": "none"}}]}', "did you mean 'NONE'?")],
+    ids=["empty", "fenced", "type"],
+)
+def test_lists_that_would_forbid_nothing_are_refused_with_the_cause(tmp_path: Path, text: str, cause: str) -> None:
+    assert cause in run("mesos-master", f"--acls={saved(tmp_path / 'acls', text)}")
+
+
 @pytest.mark.parametrize("flag", ["docker_config", "credential", "http_credentials"])
 def test_a_mistake_beside_a_secret_is_told_by_its_place(tmp_path: Path, flag: str) -> None:
     text = '{"a": 1,\n "secret" "hunter2"}'
@@ -112,8 +128,7 @@ def test_helpers_read_no_file_that_a_value_names(tmp_path: Path) -> None:
 
 def test_the_host_name_of_a_container_names_no_file(tmp_path: Path) -> None:
     said = run("mesos-containerizer", "network-cni-setup", f"--hostname=file://{tmp_path}/absent")
-    assert "pid" in said
-    assert "Error reading file" not in said
+    assert said == "Container PID not specified\n"
 
 
 def test_tools_go_on_when_nobody_reads_their_output(pair: list[Any], tmp_path: Path) -> None:

@@ -36,7 +36,7 @@ pub fn open(flags: &AgentFlags) -> Result<Option<ExecutorSocket>, String> {
     let default = || format!("{}/{NAME}", flags.directories.runtime_dir);
     let location = flags.executors.domain_socket_location.clone().unwrap_or_else(default);
     let socket = match location.strip_prefix("systemd:") {
-        Some(name) => passed(name, &std::env::vars().collect())?,
+        Some(name) => passed(name, &std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok())).collect())?,
         None if location.len() >= MAX_PATH => {
             return Err(format!("Domain socket location '{location}' must have less than 108 characters."));
         }

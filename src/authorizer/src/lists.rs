@@ -35,6 +35,16 @@ fn check(value: &Value, descriptor: MessageDescriptor) -> Result<(), UnknownName
                 name: name.clone(),
                 nearest: nearest(name, descriptor),
             })?;
+            // It would count as SOME, of nobody.
+            if let (Some(types), Value::String(name)) = (field.enumeration(), value)
+                && types.number_of(name).is_none()
+            {
+                let nearest = stout::names::nearest(name, types.values().map(|(name, _)| name));
+                return Err(UnknownName {
+                    name: name.clone(),
+                    nearest: nearest.unwrap_or_default().to_owned(),
+                });
+            }
             field.message().map_or(Ok(()), |inner| check(value, inner))
         }),
         Value::Null | Value::Boolean(_) | Value::Number(_) | Value::String(_) => Ok(()),
@@ -86,6 +96,10 @@ mod tests {
         assert_eq!(
             meant(r#"{"run_tasks": [{"principals": {"vaules": ["a"]}}]}"#).as_deref(),
             Some("values")
+        );
+        assert_eq!(
+            meant(r#"{"run_tasks": [{"users": {"type": "none"}}]}"#).as_deref(),
+            Some("NONE")
         );
     }
 }

@@ -16,7 +16,7 @@ pub fn unbuilt(what: &str) -> Response {
 
 /// GET_FLAGS.
 pub fn flags(flags: &BTreeMap<String, String>) -> Vec<Flag> {
-    flags.iter().map(|(name, value)| Flag { name: name.clone(), value: Some(value.clone()) }).collect()
+    crate::reload::in_force(flags).iter().map(|(name, value)| Flag { name: name.clone(), value: Some(value.clone()) }).collect()
 }
 
 /// GET_VERSION.

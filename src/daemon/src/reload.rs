@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
 
 use authorizer::Authorizer;
 use libprocess::Node;
@@ -29,6 +30,18 @@ const AT_START: [&str; 7] = [
 
 /// Whether every file was taken at the last SIGHUP.
 pub(crate) static SUCCEEDED: AtomicBool = AtomicBool::new(true);
+
+/// The flags that have got new values, as `/flags` shows them.
+static RELOADED: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
+
+/// The flags of the start, with what was reloaded since.
+pub fn in_force(at_start: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let reloaded = RELOADED
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .clone();
+    at_start.clone().into_iter().chain(reloaded).collect()
+}
 
 /// Secrets by principal.
 type Secrets = BTreeMap<String, String>;
@@ -130,7 +143,7 @@ impl Reload {
         given: Option<&T>,
         apply: impl Fn(&T::Target, &T::Target) -> Result<String, String> + Send + Sync + 'static,
     ) where
-        T: FlagValue + Deref<Target: Clone + PartialEq + Send + Sync> + 'static,
+        T: FlagValue + Deref + Clone + PartialEq + Send + Sync + 'static,
     {
         let Some(given) = given else { return };
         let Some(path) = self.files.get(flag).cloned() else {
@@ -146,9 +159,16 @@ impl Reload {
             warnings
                 .iter()
                 .for_each(|warning| tracing::warn!("{warning}"));
-            Ok((*value).clone())
+            Ok(value)
         };
-        self.file((flag, &path), (**given).clone(), read, apply);
+        self.file((flag, &path), given.clone(), read, move |old, new| {
+            let changes = apply(old, new)?;
+            RELOADED
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .insert(flag.to_owned(), new.stringify());
+            Ok(changes)
+        });
     }
 
     /// `--acls`. `changed` is called once other lists are in force.

@@ -42,12 +42,16 @@ pub fn json_bytes(bytes: &[u8]) -> Cow<'_, [u8]> {
 
 /// Where a text has what [`decode`] could not read, or what its writer cannot see. Quotes nothing of it.
 pub fn remark(text: &str) -> Option<String> {
+    if text.trim().is_empty() {
+        return Some("the file is empty".to_owned());
+    }
     text.lines().zip(1..).find_map(|(line, number)| {
         line.chars().zip(1..).find_map(|(letter, column)| {
             let what = match letter {
                 char::REPLACEMENT_CHARACTER => {
                     "a character is not in UTF-8 and is lost; save the file as UTF-8"
                 }
+                '\r' => "a carriage return alone ends no line; save the file with LF or CR LF",
                 _ if INVISIBLE.contains(&letter) => "an invisible character counts as text",
                 _ => return None,
             };

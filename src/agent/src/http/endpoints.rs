@@ -30,7 +30,7 @@ pub fn routes(router: Router, context: &Arc<Context>) -> Router {
 }
 
 fn flags_body(context: &Context) -> String {
-    json::object(|o| o.object("flags", |o| context.flags.iter().for_each(|(name, value)| o.field(name, value))))
+    json::object(|o| o.object("flags", |o| daemon::reload::in_force(&context.flags).iter().for_each(|(name, value)| o.field(name, value))))
 }
 
 /// Built away from the loop and the tasks that move messages.

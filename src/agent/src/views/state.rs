@@ -30,7 +30,7 @@ pub fn state(snapshot: &Arc<Snapshot>, viewer: &Viewer, context: &Context, maste
             o.field("external_log_file", file);
         }
         if viewer.flags {
-            o.object("flags", |o| context.flags.iter().for_each(|(name, value)| o.field(name, value)));
+            o.object("flags", |o| daemon::reload::in_force(&context.flags).iter().for_each(|(name, value)| o.field(name, value)));
         }
         o.array("frameworks", |a| {
             shown.frameworks.values().for_each(|f| a.object(|o| entities::framework(o, f)));

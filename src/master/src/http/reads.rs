@@ -95,7 +95,7 @@ fn flags(context: &Context, request: &Request) -> Response {
         return Response::forbidden();
     }
     let body = json::object(|o| {
-        o.object("flags", |o| context.identity.flags.iter().for_each(|(name, value)| o.field(name, value)));
+        o.object("flags", |o| daemon::reload::in_force(&context.identity.flags).iter().for_each(|(name, value)| o.field(name, value)));
     });
     Response::json(body, request.jsonp())
 }

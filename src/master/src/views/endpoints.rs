@@ -67,7 +67,7 @@ pub fn state(state: &State, viewer: &Viewer, identity: &Identity) -> String {
         o.optional("log_dir", identity.log_dir.as_deref());
         o.optional("external_log_file", identity.external_log_file.as_deref());
         if viewer.flags {
-            o.object("flags", |o| identity.flags.iter().for_each(|(name, value)| o.field(name, value)));
+            o.object("flags", |o| daemon::reload::in_force(&identity.flags).iter().for_each(|(name, value)| o.field(name, value)));
         }
         o.array("slaves", |a| state.agents.values().for_each(|agent| a.object(|o| entities::agent(o, agent, viewer))));
         o.array("recovered_slaves", |a| recovered(a, state, None));

@@ -11,6 +11,7 @@ use crate::{names, text};
 pub fn parse(text: &str) -> Result<Value, String> {
     proto::json::parse_value(text.as_bytes()).map_err(|error| match mistake(text) {
         Some(mistake) => format!("{error} ({mistake})"),
+        None if text.trim().is_empty() => format!("{error}(it is empty)"),
         None => error,
     })
 }
@@ -19,6 +20,7 @@ pub fn parse(text: &str) -> Result<Value, String> {
 pub fn parse_secret(text: &str) -> Result<Value, String> {
     proto::json::parse_value(text.as_bytes()).map_err(|_| match mistake(text) {
         Some(mistake) => format!("syntax error at {mistake}"),
+        None if text.trim().is_empty() => "syntax error at line 1: it is empty".to_owned(),
         None => "syntax error at line 1: it does not begin with { as JSON does".to_owned(),
     })
 }
@@ -83,7 +85,7 @@ pub fn repeated_keys(text: &str) -> Vec<String> {
 
 /// What is wrong with a text that is meant to be an object or an array: `line 3, column 5: trailing comma`.
 pub fn mistake(text: &str) -> Option<String> {
-    if !text.trim_start().starts_with(['{', '[', '#', '/']) {
+    if !text.trim_start().starts_with(['{', '[', '#', '/', '`']) {
         return None;
     }
     let text = text.trim_end();
@@ -110,6 +112,9 @@ pub fn mistake(text: &str) -> Option<String> {
         }
         _ if rest.is_some_and(|rest| rest.starts_with(text::INVISIBLE)) => {
             "an invisible character that is no blank"
+        }
+        _ if rest.is_some_and(|rest| rest.starts_with("```")) => {
+            "the fence of a Markdown block is no JSON"
         }
         "EOF while parsing an object" => "the closing } is missing",
         "EOF while parsing a list" => "the closing ] is missing",
