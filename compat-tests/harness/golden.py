@@ -16,15 +16,16 @@ class Golden:
         self.facts = json.loads(self.path.read_text()) if self.path.exists() else {}
         self.changed = False
 
-    def check(self, name, value):
-        """`value` must equal what the oracle gave under that name."""
+    def check(self, name, value, but=None):
+        """`value` must equal what the oracle gave under that name, `but` for a key that this machine cannot show."""
         value = json.loads(json.dumps(value))
-        if self.record and self.target == "upstream":
+        if self.record and self.target == "upstream" and not but:
             self.changed |= self.facts.get(name) != value
             self.facts[name] = value
             return
         assert name in self.facts, f"no recorded fact {name!r}: run with --target=upstream --record"
-        lines = list(differences(self.facts[name], value))
+        kept = lambda facts: json.loads(json.dumps(facts), object_hook=lambda found: {k: v for k, v in found.items() if k != but})  # noqa: E731
+        lines = list(differences(kept(self.facts[name]), kept(value)))
         assert not lines, f"{name}\n" + "\n".join(lines[:12])
 
     def save(self):

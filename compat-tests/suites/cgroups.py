@@ -49,6 +49,17 @@ def value(container, file):
     return (group(container, file.partition(".")[0]) / file).read_text().strip()
 
 
+def forgotten():
+    """The file of the soft limit of memory, if this kernel takes a value there and keeps none."""
+    file = HIERARCHIES / "memory" / f"{ROOT}-probe" / "memory.soft_limit_in_bytes"
+    file.parent.mkdir()
+    try:
+        file.write_text("1048576")
+        return None if int(file.read_text()) == 1048576 else file.name
+    finally:
+        file.parent.rmdir()
+
+
 def containers(cluster):
     return http.get_json(cluster.agent_address, "/slave(1)/containers")
 
@@ -97,13 +108,21 @@ def test_limits_are_written_where_upstream_writes_them(cluster, v1, golden, name
     running(scheduler, "t", "sleep 1000", **dict(dict(cpus=0.5, mem=64), **resources), **limits)
     container = container_of(cluster, scheduler)
     files = ["cpu.shares", "cpu.cfs_period_us", "cpu.cfs_quota_us", "memory.soft_limit_in_bytes", "memory.limit_in_bytes"]
-    golden.check(f"{name}: files", {f: value(container, f) for f in files})
+    golden.check(f"{name}: files", {f: value(container, f) for f in files}, but=forgotten())
     statistics = next(c["statistics"] for c in containers(cluster) if c["container_id"] == container)
     machine = {"cpus_limit": os.cpu_count(), "mem_limit_bytes": os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")}
     golden.check(f"{name}: limits in statistics", {k: "all" if machine.get(k) == v else v for k, v in statistics.items() if "limit" in k})
     scheduler.kill("t", cluster.agent_id)
     scheduler.update_to("t", "TASK_KILLED")
     eventually(lambda: gone(container), 10, "the container's cgroups are removed")
+
+
+def test_the_soft_limit_of_memory_is_what_task_and_executor_asked_for(cluster, v1):
+    if forgotten():
+        pytest.skip("this kernel keeps no soft limit of memory")
+    scheduler = start(v1)
+    running(scheduler, "t", "sleep 1000", cpus=0.5, mem=64)
+    assert value(container_of(cluster, scheduler), "memory.soft_limit_in_bytes") == str(96 << 20)
 
 
 def test_statistics_are_those_of_the_cgroups(cluster, v1, golden):
@@ -190,7 +209,7 @@ def test_a_running_executor_gets_what_its_tasks_need(cluster, v1, golden):
     files = ["cpu.shares", "cpu.cfs_quota_us", "memory.soft_limit_in_bytes", "memory.limit_in_bytes"]
 
     def now(what):
-        golden.check(f"an executor with {what}", {f: value(container, f) for f in files})
+        golden.check(f"an executor with {what}", {f: value(container, f) for f in files}, but=forgotten())
     task = lambda name: custom_task(name, offers[0], scheduler.framework_id, "v1_executor.py", cpus=0.5, mem=128)  # noqa: E731
     launched = scheduler.mark()
     scheduler.launch(offers, [task("one")], filters={"refuse_seconds": 0.0})

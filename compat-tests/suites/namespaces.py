@@ -10,7 +10,7 @@ from harness.tasks import command_task
 from harness.v1_scheduler import capabilities
 from harness.v1_tasks import dev
 from harness.waiting import eventually
-from suites.cgroups import HIERARCHIES, why_not
+from suites.cgroups import HIERARCHIES, forgotten, why_not
 from suites.task_groups import launch, task, test_a_command_checks_a_task_from_within_its_container  # noqa: F401
 
 ROOT = f"compat-{os.getpid()}"
@@ -139,7 +139,8 @@ def test_tasks_of_a_group_have_their_own_cgroups_if_they_want(cluster, v1, golde
     assert [len(p.split("/")) for p in below["freezer"]] == [1, 1, 2, 2] and below["freezer"][1] == "mesos"
     assert below["memory"] == (["."] if share else below["freezer"])
     files = ["memory.limit_in_bytes", "memory.soft_limit_in_bytes"]
-    golden.check(f"memory of a group, {share}", [{f: (group("memory") / p / f).read_text().strip() for f in files} for p in below["memory"]])
+    golden.check(f"memory of a group, {share}", [{f: (group("memory") / p / f).read_text().strip() for f in files} for p in below["memory"]],
+                 but=forgotten())
     scheduler.kill("one", cluster.agent_id)
     scheduler.update_to("two", "TASK_KILLED")
     eventually(lambda: not group("freezer").exists() and not group("memory").exists(), 10, "the group's cgroups are removed")
