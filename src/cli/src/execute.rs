@@ -8,6 +8,7 @@
 
 mod command_scheduler;
 mod flags;
+mod progress;
 mod task;
 
 use std::collections::BTreeMap;
@@ -21,10 +22,13 @@ use tokio::time::{sleep_until, timeout};
 
 use command_scheduler::{CommandScheduler, Output};
 pub use flags::ExecuteFlags;
+use progress::Progress;
 use task::Plan;
 
 /// How long the acknowledgement of the last status may take.
 const LAST_CALL_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a wait goes unreported.
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Runs the program; gives its exit status.
 pub fn main() -> i32 {
@@ -48,7 +52,8 @@ pub fn main() -> i32 {
         Err(error) => Err(error.to_string()),
     };
     match result {
-        Ok(()) => 0,
+        Ok(status) if flags.task_exit_status => status.into(),
+        Ok(_) => 0,
         Err(text) => {
             logging::errln!("EXIT with status 1: {text}");
             1
@@ -71,14 +76,15 @@ fn prepare(flags: &stout::flags::Loaded<ExecuteFlags>) -> Result<(Plan, Options)
     Ok((plan, Options { content_type, credential: task::credential(flags), ..Options::default() }))
 }
 
-fn run(flags: &ExecuteFlags, plan: Plan, options: Options) -> Result<(), String> {
+fn run(flags: &ExecuteFlags, plan: Plan, options: Options) -> Result<u8, String> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
     let runtime = runtime.map_err(|error| error.to_string())?;
     runtime.block_on(async {
         let detector = scheduler::detector::parse(&flags.master).await;
         let detector = detector.map_err(|error| format!("Failed to create a master detector: {error}"))?;
         let (client, notices) = Client::start(detector, options);
-        talk(client, notices, CommandScheduler::new(plan, flags.kill_after)).await
+        let progress = Progress::new(&flags.master, &flags.role, &plan);
+        talk(client, notices, CommandScheduler::new(plan, flags.kill_after), progress).await
     })
 }
 
@@ -86,14 +92,25 @@ async fn talk(
     client: Client,
     mut notices: tokio::sync::mpsc::Receiver<Notice>,
     mut scheduler: CommandScheduler,
-) -> Result<(), String> {
+    mut progress: Progress,
+) -> Result<u8, String> {
+    let mut reports = tokio::time::interval_at((Instant::now() + REPORT_INTERVAL).into(), REPORT_INTERVAL);
     loop {
         let deadline = scheduler.next_timeout();
         let output = tokio::select! {
             notice = notices.recv() => match notice {
-                Some(notice) => scheduler.hear(Instant::now(), notice),
+                Some(notice) => {
+                    progress.hear(&notice);
+                    scheduler.hear(Instant::now(), notice)
+                }
                 None => return Err("the client has ended".to_owned()),
             },
+            _ = reports.tick() => {
+                if let Some(line) = progress.tick() {
+                    logging::errln!("{line}");
+                }
+                continue;
+            }
             () = sleep_until(deadline.unwrap_or_else(Instant::now).into()), if deadline.is_some() => {
                 scheduler.timed_out(Instant::now())
             }
@@ -106,7 +123,7 @@ async fn talk(
                 Output::Fail(text) => return Err(text),
                 Output::Finish => {
                     finish(&client, calls).await;
-                    return Ok(());
+                    return Ok(progress.exit_status());
                 }
             }
         }

@@ -91,20 +91,20 @@ fn within<T: Send + 'static>(
 }
 
 /// A log's directory, opened by nobody else.
-struct Directory {
+pub(crate) struct Directory {
     /// None only while it is let go of.
     storage: Option<Storage>,
     stored: Receiver<Result<Ticket, StorageError>>,
 }
 
 impl Directory {
-    fn open(path: &std::path::Path) -> Result<(Self, Restored), String> {
+    pub(crate) fn open(path: &std::path::Path) -> Result<(Self, Restored), String> {
         let (send, stored) = channel();
         let (storage, restored) = Storage::open(path, move |result| drop(send.send(result))).map_err(|error| error.to_string())?;
         Ok((Self { storage: Some(storage), stored }, restored))
     }
 
-    fn store(&self, write: Write) -> Result<(), String> {
+    pub(crate) fn store(&self, write: Write) -> Result<(), String> {
         self.storage.as_ref().ok_or("the storage has ended")?.store(Ticket(1), write);
         match self.stored.recv() {
             Ok(Ok(_)) => Ok(()),

@@ -148,7 +148,10 @@ impl CommandScheduler {
             _ => {
                 let decline = call::Decline { offer_ids: vec![offer.id.clone()], filters: None };
                 self.send(Call { decline: Some(decline), ..self.call(call::Type::Decline) });
-                self.send(self.call(call::Type::Suppress));
+                // Not before: a larger offer could never come.
+                if self.launched {
+                    self.send(self.call(call::Type::Suppress));
+                }
             }
         }
     }
@@ -223,7 +226,7 @@ impl CommandScheduler {
     }
 }
 
-fn is_terminal(state: TaskState) -> bool {
+pub fn is_terminal(state: TaskState) -> bool {
     use TaskState::*;
     match state {
         TaskFinished | TaskFailed | TaskKilled | TaskLost | TaskError | TaskDropped | TaskGone

@@ -81,5 +81,9 @@ stout::flags! {
         tty: bool = false, Implemented;
         /// Whether the framework knows about partitions.
         partition_aware: bool = true, Implemented;
+        /// Exit with the status of the task (of a group: of the task that failed):
+        /// 128 + N after signal N, 1 if it did not finish for another reason.
+        /// Without it the status is 0 however the task ends.
+        task_exit_status: bool = false, Implemented;
     }
 }

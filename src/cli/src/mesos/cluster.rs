@@ -1,213 +1,245 @@
-//! Reads masters and agents over HTTP.
+//! A cluster as its leading master lists it.
+//!
+//! Lists come from the read-only endpoints, which many clusters leave open while the v1 API requires credentials.
 
-use std::io::Write as _;
+use std::collections::{HashMap, HashSet};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use http_api::{ContentType, serialize};
-use libprocess::http::client::{Answer, Connection};
-use libprocess::http::{HeaderMap, HeaderValue, Method, StatusCode};
-use prost::Message as _;
-use proto::mesos::v1::agent::{Call, Response};
+use libprocess::http::percent_encode;
+use proto::mesos::v1::master::Response;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use serde_json::Value;
 
-use super::Failure;
+use super::client::Server;
+use super::model::{Agent, Framework, Task};
+use super::names::{self, Named as _};
 use super::options::Options;
-use super::settings;
+use super::output::{Format, note};
+use super::settings::Settings;
+use super::{Failure, Kind};
 
-/// The largest answer that is read: the state of a very large cluster.
-const LARGEST_ANSWER: usize = 4 << 30;
+pub const REGISTRY: &str = "/registrar(1)/registry";
 
-/// A master or an agent, and who we are to it.
-#[derive(Debug, Clone)]
-pub struct Server {
-    pub address: String,
-    /// The process that its endpoints belong to: those of an agent that shares its address with a master (`mesos-local`)
-    /// are nowhere else.
-    process: String,
-    authorization: Option<String>,
-}
-
-/// An agent as the master lists it.
-#[derive(Debug, Deserialize)]
-pub struct Agent {
-    pub id: String,
-    pub hostname: String,
-    pub pid: String,
-    pub active: bool,
-}
-
-/// A task as the master lists it.
-#[derive(Debug, Clone, Deserialize)]
-pub struct Task {
-    pub id: String,
-    pub name: String,
-    pub state: String,
-    pub framework_id: String,
-    /// Empty for a task with a command of its own: its executor has the task's id.
-    pub executor_id: String,
-    pub slave_id: String,
-    #[serde(default)]
-    pub statuses: Vec<Status>,
-    pub container: Option<Container>,
-}
-
-#[derive(Debug, Clone, Deserialize)]
-pub struct Status {
-    pub state: String,
-    pub container_status: Option<ContainerStatus>,
-}
-
-#[derive(Debug, Clone, Deserialize)]
-pub struct ContainerStatus {
-    pub container_id: Option<ContainerId>,
-}
-
-#[derive(Debug, Clone, Deserialize)]
-pub struct ContainerId {
-    pub value: String,
-    pub parent: Option<Box<ContainerId>>,
-}
-
-#[derive(Debug, Clone, Deserialize)]
-pub struct Container {
-    pub r#type: Option<String>,
-}
-
-impl Task {
-    pub fn executor(&self) -> &str {
-        if self.executor_id.is_empty() { &self.id } else { &self.executor_id }
-    }
-
-    /// The container that its agent runs it in, once it is known.
-    pub fn container_id(&self) -> Option<&ContainerId> {
-        self.statuses.iter().find_map(|status| status.container_status.as_ref()?.container_id.as_ref())
-    }
-}
-
-impl Server {
-    /// `pid` is `process@host:port`.
-    pub fn new(pid: &str, credential: Option<(String, String)>) -> Self {
-        let (process, address) = pid.split_once('@').unwrap_or(("master", pid));
-        let basic = |(principal, secret)| format!("Basic {}", STANDARD.encode(format!("{principal}:{secret}")));
-        Self { address: address.to_owned(), process: process.to_owned(), authorization: credential.map(basic) }
-    }
-
-    /// Where the v1 API is.
-    pub fn api(&self) -> String {
-        format!("/{}/api/v1", self.process)
-    }
-
-    /// Headers that say who asks.
-    pub fn headers(&self) -> Result<HeaderMap, Failure> {
-        let mut headers = HeaderMap::new();
-        if let Some(authorization) = &self.authorization {
-            let value = authorization.parse().map_err(|_| Failure::new("The principal or secret cannot be sent"))?;
-            headers.insert("Authorization", value);
-        }
-        Ok(headers)
-    }
-
-    /// A connection of its own: answers that are streams keep it.
-    pub async fn connect(&self) -> Result<Connection, Failure> {
-        Connection::connect(&self.address).await.map_err(|error| Failure::new(error.to_string()))
-    }
-
-    /// What the containers of an agent use.
-    pub async fn statistics<T: DeserializeOwned>(&self) -> Result<T, Failure> {
-        self.get(&format!("/{}/monitor/statistics", self.process)).await
-    }
-
-    /// Reads JSON; a master that does not lead sends us on to the one that does.
-    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
-        let mut server = self.clone();
-        for _ in 0..3 {
-            let connection = server.connect().await?;
-            let answer = connection.request(Method::GET, path, server.headers()?, "").await;
-            let mut answer = answer.map_err(|error| Failure::new(format!("{}: {error}", server.address)))?;
-            if answer.status == StatusCode::TEMPORARY_REDIRECT {
-                let leader = answer.header("Location").and_then(|url| url.split("//").nth(1)?.split('/').next());
-                server.address = leader.ok_or_else(|| Failure::new("The master does not say who leads"))?.to_owned();
-                continue;
-            }
-            let body = read(&server.address, path, &mut answer).await?;
-            return serde_json::from_slice(&body).map_err(|error| Failure::new(format!("{}{path}: {error}", server.address)));
-        }
-        Err(Failure::new(format!("{}: masters send us from one to the other", self.address)))
-    }
-}
-
-impl Server {
-    /// One call of an agent's API, answered at once or when what it waits for happens.
-    pub async fn call(&self, call: Call) -> Result<Response, Failure> {
-        let mut headers = self.headers()?;
-        headers.insert("Accept", HeaderValue::from_static(ContentType::Protobuf.as_str()));
-        let body = serialize(ContentType::Protobuf, &call);
-        let answer = self.connect().await?.post(&self.api(), ContentType::Protobuf.as_str(), headers, body).await;
-        let mut answer = answer.map_err(|error| Failure::new(format!("{}: {error}", self.address)))?;
-        let body = read(&self.address, &self.api(), &mut answer).await?;
-        Response::decode(body.as_slice()).map_err(|error| Failure::new(format!("{}{}: {error}", self.address, self.api())))
-    }
-}
-
-/// The body of a good answer.
-pub async fn read(address: &str, path: &str, answer: &mut Answer) -> Result<Vec<u8>, Failure> {
-    let body = answer.read_all(LARGEST_ANSWER).await.map_err(|error| Failure::new(error.to_string()))?;
-    if answer.status == StatusCode::OK {
-        return Ok(body.into());
-    }
-    let text = String::from_utf8_lossy(&body);
-    let colon = if text.trim().is_empty() { "" } else { ": " };
-    Err(Failure::new(format!("{address}{path}: {}{colon}{}", answer.status, text.trim())))
-}
-
-/// A cluster: the master and what it lists.
 pub struct Cluster {
     pub master: Server,
-    agents_credential: Option<(String, String)>,
+    pub format: Format,
+    settings: Settings,
+}
+
+/// Makes `master` the leader, for endpoints that do not redirect. Unlike `/redirect` this keeps the address of a tunnel to it.
+pub async fn follow_leader(master: &Server) -> Result<(), Failure> {
+    master.read("/master/slaves?slave_id=none").await.map(drop)
 }
 
 impl Cluster {
     pub async fn find(options: &Options) -> Result<Self, Failure> {
-        let (master, agents_credential) = settings::cluster(options).await?;
-        Ok(Self { master, agents_credential })
+        let settings = Settings::new(options)?;
+        Ok(Self {
+            master: settings.master().await?,
+            format: options.output,
+            settings,
+        })
     }
 
-    pub async fn agents(&self) -> Result<Vec<Agent>, Failure> {
-        #[derive(Deserialize)]
-        struct Slaves {
-            slaves: Vec<Agent>,
+    /// For commands that wait: passes over a master that does not answer, and looks for its successor.
+    pub async fn recover(&mut self, failure: Failure) -> Result<(), Failure> {
+        if failure.kind != Kind::Unreachable {
+            return Err(failure);
         }
-        Ok(self.master.get::<Slaves>("/slaves").await?.slaves)
+        note(&failure.and("Looking for the leader").to_string());
+        loop {
+            tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+            let found = async {
+                self.master = self.settings.master().await?;
+                follow_leader(&self.master).await
+            };
+            match found.await {
+                Err(failure) if failure.kind == Kind::Unreachable => {}
+                answered => return answered,
+            }
+        }
+    }
+
+    /// A reading call of the operator API.
+    pub async fn ask(&self, call: &str) -> Result<Response, Failure> {
+        self.master.call(call, None).await
+    }
+
+    /// A changing call of the operator API.
+    pub async fn change(&self, call: &str, part: Value) -> Result<(), Failure> {
+        match self.master.post(call, Some(part)).await {
+            Err(failure) if failure.kind == Kind::Unreachable => {
+                Err(failure.and("Check whether the change was made"))
+            }
+            answered => answered.map(drop),
+        }
+    }
+
+    /// The registered agents and those that a new leader waits for: all, or the one of this id.
+    pub async fn admitted_agents(&self, id: Option<&str>) -> Result<Vec<Agent>, Failure> {
+        #[derive(Deserialize)]
+        struct Listed {
+            slaves: Vec<Agent>,
+            #[serde(default)]
+            recovered_slaves: Vec<Agent>,
+        }
+        let only = id
+            .map(|id| format!("?slave_id={}", percent_encode(id)))
+            .unwrap_or_default();
+        let listed: Listed = self.master.get(&format!("/master/slaves{only}")).await?;
+        let registered = listed.slaves.into_iter().map(|agent| Agent {
+            state: agent.registered_state().to_owned(),
+            ..agent
+        });
+        let awaited = listed.recovered_slaves.into_iter().map(|agent| Agent {
+            state: "recovering".to_owned(),
+            ..agent
+        });
+        let mut agents: Vec<_> = registered.chain(awaited).collect();
+        agents.sort_by(|a, b| (&a.hostname, &a.id).cmp(&(&b.hostname, &b.id)));
+        Ok(agents)
+    }
+
+    /// The registered agents.
+    pub async fn agents(&self) -> Result<Vec<Agent>, Failure> {
+        let mut agents = self.admitted_agents(None).await?;
+        agents.retain(|agent| !agent.pid.is_empty());
+        Ok(agents)
+    }
+
+    /// With the removed ones, for those who may read the registry.
+    pub async fn all_agents(&self) -> Result<Vec<Agent>, Failure> {
+        let mut agents = self.admitted_agents(None).await?;
+        agents.extend(self.removed_agents().await.unwrap_or_default());
+        Ok(agents)
+    }
+
+    /// Those that are unreachable or gone, of which the leader keeps only the id.
+    pub async fn removed_agents(&self) -> Result<Vec<Agent>, Failure> {
+        let registry: Value = self.master.get(REGISTRY).await?;
+        let mut agents = Vec::new();
+        for state in ["unreachable", "gone"] {
+            let listed = registry[state]["slaves"].as_array().into_iter().flatten();
+            let ids = listed.filter_map(|agent| agent["id"]["value"].as_str());
+            agents.extend(ids.map(|id| Agent {
+                id: id.to_owned(),
+                state: state.to_owned(),
+                ..Agent::default()
+            }));
+        }
+        Ok(agents)
+    }
+
+    /// All frameworks, the completed ones last.
+    pub async fn frameworks(&self) -> Result<Vec<Framework>, Failure> {
+        #[derive(Deserialize)]
+        struct Listed {
+            frameworks: Vec<Framework>,
+            completed_frameworks: Vec<Framework>,
+        }
+        let Listed {
+            mut frameworks,
+            completed_frameworks,
+        } = self.master.get("/master/frameworks").await?;
+        frameworks.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
+        let current = frameworks.len();
+        frameworks.extend(completed_frameworks);
+        for (index, framework) in frameworks.iter_mut().enumerate() {
+            framework.roles.extend(framework.role.take());
+            framework.state = String::from(match (framework.connected, framework.active) {
+                _ if index >= current => "completed",
+                (true, true) => "active",
+                (true, false) => "inactive",
+                (false, _) => "disconnected",
+            });
+        }
+        Ok(frameworks)
     }
 
     /// Tasks, the newest last; without an id all that the master remembers.
     pub async fn tasks(&self, id: Option<&str>) -> Result<Vec<Task>, Failure> {
         #[derive(Deserialize)]
-        struct Tasks {
+        struct Listed {
             tasks: Vec<Task>,
         }
-        let only = id.map(|id| format!("&task_id={}", libprocess::http::percent_encode(id))).unwrap_or_default();
-        Ok(self.master.get::<Tasks>(&format!("/tasks?limit=1000000000&order=asc{only}")).await?.tasks)
+        let only = id
+            .map(|id| format!("&task_id={}", percent_encode(id)))
+            .unwrap_or_default();
+        let path = format!("/master/tasks?limit=1000000000&order=asc{only}");
+        Ok(self.master.get::<Listed>(&path).await?.tasks)
+    }
+
+    /// The task that a typed name means. Of ended tasks with one id, that is the latest.
+    pub async fn task(&self, typed: &str, framework: Option<&str>) -> Result<Task, Failure> {
+        let framework = match framework {
+            Some(typed) => Some(names::find(&self.frameworks().await?, typed)?.id.clone()),
+            None => None,
+        };
+        let wanted = |task: &Task| framework.as_ref().is_none_or(|id| task.framework_id == *id);
+        let mut tasks = self.tasks(Some(typed)).await?;
+        if !tasks.iter().any(wanted) {
+            tasks = self.tasks(None).await?;
+        }
+        let mut seen = HashSet::new();
+        tasks.reverse();
+        tasks.retain(|task| wanted(task) && (task.is_current() || seen.insert(task.id.clone())));
+        names::find(&tasks, typed).cloned()
+    }
+
+    /// All agents, frameworks and tasks, each task with the names of the other two.
+    pub async fn snapshot(&self) -> Result<Snapshot, Failure> {
+        let (agents, frameworks, mut tasks) =
+            tokio::try_join!(self.all_agents(), self.frameworks(), self.tasks(None))?;
+        add_names(&mut tasks, &agents, &frameworks);
+        Ok(Snapshot {
+            agents,
+            frameworks,
+            tasks,
+        })
     }
 
     /// How to talk to an agent.
     pub fn agent(&self, agent: &Agent) -> Server {
-        Server::new(&agent.pid, self.agents_credential.clone())
+        Server::new(&agent.pid, self.settings.agent.clone())
     }
 
     /// How to talk to the agent of this id.
     pub async fn agent_of(&self, id: &str) -> Result<Server, Failure> {
-        let agents = self.agents().await?;
-        let agent = agents.iter().find(|agent| agent.id == id);
-        Ok(self.agent(agent.ok_or_else(|| Failure::new(format!("Unable to find agent '{id}'")))?))
+        let agents = self.admitted_agents(Some(id)).await?;
+        let agent = agents
+            .iter()
+            .find(|agent| agent.id == id && !agent.pid.is_empty());
+        let absent = || {
+            Kind::Unreachable.because(format!("Unable to find agent '{id}': it is not registered"))
+        };
+        Ok(self.agent(agent.ok_or_else(absent)?))
     }
 }
 
-/// Writes to whoever reads the output, now.
-pub fn print(bytes: &[u8]) -> Result<(), Failure> {
-    let mut output = std::io::stdout().lock();
-    output.write_all(bytes)?;
-    Ok(output.flush()?)
+pub struct Snapshot {
+    pub agents: Vec<Agent>,
+    pub frameworks: Vec<Framework>,
+    pub tasks: Vec<Task>,
+}
+
+pub fn add_names(tasks: &mut [Task], agents: &[Agent], frameworks: &[Framework]) {
+    let hostnames: HashMap<_, _> = agents
+        .iter()
+        .map(|agent| (agent.id(), agent.name()))
+        .collect();
+    let names: HashMap<_, _> = frameworks
+        .iter()
+        .map(|framework| (framework.id(), framework.name()))
+        .collect();
+    for task in tasks {
+        task.hostname = hostnames
+            .get(&*task.slave_id)
+            .copied()
+            .unwrap_or_default()
+            .to_owned();
+        task.framework_name = names
+            .get(&*task.framework_id)
+            .copied()
+            .unwrap_or_default()
+            .to_owned();
+    }
 }

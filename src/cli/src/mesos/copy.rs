@@ -3,19 +3,16 @@
 use tokio::task::JoinSet;
 
 use super::Failure;
-use super::cluster::{Cluster, print};
+use super::cluster::Cluster;
 use super::options::Options;
+use super::output::print;
 
 /// How many copies run at a time.
 const AT_A_TIME: usize = 32;
 
 /// Runs it; an error if it failed for an agent.
-pub async fn run(options: Options) -> Result<(), Failure> {
-    let [files @ .., directory] = options.arguments.as_slice() else { return Err(Failure::new("Missing arguments")) };
-    if files.is_empty() {
-        return Err(Failure::new("Missing arguments"));
-    }
-    let mut hosts: Vec<String> = Cluster::find(&options).await?.agents().await?.into_iter().map(|agent| agent.hostname).collect();
+pub async fn run(options: &Options, files: &[String], directory: &str) -> Result<(), Failure> {
+    let mut hosts: Vec<String> = Cluster::find(options).await?.agents().await?.into_iter().map(|agent| agent.hostname).collect();
     hosts.sort();
     hosts.dedup();
     let mut copies = JoinSet::new();

@@ -1,40 +1,18 @@
-//! `agent list`, `task list`, `ps`.
+//! `ps`: tasks with what their containers use.
 
 use std::time::Duration;
 
 use serde::Deserialize;
 
 use super::Failure;
-use super::cluster::{Agent, Cluster, Task, print};
+use super::cluster::Cluster;
+use super::model::{Agent, Task};
 use super::options::Options;
-use super::table::table;
+use super::output::note;
+use super::table::Table;
 
 /// How long one agent may take to say what its containers use.
 const PATIENCE: Duration = Duration::from_secs(5);
-
-/// `mesos agent list`.
-pub async fn agents(options: Options) -> Result<(), Failure> {
-    let agents = Cluster::find(&options).await?.agents().await?;
-    if agents.is_empty() {
-        return print(b"The cluster does not have any agents.\n");
-    }
-    let active = |agent: &Agent| if agent.active { "True" } else { "False" }.to_owned();
-    let rows: Vec<_> = agents.iter().map(|agent| vec![agent.id.clone(), agent.hostname.clone(), active(agent)]).collect();
-    print(table(&["Agent ID", "Hostname", "Active"], &rows).as_bytes())
-}
-
-/// `mesos task list`.
-pub async fn tasks(options: Options) -> Result<(), Failure> {
-    let tasks = Cluster::find(&options).await?.tasks(None).await?;
-    if tasks.is_empty() {
-        return print(b"There are no tasks running in the cluster.\n");
-    }
-    let state = |task: &Task| task.statuses.last().map_or_else(|| "UNKNOWN".to_owned(), |status| status.state.clone());
-    let shown = tasks.iter().map(|task| (task, state(task))).filter(|(_, state)| options.has("all") || state == "TASK_RUNNING");
-    let rows: Vec<_> =
-        shown.map(|(task, state)| vec![task.id.clone(), state, task.framework_id.clone(), task.executor_id.clone()]).collect();
-    print(table(&["ID", "State", "Framework ID", "Executor ID"], &rows).as_bytes())
-}
 
 #[derive(Deserialize)]
 struct State {
@@ -67,27 +45,26 @@ struct Statistics {
 }
 
 /// `mesos ps`.
-pub async fn processes(options: Options) -> Result<(), Failure> {
-    let seconds = options.get("timeout").map(|text| text.parse().ok().and_then(|secs| Duration::try_from_secs_f64(secs).ok()));
-    let invalid = || Failure::new("Expecting --timeout to be a floating point number");
-    let patience = seconds.map_or(Ok(PATIENCE), |seconds| seconds.ok_or_else(invalid))?;
-    let cluster = Cluster::find(&options).await?;
+pub async fn processes(options: &Options) -> Result<(), Failure> {
+    let patience = options.timeout.unwrap_or(PATIENCE);
+    let cluster = Cluster::find(options).await?;
     let state: State = cluster.master.get("/state").await?;
     let busy = |agent: &&Agent| state.frameworks.iter().flat_map(|framework| &framework.tasks).any(|task| task.slave_id == agent.id);
     let asked: Vec<_> = state.slaves.iter().filter(busy).map(|agent| {
         let server = cluster.agent(agent);
-        tokio::spawn(async move { tokio::time::timeout(patience, server.statistics::<Vec<Usage>>()).await })
+        let path = format!("/{}/monitor/statistics", server.process);
+        tokio::spawn(async move { tokio::time::timeout(patience, server.get::<Vec<Usage>>(&path)).await })
     }).collect();
-    let mut rows = Vec::new();
+    let mut table = Table::new(&["USER", "FRAMEWORK", "TASK", "SLAVE", "MEM", "TIME", "CPU (allocated)"], &["ID"]);
     for (agent, asked) in state.slaves.iter().filter(busy).zip(asked) {
         let used = match asked.await {
             Ok(Ok(Ok(used))) => used,
             Ok(Ok(Err(failure))) => {
-                logging::errln!("{}: {failure}", agent.hostname);
+                note(&format!("{}: {failure}", agent.hostname));
                 Vec::new()
             }
             Ok(Err(_)) | Err(_) => {
-                logging::errln!("{}: no answer within {patience:?}", agent.hostname);
+                note(&format!("{}: no answer within {patience:?}", agent.hostname));
                 Vec::new()
             }
         };
@@ -95,13 +72,12 @@ pub async fn processes(options: Options) -> Result<(), Failure> {
             for task in framework.tasks.iter().filter(|task| task.slave_id == agent.id) {
                 let of = |usage: &&Usage| usage.framework_id == task.framework_id && usage.executor_id == task.executor();
                 let used = used.iter().find(of).map(|usage| &usage.statistics);
-                let mut row = vec![framework.user.clone(), framework.name.clone(), task.name.clone(), agent.hostname.clone()];
-                row.extend([used.and_then(memory), used.and_then(time), used.and_then(cpus)].map(Option::unwrap_or_default));
-                rows.push(row);
+                let [memory, time, cpus] = [used.and_then(memory), used.and_then(time), used.and_then(cpus)].map(Option::unwrap_or_default);
+                table.row(&[&framework.user, &framework.name, &task.name, &agent.hostname, &memory, &time, &cpus, &task.id]);
             }
         }
     }
-    print(table(&["USER", "FRAMEWORK", "TASK", "SLAVE", "MEM", "TIME", "CPU (allocated)"], &rows).as_bytes())
+    table.print(options.output)
 }
 
 fn memory(used: &Statistics) -> Option<String> {

@@ -1,63 +1,151 @@
-//! `cat` and `tail`: files of a task's sandbox, wherever the task ran.
+//! Files of a task's sandbox, wherever the task ran: `task logs`, `task files`, `cat` and `tail`.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use libprocess::http::{Method, StatusCode, percent_encode};
-use proto::mesos::v1::agent::{Call, call};
-
-use super::Failure;
-use super::cluster::{Cluster, Server, Task, print, read};
+use super::cluster::Cluster;
+use super::files::{Extent, Remote, Route};
+use super::model::Task;
+use super::names::Named as _;
 use super::options::Options;
+use super::table::Table;
+use super::{Failure, Kind, time};
 
-/// How often `tail` asks for more.
-const INTERVAL: Duration = Duration::from_millis(500);
+/// How often the master is asked whether a followed task still runs.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+#[derive(clap::Args)]
+pub struct File {
+    /// Id of the framework
+    #[arg(long)]
+    framework: String,
+    /// Id of the task
+    #[arg(long)]
+    task: String,
+    /// Path within the sandbox
+    #[arg(long)]
+    file: String,
+}
 
 /// `mesos cat`.
-pub async fn cat(options: Options) -> Result<(), Failure> {
-    let (agent, path) = find(&options).await?;
-    let address = agent.address.clone();
-    let connection = agent.connect().await?;
-    let whole = format!("/files/download?path={}", percent_encode(&path));
-    let answer = connection.request(Method::GET, &whole, agent.headers()?, "").await;
-    let mut answer = answer.map_err(|error| Failure::new(error.to_string()))?;
-    if answer.status != StatusCode::OK {
-        read(&address, "/files/download", &mut answer).await?;
-    }
-    while let Some(piece) = answer.body.read().await {
-        print(&piece.map_err(|error| Failure::new(error.to_string()))?)?;
-    }
-    Ok(())
+pub async fn cat(options: &Options, file: &File) -> Result<(), Failure> {
+    find(options, file).await?.download().await.map(drop)
 }
 
 /// `mesos tail`: until it is interrupted.
-pub async fn tail(options: Options) -> Result<(), Failure> {
-    let (agent, path) = find(&options).await?;
-    let mut offset = 0;
-    loop {
-        let read_file = Some(call::ReadFile { path: path.clone(), offset, length: Some(1 << 16) });
-        let answer = agent.call(Call { r#type: Some(call::Type::ReadFile as i32), read_file, ..Call::default() }).await?;
-        let data = answer.read_file.map(|read| read.data).unwrap_or_default();
-        if data.is_empty() {
-            tokio::time::sleep(INTERVAL).await;
+pub async fn tail(options: &Options, file: &File) -> Result<(), Failure> {
+    let all = Extent {
+        follow: true,
+        tail: None,
+    };
+    find(options, file).await?.print(all, async || false).await
+}
+
+async fn find(options: &Options, file: &File) -> Result<Remote, Failure> {
+    let cluster = Cluster::find(options).await?;
+    let tasks = cluster.tasks(Some(&file.task)).await?;
+    let task = tasks
+        .iter()
+        .rev()
+        .find(|one| one.framework_id == file.framework)
+        .ok_or_else(|| Failure::new("No task found!"))?;
+    open(&cluster, task, &file.file, Route::default()).await
+}
+
+/// `mesos task logs`.
+pub async fn logs(
+    cluster: &Cluster,
+    task: &Task,
+    file: &str,
+    extent: Extent,
+    route: Route,
+) -> Result<(), Failure> {
+    let mut checked = Instant::now();
+    let runs = |one: &Task| one.framework_id == task.framework_id && one.is_current();
+    let ended = async || {
+        if checked.elapsed() < CHECK_INTERVAL {
+            return !task.is_current();
         }
-        offset += data.len() as u64;
-        print(&data)?;
+        let tasks = cluster.tasks(Some(&task.id)).await.unwrap_or_default();
+        checked = Instant::now();
+        // A new leader does not know the task until its agent is back.
+        tasks
+            .iter()
+            .any(|one| one.framework_id == task.framework_id)
+            && !tasks.iter().any(runs)
+    };
+    let printed = open(cluster, task, file, route)
+        .await?
+        .print(extent, ended)
+        .await;
+    printed.map_err(|failure| explained(failure, task))
+}
+
+/// `mesos task files`.
+pub async fn files(
+    cluster: &Cluster,
+    task: &Task,
+    path: &str,
+    route: Route,
+) -> Result<(), Failure> {
+    let remote = open(cluster, task, path, route).await?;
+    let mut entries = remote
+        .entries()
+        .await
+        .map_err(|failure| explained(failure, task))?;
+    if entries.is_empty() {
+        match remote.download().await {
+            // It is an empty one.
+            Err(failure) if failure.to_string().contains("Cannot download a directory") => {}
+            printed => return printed.map(drop),
+        }
+    }
+    let mut table = Table::new(&["Mode", "Owner", "Size", "Modified", "Name"], &["Group"]);
+    for entry in &mut entries {
+        entry.path = entry.path.rsplit('/').next().unwrap_or_default().to_owned();
+        table.row(&[
+            &entry.mode,
+            &entry.uid,
+            &entry.size,
+            &time::shown(entry.mtime),
+            &entry.path,
+            &entry.gid,
+        ]);
+    }
+    cluster.format.list(&entries, &table)
+}
+
+fn explained(failure: Failure, task: &Task) -> Failure {
+    match failure.kind {
+        Kind::NotFound if !task.is_current() => {
+            failure.and("The task has ended: its sandbox may have been removed")
+        }
+        Kind::NotFound if task.state == "TASK_STAGING" => {
+            failure.and("The task has not started yet")
+        }
+        _ => failure,
     }
 }
 
-/// The agent that has the file, and the file's virtual path there.
-async fn find(options: &Options) -> Result<(Server, String), Failure> {
-    let (framework, task, file) = (options.required("framework")?, options.required("task")?, options.required("file")?);
-    let cluster = Cluster::find(options).await?;
-    let tasks = cluster.tasks(Some(task)).await?;
-    let task = tasks.iter().rev().find(|one| one.framework_id == framework).ok_or_else(|| Failure::new("No task found!"))?;
-    Ok((cluster.agent_of(&task.slave_id).await?, path(task, file)))
-}
-
 /// A task of a group has a sandbox of its own within its executor's.
-fn path(task: &Task, file: &str) -> String {
-    let executor = format!("/frameworks/{}/executors/{}/runs/latest", task.framework_id, task.executor());
-    let own = task.container_id().is_some_and(|container| container.parent.is_some());
+pub async fn open(
+    cluster: &Cluster,
+    task: &Task,
+    file: &str,
+    route: Route,
+) -> Result<Remote, Failure> {
+    let executor = format!(
+        "/frameworks/{}/executors/{}/runs/latest",
+        task.framework_id,
+        task.executor()
+    );
+    let own = task
+        .container_id()
+        .is_some_and(|container| container.parent.is_some());
     let file = file.trim_start_matches('/');
-    if own { format!("{executor}/tasks/{}/{file}", task.id) } else { format!("{executor}/{file}") }
+    let path = if own {
+        format!("{executor}/tasks/{}/{file}", task.id)
+    } else {
+        format!("{executor}/{file}")
+    };
+    Remote::on_agent(cluster, &task.slave_id, path, route).await
 }

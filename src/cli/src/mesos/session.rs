@@ -8,19 +8,20 @@ use std::time::Duration;
 use http_api::recordio::{Decoder, encode};
 use http_api::{ContentType, serialize};
 use libprocess::http::client::Answer;
-use libprocess::http::{HeaderMap, HeaderValue, StatusCode};
+use libprocess::http::{HeaderMap, HeaderValue};
 use prost::Message as _;
 use proto::mesos::v1::agent::call::{self, AttachContainerInput, attach_container_input};
 use proto::mesos::v1::agent::process_io::{self, control, data};
-use proto::mesos::v1::agent::{Call, ProcessIo};
+use proto::mesos::v1::agent::{Call, ProcessIo, Response};
 use proto::mesos::v1::{CommandInfo, ContainerId, ContainerInfo, DurationInfo, TtyInfo, container_info, tty_info};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use super::Failure;
-use super::cluster::{self, Cluster, Server, read};
-use super::options::Options;
+use super::client::{Server, to_json};
+use super::cluster::Cluster;
+use super::output::print;
 use super::terminal::{self, Keys, Raw};
+use super::{Failure, Kind, model};
 
 /// How often the agent hears from us when nothing is typed.
 const HEARTBEAT: Duration = Duration::from_secs(30);
@@ -30,9 +31,8 @@ const LARGEST_RECORD: usize = 64 << 20;
 const NOT_ATTACHABLE: &str = "I/O switchboard server was disabled for this container";
 
 /// `mesos task attach`; gives the exit status.
-pub async fn attach(options: Options) -> Result<u8, Failure> {
-    let [task] = options.arguments.as_slice() else { return Err(Failure::new("Expecting one task id")) };
-    let (agent, container_id) = find(&options, task).await?;
+pub async fn attach(cluster: &Cluster, task: &str, framework: Option<&str>, interactive: bool) -> Result<u8, Failure> {
+    let (agent, container_id) = find(cluster, task, framework).await?;
     if !terminal::present() {
         return Err(Failure::new("Must be running in a tty to attach to a task"));
     }
@@ -41,7 +41,6 @@ pub async fn attach(options: Options) -> Result<u8, Failure> {
         attach_container_output: Some(call::AttachContainerOutput { container_id: container_id.clone() }),
         ..Call::default()
     };
-    let interactive = !options.has("no-stdin");
     let session = Session { agent, container_id, interactive, tty: true };
     let left = session.run(call).await?;
     // A command executor ends with its container, and so nobody can say how.
@@ -49,14 +48,14 @@ pub async fn attach(options: Options) -> Result<u8, Failure> {
 }
 
 /// `mesos task exec`; gives the exit status of the command.
-pub async fn exec(options: Options) -> Result<u8, Failure> {
-    let [task, command @ ..] = options.arguments.as_slice() else { return Err(Failure::new("Expecting a task id and a command")) };
+pub async fn exec(cluster: &Cluster, words: &[String], framework: Option<&str>, interactive: bool, tty: bool) -> Result<u8, Failure> {
+    let [task, command @ ..] = words else { return Err(Failure::new("Expecting a task id and a command")) };
+    let command = command.strip_prefix(&["--".to_owned()]).unwrap_or(command);
     let Some(program) = command.first() else { return Err(Failure::new("Expecting a command")) };
-    let tty = options.has("tty");
     if tty && !terminal::present() {
         return Err(Failure::new("Must be running in a tty to pass the '--tty' flag"));
     }
-    let (agent, parent) = find(&options, task).await?;
+    let (agent, parent) = find(cluster, task, framework).await?;
     let container_id = ContainerId { value: uuid::Uuid::new_v4().to_string(), parent: Some(Box::new(parent)) };
     let container = tty.then(|| ContainerInfo {
         r#type: container_info::Type::Mesos as i32,
@@ -75,20 +74,17 @@ pub async fn exec(options: Options) -> Result<u8, Failure> {
         launch_nested_container_session: Some(launch),
         ..Call::default()
     };
-    let session = Session { agent, container_id, interactive: options.has("interactive"), tty };
+    let session = Session { agent, container_id, interactive, tty };
     if session.run(call).await? { Ok(0) } else { session.status().await }
 }
 
 /// The agent and the container of a running task.
-async fn find(options: &Options, task: &str) -> Result<(Server, ContainerId), Failure> {
-    let cluster = Cluster::find(options).await?;
-    let framework = options.get("framework");
-    let mut running = cluster.tasks(Some(task)).await?;
-    running.retain(|one| one.state == "TASK_RUNNING" && framework.is_none_or(|framework| one.framework_id == framework));
-    let task = match running.as_slice() {
-        [task] => task,
-        [] => return Err(Failure::new(format!("Unable to find running task '{task}' from leading master '{}'", cluster.master.address))),
-        _ => return Err(Failure::new(format!("More than one task matching id '{task}': name its --framework"))),
+async fn find(cluster: &Cluster, task: &str, framework: Option<&str>) -> Result<(Server, ContainerId), Failure> {
+    let absent = || Failure::new(format!("Unable to find running task '{task}' from leading master '{}'", cluster.master.address()));
+    let task = match cluster.task(task, framework).await {
+        Ok(task) if task.state != "TASK_RUNNING" => return Err(absent().and(&format!("Its state is {}", task.state))),
+        Err(failure) if failure.kind == Kind::NotFound => return Err(absent().and(&failure.to_string())),
+        found => found?,
     };
     if task.container.as_ref().and_then(|container| container.r#type.as_deref()).is_some_and(|kind| kind != "MESOS") {
         return Err(Failure::new("This command is only supported for tasks launched by the Universal Container Runtime (UCR)"));
@@ -98,8 +94,8 @@ async fn find(options: &Options, task: &str) -> Result<(Server, ContainerId), Fa
     Ok((cluster.agent_of(&task.slave_id).await?, container.into()))
 }
 
-impl From<&cluster::ContainerId> for ContainerId {
-    fn from(id: &cluster::ContainerId) -> Self {
+impl From<&model::ContainerId> for ContainerId {
+    fn from(id: &model::ContainerId) -> Self {
         Self { value: id.value.clone(), parent: id.parent.as_deref().map(|parent| Box::new(parent.into())) }
     }
 }
@@ -117,16 +113,12 @@ impl Session {
         let mut headers = self.agent.headers()?;
         headers.insert("Accept", HeaderValue::from_static(ContentType::RecordIo.as_str()));
         headers.insert("Message-Accept", HeaderValue::from_static(ContentType::Protobuf.as_str()));
-        let connection = self.agent.connect().await?;
-        let body = serialize(ContentType::Protobuf, &call);
-        let answer = connection.post(&self.agent.api(), ContentType::Protobuf.as_str(), headers, body).await;
-        let mut answer = answer.map_err(|error| Failure::new(error.to_string()))?;
-        if answer.status != StatusCode::OK {
-            let failure = read(&self.agent.address, &self.agent.api(), &mut answer).await.err();
-            let failure = failure.unwrap_or_else(|| Failure::new(format!("{}: {}", self.agent.address, answer.status)));
+        headers.insert("Content-Type", HeaderValue::from_static(ContentType::Protobuf.as_str()));
+        let answer = self.agent.send(&self.agent.api(), headers, serialize(ContentType::Protobuf, &call)).await?;
+        let mut answer = self.agent.accepted(call.r#type().as_str_name(), answer).await.map_err(|failure| {
             let without = failure.to_string().contains(NOT_ATTACHABLE);
-            return Err(if without { Failure::new("Unable to attach to a task launched without a TTY") } else { failure });
-        }
+            if without { Failure::new("Unable to attach to a task launched without a TTY") } else { failure }
+        })?;
         let _raw = if self.interactive && self.tty { Some(Raw::enter()?) } else { None };
         let input = async {
             if self.interactive { self.input().await } else { std::future::pending().await }
@@ -203,8 +195,10 @@ impl Session {
     /// How the container ended, as a shell tells it.
     async fn status(&self) -> Result<u8, Failure> {
         let wait = call::WaitContainer { container_id: self.container_id.clone() };
-        let call = Call { r#type: Some(call::Type::WaitContainer as i32), wait_container: Some(wait), ..Call::default() };
-        let status = self.agent.call(call).await?.wait_container.and_then(|waited| waited.exit_status);
+        // A command may run on long after it has closed its output.
+        let mut agent = self.agent.clone();
+        agent.access.timeout = Some(super::time::LONGEST);
+        let status = agent.call::<Response>("WAIT_CONTAINER", Some(to_json(&wait))).await?.wait_container.and_then(|waited| waited.exit_status);
         let status = status.ok_or_else(|| Failure::new("The agent does not know how the command ended"))?;
         // What waitpid() gives: a signal in the low seven bits, or else the status above them.
         let (signal, status) = (status & 0x7f, status >> 8 & 0xff);
@@ -223,7 +217,7 @@ async fn output(answer: &mut Answer) -> Result<(), Failure> {
             if written.r#type == Some(data::Type::Stderr as i32) {
                 std::io::stderr().write_all(written.data())?;
             } else {
-                cluster::print(written.data())?;
+                print(written.data())?;
             }
         }
     }

@@ -1,18 +1,18 @@
 //! Which cluster is meant, and as whom: options, the settings file, defaults (upstream: src/python/cli_new/lib/cli/config.py).
 
-use std::io::Write as _;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use scheduler::detector::MasterDetector;
 use serde::Deserialize;
 
-use super::Failure;
-use super::cluster::Server;
+use super::client::{Access, CONNECT_TIMEOUT, Server};
 use super::options::Options;
+use super::table::Table;
+use super::{Failure, Kind, terminal, time};
 
-/// How long finding the leader may take.
-const PATIENCE: Duration = Duration::from_secs(5);
+const DEFAULT_MASTER: &str = "127.0.0.1:5050";
 
 /// `config.toml`. What is not named here, as the `plugins` of Apache Mesos's tool (which are written in Python), is ignored.
 #[derive(Debug, Default, Deserialize)]
@@ -21,6 +21,10 @@ struct File {
     master: Daemon,
     #[serde(default)]
     agent: Daemon,
+    /// Each with a `master` and an `agent` of its own.
+    #[serde(default)]
+    clusters: BTreeMap<String, File>,
+    default_cluster: Option<String>,
 }
 
 /// Where a daemon is, and who we are to it.
@@ -30,6 +34,10 @@ struct Daemon {
     zookeeper: Option<ZooKeeper>,
     principal: Option<String>,
     secret: Option<String>,
+    /// In seconds.
+    timeout: Option<f64>,
+    #[serde(default)]
+    ssl: bool,
 }
 
 #[derive(Debug, Deserialize)]
@@ -39,8 +47,15 @@ struct ZooKeeper {
 }
 
 impl Daemon {
-    fn credential(self) -> Option<(String, String)> {
-        Some((self.principal?, self.secret.unwrap_or_default()))
+    /// `given` is the credential of the command line.
+    fn access(&self, options: &Options, given: Option<(String, String)>) -> Result<Access, Failure> {
+        if self.ssl {
+            require_tls()?;
+        }
+        let timeout = self.timeout.map(|seconds| time::duration(&seconds.to_string())).transpose();
+        let timeout = timeout.map_err(|error| Failure::new(format!("'timeout' of the settings file: {error}")))?;
+        let credential = given.or_else(|| Some((self.principal.clone()?, self.secret.clone().unwrap_or_default())));
+        Ok(Access { credential, timeout: options.timeout.or(timeout) })
     }
 
     /// As `--master` names it.
@@ -80,35 +95,136 @@ fn read() -> Result<File, Failure> {
     super::settings_file::parse(&show()?, warn).map_err(|error| Failure::new(format!("{}: {error}", path.display())))
 }
 
-/// The leading master, and what to say to agents to be let in.
-pub async fn cluster(options: &Options) -> Result<(Server, Option<(String, String)>), Failure> {
+fn default_cluster(file: &File) -> Option<String> {
+    std::env::var("MESOS_CLI_CLUSTER").ok().filter(|name| !name.is_empty()).or_else(|| file.default_cluster.clone())
+}
+
+/// The part of the file that is meant. `--master` does not get the credentials of a named cluster by default.
+fn chosen(options: &Options) -> Result<File, Failure> {
+    let mut file = read()?;
+    let name = options.cluster.clone().or_else(|| default_cluster(&file).filter(|_| options.master.is_none()));
+    let Some(name) = name else { return Ok(file) };
+    let hint = stout::names::hint(&name, file.clusters.keys().map(String::as_str));
+    let unknown = || Kind::NotFound.because(format!("{} has no cluster '{name}'{hint}", path().0.display()));
+    let cluster = file.clusters.remove(&name).ok_or_else(unknown)?;
+    cluster.master.place()?.ok_or_else(|| Failure::new(format!("Cluster '{name}' has neither 'master.address' nor 'master.zookeeper'")))?;
+    Ok(cluster)
+}
+
+/// `mesos config clusters`.
+pub fn clusters(options: &Options) -> Result<(), Failure> {
     let file = read()?;
-    let place = match options.get("master") {
-        Some(master) => master.to_owned(),
-        None => file.master.place()?.unwrap_or_else(|| "127.0.0.1:5050".to_owned()),
+    let mut table = Table::new(&["Name", "Master", "Principal", "Default"], &[]);
+    for (name, File { master, .. }) in &file.clusters {
+        let place = stout::secrets::shown("master", &master.place()?.unwrap_or_default());
+        let default = if default_cluster(&file).as_ref() == Some(name) { "yes" } else { "" };
+        table.row(&[name, &place, &master.principal.as_deref().unwrap_or_default(), &default]);
+    }
+    table.print(options.output)
+}
+
+/// The credential that is not, or not wholly, in the settings file. It is for master and agents alike.
+fn given_credential(options: &Options, master: &Daemon) -> Result<Option<(String, String)>, Failure> {
+    let Some(principal) = options.principal.as_ref().or(master.principal.as_ref()) else {
+        return if options.secret_file.is_some() { Err(Failure::new("--secret-file needs --principal")) } else { Ok(None) };
     };
-    let address = leader(&place, PATIENCE).await?;
-    Ok((Server::new(&address, file.master.credential()), file.agent.credential()))
+    let saved = master.secret.clone().filter(|_| master.principal.as_ref() == Some(principal));
+    let secret = match (&options.secret_file, saved.or_else(|| std::env::var("MESOS_CLI_SECRET").ok())) {
+        (Some(path), _) => {
+            let bytes = std::fs::read(path).map_err(|error| Failure::of_file(path, &error))?;
+            stout::text::decode(&bytes).trim_end_matches(['\r', '\n']).to_owned()
+        }
+        (None, _) if options.principal.is_none() && master.secret.is_some() => return Ok(None),
+        (None, Some(secret)) => secret,
+        (None, None) if terminal::present() => terminal::ask_secret(principal)?,
+        (None, None) if options.principal.is_none() => return Ok(None),
+        (None, None) => return Err(Kind::Denied.because(format!("No secret for '{principal}': use --secret-file or MESOS_CLI_SECRET"))),
+    };
+    Ok(Some((principal.clone(), secret)))
+}
+
+/// Where the masters are, and how to get in.
+#[derive(Clone)]
+pub struct Settings {
+    /// None if nobody named a cluster.
+    place: Option<String>,
+    master: Access,
+    pub agent: Access,
+}
+
+impl Settings {
+    pub fn new(options: &Options) -> Result<Self, Failure> {
+        let file = chosen(options)?;
+        let given = given_credential(options, &file.master)?;
+        let for_agents = given.clone().filter(|_| options.principal.is_some() || file.agent.principal.is_none());
+        let place = if options.master.is_some() { options.master.clone() } else { file.master.place()? };
+        Ok(Self { place, master: file.master.access(options, given)?, agent: file.agent.access(options, for_agents)? })
+    }
+
+    /// The leader, or a master that will redirect to it.
+    pub async fn master(&self) -> Result<Server, Failure> {
+        let server = |address: &str| Server::new(address, self.master.clone());
+        let Some(place) = &self.place else {
+            let local = server(DEFAULT_MASTER);
+            local.connect().await.map_err(|failure| failure.and(&format!("Name a cluster with --master or in {}", path().0.display())))?;
+            return Ok(local);
+        };
+        if place.starts_with("zk://") || place.starts_with("file://") {
+            return Ok(server(&leader(place, self.master.timeout.unwrap_or(CONNECT_TIMEOUT)).await?));
+        }
+        let masters = place.split(',').map(|one| address(one).map(|address| server(&address))).collect::<Result<Vec<_>, _>>()?;
+        if let [only] = &masters[..] {
+            return Ok(only.clone());
+        }
+        let asked = masters.into_iter().map(|master| async { super::cluster::follow_leader(&master).await.map(|()| master) });
+        let (mut asked, mut failures) = (tokio::task::JoinSet::from_iter(asked), Vec::new());
+        while let Some(Ok(response)) = asked.join_next().await {
+            match response {
+                Err(failure) if failure.kind != Kind::Denied => failures.push(failure.to_string()),
+                answered => return answered,
+            }
+        }
+        failures.sort();
+        Err(Kind::Unreachable.because(format!("No master leads.\n{}", failures.join("\n"))))
+    }
+}
+
+fn require_tls() -> Result<(), Failure> {
+    if libprocess::Config::from_env().is_ok_and(|config| config.tls.enabled) {
+        return Ok(());
+    }
+    Err(Failure::new("For https set LIBPROCESS_SSL_ENABLED=true and the other LIBPROCESS_SSL_... variables"))
+}
+
+/// `host:port` of a URL, a PID or a host.
+fn address(text: &str) -> Result<String, Failure> {
+    let (scheme, rest) = text.trim().split_once("://").unwrap_or(("http", text.trim()));
+    if scheme == "https" {
+        require_tls()?;
+    }
+    let rest = rest.trim_start_matches("master@").trim_end_matches(['/', '#']);
+    if rest.contains('@') {
+        return Err(Failure::new("The master's address takes no credentials: use --principal"));
+    }
+    let (host, port) = rest.rsplit_once(':').unwrap_or((rest, "5050"));
+    if !["http", "https"].contains(&scheme) || host.is_empty() || host.contains('/') || port.parse::<u16>().is_err() {
+        return Err(Failure::new(format!("'{text}' is not a master: expected HOST:PORT, zk://HOST:PORT/PATH or file://PATH")));
+    }
+    Ok(format!("{host}:{port}"))
 }
 
 /// `host:port` of who leads at `HOST:PORT`, `zk://...` or `file://...`. Whether the first of these leads is not asked here.
 async fn leader(place: &str, patience: Duration) -> Result<String, Failure> {
-    let place = match place.split_once("://") {
-        Some(("http", rest)) => rest.trim_end_matches('/'),
-        Some(("https", rest)) if std::env::var("LIBPROCESS_SSL_ENABLED").is_ok_and(|on| ["1", "true"].contains(&on.as_str())) => {
-            rest.trim_end_matches('/')
-        }
-        Some(("https", _)) => return Err(Failure::new("For https set LIBPROCESS_SSL_ENABLED=true and the other LIBPROCESS_SSL_... variables")),
-        _ => place,
-    };
     let shown = stout::secrets::shown("master", place);
-    let failed = |error: &dyn std::fmt::Display| Failure::new(format!("Failed to detect master from '{shown}': {error}"));
+    let failed = |error: &dyn std::fmt::Display| Kind::Unreachable.because(format!("Failed to detect master from '{shown}': {error}"));
     let find = async {
         let mut detector = MasterDetector::create(place, patience).await.map_err(|error| failed(&error))?;
         let leader = detector.detect(None).await.map_err(|error| failed(&error))?;
         leader.ok_or_else(|| failed(&"nobody leads"))
     };
-    let late = |_| Failure::new(format!("Failed to detect master from '{shown}' within {patience:?}"));
+    let late = |_| {
+        Kind::Unreachable.because(format!("Failed to detect master from '{shown}' within {patience:?}: ZooKeeper does not answer, or no master is elected"))
+    };
     let leader = tokio::time::timeout(patience, find).await.map_err(late)??;
     let ip = leader.address.as_ref().and_then(|address| address.ip.clone());
     let ip = ip.unwrap_or_else(|| std::net::Ipv4Addr::from(leader.ip.to_ne_bytes()).to_string());
@@ -116,17 +232,9 @@ async fn leader(place: &str, patience: Duration) -> Result<String, Failure> {
 }
 
 /// `mesos resolve`.
-pub async fn resolve(options: Options) -> Result<(), Failure> {
-    let [master] = options.arguments.as_slice() else {
-        return Err(Failure::new("There must be only one argument: <master>"));
-    };
-    let patience = match options.get("timeout") {
-        Some(text) => stout::Duration::parse(text).map_err(|error| Failure::new(error.to_string()))?.to_std(),
-        None => PATIENCE,
-    };
-    let leader = leader(master, patience).await?;
-    writeln!(std::io::stdout(), "{leader}")?;
-    Ok(())
+pub async fn resolve(options: &Options, place: &str) -> Result<String, Failure> {
+    let place = if place.starts_with("http") { address(place)? } else { place.to_owned() };
+    leader(&place, options.timeout.unwrap_or(CONNECT_TIMEOUT)).await
 }
 
 #[cfg(test)]
@@ -135,6 +243,16 @@ mod tests {
 
     fn place(text: &str) -> Result<Option<String>, String> {
         toml::from_str::<File>(text).unwrap().master.place().map_err(|failure| failure.to_string())
+    }
+
+    #[test]
+    fn a_master_is_named_by_host_url_or_pid() {
+        for text in ["m", " m:5050", "http://m:5050/#/", "master@m:5050"] {
+            assert_eq!(address(text).unwrap(), "m:5050");
+        }
+        for text in ["", ":1", "m:x", "m:65536", "ftp://m", "m/x", "http://me:hunter2@m"] {
+            assert!(!address(text).unwrap_err().to_string().contains("hunter2"));
+        }
     }
 
     #[test]

@@ -5,7 +5,10 @@ use toml::Table;
 
 /// The keys of each table, with those that only the tool of Apache Mesos uses.
 const KEYS: [(&str, &[&str]); 4] = [
-    ("", &["master", "agent", "plugins"]),
+    (
+        "",
+        &["master", "agent", "plugins", "clusters", "default_cluster"],
+    ),
     (
         "master.",
         &[
@@ -51,6 +54,15 @@ pub fn parse<T: DeserializeOwned>(text: &str, mut warn: impl FnMut(String)) -> R
 }
 
 fn unknown_keys(table: &Table, path: &str, warn: &mut dyn FnMut(String)) {
+    if path == "clusters." {
+        for (name, cluster) in table {
+            if let Some(cluster) = cluster.as_table() {
+                unknown_keys(cluster, "", &mut |text| {
+                    warn(format!("cluster '{name}': {text}"))
+                });
+            }
+        }
+    }
     let Some((_, known)) = KEYS.iter().find(|(table, _)| *table == path) else {
         return;
     };

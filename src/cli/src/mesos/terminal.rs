@@ -1,6 +1,6 @@
 //! This program's terminal: raw while a remote one is shown in it, its size, and the keys that leave the remote one.
 
-use std::io::{IsTerminal as _, stdin};
+use std::io::{IsTerminal as _, Read as _, Write as _, stderr, stdin};
 
 use nix::sys::termios::{SetArg, Termios, cfmakeraw, tcgetattr, tcsetattr};
 
@@ -28,6 +28,25 @@ impl Drop for Raw {
 /// Whether the standard input is a terminal.
 pub fn present() -> bool {
     stdin().is_terminal()
+}
+
+/// Reads a line without echo. The terminal is raw meanwhile, so that Ctrl-c leaves it as it was.
+pub fn ask_secret(principal: &str) -> Result<String, Failure> {
+    let _raw = Raw::enter()?;
+    write!(stderr(), "Secret of '{principal}': ")?;
+    let (mut secret, mut entered) = (Vec::new(), false);
+    for key in stdin().lock().bytes() {
+        let key = key?;
+        entered = matches!(key, b'\r' | b'\n');
+        match key {
+            b'\r' | b'\n' | 0x03 | 0x04 => break,
+            // Backspace takes all bytes of a character.
+            0x08 | 0x7f => while secret.pop().is_some_and(|byte: u8| byte & 0xc0 == 0x80) {},
+            byte => secret.push(byte),
+        }
+    }
+    logging::errln!("\r");
+    if entered { Ok(String::from_utf8_lossy(&secret).into_owned()) } else { Err(Failure::new("No secret was entered")) }
 }
 
 /// Rows and columns.

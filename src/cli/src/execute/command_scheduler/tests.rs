@@ -56,7 +56,7 @@ fn trace(output: Vec<Output>) -> Vec<String> {
 #[test]
 fn a_task_goes_to_the_first_offer_that_is_large_enough() {
     let (mut scheduler, now) = subscribed(Target::Task(Box::new(task())));
-    assert_eq!(trace(scheduler.hear(now, offer(0.5))), ["DECLINE", "SUPPRESS"]);
+    assert_eq!(trace(scheduler.hear(now, offer(0.5))), ["DECLINE"]);
     let output = scheduler.hear(now, offer(4.0));
     let Some(Output::Send(call)) = output.first() else { panic!("{output:?}") };
     let launch = call.accept.as_ref().unwrap().operations[0].launch.clone().unwrap();

@@ -1,0 +1,158 @@
+//! `mesos agent`: its commands, and those of them that only read.
+
+use super::cluster::Cluster;
+use super::drain::{self, Drain, Target, Wait};
+use super::files::{Extent, Remote, Route};
+use super::options::Options;
+use super::output::{self, Format, say};
+use super::plan::{BRIEF, Touched};
+use super::table::Table;
+use super::{Failure, names, time};
+
+#[derive(clap::Subcommand)]
+pub enum Command {
+    /// List the agents
+    #[command(after_help = "Example: mesos agent list --all -o wide")]
+    List {
+        /// Include those that are unreachable or gone
+        #[arg(short, long)]
+        all: bool,
+    },
+    /// Show an agent with its tasks, frameworks and reservations
+    #[command(after_help = "Example: mesos agent show node7")]
+    Show {
+        /// Host name, id, or a unique beginning of either
+        agent: String,
+    },
+    /// Print an agent's own log
+    #[command(after_help = "Example: mesos agent logs node7 -n 100")]
+    Logs {
+        /// Host name, id, or a unique beginning of either
+        agent: String,
+        #[command(flatten)]
+        extent: Extent,
+        #[command(flatten)]
+        route: Route,
+    },
+    /// Stop offering an agent and kill its tasks
+    #[command(after_help = "Example: mesos agent drain node7 --wait=10m")]
+    Drain(Drain),
+    /// Offer a drained agent again
+    #[command(after_help = "Example: mesos agent undrain node7")]
+    Undrain {
+        #[command(flatten)]
+        target: Target,
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Stop offering an agent; its tasks keep running
+    #[command(after_help = "Example: mesos agent deactivate node7")]
+    Deactivate(Target),
+    /// Offer a deactivated or drained agent again
+    #[command(after_help = "Example: mesos agent reactivate node7")]
+    Reactivate(Target),
+    /// Declare that an agent will never come back
+    #[command(after_help = "Example: mesos agent gone node7 --plan")]
+    Gone(Target),
+}
+
+impl Command {
+    pub async fn run(self, options: &Options) -> Result<(), Failure> {
+        let cluster = &mut Cluster::find(options).await?;
+        match self {
+            Self::List { all } => list(cluster, all).await,
+            Self::Show { agent } => show(cluster, &agent).await,
+            Self::Logs {
+                agent,
+                extent,
+                route,
+            } => {
+                let agents = cluster.all_agents().await?;
+                let id = &names::find(&agents, &agent)?.id;
+                Remote::on_agent(cluster, id, "/slave/log".to_owned(), route)
+                    .await?
+                    .print_log(extent)
+                    .await
+            }
+            Self::Drain(drain) => drain.run(cluster).await,
+            Self::Undrain { target, wait } => drain::reactivate(cluster, &target, wait).await,
+            Self::Deactivate(target) => drain::deactivate(cluster, &target).await,
+            Self::Reactivate(target) => drain::reactivate(cluster, &target, Wait::default()).await,
+            Self::Gone(target) => drain::gone(cluster, &target).await,
+        }
+    }
+}
+
+async fn list(cluster: &Cluster, all: bool) -> Result<(), Failure> {
+    if cluster.format.is_piped_table() && !all {
+        return list_as_upstream(cluster).await;
+    }
+    let mut agents = cluster.admitted_agents(None).await?;
+    if all {
+        agents.extend(cluster.removed_agents().await?);
+    }
+    let mut table = Table::new(
+        &["Agent ID", "Hostname", "State", "CPUs", "Mem (MB)"],
+        &["Disk (MB)", "GPUs", "Address", "Version", "Attributes"],
+    );
+    for agent in &agents {
+        let [cpus, mem, disk, gpus] = ["cpus", "mem", "disk", "gpus"].map(|name| {
+            if agent.pid.is_empty() {
+                return String::new();
+            }
+            format!(
+                "{}/{}",
+                agent.used_resources.of(name),
+                agent.resources.of(name)
+            )
+        });
+        table.row(&[
+            &agent.id,
+            &agent.hostname,
+            &agent.state,
+            &cpus,
+            &mem,
+            &disk,
+            &gpus,
+            &agent.address(),
+            &agent.version,
+            &agent.attributes,
+        ]);
+    }
+    cluster.format.list(&agents, &table)
+}
+
+async fn list_as_upstream(cluster: &Cluster) -> Result<(), Failure> {
+    let agents = cluster.agents().await?;
+    if agents.is_empty() {
+        return say("The cluster does not have any agents.");
+    }
+    let mut table = Table::new(&["Agent ID", "Hostname", "Active"], &[]);
+    for agent in &agents {
+        let active = if agent.active { "True" } else { "False" };
+        table.row(&[&agent.id, &agent.hostname, &active]);
+    }
+    table.print(cluster.format)
+}
+
+async fn show(cluster: &Cluster, typed: &str) -> Result<(), Failure> {
+    let snapshot = cluster.snapshot().await?;
+    let agent = names::find(&snapshot.agents, typed)?;
+    let held = Touched::agents(&snapshot, &[agent]);
+    if cluster.format == Format::Json {
+        return held.print_json(agent);
+    }
+    output::fields(&[
+        ("ID", &agent.id),
+        ("Hostname", &agent.hostname),
+        ("State", &agent.state),
+        ("Address", &agent.address()),
+        ("Version", &agent.version),
+        ("Registered", &time::shown(agent.registered_time)),
+        ("Attributes", &agent.attributes),
+        ("Resources", &agent.resources.nonzero()),
+        ("Allocated", &agent.used_resources.nonzero()),
+        ("Offered", &agent.offered_resources.nonzero()),
+    ])?;
+    held.print(BRIEF, cluster.format)
+}

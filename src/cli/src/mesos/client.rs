@@ -1,0 +1,299 @@
+//! HTTP to masters and agents: follows the leader, authenticates, keeps time limits, and says who failed.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use http_api::ContentType;
+use libprocess::http::client::{Answer, ClientError, Connection};
+use libprocess::http::{HeaderMap, HeaderValue, Method, StatusCode};
+use serde::de::DeserializeOwned;
+use tokio::time::{sleep, timeout};
+
+use super::{Failure, Kind};
+
+/// Default limit for finding the leader and for connecting.
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Default limit for silence after a request.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The state of a very large cluster.
+pub const LARGEST_RESPONSE: usize = 4 << 30;
+const MOST_REDIRECTS: usize = 3;
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Who we are to a daemon, and how long we wait for it.
+#[derive(Clone, Default)]
+pub struct Access {
+    pub credential: Option<(String, String)>,
+    pub timeout: Option<Duration>,
+}
+
+/// A master or an agent.
+#[derive(Clone)]
+pub struct Server {
+    /// Moves to the leader with a redirect.
+    address: Arc<Mutex<String>>,
+    /// An agent that shares its address with a master (`mesos-local`) has its endpoints only below this name.
+    pub process: String,
+    pub access: Access,
+}
+
+impl std::fmt::Display for Server {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "The {} at {}", self.kind(), self.address())
+    }
+}
+
+impl Server {
+    /// `pid` is `process@host:port`, or a master's `host:port`.
+    pub fn new(pid: &str, access: Access) -> Self {
+        let (process, address) = pid.split_once('@').unwrap_or(("master", pid));
+        Self {
+            address: Arc::new(Mutex::new(address.to_owned())),
+            process: process.to_owned(),
+            access,
+        }
+    }
+
+    fn kind(&self) -> &str {
+        if self.process == "master" {
+            "master"
+        } else {
+            "agent"
+        }
+    }
+
+    pub fn address(&self) -> String {
+        self.address
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
+    }
+
+    /// Where the v1 API is.
+    pub fn api(&self) -> String {
+        format!("/{}/api/v1", self.process)
+    }
+
+    /// Headers that say who asks.
+    pub fn headers(&self) -> Result<HeaderMap, Failure> {
+        let mut headers = HeaderMap::new();
+        headers.insert("User-Agent", HeaderValue::from_static("mesos-cli"));
+        if let Some((principal, secret)) = &self.access.credential {
+            let basic = format!("Basic {}", STANDARD.encode(format!("{principal}:{secret}")));
+            headers.insert(
+                "Authorization",
+                basic
+                    .parse()
+                    .map_err(|_| Failure::new("The principal or secret cannot be sent"))?,
+            );
+        }
+        Ok(headers)
+    }
+
+    fn silent(&self, limit: Duration) -> Failure {
+        Kind::Unreachable.because(format!("{self} does not answer within {limit:?}"))
+    }
+
+    fn broken(&self, error: &ClientError) -> Failure {
+        let cause = match error {
+            ClientError::Connect(_, error) => stout::strerror(error),
+            ClientError::Request(_) | ClientError::Connection(_) => error.to_string(),
+        };
+        Kind::Unreachable.because(format!("{self} does not answer: {cause}"))
+    }
+
+    pub fn malformed(&self, error: impl std::fmt::Display) -> Failure {
+        Failure::new(format!("{self} does not respond as Mesos does: {error}"))
+    }
+
+    pub fn response_timeout(&self) -> Duration {
+        self.access.timeout.unwrap_or(RESPONSE_TIMEOUT)
+    }
+
+    /// A connection of its own: responses that are streams keep it.
+    pub async fn connect(&self) -> Result<Connection, Failure> {
+        let limit = self.access.timeout.unwrap_or(CONNECT_TIMEOUT);
+        let connected = timeout(limit, Connection::connect(&self.address())).await;
+        connected
+            .map_err(|_| self.silent(limit))?
+            .map_err(|error| self.broken(&error))
+    }
+
+    /// The head of the response to a GET, or to a POST if there is a body. Waits for an election to end.
+    pub async fn send(
+        &self,
+        path: &str,
+        headers: HeaderMap,
+        body: Bytes,
+    ) -> Result<Answer, Failure> {
+        let method = if body.is_empty() {
+            Method::GET
+        } else {
+            Method::POST
+        };
+        let deadline = Instant::now() + self.access.timeout.unwrap_or(CONNECT_TIMEOUT);
+        let (limit, mut redirects) = (self.response_timeout(), 0);
+        loop {
+            let connection = self.connect().await.map_err(|failure| match redirects {
+                0 => failure,
+                _ => failure.and("Another master names it as the leader"),
+            })?;
+            let response = timeout(
+                limit,
+                connection.request(method.clone(), path, headers.clone(), body.clone()),
+            )
+            .await;
+            let response = response
+                .map_err(|_| self.silent(limit))?
+                .map_err(|error| self.broken(&error))?;
+            match response.status {
+                StatusCode::SERVICE_UNAVAILABLE if Instant::now() < deadline => {
+                    sleep(RETRY_INTERVAL).await
+                }
+                StatusCode::TEMPORARY_REDIRECT if self.process == "master" => {
+                    let leader = response
+                        .header("Location")
+                        .and_then(|url| url.split("//").nth(1)?.split('/').next());
+                    let Some(leader) = leader.filter(|_| redirects < MOST_REDIRECTS) else {
+                        return Err(
+                            Kind::Unreachable.because("The masters do not agree on a leader")
+                        );
+                    };
+                    *self.address.lock().unwrap_or_else(PoisonError::into_inner) =
+                        leader.to_owned();
+                    redirects += 1;
+                }
+                _ => return Ok(response),
+            }
+        }
+    }
+
+    /// Passes a successful response, and explains any other. `what` names the request.
+    pub async fn accepted(&self, what: &str, response: Answer) -> Result<Answer, Failure> {
+        let status = response.status;
+        if status.is_success() {
+            return Ok(response);
+        }
+        let body = self.body(response).await.unwrap_or_default();
+        let text: String = String::from_utf8_lossy(&body)
+            .trim()
+            .chars()
+            .take(2000)
+            .collect();
+        let says_more = !text.is_empty() && !text.starts_with(status.as_str());
+        let detail = if says_more {
+            format!(": {text}")
+        } else {
+            String::new()
+        };
+        let principal = self
+            .access
+            .credential
+            .as_ref()
+            .map(|(principal, _)| principal);
+        let (kind, text) = match (status.as_u16(), principal) {
+            (401, Some(who)) => (
+                Kind::Denied,
+                format!("does not accept the credentials of '{who}'"),
+            ),
+            (401, None) => {
+                let remedy = format!("use --principal, or [{}] in the settings file", self.kind());
+                (Kind::Denied, format!("requires credentials: {remedy}"))
+            }
+            (403, Some(who)) => (
+                Kind::Denied,
+                format!("does not allow {what} for '{who}'{detail}"),
+            ),
+            (403, None) => (Kind::Denied, format!("does not allow {what}{detail}")),
+            (404, _) => (Kind::NotFound, format!("has no {what} (404){detail}")),
+            (501, _) => (Kind::Other, format!("does not implement {what}")),
+            (502..=504, _) => (Kind::Unreachable, format!("cannot serve {what}{detail}")),
+            (code, _) => (Kind::Other, format!("refused {what} ({code}){detail}")),
+        };
+        Err(kind.because(format!("{self} {text}")))
+    }
+
+    /// The next piece of a body, unless the server is silent for `limit`.
+    pub async fn piece(
+        &self,
+        response: &mut Answer,
+        limit: Duration,
+    ) -> Result<Option<Bytes>, Failure> {
+        let piece = timeout(limit, response.body.read())
+            .await
+            .map_err(|_| self.silent(limit))?;
+        piece
+            .transpose()
+            .map_err(|_| Kind::Unreachable.because(format!("{self} broke off its response")))
+    }
+
+    pub async fn body(&self, mut response: Answer) -> Result<Vec<u8>, Failure> {
+        let mut body = Vec::new();
+        while let Some(piece) = self.piece(&mut response, self.response_timeout()).await? {
+            body.extend_from_slice(&piece);
+            if body.len() > LARGEST_RESPONSE {
+                return Err(self.malformed("more than 4 GB"));
+            }
+        }
+        Ok(body)
+    }
+
+    /// The body of a successful GET.
+    pub async fn read(&self, path: &str) -> Result<Vec<u8>, Failure> {
+        let response = self.send(path, self.headers()?, Bytes::new()).await?;
+        let endpoint = path.split('?').next().unwrap_or(path);
+        self.body(self.accepted(endpoint, response).await?).await
+    }
+
+    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
+        self.parse(&self.read(path).await?)
+    }
+
+    /// Apache Mesos passes on names that are not UTF-8.
+    pub fn parse<T: DeserializeOwned>(&self, json: &[u8]) -> Result<T, Failure> {
+        serde_json::from_str(&String::from_utf8_lossy(json)).map_err(|error| self.malformed(error))
+    }
+
+    /// Sends a call of the v1 API, whose `part` stands under the call's name in lower case. The response is protobuf.
+    pub async fn post(
+        &self,
+        call: &str,
+        part: Option<serde_json::Value>,
+    ) -> Result<Answer, Failure> {
+        let mut body = serde_json::json!({ "type": call });
+        if let Some(part) = part {
+            body[call.to_lowercase()] = part;
+        }
+        let mut headers = self.headers()?;
+        headers.insert(
+            "Content-Type",
+            HeaderValue::from_static(ContentType::Json.as_str()),
+        );
+        headers.insert(
+            "Accept",
+            HeaderValue::from_static(ContentType::Protobuf.as_str()),
+        );
+        let response = self
+            .send(&self.api(), headers, body.to_string().into())
+            .await?;
+        self.accepted(call, response).await
+    }
+
+    /// A call that has one message as its response.
+    pub async fn call<M: prost::Name + Default>(
+        &self,
+        call: &str,
+        part: Option<serde_json::Value>,
+    ) -> Result<M, Failure> {
+        let body = self.body(self.post(call, part).await?).await?;
+        proto::decode(body).map_err(|error| self.malformed(error))
+    }
+}
+
+/// A message in the JSON of the v1 API.
+pub fn to_json<M: prost::Name>(message: &M) -> serde_json::Value {
+    serde_json::from_str(&proto::json::to_string(message)).unwrap_or_default()
+}

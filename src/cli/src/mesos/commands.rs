@@ -1,0 +1,241 @@
+//! The top level of the command line.
+
+use std::path::PathBuf;
+
+use clap::{Parser, Subcommand};
+
+use super::options::Options;
+use super::output::{print, say};
+use super::{
+    Failure, agent, copy, events, framework, lists, maintenance, manual, master, registry,
+    reservation, role, sandbox, settings, task,
+};
+
+const EPILOGUE: &str = "\
+Example: mesos --master=zk://zk1:2181/mesos task list
+
+Exit status: 0 done, 1 failed or wrong usage, 2 no single match for a name,
+3 no response, 4 not authenticated or not allowed, 5 not confirmed, 6 --wait expired.
+The commands that Apache Mesos has, too, always fail with 1.
+
+Every other COMMAND runs the program mesos-COMMAND.";
+
+/// Inspect and operate a Mesos cluster
+#[derive(Parser)]
+#[command(name = "mesos", bin_name = "mesos", version, propagate_version = true)]
+#[command(after_help = EPILOGUE, args_override_self = true, infer_long_args = true)]
+pub struct Arguments {
+    #[command(subcommand)]
+    pub command: Command,
+    #[command(flatten)]
+    pub options: Options,
+}
+
+#[derive(Subcommand)]
+pub enum Command {
+    /// Tasks: their history, logs, files and containers
+    #[command(subcommand, after_help = "Example: mesos task show web-1")]
+    Task(task::Command),
+    /// Inspect, drain and remove agents; with flags alone, start one
+    #[command(subcommand, after_help = "Example: mesos agent drain node7 --plan")]
+    Agent(agent::Command),
+    /// Inspect and tear down frameworks
+    #[command(subcommand, after_help = "Example: mesos framework show marathon")]
+    Framework(framework::Command),
+    /// Inspect the leading master; with flags alone, start a master
+    #[command(subcommand, after_help = "Example: mesos master status")]
+    Master(master::Command),
+    /// Roles and what they hold
+    #[command(after_help = "Example: mesos role")]
+    Role {
+        #[command(subcommand)]
+        command: Option<role::Command>,
+    },
+    /// Guarantees and limits of roles
+    #[command(after_help = "Example: mesos quota set dev --limit cpus:20")]
+    Quota {
+        #[command(subcommand)]
+        command: Option<role::Quota>,
+    },
+    /// Weights of roles
+    #[command(after_help = "Example: mesos weight set prod 2.5")]
+    Weight {
+        #[command(subcommand)]
+        command: Option<role::Weight>,
+    },
+    /// Schedule maintenance, take machines down and bring them up
+    #[command(after_help = "Example: mesos maintenance schedule node7 --start 2h")]
+    Maintenance {
+        #[command(subcommand)]
+        command: Option<maintenance::Command>,
+    },
+    /// Reserved resources
+    #[command(subcommand, after_help = "Example: mesos reservation list --role db")]
+    Reservation(reservation::Command),
+    /// Persistent volumes
+    #[command(subcommand, after_help = "Example: mesos volume list --agent node7")]
+    Volume(reservation::Volume),
+    /// What happened to tasks, agents and frameworks
+    #[command(after_help = "Example: mesos events -f --framework marathon")]
+    Events(events::Query),
+    /// Back up and restore the masters' registry
+    #[command(
+        subcommand,
+        after_help = "Example: mesos registry backup registry.json"
+    )]
+    Registry(registry::Command),
+    /// List tasks with the memory and time they use
+    #[command(after_help = "Example: mesos ps --master=master1:5050")]
+    Ps(Verbose),
+    /// Print a file of a task's sandbox
+    #[command(after_help = "Example: mesos cat --framework=ID --task=web-1 --file=stdout")]
+    Cat(sandbox::File),
+    /// Print a file of a task's sandbox and what is added to it
+    #[command(after_help = "Example: mesos tail --framework=ID --task=web-1 --file=stdout")]
+    Tail(sandbox::File),
+    /// Copy files to every agent with scp
+    #[command(after_help = "Example: mesos scp tool.tgz /opt")]
+    Scp {
+        /// Local files
+        #[arg(required = true)]
+        files: Vec<String>,
+        /// Directory on the agents
+        directory: String,
+    },
+    /// Print the address of the leading master
+    #[command(after_help = "Example: mesos resolve zk://zk1:2181/mesos")]
+    Resolve {
+        /// HOST:PORT, zk://HOST:PORT/PATH or file://PATH
+        #[arg(value_name = "MASTER")]
+        place: String,
+        #[command(flatten)]
+        _verbose: Verbose,
+    },
+    /// The settings file: $MESOS_CLI_CONFIG or ~/.mesos/config.toml
+    #[command(subcommand, after_help = "Example: mesos config clusters")]
+    Config(Config),
+    /// Print the completion script for a shell
+    #[command(after_help = "Example: source <(mesos completions bash)")]
+    Completions { shell: clap_complete::Shell },
+    /// Write the manual pages into a directory
+    #[command(after_help = "Example: mesos man /usr/local/share/man/man1")]
+    Man { directory: PathBuf },
+}
+
+#[derive(clap::Args)]
+pub struct Verbose {
+    /// No effect: failures are always reported
+    #[arg(long = "verbose", alias = "no-verbose", value_name = "BOOL")]
+    #[arg(num_args = 0..=1, require_equals = true)]
+    _verbose: Option<String>,
+}
+
+#[derive(Subcommand)]
+pub enum Config {
+    /// Print the settings file
+    #[command(after_help = "Example: mesos config show")]
+    Show,
+    /// List the clusters of the settings file
+    #[command(after_help = "Example: mesos config clusters")]
+    Clusters,
+    /// List the groups of commands
+    #[command(after_help = "Example: mesos config plugins")]
+    Plugins,
+}
+
+impl Command {
+    /// Whether Apache Mesos has the command, whose users expect 1 for every failure.
+    pub fn is_upstreams(&self) -> bool {
+        use task::Command::{Attach, Exec, List};
+        matches!(
+            self,
+            Self::Ps(_)
+                | Self::Cat(_)
+                | Self::Tail(_)
+                | Self::Scp { .. }
+                | Self::Resolve { .. }
+                | Self::Agent(agent::Command::List { .. })
+                | Self::Task(List(_) | Exec { .. } | Attach { .. })
+        )
+    }
+
+    /// Returns the exit status.
+    pub async fn run(self, options: &Options) -> Result<u8, Failure> {
+        match self {
+            Self::Task(command) => return command.run(options).await,
+            Self::Agent(command) => command.run(options).await,
+            Self::Framework(command) => command.run(options).await,
+            Self::Master(command) => command.run(options).await,
+            Self::Role { command } => command.unwrap_or(role::Command::List).run(options).await,
+            Self::Quota { command } => {
+                command
+                    .unwrap_or(role::Quota::Show { role: None })
+                    .run(options)
+                    .await
+            }
+            Self::Weight { command } => command.unwrap_or(role::Weight::List).run(options).await,
+            Self::Maintenance { command } => {
+                command
+                    .unwrap_or(maintenance::Command::Status)
+                    .run(options)
+                    .await
+            }
+            Self::Reservation(command) => command.run(options).await,
+            Self::Volume(command) => command.run(options).await,
+            Self::Events(query) => query.run(options).await,
+            Self::Registry(command) => command.run(options).await,
+            Self::Ps(_) => lists::processes(options).await,
+            Self::Cat(file) => sandbox::cat(options, &file).await,
+            Self::Tail(file) => sandbox::tail(options, &file).await,
+            Self::Scp { files, directory } => copy::run(options, &files, &directory).await,
+            Self::Resolve { place, .. } => say(&settings::resolve(options, &place).await?),
+            Self::Config(Config::Show) => print(settings::show()?.as_bytes()),
+            Self::Config(Config::Clusters) => settings::clusters(options),
+            Self::Config(Config::Plugins) => manual::groups(options),
+            Self::Completions { shell } => manual::completions(shell),
+            Self::Man { directory } => manual::write_pages(&directory),
+        }?;
+        Ok(0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory as _;
+
+    use super::*;
+
+    #[test]
+    fn every_command_has_an_example_that_parses() {
+        Arguments::command().debug_assert();
+        let mut commands = vec![Arguments::command()];
+        while let Some(command) = commands.pop() {
+            commands.extend(command.get_subcommands().cloned());
+            let help = command.get_after_help().expect("an example").to_string();
+            let line = help.lines().next().unwrap().trim_end_matches(')');
+            let example = &line[line.find("mesos ").unwrap()..];
+            assert!(example.contains(command.get_name()), "{example}");
+            assert!(
+                Arguments::try_parse_from(example.split(' ')).is_ok(),
+                "{example}"
+            );
+        }
+    }
+
+    #[test]
+    fn options_of_the_command_that_is_run_are_its_own() {
+        let parsed =
+            Arguments::parse_from("mesos task exec -i --master m:1 web ls --tty -o x".split(' '));
+        let Command::Task(task::Command::Exec {
+            words,
+            tty,
+            interactive,
+            ..
+        }) = parsed.command
+        else {
+            panic!("not exec")
+        };
+        assert_eq!(words, ["web", "ls", "--tty", "-o", "x"]);
+        assert!(interactive && !tty);
+    }
+}

@@ -1,0 +1,229 @@
+//! Taking an agent out of service and back: `agent drain`, `undrain`, `deactivate`, `reactivate` and `gone`.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::cluster::Cluster;
+use super::model::{Agent, name_and_id};
+use super::names::Named as _;
+use super::output::{counted, note};
+use super::plan::{Preview, Touched};
+use super::{Failure, Kind, time};
+
+/// The wait between two looks at a draining agent doubles from the first to the second.
+const INTERVALS: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(3));
+const GONE: &str = "it can never register again, and its reservations and volumes are lost";
+const STILL_DRAINING: &str = "The agent is still draining, and a drain cannot be cancelled: \
+    'mesos agent undrain --wait' reactivates it when its tasks have ended";
+
+#[derive(clap::Args)]
+pub struct Target {
+    /// Host name, id, or a unique beginning of either
+    agent: String,
+    #[command(flatten)]
+    preview: Preview,
+}
+
+#[derive(Clone, Copy, Default, clap::Args)]
+pub struct Wait {
+    /// Wait until the agent is drained, at most for this long
+    #[arg(long, value_name = "DURATION", require_equals = true, value_parser = time::duration)]
+    wait: Option<Option<Duration>>,
+}
+
+#[derive(clap::Args)]
+pub struct Drain {
+    #[command(flatten)]
+    target: Target,
+    #[command(flatten)]
+    wait: Wait,
+    /// Give no task longer than this to shut down
+    #[arg(long, value_name = "DURATION", value_parser = time::duration)]
+    max_grace_period: Option<Duration>,
+    /// Mark the agent gone once it is drained
+    #[arg(long)]
+    mark_gone: bool,
+}
+
+enum Undo {
+    Possible,
+    Impossible,
+}
+
+impl Target {
+    /// The agent, if the change is to be made.
+    async fn chosen(
+        &self,
+        cluster: &Cluster,
+        verb: &str,
+        effect: &str,
+        undo: Undo,
+    ) -> Result<Option<Agent>, Failure> {
+        let snapshot = cluster.snapshot().await?;
+        let agent = self.preview.find(&snapshot.agents, &self.agent)?;
+        let change = format!(
+            "{verb} agent {}: {effect}.",
+            name_and_id(&agent.hostname, &agent.id)
+        );
+        let touched = Touched::agents(&snapshot, &[agent]);
+        let proceed = match undo {
+            Undo::Possible => self.preview.allows(&change, &touched, cluster.format)?,
+            Undo::Impossible => self.preview.confirms(&change, &touched, cluster.format)?,
+        };
+        Ok(proceed.then(|| agent.clone()))
+    }
+}
+
+fn part(agent: &Agent) -> Value {
+    json!({ "agent_id": { "value": agent.id } })
+}
+
+fn report(cluster: &Cluster, agent: &Agent, state: &str) -> Result<(), Failure> {
+    let name = name_and_id(&agent.hostname, &agent.id);
+    cluster.format.done(&format!("Agent {name} is {state}."))
+}
+
+impl Drain {
+    pub async fn run(self, cluster: &mut Cluster) -> Result<(), Failure> {
+        let afterwards = if self.mark_gone {
+            GONE
+        } else {
+            "it is no longer offered"
+        };
+        let effect = format!("its tasks are killed; {afterwards}");
+        let Some(agent) = self
+            .target
+            .chosen(cluster, "Drain", &effect, Undo::Impossible)
+            .await?
+        else {
+            return Ok(());
+        };
+        let mut call = part(&agent);
+        call["mark_gone"] = self.mark_gone.into();
+        if let Some(grace) = self.max_grace_period {
+            call["max_grace_period"] =
+                json!({ "seconds": grace.as_secs(), "nanos": grace.subsec_nanos() });
+        }
+        cluster.change("DRAIN_AGENT", call).await?;
+        let state = match self.wait.wait {
+            Some(limit) => wait(cluster, &agent.id, limit).await?,
+            None => "draining".to_owned(),
+        };
+        report(cluster, &agent, &state)
+    }
+}
+
+pub async fn deactivate(cluster: &Cluster, target: &Target) -> Result<(), Failure> {
+    let effect = "it is no longer offered; its tasks keep running";
+    let Some(agent) = target
+        .chosen(cluster, "Deactivate", effect, Undo::Possible)
+        .await?
+    else {
+        return Ok(());
+    };
+    cluster.change("DEACTIVATE_AGENT", part(&agent)).await?;
+    report(cluster, &agent, "deactivated")
+}
+
+pub async fn reactivate(
+    cluster: &mut Cluster,
+    target: &Target,
+    patience: Wait,
+) -> Result<(), Failure> {
+    let Some(agent) = target
+        .chosen(cluster, "Reactivate", "it is offered again", Undo::Possible)
+        .await?
+    else {
+        return Ok(());
+    };
+    if agent.state == "active" {
+        return report(cluster, &agent, "already active");
+    }
+    if agent.state == "draining" {
+        let limit = patience.wait.ok_or_else(|| Failure::new(STILL_DRAINING))?;
+        wait(cluster, &agent.id, limit).await?;
+    }
+    cluster.change("REACTIVATE_AGENT", part(&agent)).await?;
+    report(cluster, &agent, "reactivated")
+}
+
+pub async fn gone(cluster: &Cluster, target: &Target) -> Result<(), Failure> {
+    let effect = format!("its tasks end, {GONE}");
+    let Some(agent) = target
+        .chosen(cluster, "Remove", &effect, Undo::Impossible)
+        .await?
+    else {
+        return Ok(());
+    };
+    cluster.change("MARK_AGENT_GONE", part(&agent)).await?;
+    report(cluster, &agent, "gone")
+}
+
+enum Progress {
+    /// `drained` or `gone`.
+    Reached(String),
+    WaitingFor(String),
+}
+
+/// Returns the state that the agent has reached. Outlasts a change of leader.
+async fn wait(cluster: &mut Cluster, id: &str, limit: Option<Duration>) -> Result<String, Failure> {
+    let polling = async {
+        let (mut interval, mut said) = (INTERVALS.0, String::new());
+        loop {
+            tokio::time::sleep(interval).await;
+            interval = INTERVALS.1.min(interval * 2);
+            match progress(cluster, id).await {
+                Ok(Progress::Reached(state)) => return Ok(state),
+                Ok(Progress::WaitingFor(what)) if what == said => {}
+                Ok(Progress::WaitingFor(what)) => {
+                    note(&format!("Waiting for {what}"));
+                    said = what;
+                }
+                Err(failure) => cluster.recover(failure).await?,
+            }
+        }
+    };
+    let limit = limit.unwrap_or(time::LONGEST);
+    let late = |_| {
+        Kind::WaitExpired.because(format!(
+            "The agent is not drained after {limit:?}; the drain goes on"
+        ))
+    };
+    tokio::time::timeout(limit, polling).await.map_err(late)?
+}
+
+async fn progress(cluster: &Cluster, id: &str) -> Result<Progress, Failure> {
+    let mut agents = cluster.admitted_agents(Some(id)).await?;
+    if agents.is_empty() {
+        agents = cluster.removed_agents().await?;
+    }
+    let state = agents
+        .iter()
+        .find(|agent| agent.id == id)
+        .map_or("removed", |agent| &agent.state);
+    let what = match state {
+        "drained" | "gone" => return Ok(Progress::Reached(state.to_owned())),
+        "recovering" | "unreachable" => format!("the agent, which is {state}"),
+        "draining" => {
+            let mut tasks = cluster.tasks(None).await?;
+            tasks.retain(|task| task.slave_id == id && task.is_current());
+            let some: Vec<_> = tasks.iter().take(3).map(|task| task.id()).collect();
+            let more = if tasks.len() > some.len() {
+                ", ..."
+            } else {
+                ""
+            };
+            match tasks.len() {
+                0 => "frameworks to acknowledge the last status updates".to_owned(),
+                count => format!("{}: {}{more}", counted(count, "task"), some.join(", ")),
+            }
+        }
+        _ => {
+            return Err(Failure::new(format!(
+                "The agent is no longer draining: it is {state}"
+            )));
+        }
+    };
+    Ok(Progress::WaitingFor(what))
+}

@@ -1,0 +1,192 @@
+//! `mesos task show`: the life of one task.
+
+use proto::mesos::v1::{self, TaskStatus};
+use serde::Serialize;
+
+use super::cluster::{Cluster, add_names};
+use super::files::Route;
+use super::model::{Task, health, name_and_id};
+use super::names::Named as _;
+use super::output::{self, Format, escaped, note, painted, say};
+use super::{Failure, Kind, sandbox, time};
+
+const STDERR_LINES: usize = 15;
+const STDERR_BYTES: u64 = 8192;
+
+/// One state of a task.
+#[derive(Default, Serialize)]
+pub struct Step {
+    pub timestamp: f64,
+    pub state: String,
+    source: Option<&'static str>,
+    reason: Option<&'static str>,
+    message: Option<String>,
+    healthy: Option<bool>,
+    exit_status: Option<u8>,
+}
+
+impl From<&TaskStatus> for Step {
+    fn from(status: &TaskStatus) -> Self {
+        Self {
+            timestamp: status.timestamp(),
+            state: status.state().as_str_name().to_owned(),
+            source: status.source.map(|_| status.source().as_str_name()),
+            reason: status.reason.map(|_| status.reason().as_str_name()),
+            message: status.message.clone(),
+            healthy: status.healthy,
+            exit_status: crate::exit_status::of(status),
+        }
+    }
+}
+
+impl Step {
+    pub fn new(timestamp: f64, state: &str) -> Self {
+        Self {
+            timestamp,
+            state: state.to_owned(),
+            ..Self::default()
+        }
+    }
+
+    /// One line, never shortened: time, state, `subject`, health, reason and message.
+    pub fn print(&self, subject: &str) -> Result<(), Failure> {
+        let parts = [
+            subject,
+            health(self.healthy),
+            self.reason.unwrap_or_default(),
+            self.message.as_deref().unwrap_or_default().trim(),
+        ];
+        let parts: Vec<_> = parts.into_iter().filter(|part| !part.is_empty()).collect();
+        let state = painted(
+            &format!("{:13}", self.state),
+            output::style("State", &self.state),
+        );
+        let line = format!(
+            "{:20}  {state}  {}",
+            time::shown(self.timestamp),
+            escaped(&parts.join("  "))
+        );
+        output::print(format!("{}\n", line.trim_end()).as_bytes())
+    }
+}
+
+#[derive(Serialize)]
+struct Life {
+    #[serde(flatten)]
+    task: Task,
+    history: Vec<Step>,
+    exit_status: Option<u8>,
+    stderr: Option<String>,
+}
+
+pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(), Failure> {
+    let (agents, frameworks, history) = tokio::try_join!(
+        cluster.admitted_agents(Some(&task.slave_id)),
+        cluster.frameworks(),
+        history(cluster, &task)
+    )?;
+    add_names(std::slice::from_mut(&mut task), &agents, &frameworks);
+    let exit_status = history.last().and_then(|step| step.exit_status);
+    let mut life = Life {
+        task,
+        history,
+        exit_status,
+        stderr: None,
+    };
+    if cluster.format != Format::Json {
+        // Before the agent is asked, which may take long to fail.
+        print(&life)?;
+    }
+    if !life.task.is_current() && life.task.state != "TASK_FINISHED" {
+        match end_of_stderr(cluster, &life.task, route).await {
+            Ok(text) => life.stderr = Some(text),
+            Err(failure) => note(&failure.and("The task's stderr is left out").to_string()),
+        }
+    }
+    if cluster.format == Format::Json {
+        return output::json(&life);
+    }
+    let Some(text) = life.stderr.filter(|text| !text.is_empty()) else {
+        return Ok(());
+    };
+    output::heading("End of stderr")?;
+    text.lines()
+        .try_for_each(|line| say(&line.replace('\t', "    ")))
+}
+
+fn print(life: &Life) -> Result<(), Failure> {
+    let task = &life.task;
+    let labels: Vec<_> = task.labels.iter().map(ToString::to_string).collect();
+    output::fields(&[
+        ("ID", &task.id),
+        ("Name", &task.name),
+        ("State", &task.state),
+        ("Health", &task.health()),
+        (
+            "Exit status",
+            &life
+                .exit_status
+                .map(|status| status.to_string())
+                .unwrap_or_default(),
+        ),
+        (
+            "Framework",
+            &name_and_id(&task.framework_name, &task.framework_id),
+        ),
+        ("Agent", &name_and_id(&task.hostname, &task.slave_id)),
+        ("Executor", &task.executor_id),
+        ("Container", &task.container_id().map_or("", |id| &id.value)),
+        ("Role", &task.role),
+        ("Resources", &task.resources.nonzero()),
+        ("Labels", &labels.join(", ")),
+    ])?;
+    output::heading("History")?;
+    if life.history.is_empty() {
+        say("The master has no status of this task yet.")?;
+    }
+    life.history.iter().try_for_each(|step| step.print(""))
+}
+
+/// Only the v1 API has reasons and messages.
+async fn history(cluster: &Cluster, task: &Task) -> Result<Vec<Step>, Failure> {
+    let listed = match cluster.ask("GET_TASKS").await {
+        Err(failure) if failure.kind == Kind::Denied => {
+            note(&failure.and("Reasons and messages are left out").to_string());
+            None
+        }
+        response => response?.get_tasks,
+    };
+    let listed = listed.unwrap_or_default();
+    let all = listed
+        .tasks
+        .iter()
+        .chain(&listed.unreachable_tasks)
+        .chain(&listed.completed_tasks);
+    let namesakes = all
+        .filter(|one| one.task_id.value == task.id && one.framework_id.value == task.framework_id);
+    // A framework may use an id again.
+    let distance = |one: &v1::Task| {
+        (one.statuses.first().map_or(0.0, TaskStatus::timestamp) - task.started()).abs()
+    };
+    if let Some(found) = namesakes.min_by(|a, b| distance(a).total_cmp(&distance(b))) {
+        return Ok(found.statuses.iter().map(Step::from).collect());
+    }
+    let steps = task.statuses.iter().map(|status| Step {
+        healthy: status.healthy,
+        ..Step::new(status.timestamp.as_f64().unwrap_or(0.0), &status.state)
+    });
+    Ok(steps.collect())
+}
+
+async fn end_of_stderr(cluster: &Cluster, task: &Task, route: Route) -> Result<String, Failure> {
+    let file = sandbox::open(cluster, task, "stderr", route).await?;
+    let end = file
+        .read(
+            file.size().await?.saturating_sub(STDERR_BYTES),
+            STDERR_BYTES,
+        )
+        .await?;
+    let end = String::from_utf8_lossy(&end);
+    let lines: Vec<_> = end.lines().collect();
+    Ok(lines[lines.len().saturating_sub(STDERR_LINES)..].join("\n"))
+}

@@ -1,0 +1,337 @@
+//! `mesos maintenance`. The API replaces the whole schedule; these commands change the named machines and keep the others.
+
+use std::time::Duration;
+
+use proto::mesos::v1::allocator::inverse_offer_status::Status;
+use proto::mesos::v1::maintenance::{Schedule, Window};
+use proto::mesos::v1::{DurationInfo, MachineId, TimeInfo, Unavailability};
+use serde_json::{Value, json};
+
+use super::client::to_json;
+use super::cluster::{Cluster, REGISTRY};
+use super::model::{Agent, name_and_id};
+use super::names::{Named, short_hostname};
+use super::options::Options;
+use super::plan::{Preview, Touched};
+use super::table::Table;
+use super::{Failure, Kind, time};
+
+#[derive(clap::Subcommand)]
+pub enum Command {
+    /// List scheduled machines with the frameworks' replies (the default)
+    #[command(aliases = ["list", "show"], after_help = "Example: mesos maintenance status")]
+    Status,
+    /// Announce a window to frameworks; nothing is stopped until 'down'
+    #[command(after_help = "Example: mesos maintenance schedule node7 --start 2h --duration 30m")]
+    Schedule {
+        #[command(flatten)]
+        target: Target,
+        /// A delay such as 2h, or a time such as 2031-05-01T22:00:00Z
+        #[arg(long, default_value = "now", value_parser = time::moment)]
+        start: f64,
+        /// Length of the window [default: without end]
+        #[arg(long, value_parser = time::duration)]
+        duration: Option<Duration>,
+    },
+    /// Take machines off the schedule
+    #[command(after_help = "Example: mesos maintenance cancel node7")]
+    Cancel(Target),
+    /// Shut down the agents of scheduled machines with their tasks
+    #[command(
+        alias = "start",
+        after_help = "Example: mesos maintenance down node7 --plan"
+    )]
+    Down(Target),
+    /// Let the agents of machines that are down register again
+    #[command(alias = "stop", after_help = "Example: mesos maintenance up node7")]
+    Up(Target),
+}
+
+#[derive(clap::Args)]
+pub struct Target {
+    /// Host names or addresses; HOSTNAME=IP for a machine without an agent
+    #[arg(required = true)]
+    machines: Vec<String>,
+    #[command(flatten)]
+    preview: Preview,
+}
+
+/// As the master compares them: the host name in lower case.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Machine {
+    hostname: String,
+    ip: String,
+}
+
+impl Machine {
+    fn new(hostname: &str, ip: &str) -> Self {
+        Self {
+            hostname: hostname.to_ascii_lowercase(),
+            ip: ip.to_owned(),
+        }
+    }
+
+    fn of(id: &MachineId) -> Self {
+        Self::new(id.hostname(), id.ip())
+    }
+
+    fn of_agent(agent: &Agent) -> Option<Self> {
+        Some(Self::new(
+            &agent.hostname,
+            agent.address().rsplit_once(':')?.0,
+        ))
+    }
+
+    fn message(&self) -> MachineId {
+        let given = |text: &String| (!text.is_empty()).then(|| text.clone());
+        MachineId {
+            hostname: given(&self.hostname),
+            ip: given(&self.ip),
+        }
+    }
+}
+
+impl Named for Machine {
+    const NOUN: &str = "machine";
+    fn id(&self) -> &str {
+        &self.ip
+    }
+    fn name(&self) -> &str {
+        &self.hostname
+    }
+    fn short_name(&self) -> &str {
+        short_hostname(&self.hostname)
+    }
+}
+
+fn scheduled(schedule: &Schedule) -> impl Iterator<Item = Machine> {
+    schedule
+        .windows
+        .iter()
+        .flat_map(|window| &window.machine_ids)
+        .map(Machine::of)
+}
+
+impl Target {
+    fn find(&self, agents: &[Agent], schedule: &Schedule) -> Result<Vec<Machine>, Failure> {
+        let distinct = |mut machines: Vec<Machine>| {
+            machines.sort();
+            machines.dedup();
+            machines
+        };
+        let known = distinct(
+            agents
+                .iter()
+                .filter_map(Machine::of_agent)
+                .chain(scheduled(schedule))
+                .collect(),
+        );
+        let found = self
+            .machines
+            .iter()
+            .map(|typed| match typed.split_once('=') {
+                Some((hostname, ip)) => Ok(Machine::new(hostname, ip)),
+                None => self
+                    .preview
+                    .find(&known, &typed.to_ascii_lowercase())
+                    .cloned(),
+            });
+        found.collect::<Result<_, _>>().map(distinct)
+    }
+}
+
+impl Command {
+    pub async fn run(self, options: &Options) -> Result<(), Failure> {
+        let cluster = &Cluster::find(options).await?;
+        let schedule = cluster
+            .ask("GET_MAINTENANCE_SCHEDULE")
+            .await?
+            .get_maintenance_schedule
+            .unwrap_or_default()
+            .schedule;
+        let (target, verb, state) = match &self {
+            Self::Status => return status(cluster, &schedule).await,
+            Self::Schedule { target, start, .. } => (
+                target,
+                "Ask frameworks to leave",
+                format!("Scheduled from {}", time::shown(*start)),
+            ),
+            Self::Cancel(target) => (
+                target,
+                "Cancel the maintenance of",
+                "No longer scheduled".to_owned(),
+            ),
+            Self::Down(target) => (
+                target,
+                "Shut down the agents and tasks of",
+                "Down".to_owned(),
+            ),
+            Self::Up(target) => (target, "End the maintenance of", "Up".to_owned()),
+        };
+        let snapshot = cluster.snapshot().await?;
+        let machines = target.find(&snapshot.agents, &schedule)?;
+        let names = Vec::from_iter(
+            machines
+                .iter()
+                .map(|machine| name_and_id(&machine.hostname, &machine.ip)),
+        )
+        .join(", ");
+        let agents: Vec<_> = snapshot
+            .agents
+            .iter()
+            .filter(|agent| {
+                Machine::of_agent(agent).is_some_and(|machine| machines.contains(&machine))
+            })
+            .collect();
+        let gate = if matches!(self, Self::Down(_)) {
+            Preview::confirms
+        } else {
+            Preview::allows
+        };
+        if !gate(
+            target.preview,
+            &format!("{verb} {names}."),
+            &Touched::agents(&snapshot, &agents),
+            cluster.format,
+        )? {
+            return Ok(());
+        }
+        if matches!(self, Self::Schedule { .. } | Self::Cancel(_)) {
+            check_whole(cluster, &schedule, target.preview).await?;
+        }
+        let machine_ids: Vec<_> = machines.iter().map(Machine::message).collect();
+        let part = json!({ "machines": Vec::from_iter(machine_ids.iter().map(to_json)) });
+        match self {
+            Self::Down(_) => cluster.change("START_MAINTENANCE", part).await?,
+            Self::Up(_) => cluster.change("STOP_MAINTENANCE", part).await?,
+            Self::Schedule {
+                start, duration, ..
+            } => {
+                let unavailability = Unavailability {
+                    start: TimeInfo {
+                        nanoseconds: start as i64 * 1_000_000_000,
+                    },
+                    duration: duration.map(|length| DurationInfo {
+                        nanoseconds: length.as_nanos() as i64,
+                    }),
+                };
+                reschedule(
+                    cluster,
+                    schedule,
+                    &machines,
+                    Some(Window {
+                        machine_ids,
+                        unavailability,
+                    }),
+                )
+                .await?;
+            }
+            Self::Cancel(_) | Self::Status => {
+                reschedule(cluster, schedule, &machines, None).await?
+            }
+        }
+        cluster.format.done(&format!("{state}: {names}."))
+    }
+}
+
+/// ACLs hide windows without saying so, and writing back what was shown would delete them.
+async fn check_whole(cluster: &Cluster, shown: &Schedule, preview: Preview) -> Result<(), Failure> {
+    let stored = |registry: Value| {
+        registry["machines"]["machines"]
+            .as_array()
+            .map_or(0, Vec::len)
+    };
+    match cluster.master.get(REGISTRY).await.map(stored) {
+        Ok(count) if count > scheduled(shown).count() => {
+            Err(Kind::Denied.because("Part of the schedule is hidden by ACLs and would be lost"))
+        }
+        Err(_) if shown.windows.is_empty() && !preview.yes => {
+            Err(Kind::Denied.because("The schedule is empty or hidden by ACLs: --yes replaces it"))
+        }
+        Ok(_) | Err(_) => Ok(()),
+    }
+}
+
+/// Moves the machines out of their windows, into `window` if there is one.
+async fn reschedule(
+    cluster: &Cluster,
+    mut schedule: Schedule,
+    machines: &[Machine],
+    window: Option<Window>,
+) -> Result<(), Failure> {
+    for window in &mut schedule.windows {
+        window
+            .machine_ids
+            .retain(|id| !machines.contains(&Machine::of(id)));
+    }
+    schedule
+        .windows
+        .retain(|window| !window.machine_ids.is_empty());
+    schedule.windows.extend(window);
+    cluster
+        .change(
+            "UPDATE_MAINTENANCE_SCHEDULE",
+            json!({ "schedule": to_json(&schedule) }),
+        )
+        .await
+}
+
+async fn status(cluster: &Cluster, schedule: &Schedule) -> Result<(), Failure> {
+    let status = cluster
+        .ask("GET_MAINTENANCE_STATUS")
+        .await?
+        .get_maintenance_status
+        .unwrap_or_default()
+        .status;
+    let mut table = Table::new(
+        &["Hostname", "IP", "State", "Start", "Duration", "Replies"],
+        &[],
+    );
+    for Window {
+        machine_ids,
+        unavailability,
+    } in &schedule.windows
+    {
+        let start = time::shown((unavailability.start.nanoseconds / 1_000_000_000) as f64);
+        let length = unavailability
+            .duration
+            .map(|length| Duration::from_nanos(length.nanoseconds.unsigned_abs()));
+        let length = length
+            .map(|length| humantime::format_duration(length).to_string())
+            .unwrap_or_default();
+        for machine in machine_ids.iter().map(Machine::of) {
+            let down = status
+                .down_machines
+                .iter()
+                .any(|id| Machine::of(id) == machine);
+            let asked = status
+                .draining_machines
+                .iter()
+                .find(|one| Machine::of(&one.id) == machine);
+            let replies = [
+                (Status::Accept, "accepted"),
+                (Status::Decline, "declined"),
+                (Status::Unknown, "pending"),
+            ]
+            .map(|(kind, word)| {
+                let count = asked?
+                    .statuses
+                    .iter()
+                    .filter(|reply| reply.status() == kind)
+                    .count();
+                (count > 0).then(|| format!("{count} {word}"))
+            });
+            let replies = Vec::from_iter(replies.into_iter().flatten()).join(", ");
+            let state = if down { "down" } else { "scheduled" };
+            table.row(&[
+                &machine.hostname,
+                &machine.ip,
+                &state,
+                &start,
+                &length,
+                &replies,
+            ]);
+        }
+    }
+    table.print(cluster.format)
+}

@@ -1,0 +1,188 @@
+//! What a change touches, and the question before one that cannot be undone.
+
+use std::collections::HashSet;
+use std::io::Write as _;
+
+use serde::Serialize;
+
+use super::cluster::Snapshot;
+use super::model::{Agent, Framework, Task};
+use super::names::{self, Match, Named};
+use super::output::{self, Format, counted, note, say};
+use super::reservation::{self, Reserved};
+use super::{Failure, Kind, framework, task, terminal};
+
+/// Rows of each list above a question, and in `show`.
+pub const BRIEF: usize = 15;
+/// The shortest beginning of an id that is not taken for a word by chance.
+const SHORTEST_ID: usize = 8;
+
+#[derive(Clone, Copy, clap::Args)]
+pub struct Preview {
+    /// List what would be touched, and change nothing
+    #[arg(long)]
+    pub plan: bool,
+    /// Do not ask; names must then be whole
+    #[arg(short, long)]
+    pub yes: bool,
+}
+
+impl Preview {
+    /// With `--yes` nobody sees what a beginning is taken for: `spark` must not hit `spark-prod` once `spark` is gone.
+    pub fn find<'a, T: Named>(self, items: &'a [T], typed: &str) -> Result<&'a T, Failure> {
+        let (item, quality) = names::best(items, typed)?;
+        let vague = quality == Match::NameBeginning
+            || quality == Match::IdBeginning && typed.len() < SHORTEST_ID;
+        if self.yes && vague {
+            let name = item.name();
+            return Err(
+                Kind::NotFound.because(format!("--yes needs a whole name: did you mean '{name}'?"))
+            );
+        }
+        Ok(item)
+    }
+
+    /// Whether to make a change that can be undone.
+    pub fn allows(
+        self,
+        change: &str,
+        touched: &Touched<'_>,
+        format: Format,
+    ) -> Result<bool, Failure> {
+        if self.plan && format == Format::Json {
+            touched.print_json(&serde_json::json!({ "change": change }))?;
+        } else if self.plan {
+            say(change)?;
+            touched.print(usize::MAX, format)?;
+            output::heading(&format!("{}Nothing was changed.", touched.summary()))?;
+        }
+        Ok(!self.plan)
+    }
+
+    /// Whether to make a change that cannot be undone.
+    pub fn confirms(
+        self,
+        change: &str,
+        touched: &Touched<'_>,
+        format: Format,
+    ) -> Result<bool, Failure> {
+        if self.plan || self.yes {
+            return self.allows(change, touched, format);
+        }
+        if terminal::present() && format != Format::Json {
+            touched.print(BRIEF, format)?;
+            say("")?;
+        }
+        note(&output::escaped(change));
+        let warning = format!("{}This cannot be undone.", touched.summary());
+        if !terminal::present() {
+            return Err(Kind::NotConfirmed
+                .because(warning)
+                .and("There is no terminal to ask on: confirm with --yes"));
+        }
+        write!(std::io::stderr(), "{warning} Continue? [y/N] ")?;
+        let mut reply = String::new();
+        std::io::stdin().read_line(&mut reply)?;
+        match reply.trim().to_lowercase().as_str() {
+            "y" | "yes" => Ok(true),
+            _ => Err(Kind::NotConfirmed.because("Not confirmed: nothing was changed")),
+        }
+    }
+}
+
+/// The part of a cluster that belongs to some agents, a framework or a role.
+#[derive(Default, Serialize)]
+pub struct Touched<'a> {
+    pub tasks: Vec<&'a Task>,
+    pub frameworks: Vec<&'a Framework>,
+    pub reservations: Vec<Reserved>,
+}
+
+impl<'a> Touched<'a> {
+    /// The chosen tasks that have not ended, and their frameworks.
+    pub fn tasks(snapshot: &'a Snapshot, chosen: impl Fn(&Task) -> bool) -> Self {
+        let tasks: Vec<_> = snapshot
+            .tasks
+            .iter()
+            .filter(|task| task.is_current() && chosen(task))
+            .collect();
+        let owners: HashSet<_> = tasks.iter().map(|task| &task.framework_id).collect();
+        let frameworks = snapshot
+            .frameworks
+            .iter()
+            .filter(|framework| owners.contains(&framework.id))
+            .collect();
+        Self {
+            tasks,
+            frameworks,
+            reservations: Vec::new(),
+        }
+    }
+
+    pub fn agents(snapshot: &'a Snapshot, agents: &[&Agent]) -> Self {
+        let ids: HashSet<_> = agents.iter().map(|agent| &agent.id).collect();
+        Self {
+            reservations: agents.iter().copied().flat_map(reservation::of).collect(),
+            ..Self::tasks(snapshot, |task| ids.contains(&task.slave_id))
+        }
+    }
+
+    /// A role with those below it.
+    pub fn role(snapshot: &'a Snapshot, role: &str) -> Self {
+        let within =
+            |other: &String| other == role || resources::roles::is_strict_subrole_of(other, role);
+        Self {
+            frameworks: snapshot
+                .frameworks
+                .iter()
+                .filter(|framework| framework.is_current() && framework.roles.iter().any(within))
+                .collect(),
+            reservations: snapshot
+                .agents
+                .iter()
+                .flat_map(reservation::of)
+                .filter(|reserved| within(&reserved.role))
+                .collect(),
+            ..Self::tasks(snapshot, |task| within(&task.role))
+        }
+    }
+
+    fn summary(&self) -> String {
+        let counts = [
+            (self.tasks.len(), "task"),
+            (self.frameworks.len(), "framework"),
+            (self.reservations.len(), "reservation"),
+        ];
+        let parts: Vec<_> = counts
+            .iter()
+            .filter(|(count, _)| *count > 0)
+            .map(|(count, noun)| counted(*count, noun))
+            .collect();
+        if parts.is_empty() {
+            String::new()
+        } else {
+            format!("Touches {}. ", parts.join(", "))
+        }
+    }
+
+    pub fn print(&self, most: usize, format: Format) -> Result<(), Failure> {
+        task::table(self.tasks.iter().copied()).section("Tasks", most, format)?;
+        framework::table(self.frameworks.iter().copied()).section("Frameworks", most, format)?;
+        reservation::table(&self.reservations).section("Reservations", most, format)
+    }
+
+    /// Prints one object with the keys of `subject` and these lists.
+    pub fn print_json(&self, subject: &impl Serialize) -> Result<(), Failure> {
+        #[derive(Serialize)]
+        struct Joined<A, B> {
+            #[serde(flatten)]
+            subject: A,
+            #[serde(flatten)]
+            lists: B,
+        }
+        output::json(&Joined {
+            subject,
+            lists: self,
+        })
+    }
+}

@@ -1,0 +1,379 @@
+//! `mesos role`, `mesos quota` and `mesos weight`. A change takes the role's whole name, since it may be a new role.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::Failure;
+use super::cluster::Cluster;
+use super::model::{Amounts, name_or};
+use super::names::{self, Named};
+use super::options::Options;
+use super::output::{self, Format};
+use super::plan::{BRIEF, Preview, Touched};
+use super::table::Table;
+
+#[derive(clap::Subcommand)]
+pub enum Command {
+    /// List the roles (the default)
+    #[command(after_help = "Example: mesos role list -o wide")]
+    List,
+    /// Show a role with its tasks, frameworks and reservations
+    #[command(after_help = "Example: mesos role show eng/dev")]
+    Show {
+        /// Name, or a unique beginning of it
+        role: String,
+    },
+}
+
+#[derive(clap::Subcommand)]
+pub enum Quota {
+    /// Show quotas and their consumption (the default)
+    #[command(alias = "list", after_help = "Example: mesos quota show dev")]
+    Show {
+        /// Only this role
+        role: Option<String>,
+    },
+    /// Change the quota of the named resources; the others keep theirs
+    #[command(after_help = "Example: mesos quota set dev --limit cpus:20,mem:64GB,gpus:none")]
+    #[command(group = clap::ArgGroup::new("amounts").required(true).multiple(true))]
+    Set {
+        #[command(flatten)]
+        target: Target,
+        /// What the role can always get, as NAME:AMOUNT,...
+        #[arg(long, group = "amounts", value_parser = amounts)]
+        guarantee: Vec<Amounts>,
+        /// What the role gets at most; the amount 'none' lifts a limit
+        #[arg(long, group = "amounts", value_parser = amounts)]
+        limit: Vec<Amounts>,
+        /// Even above the cluster's size, or below what the role consumes
+        #[arg(long)]
+        force: bool,
+    },
+    /// Remove all guarantees and limits of a role
+    #[command(after_help = "Example: mesos quota remove dev")]
+    Remove(Target),
+}
+
+#[derive(clap::Subcommand)]
+pub enum Weight {
+    /// List the weights (the default)
+    #[command(alias = "show", after_help = "Example: mesos weight list")]
+    List,
+    /// Set the weight of a role
+    #[command(after_help = "Example: mesos weight set prod 2.5")]
+    Set {
+        #[command(flatten)]
+        target: Target,
+        /// Its share relative to its siblings; 1 by default
+        #[arg(value_parser = weight)]
+        weight: f64,
+    },
+}
+
+#[derive(clap::Args)]
+pub struct Target {
+    /// The whole name of the role
+    #[arg(value_parser = |name: &str| resources::roles::validate(name).map(|()| name.to_owned()))]
+    role: String,
+    #[command(flatten)]
+    preview: Preview,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Role {
+    name: String,
+    weight: f64,
+    #[serde(default)]
+    quota: Bounds,
+    #[serde(default)]
+    allocated: Amounts,
+    #[serde(default)]
+    offered: Amounts,
+    #[serde(default)]
+    reserved: Amounts,
+    #[serde(rename(serialize = "framework_ids"))]
+    frameworks: Vec<String>,
+}
+
+#[derive(Clone, Default, Deserialize, Serialize)]
+#[serde(default)]
+struct Bounds {
+    guarantee: Amounts,
+    limit: Amounts,
+    consumed: Amounts,
+}
+
+impl std::fmt::Display for Bounds {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (guarantee, limit) = (self.guarantee.to_string(), self.limit.to_string());
+        write!(
+            f,
+            "guarantee {}, limit {}",
+            name_or(&guarantee, "none"),
+            name_or(&limit, "none")
+        )
+    }
+}
+
+impl Named for Role {
+    const NOUN: &str = "role";
+    fn id(&self) -> &str {
+        &self.name
+    }
+    fn name(&self) -> &str {
+        &self.name
+    }
+    fn detail(&self) -> String {
+        String::new()
+    }
+}
+
+fn weight(text: &str) -> Result<f64, &'static str> {
+    text.parse()
+        .ok()
+        .filter(|weight: &f64| weight.is_finite() && *weight > 0.0)
+        .ok_or("expected a number above 0")
+}
+
+/// `cpus:2,mem:4GB`; `none` becomes null.
+fn amounts(text: &str) -> Result<Amounts, String> {
+    let one = |part: &str| {
+        let (name, amount) = part.split_once([':', '='])?;
+        let (name, amount) = (name.trim(), amount.trim().to_uppercase());
+        let units = [("MB", 1.0), ("GB", 1024.0), ("TB", 1024.0 * 1024.0)];
+        let sized = units
+            .iter()
+            .find_map(|(unit, factor)| Some((amount.strip_suffix(unit)?, *factor)));
+        let (number, factor) = sized
+            .filter(|_| ["mem", "disk"].contains(&name))
+            .unwrap_or((&amount, 1.0));
+        let number = number
+            .trim()
+            .parse()
+            .ok()
+            .map(|number: f64| number * factor)
+            .filter(|number| number.is_finite() && *number >= 0.0);
+        (!name.is_empty() && (number.is_some() || amount == "NONE"))
+            .then(|| (name.to_owned(), Value::from(number)))
+    };
+    let parts = text.trim_end_matches([',', ';']).split([',', ';']);
+    parts
+        .map(|part| {
+            one(part).ok_or_else(|| format!("'{part}' is not like cpus:2, mem:4GB or gpus:none"))
+        })
+        .collect::<Result<_, _>>()
+        .map(Amounts)
+}
+
+async fn roles(cluster: &Cluster) -> Result<Vec<Role>, Failure> {
+    #[derive(Deserialize)]
+    struct Listed {
+        roles: Vec<Role>,
+    }
+    Ok(cluster.master.get::<Listed>("/master/roles").await?.roles)
+}
+
+impl Command {
+    pub async fn run(self, options: &Options) -> Result<(), Failure> {
+        let cluster = &Cluster::find(options).await?;
+        let roles = roles(cluster).await?;
+        if let Self::Show { role } = self {
+            return show(cluster, names::find(&roles, &role)?).await;
+        }
+        let mut table = Table::new(
+            &["Role", "Weight", "Frameworks", "Allocated", "Limit"],
+            &["Guarantee", "Reserved", "Offered"],
+        );
+        for role in &roles {
+            table.row(&[
+                &role.name,
+                &role.weight,
+                &role.frameworks.len(),
+                &role.allocated,
+                &role.quota.limit,
+                &role.quota.guarantee,
+                &role.reserved,
+                &role.offered,
+            ]);
+        }
+        cluster.format.list(&roles, &table)
+    }
+}
+
+async fn show(cluster: &Cluster, role: &Role) -> Result<(), Failure> {
+    let snapshot = cluster.snapshot().await?;
+    let held = Touched::role(&snapshot, &role.name);
+    if cluster.format == Format::Json {
+        return held.print_json(role);
+    }
+    output::fields(&[
+        ("Role", &role.name),
+        ("Weight", &role.weight),
+        ("Quota", &role.quota),
+        ("Consumed", &role.quota.consumed),
+        ("Allocated", &role.allocated),
+        ("Offered", &role.offered),
+        ("Reserved", &role.reserved),
+    ])?;
+    held.print(BRIEF, cluster.format)
+}
+
+impl Target {
+    /// Makes the call, or shows its plan. `what` is the object of "set".
+    async fn set(
+        &self,
+        cluster: &Cluster,
+        what: &str,
+        call: &str,
+        part: Value,
+    ) -> Result<(), Failure> {
+        let change = format!("Set {what}.");
+        if self.preview.plan {
+            let snapshot = cluster.snapshot().await?;
+            return self
+                .preview
+                .allows(
+                    &change,
+                    &Touched::role(&snapshot, &self.role),
+                    cluster.format,
+                )
+                .map(drop);
+        }
+        cluster.change(call, part).await?;
+        cluster.format.done(&change)
+    }
+}
+
+impl Quota {
+    pub async fn run(self, options: &Options) -> Result<(), Failure> {
+        let cluster = &Cluster::find(options).await?;
+        let roles = roles(cluster).await?;
+        let present = |target: &Target| {
+            roles
+                .iter()
+                .find(|role| role.name == target.role)
+                .map(|role| role.quota.clone())
+                .unwrap_or_default()
+        };
+        let (target, new, force) = match self {
+            Self::Show { role } => return show_quota(&roles, role.as_deref(), cluster.format),
+            Self::Remove(target) => (target, Bounds::default(), false),
+            Self::Set {
+                target,
+                guarantee,
+                limit,
+                force,
+            } => {
+                let mut new = present(&target);
+                for (amounts, given) in [(&mut new.guarantee, guarantee), (&mut new.limit, limit)] {
+                    amounts
+                        .0
+                        .extend(given.into_iter().flat_map(|given| given.0));
+                    amounts.0.retain(|_, amount| !amount.is_null());
+                }
+                (target, new, force)
+            }
+        };
+        let scalars = |amounts: &Amounts| {
+            Value::from_iter(
+                amounts
+                    .0
+                    .iter()
+                    .map(|(name, amount)| (name, json!({ "value": amount }))),
+            )
+        };
+        let config = json!({
+            "role": target.role,
+            "guarantees": scalars(&new.guarantee),
+            "limits": scalars(&new.limit),
+        });
+        let what = format!(
+            "the quota of '{}' to {new} (before: {})",
+            target.role,
+            present(&target)
+        );
+        target
+            .set(
+                cluster,
+                &what,
+                "UPDATE_QUOTA",
+                json!({ "force": force, "quota_configs": [config] }),
+            )
+            .await
+    }
+}
+
+fn show_quota(roles: &[Role], typed: Option<&str>, format: Format) -> Result<(), Failure> {
+    let shown = match typed {
+        Some(typed) => vec![names::find(roles, typed)?],
+        None => roles
+            .iter()
+            .filter(|role| !role.quota.guarantee.0.is_empty() || !role.quota.limit.0.is_empty())
+            .collect(),
+    };
+    let mut table = Table::new(&["Role", "Guarantee", "Limit", "Consumed"], &[]);
+    for Role { name, quota, .. } in &shown {
+        table.row(&[name, &quota.guarantee, &quota.limit, &quota.consumed]);
+    }
+    format.list(&shown, &table)
+}
+
+impl Weight {
+    pub async fn run(self, options: &Options) -> Result<(), Failure> {
+        let cluster = &Cluster::find(options).await?;
+        let roles = roles(cluster).await?;
+        if let Self::Set { target, weight } = self {
+            let name = &target.role;
+            let before = roles
+                .iter()
+                .find(|role| role.name == *name)
+                .map_or(1.0, |role| role.weight);
+            let what = format!("the weight of '{name}' to {weight} (before: {before})");
+            let part = json!({ "weight_infos": [{ "role": name, "weight": weight }] });
+            return target.set(cluster, &what, "UPDATE_WEIGHTS", part).await;
+        }
+        let mut table = Table::new(&["Role", "Weight"], &[]);
+        for role in &roles {
+            table.row(&[&role.name, &role.weight]);
+        }
+        cluster.format.list(&roles, &table)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::amounts;
+
+    #[test]
+    fn amounts_have_units_only_where_they_are_sizes() {
+        assert_eq!(
+            amounts("cpus=0.5; mem:1.5gb;").unwrap().to_string(),
+            "cpus:0.5;mem:1536"
+        );
+        for text in [
+            "",
+            "cpus",
+            ":1",
+            "cpus:1GB",
+            "cpus:1,5",
+            "mem:-1",
+            "mem:nan",
+            "mem:1e308TB",
+        ] {
+            assert!(amounts(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn whatever_is_accepted_is_printed_so_that_it_reads_the_same() {
+        let pieces = ["mem", ":", ";", "1", ".", "GB", "ß", " "];
+        for number in 0..8_usize.pow(5) {
+            let text: String = (0..5)
+                .map(|place| pieces[(number >> (3 * place)) & 7])
+                .collect();
+            if let Ok(read) = amounts(&text) {
+                assert_eq!(amounts(&read.to_string()), Ok(read), "{text}");
+            }
+        }
+    }
+}

@@ -1,0 +1,244 @@
+//! `mesos task`: its commands, and lists of tasks.
+
+use proto::mesos::TaskState;
+
+use super::cluster::{Cluster, Snapshot};
+use super::files::{Extent, Route};
+use super::model::{Task, name_or};
+use super::names::{self, Named as _};
+use super::options::Options;
+use super::output::say;
+use super::table::Table;
+use super::{Failure, history, sandbox, session, time};
+
+#[derive(clap::Subcommand)]
+pub enum Command {
+    /// List the running tasks
+    #[command(after_help = "Example: mesos task list --state failed --agent node7")]
+    List(Filter),
+    /// Show where a task ran, each of its states, and why it ended
+    #[command(after_help = "Example: mesos task show web-1")]
+    Show {
+        #[command(flatten)]
+        which: Which,
+        #[command(flatten)]
+        route: Route,
+    },
+    /// Print a task's output; following ends with the task
+    #[command(after_help = "Example: mesos task logs web-1 --stderr -n 50 -f")]
+    Logs {
+        #[command(flatten)]
+        which: Which,
+        /// File of the sandbox
+        #[arg(default_value = "stdout")]
+        file: String,
+        /// Print the file stderr
+        #[arg(long, conflicts_with = "file")]
+        stderr: bool,
+        #[command(flatten)]
+        extent: Extent,
+        #[command(flatten)]
+        route: Route,
+    },
+    /// List a directory of a task's sandbox, or print a file
+    #[command(after_help = "Example: mesos task files web-1 conf/app.ini")]
+    Files {
+        #[command(flatten)]
+        which: Which,
+        /// Path within the sandbox
+        path: Option<String>,
+        #[command(flatten)]
+        route: Route,
+    },
+    /// Run a command in a task's container, and exit with its status
+    #[command(after_help = "Example: mesos task exec -it web-1 sh")]
+    Exec {
+        /// Pass on standard input
+        #[arg(short, long)]
+        interactive: bool,
+        /// Give the command a terminal
+        #[arg(short, long)]
+        tty: bool,
+        /// Look only among this framework's tasks
+        #[arg(long)]
+        framework: Option<String>,
+        /// The task, then the command with its arguments
+        #[arg(required = true, num_args = 2.., trailing_var_arg = true)]
+        #[arg(value_names = ["TASK", "COMMAND"])]
+        words: Vec<String>,
+    },
+    /// Connect to a task's terminal; Ctrl-p Ctrl-q leaves it
+    #[command(after_help = "Example: mesos task attach web-1")]
+    Attach {
+        #[command(flatten)]
+        which: Which,
+        /// Only watch
+        #[arg(short, long)]
+        no_stdin: bool,
+    },
+}
+
+#[derive(clap::Args)]
+pub struct Which {
+    /// Id, name, or a unique beginning of either
+    task: String,
+    /// Look only among this framework's tasks
+    #[arg(long)]
+    framework: Option<String>,
+}
+
+#[derive(clap::Args)]
+pub struct Filter {
+    /// Only tasks with this text in their id or name
+    text: Option<String>,
+    /// All tasks that the master remembers
+    #[arg(short, long)]
+    all: bool,
+    /// Tasks in these states, such as failed,lost
+    #[arg(long, value_delimiter = ',', value_parser = state)]
+    state: Vec<String>,
+    /// Only tasks of this framework
+    #[arg(long)]
+    framework: Option<String>,
+    /// Only tasks on this agent
+    #[arg(long)]
+    agent: Option<String>,
+}
+
+fn state(text: &str) -> Result<String, &'static str> {
+    let name = format!("TASK_{}", text.to_uppercase().trim_start_matches("TASK_"));
+    TaskState::from_str_name(&name)
+        .map(|_| name)
+        .ok_or("expected a task state such as running, failed or killed")
+}
+
+impl Command {
+    /// Returns the exit status.
+    pub async fn run(self, options: &Options) -> Result<u8, Failure> {
+        let cluster = &Cluster::find(options).await?;
+        let find = async |which: Which| cluster.task(&which.task, which.framework.as_deref()).await;
+        match self {
+            Self::List(filter) => list(cluster, &filter).await?,
+            Self::Show { which, route } => {
+                history::show(cluster, find(which).await?, route).await?
+            }
+            Self::Logs {
+                which,
+                file,
+                stderr,
+                extent,
+                route,
+            } => {
+                let file = if stderr { "stderr" } else { &file };
+                sandbox::logs(cluster, &find(which).await?, file, extent, route).await?;
+            }
+            Self::Files { which, path, route } => {
+                sandbox::files(
+                    cluster,
+                    &find(which).await?,
+                    &path.unwrap_or_default(),
+                    route,
+                )
+                .await?
+            }
+            Self::Exec {
+                interactive,
+                tty,
+                framework,
+                words,
+            } => {
+                return session::exec(cluster, &words, framework.as_deref(), interactive, tty).await;
+            }
+            Self::Attach { which, no_stdin } => {
+                return session::attach(cluster, &which.task, which.framework.as_deref(), !no_stdin)
+                    .await;
+            }
+        }
+        Ok(0)
+    }
+}
+
+async fn list(cluster: &Cluster, filter: &Filter) -> Result<(), Failure> {
+    let piped = cluster.format.is_piped_table();
+    let Snapshot {
+        agents,
+        frameworks,
+        mut tasks,
+    } = if piped && filter.agent.is_none() && filter.framework.is_none() {
+        Snapshot {
+            agents: Vec::new(),
+            frameworks: Vec::new(),
+            tasks: cluster.tasks(None).await?,
+        }
+    } else {
+        cluster.snapshot().await?
+    };
+    let none_at_all = tasks.is_empty();
+    if let Some(typed) = &filter.agent {
+        let agent = names::find(&agents, typed)?;
+        tasks.retain(|task| task.slave_id == agent.id);
+    }
+    if let Some(typed) = &filter.framework {
+        let framework = names::find(&frameworks, typed)?;
+        tasks.retain(|task| task.framework_id == framework.id);
+    }
+    if let Some(text) = &filter.text {
+        tasks.retain(|task| task.id.contains(text) || task.name.contains(text));
+    }
+    if !filter.state.is_empty() {
+        tasks.retain(|task| filter.state.contains(&task.state));
+    } else if !filter.all {
+        tasks.retain(|task| {
+            if piped {
+                last_status(task) == "TASK_RUNNING"
+            } else {
+                task.is_current()
+            }
+        });
+    }
+    if !piped {
+        return cluster.format.list(&tasks, &table(&tasks));
+    }
+    if none_at_all {
+        return say("There are no tasks running in the cluster.");
+    }
+    let mut table = Table::new(&["ID", "State", "Framework ID", "Executor ID"], &[]);
+    for task in &tasks {
+        table.row(&[
+            &task.id,
+            &last_status(task),
+            &task.framework_id,
+            &task.executor_id,
+        ]);
+    }
+    table.print(cluster.format)
+}
+
+fn last_status(task: &Task) -> &str {
+    task.statuses
+        .last()
+        .map_or("UNKNOWN", |status| &status.state)
+}
+
+pub fn table<'a>(tasks: impl IntoIterator<Item = &'a Task>) -> Table {
+    let mut table = Table::new(
+        &["ID", "State", "Health", "Age", "Framework", "Agent"],
+        &["Name", "Role", "Resources", "Framework ID", "Agent ID"],
+    );
+    for task in tasks {
+        table.row(&[
+            &task.id,
+            &task.state,
+            &task.health(),
+            &time::age(task.started()),
+            &name_or(&task.framework_name, &task.framework_id),
+            &name_or(&task.hostname, &task.slave_id),
+            &task.name,
+            &task.role,
+            &task.resources.nonzero(),
+            &task.framework_id,
+            &task.slave_id,
+        ]);
+    }
+    table
+}
