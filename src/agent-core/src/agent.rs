@@ -24,6 +24,7 @@ mod launch_turn;
 mod operation_status;
 mod ping;
 mod preempt;
+mod records;
 mod recover;
 mod recover_framework;
 mod register;
@@ -53,7 +54,7 @@ use proto::mesos::agent::response::get_resource_providers;
 use resources::Resources;
 
 use crate::config::Config;
-use crate::effect::{Effect, Level, Write};
+use crate::effect::{Effect, Write};
 use crate::event::{DetectedMaster, Event, Signal};
 use crate::gc::GarbageCollector;
 use crate::homes::Homes;
@@ -378,16 +379,15 @@ impl Agent {
         self.effects.push(Effect::Store { ticket, writes });
     }
 
-    fn log(&mut self, level: Level, text: impl Into<String>) {
-        self.effects.push(Effect::Log { level, text: text.into() });
-    }
-
+    /// For what is about nothing with an id; the macros of `record` are for the rest.
+    #[track_caller]
     fn note(&mut self, text: impl Into<String>) {
-        self.log(Level::Info, text);
+        self.effects.push(Effect::Log(record::Record::new(record::Level::Info, text.into())));
     }
 
+    #[track_caller]
     fn warn(&mut self, text: impl Into<String>) {
-        self.log(Level::Warning, text);
+        self.effects.push(Effect::Log(record::Record::new(record::Level::Warning, text.into())));
     }
 
     fn exit(&mut self, code: i32, text: impl Into<String>) {

@@ -14,17 +14,6 @@ use crate::ids::{ContainerId, ExecutorId, FrameworkId, Pid, RequestId, SlaveId, 
 use crate::message::{ExecutorEvent, OutgoingMessage, ResourceProviderEvent};
 use crate::recovered::RecoverableContainer;
 
-/// Severity of a log line.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Level {
-    /// INFO.
-    Info,
-    /// WARNING.
-    Warning,
-    /// ERROR.
-    Error,
-}
-
 /// The one answer to an HTTP call that is not answered by a stream. Texts are bodies, exact.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Response {
@@ -308,12 +297,7 @@ pub enum Effect {
     /// Prove to the master who runs this agent, for at most this long; `Event::Authenticated` follows.
     Authenticate { master: Pid, attempt: u64, timeout: stout::Duration },
     /// Writes a line to the log.
-    Log {
-        /// Severity.
-        level: Level,
-        /// Text.
-        text: String,
-    },
+    Log(record::Record),
     /// Ends the process.
     Exit {
         /// Of the process.

@@ -4,6 +4,7 @@
 
 mod attach;
 mod containers;
+mod describe;
 mod endpoints;
 mod executor;
 mod limit;

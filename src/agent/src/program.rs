@@ -128,6 +128,10 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     let node = Node::bind(listen(&flags.address).config()?).await?;
     tracing::info!("Mesos agent started on ({})@{}", 1, node.address());
     daemon::hardening::warn_of_open_access(&node, &flags.security.accesses());
+    tracing::info!("Flags at startup: {flags}");
+    let audit_log = flags.security.audit_log.as_ref().map(|path| path.0.as_str());
+    // Tasks may be running: the agent starts all the same.
+    daemon::requests::observe(&node, audit_log, flags.security.audit_reads).unwrap_or_else(logging::audit::failed);
     daemon::warn_of_loopback(node.address(), "Agent", "master(s)");
     if let Some(rules) = &flags.security.firewall_rules {
         let disabled = rules.disabled_endpoints.as_ref();
@@ -149,6 +153,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     config.domain_socket = executor_socket.as_ref().map(|socket| socket.path.clone());
     let load_limits = modules::load_limits(flags)?;
     let disk_profiles = modules::disk_profiles(flags)?;
+    tracing::info!("Agent resources: {}", record::words::resources(&config.info.resources));
     tracing::info!("Agent hostname: {}", config.info.hostname);
     let detector = settings::detector(flags).await?;
     let work_dir = config.work_dir.clone();
@@ -187,6 +192,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
 
     let version = daemon::build_version();
     let all_metrics = Metrics::new();
+    daemon::requests::measure(&all_metrics);
     metrics::install(&all_metrics, &handle, &containerizer, flags.directories.fetcher_cache_size, began.1);
     series::install(&all_metrics, &handle, &containerizer, &authorizer);
     for (name, pulls) in pulls {

@@ -31,3 +31,5 @@ key!(
     /// A role while a framework is tracked under it; never reused.
     RoleKey
 );
+
+record::about!(AgentId => Agent, FrameworkId => Framework);

@@ -41,6 +41,7 @@ struct Forked {
 }
 
 pub(crate) async fn launch(shared: Arc<Shared>, container: Arc<Container>, mut request: LaunchRequest) {
+    tracing::info!(container = %container.id, "Starting container {}", container.id);
     if let Err(error) = provision(&shared, &container, &mut request.config).await {
         give_up(&shared, &container, None, error).await;
         return;
@@ -233,7 +234,7 @@ fn fork(
         session: true,
     };
     let pid = shared.launcher.fork(name, &command, info, parent).map_err(|error| format!("Failed to fork: {error}"))?;
-    tracing::info!("Forked child with pid '{pid}' for container '{}'", container.id);
+    tracing::info!(target: "launcher.cpp", container = %container.id, "Forked child with pid '{pid}' for container '{}'", container.id);
     let handle = Handle::open(pid).map_err(|error| {
         process::end_child(pid);
         let _ = shared.launcher.destroy(name, None);
@@ -342,13 +343,14 @@ pub(crate) async fn watch(shared: Arc<Shared>, container: Arc<Container>, handle
         // A process that ends because of a limit is no ordinary end: what happened first is looked at first.
         biased;
         limitation = shared.isolators.watch(container.name()) => {
-            tracing::info!("Container {} has reached a limit and will be terminated", container.id);
+            tracing::info!(container = %container.id, "Container {} has reached a limit and will be terminated", container.id);
             termination = limited(limitation);
         }
         limitation = switchboard_failed => termination = limited(limitation),
-        () = handle.ended() => tracing::info!("Container {} has exited", container.id),
-        () = container.doomed() => tracing::info!("Destroying container {}", container.id),
+        () = handle.ended() => tracing::info!(container = %container.id, "Container {} has exited", container.id),
+        () = container.doomed() => {}
     }
+    tracing::info!(container = %container.id, "Destroying container {} in RUNNING state", container.id);
     termination.status = end(&shared, &container, &handle).await;
     clean_up(&shared, &container, &termination).await;
     shared.has_ended(&container, termination);

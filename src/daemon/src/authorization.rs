@@ -35,7 +35,9 @@ pub fn guard(node: &Node, authorizer: &Authorizer) {
         let authorizer = authorizer.clone();
         node.set_authorization(
             path,
-            Arc::new(move |_, principal| {
+            Arc::new(move |head, principal| {
+                let name = principal.as_ref().map_or_else(|| "ANY".to_owned(), ToString::to_string);
+                tracing::info!("Authorizing principal '{name}' to {} the '{path}' endpoint", head.method);
                 let allowed = authorizer.approves(subject(principal.as_deref()), Action::GetEndpoint, Some(path));
                 Box::pin(std::future::ready(allowed))
             }),

@@ -17,6 +17,7 @@ mod program;
 mod realms;
 pub mod reload;
 pub mod series;
+pub mod requests;
 mod version;
 
 pub use acls::Acls;

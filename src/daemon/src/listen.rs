@@ -99,6 +99,7 @@ pub fn warn_of_loopback(address: Address, daemon: &str, others: &str) {
     if address.ip.is_loopback() {
         let line = "*".repeat(50);
         tracing::warn!(
+            multiline = true,
             "\n{line}\n{daemon} bound to loopback interface! Cannot communicate with remote {others}. You might want to set '--ip' flag \
              to a routable IP address.\n{line}"
         );

@@ -79,6 +79,7 @@ where
     logging::unused_variables().iter().for_each(|text| tracing::warn!("{text}"));
     warnings.iter().for_each(|warning| tracing::warn!("{}", warning.0));
     tracing::info!("Starting {name} {}", stout::MESOS_VERSION);
+    tracing::info!("Version: {}", stout::MESOS_VERSION);
     match descriptors::raise() {
         Ok((given, now)) if given != now => tracing::info!("Raised the limit of open files and connections from {given} to {now}"),
         Ok(_) => {}
@@ -99,7 +100,7 @@ where
     };
     match ended.code {
         0 => tracing::info!("{}", ended.text),
-        code => tracing::error!("EXIT with status {code}: {}", ended.text),
+        code => tracing::error!(multiline = true, "EXIT with status {code}: {}", ended.text),
     }
     logging::flush();
     ExitCode::from(ended.code)

@@ -44,7 +44,7 @@ fn format_line(severity: Severity, file: &str, line: u32, now: SystemTime, text:
     };
     let since = now.duration_since(UNIX_EPOCH).unwrap_or_default();
     let time = local_time(since.as_secs() as libc::time_t);
-    let file = file.rsplit('/').next().unwrap_or(file);
+    let file = record::source_name(file);
     let text = format!(
         "{letter}{:02}{:02} {:02}:{:02}:{:02}.{:06} {:5} {file}:{line}] {text}",
         time.tm_mon + 1,

@@ -17,6 +17,7 @@ use crate::bind::{BindError, bind};
 use crate::config::Config;
 use crate::http::{EndpointHelp, HttpHandler};
 use crate::http::authentication::{AuthorizationCallback, Authenticator};
+use crate::http::observe::Observer;
 use crate::mailbox::{DEFAULT_CAPACITY, Event, Mailbox, MailboxSender, Together, mailbox};
 use crate::message::Message;
 use crate::outbound::Outbound;
@@ -47,6 +48,7 @@ pub(crate) struct NodeInner {
     firewall: RwLock<BTreeSet<String>>,
     authenticators: RwLock<HashMap<String, Arc<dyn Authenticator>>>,
     authorization: RwLock<HashMap<String, AuthorizationCallback>>,
+    pub(crate) observer: std::sync::OnceLock<Arc<dyn Observer>>,
     counters: Counters,
     senders: Mutex<senders::Senders>,
 }
@@ -123,6 +125,7 @@ impl Node {
             firewall: RwLock::default(),
             authenticators: RwLock::default(),
             authorization: RwLock::default(),
+            observer: std::sync::OnceLock::new(),
             counters: Counters::default(),
             senders: Mutex::default(),
         });
@@ -250,6 +253,11 @@ impl Node {
             Some(authenticator) => authenticators.insert(realm.to_owned(), authenticator),
             None => authenticators.remove(realm),
         };
+    }
+
+    /// Tells `observer` of all HTTP requests from now on. A node has one.
+    pub fn observe(&self, observer: Arc<dyn Observer>) {
+        self.inner.observer.get_or_init(|| observer);
     }
 
     /// Asks `callback` before an endpoint (`/metrics/snapshot`) is used.

@@ -6,23 +6,25 @@
 //!
 //! Upstream: src/logging/logging.cpp; glog's file names and line format.
 
+pub mod audit;
 mod console;
 mod files;
 mod glog;
 mod line;
+mod log;
+mod vmodule;
 mod writer;
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use stout::flags::{FlagsError, LogFormat, LoggingFlags, LoggingLevel};
-use tracing::{Event, Level, Subscriber};
-use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
-use tracing_subscriber::registry::LookupSpan;
+use stout::flags::{FlagsError, LoggingFlags, LoggingLevel};
+use tracing_subscriber::layer::SubscriberExt as _;
 
 pub use files::on_new_file;
 pub use glog::{flags_from_env, unused_variables};
-pub use line::{Severity, glog_line, json_line};
+pub use line::Severity;
+pub use log::Log;
 use writer::Writer;
 pub use writer::lost_lines;
 
@@ -68,14 +70,18 @@ impl Logging {
         let writer = Arc::new(Writer::start(files, flags));
         STARTED.set(writer.clone()).map_err(|_| LoggingError::Twice)?;
         let verbosity = Arc::new(AtomicU32::new(std::env::var("GLOG_v").ok().and_then(|v| v.parse().ok()).unwrap_or(0)));
-        let layer = Lines { writer: writer.clone(), verbosity: verbosity.clone(), threshold, format: flags.log_format };
-        let subscriber = tracing_subscriber::registry().with(layer);
+        let (modules, wrong) = vmodule::Modules::parse(&std::env::var("GLOG_vmodule").unwrap_or_default());
+        log::LINES.get_or_init(|| log::Lines { writer: writer.clone(), verbosity: verbosity.clone(), modules, threshold, format: flags.log_format });
+        let subscriber = tracing_subscriber::registry().with(Log);
         tracing::subscriber::set_global_default(subscriber).map_err(|_| LoggingError::Twice)?;
         match threshold {
             _ if flags.log_dir.is_none() => {}
             Severity::Info => tracing::info!("INFO level logging started!"),
             Severity::Warning => tracing::warn!("WARNING level logging started!"),
             Severity::Error => tracing::error!("ERROR level logging started!"),
+        }
+        for entry in wrong {
+            tracing::warn!("Ignoring '{entry}' in GLOG_vmodule: expecting FILE=LEVEL, as in hierarchical=1");
         }
         Ok(Self { writer, verbosity, info_file })
     }
@@ -109,55 +115,8 @@ impl Drop for Logging {
 
 /// Writes what is queued, for a program about to end without unwinding.
 pub fn flush() {
+    audit::flush();
     if let Some(writer) = STARTED.get() {
         writer.flush();
-    }
-}
-
-struct Lines {
-    writer: Arc<Writer>,
-    verbosity: Arc<AtomicU32>,
-    threshold: Severity,
-    format: LogFormat,
-}
-
-impl Lines {
-    fn severity(&self, level: Level) -> Option<Severity> {
-        let verbosity = self.verbosity.load(Ordering::Relaxed);
-        let severity = match level {
-            Level::ERROR => Severity::Error,
-            Level::WARN => Severity::Warning,
-            Level::INFO => Severity::Info,
-            Level::DEBUG if verbosity >= 1 => Severity::Info,
-            Level::TRACE if verbosity >= 2 => Severity::Info,
-            _ => return None,
-        };
-        (severity >= self.threshold).then_some(severity)
-    }
-}
-
-impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Lines {
-    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
-        let metadata = event.metadata();
-        let Some(severity) = self.severity(*metadata.level()) else { return };
-        // Libraries are quiet unless asked or in trouble.
-        let ours = match metadata.target().split("::").next() {
-            Some("hyper" | "tokio" | "mio" | "h2" | "rustls") => false,
-            // It tells each of its pings.
-            Some("zookeeper_client") => *metadata.level() <= Level::INFO,
-            _ => true,
-        };
-        if !ours && severity < Severity::Warning && self.verbosity.load(Ordering::Relaxed) < 3 {
-            return;
-        }
-        let file = metadata.file().and_then(|path| path.rsplit('/').next()).unwrap_or("unknown");
-        let place = (file, metadata.line().unwrap_or(0));
-        let text = line::message_of(event);
-        let now = line::now();
-        let line = match self.format {
-            LogFormat::Glog => glog_line(severity, now, line::thread_id(), place, &text),
-            LogFormat::Json => json_line(severity, now, line::thread_id(), place, &text),
-        };
-        self.writer.write(severity, line);
     }
 }

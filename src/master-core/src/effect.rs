@@ -19,17 +19,6 @@ pub enum Sender {
     Observer(ObserverId),
 }
 
-/// Severity of a log line.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Level {
-    /// glog's I.
-    Info,
-    /// glog's W.
-    Warning,
-    /// glog's E.
-    Error,
-}
-
 /// An HTTP answer without a stream. The body is `text/plain; charset=utf-8`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Response {
@@ -84,8 +73,8 @@ pub enum Effect {
     ApplyRegistry { ticket: Ticket, operation: RegistryOperation },
     /// A framework's per-framework metrics end (it was removed and dropped from the cache).
     FrameworkForgotten(FrameworkId),
-    /// A log line.
-    Log { level: Level, text: String },
+    /// For the log and the audit file.
+    Log(record::Record),
     /// The master must exit with status 1 and this text.
     Abort { reason: String },
 }

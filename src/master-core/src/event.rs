@@ -73,6 +73,8 @@ pub enum Event {
     /// A call on the scheduler HTTP API that passed method, content type and body parsing (devolved
     /// to v0). Answered by exactly one `Respond` or `OpenStream`.
     SchedulerCall {
+        /// The other end of its connection.
+        client: std::net::SocketAddr,
         /// To answer with.
         request: RequestId,
         /// The call.

@@ -34,13 +34,14 @@ mod master;
 mod offers;
 mod operations;
 mod operator;
+mod records;
 mod tasks;
 mod throttle;
 mod timers;
 
 pub use allocator::PatternLimits;
 pub use config::{Config, RateLimit};
-pub use effect::{Effect, Level, OperatorEvent, Response, Sender};
+pub use effect::{Effect, OperatorEvent, Response, Sender};
 pub use event::{ContentType, Event, NewStream, Recipient};
 pub use master::Master;
 pub use operator::OperatorCall;

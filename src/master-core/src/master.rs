@@ -6,17 +6,19 @@ use std::sync::Arc;
 
 use allocator::Allocator;
 use proto::mesos::internal as m;
+use record::{debug, error, info, warning};
 
 use crate::agents::observer::Observer;
 use crate::agents::{PendingAgents, RemovalRequest};
 use crate::config::Config;
-use crate::effect::{Effect, Level, OperatorEvent, Response, Sender};
+use crate::effect::{Effect, OperatorEvent, Response, Sender};
 use crate::event::{Event, Recipient};
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, ConnectionId, FrameworkId, ObserverId, OfferId, Pid, Principal, RequestId, TaskId, Ticket};
 use crate::limiter::Limiter;
 use crate::offers::HoldOffers;
 use crate::message::{IncomingMessage, OutgoingMessage};
+use crate::records::ALLOCATOR;
 use crate::registry::RegistryOperation;
 use crate::state::{Agent, Framework, Leadership, State};
 use crate::time::{Instant, Now, WallTime};
@@ -32,6 +34,9 @@ pub struct Master {
     pub(crate) timers: Timers,
     pub(crate) now: Now,
     effects: Vec<Effect>,
+    pub(crate) detail: record::Detail,
+    /// Principal and address of the call or message that is being handled.
+    pub(crate) caller: Option<(Option<Principal>, std::net::SocketAddr)>,
 
     /// What waits for the registrar.
     pub(crate) tickets: BTreeMap<Ticket, crate::agents::Continuation>,
@@ -76,6 +81,8 @@ impl Master {
             timers: Timers::default(),
             now: Now::default(),
             effects: Vec::new(),
+            detail: record::Detail::default(),
+            caller: None,
             tickets: BTreeMap::new(),
             next_ticket: 0,
             next_agent: 0,
@@ -111,8 +118,10 @@ impl Master {
             Event::RegistryApplied { ticket, result } => self.applied(ticket, result),
             Event::Message { from, to, message, principal } => self.receive(from, to, message, principal.as_ref()),
             Event::Exited { pid } => self.exited(&pid),
-            Event::SchedulerCall { request, call, stream_id, stream, principal } => {
+            Event::SchedulerCall { client, request, call, stream_id, stream, principal } => {
+                self.caller = Some((principal.clone(), client));
                 self.scheduler_call(request, *call, stream_id, stream, principal.as_ref());
+                self.caller = None;
             }
             Event::StreamClosed { connection } => self.stream_closed(connection),
             Event::OperatorCall { request, call, principal } => self.operator_call(request, *call, principal.as_ref()),
@@ -146,7 +155,7 @@ impl Master {
     fn update_whitelist(&mut self, hosts: Option<BTreeSet<String>>) {
         if let Some(hosts) = &hosts {
             let list = hosts.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-            self.info(format!("Updated agent whitelist: {{ {list} }}"));
+            info!(self, in ALLOCATOR, [], "Updated agent whitelist: {{ {list} }}");
             if hosts.is_empty() {
                 self.warn("Whitelist is empty, no offers will be made!".to_owned());
             }
@@ -166,6 +175,7 @@ impl Master {
 
     fn receive(&mut self, from: Pid, to: Recipient, message: IncomingMessage, principal: Option<&Principal>) {
         if !self.state.is_leading() {
+            debug!(self, [from], "Dropping a message from {from} since not elected or not recovered yet");
             self.state.counters.dropped_messages += 1;
             return;
         }
@@ -183,6 +193,7 @@ impl Master {
 
     /// Hands a message to its handler.
     pub(crate) fn process(&mut self, from: Pid, message: IncomingMessage, principal: Option<&Principal>) {
+        self.caller = Some((principal.cloned(), from.address));
         match message {
             IncomingMessage::RegisterSlave(message) => self.register_agent(from, *message, principal),
             IncomingMessage::ReregisterSlave(message) => self.reregister_agent(from, *message, principal),
@@ -210,20 +221,23 @@ impl Master {
             IncomingMessage::Authenticate(message) => self.authenticate(&from, &message),
             IncomingMessage::PongSlave(_) => {}
         }
+        self.caller = None;
     }
 
     fn authenticate(&mut self, from: &Pid, message: &m::AuthenticateMessage) {
         self.state.counters.messages_authenticate += 1;
         if self.config.has_authenticator {
+            info!(self, [from], "Authenticating {}", message.pid);
             self.emit(Effect::Authenticate { client: from.clone(), pid: message.pid.clone() });
             return;
         }
-        self.warn(format!("cannot authenticate {} because no authenticator is loaded", message.pid));
+        error!(self, [from], "Received authentication request from {} but authenticator is not loaded", message.pid);
         self.send(from, m::AuthenticationErrorMessage { error: Some("No authenticator loaded".into()) });
     }
 
     fn elected(&mut self) {
         if self.state.leadership == Leadership::Follower {
+            info!(self, [], "Recovering from registrar");
             self.state.leadership = Leadership::Recovering;
             self.state.elected_time = Some(self.now.wall);
         }
@@ -291,12 +305,10 @@ impl Master {
         self.emit(Effect::Publish(event));
     }
 
-    pub(crate) fn info(&mut self, text: String) {
-        self.emit(Effect::Log { level: Level::Info, text });
-    }
-
+    /// A warning that is about nothing with an id.
+    #[track_caller]
     pub(crate) fn warn(&mut self, text: String) {
-        self.emit(Effect::Log { level: Level::Warning, text });
+        self.emit(Effect::Log(record::Record::new(record::Level::Warning, text)));
     }
 
     pub(crate) fn abort(&mut self, reason: String) {
@@ -331,7 +343,7 @@ impl Master {
         let Some(framework) = self.state.frameworks.get(id).cloned() else { return };
         self.state.counters.framework(id).event(message.event_type());
         if !framework.connected() {
-            self.warn(format!("message to disconnected framework {id}"));
+            warning!(self, [id], "Master attempting to send message to disconnected framework {framework}");
         }
         if let Some(http) = framework.http() {
             let heartbeat = self.config.heartbeat_interval.as_secs_f64();

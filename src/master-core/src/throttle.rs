@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use proto::mesos::RateLimits;
+use record::warning;
 
 use crate::config::RateLimit;
 use crate::ids::{Pid, Principal};
@@ -156,7 +157,7 @@ impl Master {
             Held::Waits => {}
             Held::Exceeds(capacity) => {
                 let text = format!("Message {kind} dropped: capacity({capacity}) exceeded");
-                self.warn(format!("framework {} at {pid}: {text}", sender.id));
+                warning!(self, [pid], "Framework {} at {pid}: {text}", sender.id);
                 self.refuse(&pid, text);
             }
         }

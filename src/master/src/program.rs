@@ -54,6 +54,8 @@ pub enum StartError {
     /// Authentication is asked for and cannot be done.
     #[error("{0}")]
     Authentication(String),
+    #[error("{0}")]
+    AuditLog(String),
     #[error("Failed to create work directory '{0}': {1}")]
     WorkDirectory(String, String),
     /// The replicated log cannot be opened: the text names the file and the remedy.
@@ -115,8 +117,14 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     let config = settings::config(flags, info.clone())?;
     tracing::info!("Master {} ({}) started on {}", info.id, info.hostname(), node.address());
     daemon::hardening::warn_of_open_access(&node, &flags.security.accesses());
+    tracing::info!("Flags at startup: {flags}");
+    let audit_log = flags.security.audit_log.as_ref().map(|path| path.0.as_str());
+    daemon::requests::observe(&node, audit_log, flags.security.audit_reads).map_err(StartError::AuditLog)?;
     daemon::warn_of_loopback(node.address(), "Master", "schedulers or agents");
     flags.security.admission().iter().for_each(|line| tracing::info!("{line}"));
+    if flags.security.acls.is_some() {
+        tracing::info!("Authorization enabled");
+    }
     if flags.allocation.roles.is_some() {
         tracing::warn!(
             "The '--roles' flag is deprecated. This flag will be removed in the future. See the Mesos 0.27 upgrade notes for more \
@@ -139,6 +147,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     intake::forward(mailbox, Recipient::Master, handle.inputs().clone(), authenticator);
     let version = daemon::build_version();
     let all_metrics = Metrics::new();
+    daemon::requests::measure(&all_metrics);
     let storage = storage(flags, &node).await?;
     let registrar = Registrar::new(storage.clone(), registrar_timers(&all_metrics));
     shell.set_registrar(registrar.clone());
@@ -183,6 +192,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     let election = match &flags.election.zk {
         None => {
             // A master without a contender leads at once.
+            tracing::info!("Elected as the leading master!");
             let _ = handle.inputs().send(Input::Event(Event::Elected)).await;
             publish.send_replace(Some(Arc::new(info.clone())));
             registrar.recover(info, handle.inputs().clone());

@@ -209,6 +209,7 @@ impl Term {
             let began = std::time::Instant::now();
             self.store.store(&self.registry, &updated).await.map_err(failed)?;
             self.timers.iter().for_each(|timers| timers.store.record(began.elapsed()));
+            tracing::info!("Successfully updated the registry in {}ms", began.elapsed().as_micros() as f64 / 1000.0);
             self.registry = updated;
         }
         Ok(results)

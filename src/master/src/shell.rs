@@ -9,9 +9,11 @@ use std::time::{Instant as Clock, SystemTime, UNIX_EPOCH};
 use libprocess::http::{Response, StatusCode};
 use libprocess::metrics::Timer;
 use libprocess::{LinkMode, Node};
+use logging::Log;
 use master_core::ids::{ConnectionId, ObserverId, RequestId};
 use master_core::state::Leadership;
-use master_core::{Effect, Event, Instant, Level, Master, Now, Recipient, Sender, State, WallTime};
+use master_core::{Effect, Event, Instant, Master, Now, Recipient, Sender, State, WallTime};
+use record::Sink as _;
 use security::Authenticator;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -256,6 +258,7 @@ impl Shell {
     fn batch(&mut self, first: Input) -> Result<Option<Input>, String> {
         let mut next = Some(first);
         let mut steps = Vec::new();
+        self.master.set_detail(Log.detail());
         for _ in 0..BATCH {
             let Some(input) = next.take() else { break };
             self.input(input, &mut steps);
@@ -335,7 +338,13 @@ impl Shell {
     fn settle(&mut self, due: Option<Instant>, steps: &mut Vec<Step>) {
         let runs = self.master.state().counters.allocation_runs;
         let (now, began) = (self.now(), Clock::now());
-        steps.extend(self.master.settle(now).into_iter().map(Step::Effect));
+        for effect in self.master.settle(now) {
+            match effect {
+                // Before any response, which waits for what the audit file has been given.
+                Effect::Log(record) => Log.put(record),
+                effect => steps.push(Step::Effect(effect)),
+            }
+        }
         if self.master.state().counters.allocation_runs != runs {
             if let Some(timers) = &self.allocation_timers {
                 timers.run.record(began.elapsed());
@@ -387,11 +396,7 @@ impl Shell {
                 None => return Err("there is no registrar".to_owned()),
             },
             Effect::FrameworkForgotten(_) => {}
-            Effect::Log { level, text } => match level {
-                Level::Info => tracing::info!("{text}"),
-                Level::Warning => tracing::warn!("{text}"),
-                Level::Error => tracing::error!("{text}"),
-            },
+            Effect::Log(record) => Log.put(record),
             Effect::Abort { reason } => return Err(reason),
         }
         Ok(())

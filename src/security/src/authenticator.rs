@@ -81,7 +81,7 @@ impl Authenticator {
             let current = matches!(peers.get(&peer), Some(Peer::Authenticating(latest)) if *latest == session);
             if current {
                 let why = if ended.is_err() { "it took too long" } else { "it did not prove who it is" };
-                tracing::warn!("Failed to authenticate {peer}: {why}");
+                tracing::warn!(call = "AUTHENTICATE", address = %peer.address, outcome = "refused", reason = why, "Failed to authenticate {peer}: {why}");
                 peers.remove(&peer);
             }
             drop(peers);
@@ -122,7 +122,7 @@ impl Authenticator {
                 // Known before it is told: the peer registers at once.
                 let mut peers = self.peers();
                 if matches!(peers.get(peer), Some(Peer::Authenticating(latest)) if *latest == session) {
-                    tracing::info!("Successfully authenticated principal '{principal}' at {peer}");
+                    tracing::info!(%principal, address = %peer.address, "Successfully authenticated principal '{principal}' at {peer}");
                     peers.insert(peer.clone(), Peer::Authenticated(principal));
                 }
                 drop(peers);

@@ -27,6 +27,7 @@ impl Contender {
 
     /// Enters, however long that takes.
     pub async fn contend(&self) -> Result<Candidacy, GroupError> {
+        tracing::info!("Joining the ZK group");
         let joined = self.group.join(self.data.clone(), Some(payload::JSON_LABEL.to_owned())).await?;
         tracing::info!("New candidate (id='{}') has entered the contest for leadership", joined.membership.sequence);
         Ok(Candidacy { group: self.group.clone(), joined })

@@ -2,8 +2,10 @@
 //! `Slave::_statusUpdateAcknowledgement`, `Executor::completeTask`).
 
 use proto::mesos::internal::StatusUpdateAcknowledgementMessage;
+use record::{info, warning};
 
 use super::{Agent, Continuation};
+use crate::agent::records::STREAMS;
 use crate::ids::{ExecutorId, FrameworkId, Pid, TaskId, Uuid};
 use crate::paths;
 use crate::state::executor::MAX_COMPLETED_TASKS;
@@ -22,34 +24,46 @@ impl Agent {
         if from.id().starts_with("master") {
             if self.state != AgentState::Running {
                 let state = self.state.as_str();
-                self.warn(format!(
+                warning!(
+                    self,
+                    [framework],
                     "Dropping status update acknowledgement message for {framework} because the agent is in {state} \
                      state"
-                ));
+                );
                 return;
             }
             if !self.is_master(from) {
                 let expected = self.master_text();
-                self.warn(format!(
+                warning!(
+                    self,
+                    [from],
                     "Ignoring status update acknowledgement message from {from} because it is not the expected \
                      master: {expected}"
-                ));
+                );
                 return;
             }
         }
         let Some(uuid) = Uuid::from_bytes(&message.uuid) else {
-            self.warn(format!("Ignoring acknowledgement for task '{task}' with an invalid UUID"));
+            warning!(self, [task], "Ignoring acknowledgement for task '{task}' with an invalid UUID");
             return;
         };
+        info!(
+            self,
+            in STREAMS,
+            [framework, task],
+            "Received task status update acknowledgement (UUID: {uuid}) for task {task} of framework {framework}"
+        );
         match self.updates.acknowledgement(&framework, &task, uuid) {
             Ok(Acknowledged::Store(write)) => {
                 self.store(vec![*write], Continuation::AcknowledgementStored { framework, task, uuid });
             }
             Ok(Acknowledged::Durable) => self.acknowledgement_durable(&framework, &task, uuid),
-            Err(error) => self.warn(format!(
+            Err(error) => warning!(
+                self,
+                [task, framework],
                 "Failed to handle status update acknowledgement (UUID: {uuid}) for task {task} of framework \
                  {framework}: {error}"
-            )),
+            ),
         }
     }
 

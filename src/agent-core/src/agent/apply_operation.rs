@@ -9,6 +9,7 @@
 
 use proto::mesos::internal::ApplyOperationMessage;
 use proto::mesos::{self, OperationState};
+use record::warning;
 use resources::{each_resource, needs_checkpointing, resource_provider};
 
 use super::operation_status::KeptOperation;
@@ -21,7 +22,7 @@ pub(super) const MAX_OPERATIONS: usize = 10_000;
 impl Agent {
     pub(super) fn apply_operation(&mut self, from: &Pid, message: ApplyOperationMessage) {
         if !self.is_master(from) {
-            self.warn(format!("Ignoring operation from {from} because it is not from the master"));
+            warning!(self, [from], "Ignoring operation from {from} because it is not from the master");
             return;
         }
         let Some(uuid) = Uuid::from_bytes(&message.operation_uuid.value) else {

@@ -2,10 +2,11 @@
 //! `Slave::checkpointResourcesMessage`, `Slave::checkpointResourceState`).
 
 use proto::mesos;
+use record::error;
 use resources::{Resources, apply_checkpointed_resources};
 
 use super::{Agent, Continuation};
-use crate::effect::{Level, Write};
+use crate::effect::Write;
 use crate::ids::{FrameworkId, Ticket};
 use crate::state::Awaited;
 
@@ -14,10 +15,7 @@ impl Agent {
         let resources = Resources::from_proto(&resources);
         let own = Resources::from_proto(&self.info.resources);
         match apply_checkpointed_resources(&own, &resources) {
-            Err(error) => self.log(
-                Level::Error,
-                format!("Failed to apply checkpointed resources {resources} to agent's resources {own}: {error}"),
-            ),
+            Err(error) => error!(self, [], "Failed to apply checkpointed resources {resources} to agent's resources {own}: {error}"),
             Ok(total) => {
                 self.total_resources = total;
                 if self.set_checkpointed_resources(resources) {

@@ -7,6 +7,7 @@ use proto::mesos;
 use proto::mesos::TaskState;
 use proto::mesos::internal::RunTaskMessage;
 use proto::mesos::task_status::Reason;
+use record::{error, info, warning};
 use resources::Resources;
 
 use super::send::ToExecutor;
@@ -124,19 +125,21 @@ impl Agent {
         }
         let Some(executor) = framework.executors.get(&delivery.executor) else { return };
         if executor.container != delivery.container || executor.state != ExecutorState::Running {
-            self.warn(format!(
+            warning!(
+                self,
+                [executor],
                 "Ignoring sending queued tasks to executor {executor} because it is in {} state",
                 executor.state.as_str()
-            ));
+            );
             return;
         }
         for task in &delivery.tasks {
             let Some(info) = executor.queued(task) else {
-                self.warn(format!("Ignoring sending queued task '{task}' because the task has been killed"));
+                warning!(self, [task], "Ignoring sending queued task '{task}' because the task has been killed");
                 continue;
             };
             self.launch_queued(&delivery.framework, &delivery.executor, std::slice::from_ref(task));
-            self.note(format!("Sending queued task '{task}' to executor {executor}"));
+            info!(self, [task, executor], "Sending queued task '{task}' to executor {executor}");
             let message = RunTaskMessage {
                 framework: (*framework.info).clone(),
                 task: (**info).clone(),
@@ -151,7 +154,7 @@ impl Agent {
                 self.warn("Ignoring sending queued task group because the task group has been killed");
                 continue;
             }
-            self.note(format!("Sending queued task group to executor {executor}"));
+            info!(self, [executor], "Sending queued task group to executor {executor}");
             self.launch_queued(&delivery.framework, &delivery.executor, &tasks);
             self.send_to_executor(executor, ToExecutor::LaunchGroup(group.clone()));
         }
@@ -176,12 +179,11 @@ impl Agent {
         container: &ContainerId,
         error: &str,
     ) {
-        self.log(
-            crate::effect::Level::Error,
-            format!(
-                "Failed to update resources for container {container} of executor '{id}' of framework {framework}, \
+        error!(
+            self,
+            [],
+            "Failed to update resources for container {container} of executor '{id}' of framework {framework}, \
                  destroying container: {error}"
-            ),
         );
         self.effects.push(Effect::Destroy { container: container.clone() });
         let termination = self.agent_caused(

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use proto::mesos::master_info::capability;
+use record::info;
 use stout::Duration;
 
 use super::Agent;
@@ -68,7 +69,7 @@ impl Agent {
 
     /// Nothing changes until the detector or the pings say so.
     pub(super) fn linked_process_exited(&mut self, pid: &Pid) {
-        self.note(format!("Got exited event for {pid}"));
+        info!(self, [pid], "Got exited event for {pid}");
         if self.master.as_ref().is_none_or(|master| master.pid == *pid) {
             self.warn("Master disconnected! Waiting for a new master to be elected");
         }

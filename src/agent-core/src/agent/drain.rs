@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use proto::mesos;
+use record::info;
 
 use super::{Agent, Continuation};
 use crate::effect::Write;
@@ -18,7 +19,7 @@ impl Agent {
             );
             return;
         }
-        self.note("Initiating drain");
+        info!(self, [], "Initiating drain with DrainConfig {}", proto::json::to_string(&config));
         let slave = self.slave_id();
         let write = Write::DrainConfig { slave, config: Some(Box::new(config)) };
         self.store(vec![write], Continuation::Written("DrainConfig"));

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use proto::mesos::TaskState;
 use proto::mesos::task_status::Reason;
+use record::{error, warning};
 
 use super::Agent;
-use crate::effect::{Effect, Level};
+use crate::effect::Effect;
 use crate::event::Termination;
 use crate::ids::ContainerId;
 use crate::state::{ExecutorState, FrameworkState};
@@ -15,7 +16,8 @@ impl Agent {
     pub(super) fn executor_launched(&mut self, container: &ContainerId, result: Result<(), String>) {
         let executor = self.executor_of_container(container);
         if let Err(error) = result {
-            self.log(Level::Error, format!("Container '{container}' failed to start: {error}"));
+            let owner = executor.as_ref().map(|executor| format!(" for executor '{}' of framework {}", executor.id, executor.framework));
+            error!(self, [container, executor], "Container '{container}'{} failed to start: {error}", owner.unwrap_or_default());
             self.metrics.container_launch_errors += 1;
             let Some(executor) = executor else { return };
             let termination = Termination {
@@ -40,7 +42,7 @@ impl Agent {
             },
         };
         if let Some(why) = unwanted {
-            self.warn(format!("Killing the executor in container {container} because {why}"));
+            warning!(self, [container], "Killing the executor in container {container} because {why}");
             self.effects.push(Effect::Destroy { container: container.clone() });
         }
     }

@@ -3,6 +3,7 @@
 
 use proto::mesos::task_status::Reason;
 use proto::mesos::{self, TaskState};
+use record::{info, warning, words};
 
 use super::{Agent, UpdateSource};
 use crate::event::Termination;
@@ -31,13 +32,13 @@ impl Agent {
         }
         match termination.map(|t| t.status) {
             None => {
-                self.warn(format!("Termination of executor {executor} failed: unknown container"));
+                warning!(self, [executor], "Termination of executor {executor} failed: unknown container");
                 // No containerizer took it.
                 self.metrics.container_launch_errors += u64::from(!executor.recovered);
             }
-            Some(None) => self.note(format!("Executor {executor} has terminated with unknown status")),
+            Some(None) => info!(self, [executor], "Executor '{id}' of framework {framework_id} has terminated with unknown status"),
             Some(Some(status)) => {
-                self.note(format!("Executor {executor} {}", wait_status_text(status)));
+                info!(self, [executor], "Executor '{id}' of framework {framework_id} {}", words::wait_status(status));
             }
         }
         self.metrics.executors_terminated += 1;
@@ -102,15 +103,5 @@ impl Agent {
             update.status.limitation = Some(mesos::TaskResourceLimitation { resources: limited });
         }
         self.status_update(update, UpdateSource::Agent);
-    }
-}
-
-/// A wait status in words, as upstream's log has it.
-fn wait_status_text(status: i32) -> String {
-    let signal = status & 0x7f;
-    if signal == 0 {
-        format!("exited with status {}", (status >> 8) & 0xff)
-    } else {
-        format!("terminated with signal {signal}")
     }
 }

@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use proto::mesos::internal::{ExecutorToFrameworkMessage, FrameworkToExecutorMessage};
+use record::warning;
 
 use super::Agent;
 use super::send::ToExecutor;
@@ -26,7 +27,7 @@ impl Agent {
             },
         };
         if let Some(why) = obstacle {
-            self.warn(format!("Dropping message from framework {framework_id} because {why}"));
+            warning!(self, [framework_id], "Dropping message from framework {framework_id} because {why}");
             self.metrics.invalid_framework_messages += 1;
             return;
         }
@@ -49,9 +50,7 @@ impl Agent {
             Some(_) => None,
         };
         if let Some(why) = obstacle {
-            self.warn(format!(
-                "Dropping framework message from executor '{executor}' to framework {id} because {why}"
-            ));
+            warning!(self, [executor, id], "Dropping framework message from executor '{executor}' to framework {id} because {why}");
             self.metrics.invalid_framework_messages += 1;
             return;
         }

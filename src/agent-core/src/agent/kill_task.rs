@@ -4,6 +4,7 @@ use proto::mesos;
 use proto::mesos::TaskState;
 use proto::mesos::internal::KillTaskMessage;
 use proto::mesos::task_status::Reason;
+use record::{info, warning};
 
 use super::Agent;
 use super::send::ToExecutor;
@@ -17,28 +18,26 @@ impl Agent {
     pub(super) fn kill_task(&mut self, from: &Pid, message: &KillTaskMessage) {
         if !self.is_master(from) {
             let expected = self.master_text();
-            self.warn(format!(
-                "Ignoring kill task message from {from} because it is not the expected master: {expected}"
-            ));
+            warning!(self, [from], "Ignoring kill task message from {from} because it is not the expected master: {expected}");
             return;
         }
         let framework_id = FrameworkId::from(&message.framework_id);
         let task = TaskId::from(&message.task_id);
-        self.note(format!("Asked to kill task {task} of framework {framework_id}"));
+        info!(self, [task, framework_id], "Asked to kill task {task} of framework {framework_id}");
         match self.state {
             AgentState::Disconnected | AgentState::Running => {}
             AgentState::Recovering | AgentState::Terminating => {
                 let state = self.state.as_str();
-                self.warn(format!("Cannot kill task {task} because the agent is {state}"));
+                warning!(self, [task], "Cannot kill task {task} because the agent is {state}");
                 return;
             }
         }
         let Some(framework) = self.framework(&framework_id) else {
-            self.warn(format!("Ignoring kill task {task} because no such framework is running"));
+            warning!(self, [task], "Ignoring kill task {task} because no such framework is running");
             return;
         };
         if framework.state == FrameworkState::Terminating {
-            self.warn(format!("Ignoring kill task {task} because the framework is terminating"));
+            warning!(self, [task], "Ignoring kill task {task} because the framework is terminating");
             return;
         }
         if self.kill_pending(&framework_id, &task) {
@@ -47,7 +46,7 @@ impl Agent {
         match self.executor_of_task(&framework_id, &task) {
             Some(executor) => self.kill(&executor, &task, message.kill_policy),
             None => {
-                self.warn(format!("Cannot kill task {task} because no corresponding executor is running"));
+                warning!(self, [task], "Cannot kill task {task} because no corresponding executor is running");
                 let state =
                     if framework.partition_aware() { TaskState::TaskDropped } else { TaskState::TaskLost };
                 let reason = Reason::ExecutorTerminated;
@@ -61,7 +60,7 @@ impl Agent {
         let Some(framework) = self.framework(id) else { return false };
         let is_it = |t: &mesos::TaskInfo| t.task_id.value == task.as_str();
         let Some(pending) = framework.pending.iter().find(|p| p.tasks.iter().any(is_it)) else { return false };
-        self.warn(format!("Killing task {task} of framework {id} before it was launched"));
+        warning!(self, [task, id], "Killing task {task} of framework {id} before it was launched");
         let executor = ExecutorId::from(&pending.executor.executor_id);
         let message = if pending.group { GROUP_KILLED } else { KILLED };
         let tasks: Vec<TaskId> = pending.tasks.iter().map(|t| TaskId::from(&t.task_id)).collect();
@@ -73,7 +72,7 @@ impl Agent {
         let framework = executor.framework.clone();
         match executor.state {
             ExecutorState::Registering => {
-                self.warn(format!("Transitioning task {task} to TASK_KILLED because the executor is not registered"));
+                warning!(self, [task], "Transitioning task {task} to TASK_KILLED because the executor is not registered");
                 let (tasks, group) = executor.queued_with(task);
                 let message = if group { GROUP_KILLED } else { KILLED };
                 self.kill_undelivered(&framework, &executor.id, &tasks, message);
@@ -87,10 +86,12 @@ impl Agent {
                 let useless =
                     |e: &Executor| e.state == ExecutorState::Running && !e.ever_sent_task() && e.queued_tasks.is_empty();
                 if self.executor(&framework, &executor.id).is_some_and(|e| useless(&e)) {
-                    self.warn(format!(
+                    warning!(
+                        self,
+                        [executor],
                         "Shutting down executor {executor} because it has never been sent a task and all of its \
                          queued tasks have been killed before delivery"
-                    ));
+                    );
                     self.shut_executor_down(&framework, &executor.id);
                 }
             }
@@ -99,7 +100,7 @@ impl Agent {
             }
             ExecutorState::Terminating | ExecutorState::Terminated => {
                 let state = executor.state.as_str();
-                self.warn(format!("Ignoring kill task {task} because the executor {executor} is {state}"));
+                warning!(self, [task, executor], "Ignoring kill task {task} because the executor {executor} is {state}");
             }
         }
     }

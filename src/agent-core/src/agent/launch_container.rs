@@ -4,11 +4,12 @@
 use proto::mesos;
 use proto::mesos::TaskState;
 use proto::mesos::task_status::Reason;
+use record::{error, info, warning};
 use resources::Resources;
 
 use super::launch_turn::LONGEST_TURN;
 use super::{AfterPublishing, Agent, Continuation};
-use crate::effect::{Effect, Launch, Level, Write};
+use crate::effect::{Effect, Launch, Write};
 use crate::event::Termination;
 use crate::ids::{ContainerId, ExecutorId, FrameworkId};
 use crate::limits::{Share, executor_limits};
@@ -81,14 +82,14 @@ impl Agent {
     ) {
         let Some(launch) = self.prepared_launches.remove(container) else { return };
         let Some(executor) = self.executor(framework, id).filter(|e| e.container == *container) else {
-            self.warn(format!("Ignoring launching executor '{id}' because the executor does not exist"));
+            warning!(self, [id], "Ignoring launching executor '{id}' because the executor does not exist");
             return;
         };
         match executor.state {
             ExecutorState::Registering | ExecutorState::Running => {}
             ExecutorState::Terminating | ExecutorState::Terminated => {
                 let state = if executor.state == ExecutorState::Terminating { "terminating" } else { "terminated" };
-                self.warn(format!("Ignoring launching executor {executor} because the executor is {state}"));
+                warning!(self, [executor], "Ignoring launching executor {executor} because the executor is {state}");
                 self.executor_terminated(framework, id, Some(&not_launched(format!("Executor {state}"))));
                 return;
             }
@@ -96,11 +97,11 @@ impl Agent {
         if let Err(error) = published {
             // Upstream makes the executor's token after this, and blames it for all that went wrong before.
             let error = format!("Secret generation failed: {error}");
-            self.log(Level::Error, format!("Failed to launch executor {executor} in container {container}: {error}"));
+            error!(self, [executor], "Failed to launch executor {executor} in container {container}: {error}");
             self.executor_terminated(framework, id, Some(&not_launched(error)));
             return;
         }
-        self.note(format!("Launching container {container} for executor '{id}' of framework {framework}"));
+        info!(self, [container, id, framework], "Launching container {container} for executor '{id}' of framework {framework}");
         self.effects.push(Effect::Launch(launch));
         let timer = Timer::ExecutorRegistration {
             framework: framework.clone(),

@@ -9,6 +9,7 @@ use proto::mesos;
 use proto::mesos::TaskState;
 use proto::mesos::internal::ExitedExecutorMessage;
 use proto::mesos::task_status::Reason;
+use record::{info, warning, words};
 use resources::{Resources, needs_checkpointing};
 
 use super::run_task::describe;
@@ -38,7 +39,7 @@ impl Agent {
         let executor = ExecutorId::from(&pending.executor.executor_id);
         let what = describe(&pending.tasks, pending.group);
         if framework.state == FrameworkState::Terminating {
-            self.warn(format!("Ignoring running {what} of framework {id} because the framework is terminating"));
+            warning!(self, [id], "Ignoring running {what} of framework {id} because the framework is terminating");
             self.remove_framework_if_idle(id);
             self.executor_not_launched(id, &executor, pending.launch_executor);
             return;
@@ -57,11 +58,11 @@ impl Agent {
             return;
         }
         if self.state == AgentState::Terminating {
-            self.warn(format!("Ignoring running {what} of framework {id} because the agent is terminating"));
+            warning!(self, [id], "Ignoring running {what} of framework {id} because the agent is terminating");
             self.remove_framework_if_idle(id);
             return;
         }
-        self.note(format!("Launching {what} for framework {id}"));
+        info!(self, [id, executor, pending.tasks.first().map(|task| &task.task_id)], "Launching {what} for framework {id}");
         let existing = framework.executors.get(&executor).cloned();
         if !self.launch_expected(id, &executor, existing.as_deref(), pending) {
             return;
@@ -213,10 +214,14 @@ impl Agent {
             recovered: false,
             pending_statuses: OrdMap::new(),
         };
-        self.note(format!(
-            "Launching executor '{id}' of framework {} in work directory '{}'",
-            framework.id, executor.directory
-        ));
+        info!(
+            self,
+            [executor],
+            "Launching executor '{id}' of framework {} with resources {} in work directory '{}'",
+            framework.id,
+            words::resources(&executor.info.resources),
+            executor.directory
+        );
         let launch = self.prepare_launch(framework, &executor, pending);
         // Nothing of it is written before its turn.
         executor.checkpoint = false;
@@ -242,7 +247,7 @@ impl Agent {
         match executor.state {
             ExecutorState::Terminating | ExecutorState::Terminated => {
                 let state = if executor.state == ExecutorState::Terminating { "terminating" } else { "terminated" };
-                self.warn(format!("Asked to run tasks with executor {executor} which is {state}"));
+                warning!(self, [executor], "Asked to run tasks with executor {executor} which is {state}");
                 self.drop_tasks(
                     id,
                     &pending.framework,
@@ -278,7 +283,7 @@ impl Agent {
 
     fn enqueue(&mut self, framework: &FrameworkId, executor: &Executor, pending: &PendingLaunch) {
         let what = describe(&pending.tasks, pending.group);
-        self.note(format!("Queued {what} for executor {executor}"));
+        info!(self, [executor], "Queued {what} for executor {executor}");
         pending.tasks.iter().for_each(|task| self.homes.add_task(executor, TaskId::from(&task.task_id)));
         let Some(executor) = self.executor_mut(framework, &executor.id) else { return };
         for task in &pending.tasks {

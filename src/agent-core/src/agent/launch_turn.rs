@@ -9,6 +9,7 @@
 //! agent its tasks are reconciled as dropped.
 
 use proto::mesos;
+use record::info;
 use stout::Duration;
 
 use super::launch_container::not_launched;
@@ -44,7 +45,11 @@ impl Agent {
         self.grant_turns();
         if self.waiting_launches.contains_key(&container) {
             let others = self.waiting_launches.len() - 1;
-            self.note(format!("Container {container} waits for its turn with {others} others (see --max_concurrent_launches)"));
+            info!(
+                self,
+                [container],
+                "Container {container} waits for its turn with {others} others (see --max_concurrent_launches)"
+            );
         }
     }
 

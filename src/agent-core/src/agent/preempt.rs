@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use proto::mesos::TaskState;
 use proto::mesos::task_status::Reason;
+use record::info;
 
 use super::Agent;
 use crate::event::Termination;
@@ -26,7 +27,7 @@ impl Agent {
             framework.executors.values().filter(revocable).map(move |executor| (executor.clone(), aware))
         });
         for (executor, aware) in chosen.collect::<Vec<_>>() {
-            self.note(format!("Killing container '{}' for executor {executor} as QoS correction", executor.container));
+            info!(self, [executor], "Killing container '{}' for executor {executor} as QoS correction", executor.container);
             let state = if aware { TaskState::TaskGone } else { TaskState::TaskLost };
             let termination = Termination {
                 state: Some(state as i32),

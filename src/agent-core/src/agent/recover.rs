@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use record::info;
 use resources::{Resources, apply_checkpointed_resources};
 use stout::Duration;
 
@@ -164,26 +165,26 @@ impl Agent {
         }
         match &executor.connection {
             Connection::Libprocess(pid) => {
-                self.note(format!("Sending reconnect request to executor {executor}"));
+                info!(self, [executor], "Sending reconnect request to executor {executor}");
                 self.reconnect(&executor.framework, &executor.id, pid);
             }
-            Connection::Http(_) => self.note(format!("Waiting for executor {executor} to subscribe")),
-            Connection::Unknown => self.note(format!(
+            Connection::Http(_) => info!(self, [executor], "Waiting for executor {executor} to subscribe"),
+            Connection::Unknown => info!(
+                self,
+                [executor],
                 "Unable to reconnect to executor {executor} because no pid or http checkpoint file was found"
-            )),
+            ),
         }
     }
 
     fn clean_up_recovered(&mut self, executor: &Executor) {
         match &executor.connection {
             Connection::Libprocess(_) | Connection::Http(_) => {
-                self.note(format!("Sending shutdown to executor {executor}"));
+                info!(self, [executor], "Sending shutdown to executor {executor}");
                 self.shut_executor_down(&executor.framework, &executor.id);
             }
             Connection::Unknown => {
-                self.note(format!(
-                    "Killing executor {executor} because no pid or http checkpoint file was found"
-                ));
+                info!(self, [executor], "Killing executor {executor} because no pid or http checkpoint file was found");
                 self.destroy_executor_container(&executor.container);
             }
         }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, Vector};
 use proto::mesos;
 use proto::mesos::internal::StatusUpdate;
+use record::{info, warning};
 
 use super::{Agent, task_state};
 use crate::effect::RunPath;
@@ -21,7 +22,7 @@ use crate::task::is_terminal;
 impl Agent {
     pub(super) fn recover_framework(&mut self, recovered: RecoveredFramework) {
         let id = recovered.id;
-        self.note(format!("Recovering framework {id}"));
+        info!(self, [id], "Recovering framework {id}");
         let slave = self.slave_id();
         let (Some(mut info), false) = (recovered.info, recovered.executors.is_empty()) else {
             for root in [self.config.work_dir.clone(), self.meta_dir.clone()] {
@@ -41,16 +42,18 @@ impl Agent {
 
     fn recover_executor(&mut self, framework: &FrameworkId, recovered: RecoveredExecutor) {
         let id = recovered.id;
-        self.note(format!("Recovering executor '{id}' of framework {framework}"));
+        info!(self, [id, framework], "Recovering executor '{id}' of framework {framework}");
         let roots = [self.config.work_dir.clone(), self.meta_dir.clone()];
         let slave = self.slave_id();
         let latest = recovered.latest.clone();
         let found = recovered.runs.iter().any(|run| Some(&run.id) == latest.as_ref());
         let (Some(info), Some(latest), true) = (recovered.info, latest, found) else {
-            self.warn(format!(
+            warning!(
+                self,
+                [id, framework],
                 "Skipping recovery of executor '{id}' of framework {framework} because its latest run or executor \
                  info cannot be recovered"
-            ));
+            );
             for root in roots {
                 self.collect_old(paths::executor(&root, &slave, framework, &id), Vec::new());
             }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use proto::mesos;
 use proto::mesos::internal::{ExecutorRegisteredMessage, RegisterExecutorMessage, ShutdownExecutorMessage};
+use record::{info, warning};
 
 use super::Agent;
 use crate::effect::{Effect, Write};
@@ -14,7 +15,7 @@ impl Agent {
     pub(super) fn register_executor(&mut self, from: &Pid, message: &RegisterExecutorMessage) {
         let framework_id = FrameworkId::from(&message.framework_id);
         let id = ExecutorId::from(&message.executor_id);
-        self.note(format!("Got registration for executor '{id}' of framework {framework_id} from {from}"));
+        info!(self, [id, framework_id, from], "Got registration for executor '{id}' of framework {framework_id} from {from}");
         let framework = self.framework(&framework_id);
         let obstacle = match (&framework, self.state) {
             (_, AgentState::Recovering) => Some("the agent is still recovering"),
@@ -49,7 +50,7 @@ impl Agent {
         let write = Write::LibprocessPid { run: executor.run.clone(), pid: from.clone() };
         let writes = if framework.checkpoint() { vec![write] } else { Vec::new() };
         if !executor.ever_sent_task() && executor.queued_tasks.is_empty() {
-            self.warn(format!("Shutting down registering executor {executor} because it has no tasks to run"));
+            warning!(self, [executor], "Shutting down registering executor {executor} because it has no tasks to run");
             if !writes.is_empty() {
                 self.store(writes, super::Continuation::Written("executor pid"));
             }
@@ -81,7 +82,7 @@ impl Agent {
 
     /// Shuts a v0 executor down that is not (or no longer) one of the agent's.
     pub(super) fn refuse_executor(&mut self, from: &Pid, framework: &FrameworkId, id: &ExecutorId, why: &str) {
-        self.warn(format!("Shutting down executor '{id}' of framework {framework} because {why}"));
+        warning!(self, [id, framework], "Shutting down executor '{id}' of framework {framework} because {why}");
         self.send(from, ShutdownExecutorMessage::default());
     }
 }

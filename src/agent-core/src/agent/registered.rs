@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use proto::mesos::internal::{SlaveRegisteredMessage, UpdateSlaveMessage};
 use proto::mesos::slave_info::capability;
+use record::{info, warning};
 
 use super::{Agent, Continuation};
 use crate::effect::Write;
@@ -14,9 +15,7 @@ impl Agent {
     pub(super) fn registered(&mut self, from: &Pid, message: &SlaveRegisteredMessage) {
         if !self.is_master(from) {
             let expected = self.master_text();
-            self.warn(format!(
-                "Ignoring registration message from {from} because it is not the expected master: {expected}"
-            ));
+            warning!(self, [from], "Ignoring registration message from {from} because it is not the expected master: {expected}");
             return;
         }
         self.learn_ping_timeout(message.connection.as_ref());
@@ -25,7 +24,7 @@ impl Agent {
             AgentState::Disconnected => {
                 if self.id.as_ref().is_some_and(|old| *old != id) {
                     // Upstream takes the new id over and leaves its checkpoints under the old one.
-                    self.warn(format!("Ignoring registration as {id} of the agent {}", self.slave_id()));
+                    warning!(self, [id], "Ignoring registration as {id} of the agent {}", self.slave_id());
                     return;
                 }
                 if !is_path_component(id.as_str()) {
@@ -43,7 +42,7 @@ impl Agent {
                     );
                     return;
                 }
-                self.warn(format!("Already registered with master {from}"));
+                warning!(self, [from], "Already registered with master {from}");
             }
             AgentState::Terminating => {
                 self.warn("Ignoring registration because agent is terminating");
@@ -54,7 +53,7 @@ impl Agent {
     }
 
     fn become_registered(&mut self, master: &Pid, id: SlaveId) {
-        self.note(format!("Registered with master {master}; given agent ID {id}"));
+        info!(self, [id], "Registered with master {master}; given agent ID {id}");
         self.state = AgentState::Running;
         self.timers.cancel(self.registration_timer.take());
         Arc::make_mut(&mut self.info).id = Some(id.to_proto());

@@ -1,5 +1,7 @@
 //! Executors and frameworks that are over (upstream: `Slave::removeExecutor`, `Slave::removeFramework`).
 
+use record::info;
+
 use crate::effect::Write;
 use crate::ids::{ExecutorId, FrameworkId};
 use crate::paths;
@@ -11,7 +13,7 @@ use crate::effect::Effect;
 impl Agent {
     pub(super) fn remove_executor(&mut self, framework_id: &FrameworkId, id: &ExecutorId) {
         let Some(executor) = self.executor(framework_id, id) else { return };
-        self.note(format!("Cleaning up executor {executor}"));
+        info!(self, [executor], "Cleaning up executor {executor}");
         self.homes.remove(&executor);
         if let Connection::Http(Some(stream)) = executor.connection {
             self.effects.push(Effect::StreamClose { stream });
@@ -57,7 +59,7 @@ impl Agent {
 
     fn remove_framework(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.remove(id) else { return };
-        self.note(format!("Cleaning up framework {id}"));
+        info!(self, [id], "Cleaning up framework {id}");
         self.updates.cleanup(id);
         let slave = self.slave_id();
         self.touch_and_collect(paths::framework(&self.config.work_dir, &slave, id), Vec::new());

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use proto::mesos::TaskState;
 use proto::mesos::internal::{ExecutorReregisteredMessage, ReconnectExecutorMessage, ReregisterExecutorMessage};
 use proto::mesos::task_status::Reason;
+use record::{info, warning};
 
 use super::send::ToExecutor;
 use super::{Agent, Continuation, UpdateSource};
@@ -19,7 +20,7 @@ impl Agent {
     pub(super) fn reregister_executor(&mut self, from: &Pid, message: ReregisterExecutorMessage) {
         let framework_id = FrameworkId::from(&message.framework_id);
         let id = ExecutorId::from(&message.executor_id);
-        self.note(format!("Received re-registration message from executor '{id}' of framework {framework_id}"));
+        info!(self, [id, framework_id], "Received re-registration message from executor '{id}' of framework {framework_id}");
         let framework = self.framework(&framework_id);
         let obstacle = match (&framework, self.state) {
             (_, AgentState::Terminating) => Some("the agent is terminating"),
@@ -32,7 +33,7 @@ impl Agent {
                 Some(ExecutorState::Registering) => None,
                 Some(ExecutorState::Running) => {
                     if self.config.executor_reregistration_retry_interval.is_some() {
-                        self.warn(format!("Ignoring re-registration of executor '{id}': already registered"));
+                        warning!(self, [id], "Ignoring re-registration of executor '{id}': already registered");
                         return;
                     }
                     Some("it is in unexpected state RUNNING")
@@ -74,7 +75,7 @@ impl Agent {
         let state = if aware { TaskState::TaskDropped } else { TaskState::TaskLost };
         for (task, launched) in &executor.launched_tasks {
             if launched.state == TaskState::TaskStaging as i32 && !known.contains(task) {
-                self.note(format!("Transitioning STAGED task {task} because it is unknown to the executor {id}"));
+                info!(self, [task, id], "Transitioning STAGED task {task} because it is unknown to the executor {id}");
                 let message = "Task launched during agent restart";
                 self.agent_update(framework, task, Some(id), state, Reason::SlaveRestarted, message);
             }
@@ -87,10 +88,12 @@ impl Agent {
         if executor.ever_sent_task() || !executor.queued_tasks.is_empty() {
             return false;
         }
-        self.warn(format!(
+        warning!(
+            self,
+            [executor],
             "Shutting down executor {executor} because it has never been sent a task and all of its queued tasks \
              have been killed before delivery"
-        ));
+        );
         self.shut_executor_down(framework, id);
         true
     }
@@ -111,7 +114,7 @@ impl Agent {
         }
         let Some(executor) = self.executor(framework, id) else { return };
         if let (ExecutorState::Registering, Connection::Libprocess(pid)) = (executor.state, &executor.connection) {
-            self.note(format!("Re-sending reconnect request to executor {executor}"));
+            info!(self, [executor], "Re-sending reconnect request to executor {executor}");
             self.reconnect(framework, id, pid);
         }
     }
@@ -128,7 +131,7 @@ impl Agent {
             .cloned()
             .collect();
         for executor in missing {
-            self.note(format!("Killing un-reregistered executor {executor}"));
+            info!(self, [executor], "Killing un-reregistered executor {executor}");
             self.destroy_executor_container(&executor.container);
             let termination = self.agent_caused(
                 &executor.framework,
@@ -144,7 +147,7 @@ impl Agent {
         for (container, task) in std::mem::take(&mut self.forgotten_tasks) {
             let executor = self.executor_of_container(&container).filter(|e| e.state == ExecutorState::Running);
             if let Some(executor) = executor.filter(|e| !e.launched_tasks.contains_key(&task)) {
-                self.warn(format!("Killing task {task} of executor {executor} because its checkpoint is lost"));
+                warning!(self, [task, executor], "Killing task {task} of executor {executor} because its checkpoint is lost");
                 self.send_to_executor(&executor, ToExecutor::Kill { task, policy: None });
             }
         }

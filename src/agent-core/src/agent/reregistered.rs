@@ -3,6 +3,7 @@
 use proto::mesos::TaskState;
 use proto::mesos::internal::{ReconcileTasksMessage, SlaveReregisteredMessage};
 use proto::mesos::task_status::Reason;
+use record::{info, warning};
 
 use super::Agent;
 use super::status_update::UpdateSource;
@@ -15,9 +16,7 @@ impl Agent {
     pub(super) fn reregistered(&mut self, from: &Pid, message: &SlaveReregisteredMessage) {
         if !self.is_master(from) {
             let expected = self.master_text();
-            self.warn(format!(
-                "Ignoring re-registration message from {from} because it is not the expected master: {expected}"
-            ));
+            warning!(self, [from], "Ignoring re-registration message from {from} because it is not the expected master: {expected}");
             return;
         }
         let id = SlaveId::from(&message.slave_id);
@@ -29,13 +28,13 @@ impl Agent {
         self.learn_ping_timeout(message.connection.as_ref());
         match self.state {
             AgentState::Disconnected => {
-                self.note(format!("Re-registered with master {from}"));
+                info!(self, [from], "Re-registered with master {from}");
                 self.state = AgentState::Running;
                 self.timers.cancel(self.registration_timer.take());
                 self.resume_updates();
                 self.restart_ping_timer();
             }
-            AgentState::Running => self.warn(format!("Already reregistered with master {from}")),
+            AgentState::Running => warning!(self, [from], "Already reregistered with master {from}"),
             AgentState::Terminating => {
                 self.warn("Ignoring re-registration because agent is terminating");
                 return;
@@ -58,7 +57,7 @@ impl Agent {
             if self.has_task(&framework, &task) {
                 continue;
             }
-            self.warn(format!("Agent reconciling task {task} of framework {framework}: task unknown to the agent"));
+            warning!(self, [task, framework], "Agent reconciling task {task} of framework {framework}: task unknown to the agent");
             let uuid = self.random.uuid();
             let update = NewUpdate {
                 framework: &framework,

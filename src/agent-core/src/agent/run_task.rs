@@ -11,6 +11,7 @@ use proto::mesos;
 use proto::mesos::TaskState;
 use proto::mesos::internal::{ResourceVersionUuid, RunTaskGroupMessage, RunTaskMessage};
 use proto::mesos::task_status::Reason;
+use record::{info, warning};
 use resources::{Resources, needs_checkpointing, upgrade_resources};
 
 use super::registered::is_path_component;
@@ -61,9 +62,7 @@ impl Agent {
         let task = message.task;
         if task.executor.is_some() == task.command.is_some() {
             let id = &task.task_id.value;
-            self.warn(format!(
-                "Ignoring task '{id}': it should have either CommandInfo or ExecutorInfo set but not both"
-            ));
+            warning!(self, [task.task_id], "Ignoring task '{id}': it should have either CommandInfo or ExecutorInfo set but not both");
             return;
         }
         let generated = task.executor.is_none();
@@ -87,7 +86,7 @@ impl Agent {
             return;
         }
         if message.task_group.tasks.is_empty() {
-            self.warn(format!("Ignoring run task group message from {from} because it has no tasks"));
+            warning!(self, [from], "Ignoring run task group message from {from} because it has no tasks");
             return;
         }
         self.run(Assignment {
@@ -105,13 +104,11 @@ impl Agent {
     fn takes_tasks_from(&mut self, from: &Pid, what: &str, framework: &mesos::FrameworkInfo) -> bool {
         if !self.is_master(from) {
             let expected = self.master_text();
-            self.warn(format!(
-                "Ignoring {what} message from {from} because it is not the expected master: {expected}"
-            ));
+            warning!(self, [from], "Ignoring {what} message from {from} because it is not the expected master: {expected}");
             return false;
         }
         if framework.id.is_none() {
-            self.warn(format!("Ignoring {what} message from {from} because it does not have a framework ID"));
+            warning!(self, [from], "Ignoring {what} message from {from} because it does not have a framework ID");
             return false;
         }
         true
@@ -124,13 +121,11 @@ impl Agent {
             return;
         }
         let Some(framework) = assignment.framework.id.as_ref().map(FrameworkId::from) else { return };
-        self.note(format!("Got assigned {what} for framework {framework}"));
+        info!(self, [framework, assignment.tasks.first().map(|task| &task.task_id)], "Got assigned {what} for framework {framework}");
         let id = self.slave_id();
         if let Some(task) = assignment.tasks.iter().find(|task| task.slave_id.value != id.as_str()) {
             let old = task.slave_id.value.clone();
-            self.warn(format!(
-                "Agent {id} ignoring running {what} because it was intended for old agent {old}"
-            ));
+            warning!(self, [id], "Agent {id} ignoring running {what} because it was intended for old agent {old}");
             return;
         }
         match self.state {

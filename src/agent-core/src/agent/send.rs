@@ -6,6 +6,7 @@ use bytes::Bytes;
 use proto::mesos::executor::{Event, event};
 use proto::mesos::internal as m;
 use proto::mesos::{self, executor};
+use record::warning;
 
 use super::Agent;
 use crate::effect::{Effect, StreamEvent};
@@ -35,7 +36,7 @@ impl Agent {
                 self.effects.push(Effect::StreamEvent { stream: *stream, event });
             }
             Connection::Http(None) | Connection::Unknown => {
-                self.warn(format!("Unable to send event to executor {executor}: unknown connection type"));
+                warning!(self, [executor], "Unable to send event to executor {executor}: unknown connection type");
             }
         }
     }
@@ -44,7 +45,7 @@ impl Agent {
         match message {
             ToExecutor::RunTask(message) => self.send(pid, *message),
             ToExecutor::LaunchGroup(_) => {
-                self.warn(format!("Executor {executor} speaks the v0 API, which has no task groups"));
+                warning!(self, [executor], "Executor {executor} speaks the v0 API, which has no task groups");
             }
             ToExecutor::Kill { task, policy } => self.send(
                 pid,

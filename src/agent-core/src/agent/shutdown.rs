@@ -1,6 +1,7 @@
 //! The whole agent ends: the master says so, or SIGUSR1 (upstream: `Slave::shutdown`, `Slave::signaled`).
 
 use proto::mesos::internal::UnregisterSlaveMessage;
+use record::{info, warning};
 
 use super::Agent;
 use crate::ids::{FrameworkId, Pid};
@@ -12,13 +13,11 @@ impl Agent {
         if let Some(from) = from {
             if !self.is_master(from) {
                 let expected = self.master_text();
-                self.warn(format!(
-                    "Ignoring shutdown message from {from} because it is not from the registered master: {expected}"
-                ));
+                warning!(self, [from], "Ignoring shutdown message from {from} because it is not from the registered master: {expected}");
                 return;
             }
             let because = if message.is_empty() { String::new() } else { format!(" because '{message}'") };
-            self.note(format!("Agent asked to shut down by {from}{because}"));
+            info!(self, [from], "Agent asked to shut down by {from}{because}");
         } else if self.id.is_some() {
             self.note(format!("{message}; unregistering and shutting down"));
             let slave_id = self.slave_id().to_proto();

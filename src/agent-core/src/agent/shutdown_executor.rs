@@ -6,6 +6,7 @@ use std::sync::Arc;
 use proto::mesos::TaskState;
 use proto::mesos::internal::ShutdownExecutorMessage;
 use proto::mesos::task_status::Reason;
+use record::{info, warning};
 
 use super::Agent;
 use super::send::ToExecutor;
@@ -22,13 +23,15 @@ impl Agent {
         let (Some(framework_id), Some(id)) = (framework_id, executor_id) else { return };
         if !self.is_master(from) {
             let expected = self.master_text();
-            self.warn(format!(
+            warning!(
+                self,
+                [id, framework_id, from],
                 "Ignoring shutdown executor message for executor '{id}' of framework {framework_id} from {from} \
                  because it is not from the registered master ({expected})"
-            ));
+            );
             return;
         }
-        self.note(format!("Asked to shut down executor '{id}' of framework {framework_id} by {from}"));
+        info!(self, [id, framework_id, from], "Asked to shut down executor '{id}' of framework {framework_id} by {from}");
         let ignored = match self.state {
             AgentState::Recovering | AgentState::Disconnected => {
                 Some("because the agent has not yet registered with the master".to_owned())
@@ -36,7 +39,7 @@ impl Agent {
             AgentState::Running | AgentState::Terminating => self.shutdown_obstacle(&framework_id, &id),
         };
         match ignored {
-            Some(why) => self.warn(format!("Ignoring shutdown executor '{id}' of framework {framework_id} {why}")),
+            Some(why) => warning!(self, [id, framework_id], "Ignoring shutdown executor '{id}' of framework {framework_id} {why}"),
             None => self.shut_executor_down(&framework_id, &id),
         }
     }
@@ -65,7 +68,7 @@ impl Agent {
             ExecutorState::Registering | ExecutorState::Running => {}
             ExecutorState::Terminating | ExecutorState::Terminated => return,
         }
-        self.note(format!("Shutting down executor {executor}"));
+        info!(self, [executor], "Shutting down executor {executor}");
         if self.withdraw_launch(&executor) {
             return;
         }
@@ -91,7 +94,7 @@ impl Agent {
         let Some(executor) = self.executor(framework, id).filter(|e| e.container == *container) else { return };
         match executor.state {
             ExecutorState::Terminating => {
-                self.note(format!("Killing executor {executor}"));
+                info!(self, [executor], "Killing executor {executor}");
                 self.destroy_executor_container(container);
             }
             ExecutorState::Registering | ExecutorState::Running | ExecutorState::Terminated => {}
@@ -113,7 +116,7 @@ impl Agent {
             ExecutorState::Running | ExecutorState::Terminating | ExecutorState::Terminated => return,
         }
         let within = self.config.executor_registration_timeout;
-        self.note(format!("Terminating executor {executor} because it did not register within {within}"));
+        info!(self, [executor], "Terminating executor {executor} because it did not register within {within}");
         self.destroy_executor_container(container);
         let termination = Termination {
             state: Some(TaskState::TaskFailed as i32),

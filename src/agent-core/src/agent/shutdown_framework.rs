@@ -1,5 +1,7 @@
 //! A framework is over (upstream: `Slave::shutdownFramework`).
 
+use record::{info, warning};
+
 use super::Agent;
 use crate::ids::{ExecutorId, FrameworkId, Pid};
 use crate::state::{AgentState, ExecutorState, FrameworkState};
@@ -10,29 +12,33 @@ impl Agent {
             && !self.is_master(from)
         {
             let expected = self.master_text();
-            self.warn(format!(
+            warning!(
+                self,
+                [id, from],
                 "Ignoring shutdown framework message for {id} from {from} because it is not from the registered \
                  master ({expected})"
-            ));
+            );
             return;
         }
         match self.state {
             AgentState::Running | AgentState::Terminating => {}
             AgentState::Recovering | AgentState::Disconnected => {
-                self.warn(format!(
+                warning!(
+                    self,
+                    [id],
                     "Ignoring shutdown framework message for {id} because the agent has not yet registered with the \
                      master"
-                ));
+                );
                 return;
             }
         }
         let Some(framework) = self.framework(id) else { return };
         match framework.state {
             FrameworkState::Terminating => {
-                self.warn(format!("Ignoring shutdown framework {id} because it is terminating"));
+                warning!(self, [id], "Ignoring shutdown framework {id} because it is terminating");
             }
             FrameworkState::Running => {
-                self.note(format!("Shutting down framework {id}"));
+                info!(self, [id], "Shutting down framework {id}");
                 if let Some(framework) = self.framework_mut(id) {
                     framework.state = FrameworkState::Terminating;
                 }

@@ -13,9 +13,11 @@ use std::sync::Arc;
 use proto::mesos::internal::{StatusUpdate, StatusUpdateMessage};
 use proto::mesos::task_status::{Reason, Source};
 use proto::mesos::{self, TaskState};
+use record::{info, warning, words};
 
 use super::send::ToExecutor;
 use super::{Agent, Continuation};
+use crate::agent::records::STREAMS;
 use crate::effect::{Effect, RunPath};
 use crate::ids::{ContainerId, ExecutorId, FrameworkId, Pid, SlaveId, TaskId, Ticket, Uuid};
 use crate::state::{AgentState, FrameworkState, PendingStatus};
@@ -55,10 +57,16 @@ impl Agent {
     }
 
     pub(super) fn status_update(&mut self, mut update: StatusUpdate, source: UpdateSource) {
+        let from = match &source {
+            UpdateSource::Libprocess(pid) => format!(" from {pid}"),
+            UpdateSource::Agent => " from @0.0.0.0:0".to_owned(),
+            UpdateSource::Http => String::new(),
+        };
+        info!(self, [update], "Handling status update {}{from}", words::update(&update));
         let framework_id = FrameworkId::from(&update.framework_id);
         let task = TaskId::from(&update.status.task_id);
         if let Err(why) = self.admit(&mut update, &framework_id, &source) {
-            self.warn(format!("Ignoring status update for task '{task}' of framework {framework_id}: {why}"));
+            warning!(self, [task, framework_id], "Ignoring status update for task '{task}' of framework {framework_id}: {why}");
             self.metrics.invalid_status_updates += 1;
             return;
         }
@@ -69,22 +77,20 @@ impl Agent {
             return;
         }
         let Some(executor) = self.executor_of_task(&framework_id, &task) else {
-            self.warn(format!("Could not find the executor for status update of task '{task}'"));
+            warning!(self, [task], "Could not find the executor for status update of task '{task}'");
             self.metrics.valid_status_updates += 1;
             self.hand_to_manager(update, source);
             return;
         };
         let from_executor = source != UpdateSource::Agent;
         if from_executor && update.status.state == TaskState::TaskStaging as i32 {
-            self.warn(format!(
-                "Received TASK_STAGING from executor {executor} which is not allowed. Shutting down the executor"
-            ));
+            warning!(self, [executor], "Received TASK_STAGING from executor {executor} which is not allowed. Shutting down the executor");
             self.shut_executor_down(&framework_id, &executor.id);
             return;
         }
         let in_progress: usize = executor.pending_statuses.values().map(imbl::Vector::len).sum();
         if from_executor && in_progress >= MAX_IN_PROGRESS {
-            self.warn(format!("Ignoring status update: executor {executor} sends more than can be handled"));
+            warning!(self, [executor], "Ignoring status update: executor {executor} sends more than can be handled");
             self.metrics.invalid_status_updates += 1;
             return;
         }
@@ -229,14 +235,12 @@ impl Agent {
         }
         let framework = FrameworkId::from(&update.framework_id);
         let Some(container) = self.executor(&framework, executor).map(|e| e.container.clone()) else {
-            self.warn(format!(
-                "Ignoring container status update for framework {framework} for a non-existent executor"
-            ));
+            warning!(self, [framework], "Ignoring container status update for framework {framework} for a non-existent executor");
             return;
         };
         if let Err(error) = self.update_task_state(&framework, executor, &update.status) {
             let task = &update.status.task_id.value;
-            self.warn(format!("Failed to update state of task '{task}': {error}"));
+            warning!(self, [update], "Failed to update state of task '{task}': {error}");
             self.tell_executor(&update, &source);
             return;
         }
@@ -279,6 +283,10 @@ impl Agent {
 
     /// The update goes into its stream, and to disk if its executor is checkpointed.
     pub(super) fn hand_to_manager(&mut self, update: StatusUpdate, source: UpdateSource) {
+        info!(self, in STREAMS, [update], "Received task status update {}", words::update(&update));
+        if is_terminal(update.status.state) {
+            info!(self, [update], "{}", words::task_end(&update));
+        }
         let framework = FrameworkId::from(&update.framework_id);
         let task = TaskId::from(&update.status.task_id);
         let Some(uuid) = update.uuid.as_deref().and_then(Uuid::from_bytes) else { return };
@@ -293,7 +301,7 @@ impl Agent {
             Ok(Accepted::Duplicate) => self.tell_executor(&update, &source),
             Ok(Accepted::DuplicateInFlight) => {}
             Err(error) => {
-                self.warn(format!("Failed to handle status update for task '{task}': {error}"));
+                warning!(self, [task], "Failed to handle status update for task '{task}': {error}");
                 self.metrics.invalid_status_updates += 1;
                 self.remove_pending_status(&update);
             }
@@ -332,6 +340,7 @@ impl Agent {
         match source {
             UpdateSource::Agent => {}
             UpdateSource::Libprocess(pid) => {
+                info!(self, [update], "Sending acknowledgement for status update {} to {pid}", words::update(update));
                 let message = mesos::internal::StatusUpdateAcknowledgementMessage {
                     slave_id: self.slave_id().to_proto(),
                     framework_id: framework.to_proto(),
@@ -370,6 +379,7 @@ impl Agent {
             }
         }
         let pid = Some(self.config.pid.to_string());
+        info!(self, [update], "Forwarding the update {} to {}", words::update(&update), self.master_text());
         self.send_to_master(StatusUpdateMessage { update, pid });
     }
 }

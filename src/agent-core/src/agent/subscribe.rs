@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use proto::mesos::executor::call::Subscribe;
+use record::{info, warning};
 
 use super::{Agent, UpdateSource};
 use crate::effect::{Effect, Write};
@@ -19,7 +20,7 @@ impl Agent {
         framework: &Framework,
         executor: &Executor,
     ) {
-        self.note(format!("Received Subscribe request for HTTP executor {executor}"));
+        info!(self, [executor], "Received Subscribe request for HTTP executor {executor}");
         self.effects.push(Effect::OpenStream { request, stream_id: None });
         let refused = match executor.state {
             _ if self.state == AgentState::Terminating => Some("the agent is terminating"),
@@ -28,12 +29,12 @@ impl Agent {
             ExecutorState::Registering | ExecutorState::Running => None,
         };
         if let Some(why) = refused {
-            self.warn(format!("Shutting down executor {executor} because {why}"));
+            warning!(self, [executor], "Shutting down executor {executor} because {why}");
             self.refuse_stream(request);
             return;
         }
         if let Connection::Http(Some(old)) = executor.connection {
-            self.warn(format!("Closing already existing HTTP connection from executor {executor}"));
+            warning!(self, [executor], "Closing already existing HTTP connection from executor {executor}");
             self.effects.push(Effect::StreamClose { stream: old });
         }
         let Some(running) = self.executor_mut(&framework.id, &executor.id) else { return };

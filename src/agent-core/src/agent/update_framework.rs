@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use proto::mesos::internal::UpdateFrameworkMessage;
+use record::{info, warning};
 
 use super::Agent;
 use crate::ids::{FrameworkId, Pid};
@@ -13,19 +14,17 @@ impl Agent {
         let id = FrameworkId::from(&message.framework_id);
         if self.state != AgentState::Running {
             let state = self.state.as_str();
-            self.warn(format!(
-                "Dropping updateFramework message for {id} because the agent is in {state} state"
-            ));
+            warning!(self, [id], "Dropping updateFramework message for {id} because the agent is in {state} state");
             self.metrics.invalid_framework_messages += 1;
             return;
         }
         let Some(framework) = self.framework_mut(&id) else {
-            self.note(format!("Ignoring info update for framework {id} because it does not exist"));
+            info!(self, [id], "Ignoring info update for framework {id} because it does not exist");
             return;
         };
         match framework.state {
             FrameworkState::Terminating => {
-                self.warn(format!("Ignoring info update for framework {id} because it is terminating"));
+                warning!(self, [id], "Ignoring info update for framework {id} because it is terminating");
             }
             FrameworkState::Running => {
                 if let Some(mut info) = message.framework_info {
@@ -36,7 +35,7 @@ impl Agent {
                 }
                 framework.pid = message.pid.as_deref().map(Pid::new).filter(|pid| !pid.is_empty());
                 let checkpoint = framework.checkpoint();
-                self.note(format!("Updating info for framework {id}"));
+                info!(self, [id], "Updating info for framework {id}");
                 if checkpoint {
                     self.checkpoint_framework(&id);
                 }

@@ -52,7 +52,7 @@ impl Names {
 
 pub fn line(effect: &Effect, names: &mut Names, log: bool) -> Option<String> {
     Some(match effect {
-        Effect::Log { level, text } => return log.then(|| format!("log {level:?}: {}", names.text(text))),
+        Effect::Log(record::Record { level, text, .. }) => return log.then(|| format!("log {level:?}: {}", names.text(text))),
         Effect::Send { to, message } => format!("send {to} {}", message_text(message, names)),
         Effect::Link { to, reconnect } => format!("link {to}{}", if *reconnect { " anew" } else { "" }),
         Effect::Respond { request, response } => format!("respond r{} {response:?}", request.0),

@@ -39,6 +39,12 @@ stout::flags! {
         /// that Apache Mesos 1.11.0 allows, and a refusal names its guard. See
         /// docs/operate/security.md.
         disabled_guards: Option<String>, Implemented, check known_guards, shown_when_given true;
+        /// A file that gets one JSON line for each change and each refusal: call,
+        /// principal, address, object, outcome. It is made anew when it was moved
+        /// away. See docs/operate/logs.md.
+        audit_log: Option<FilePath>, Implemented, shown_when_given true;
+        /// Whether `--audit_log` also gets the requests that only read.
+        audit_reads: bool = false, Implemented, shown_when_given true;
     }
 }
 

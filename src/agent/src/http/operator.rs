@@ -16,6 +16,7 @@ use proto::mesos::agent::response::{self, Type as Answered};
 use proto::mesos::agent::{Call, Response as Answer, call};
 use proto::mesos::{self, v1};
 
+use super::describe::describe;
 use super::validation::{AgentCall, check};
 use super::nested::{self, executor_of};
 use super::{Context, attach, containers, posted, provider_configs, recovered, refused};
@@ -52,7 +53,9 @@ pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
         Err(response) => return response,
     };
     let kind = call.r#type();
-    let call = match check(call) {
+    let checked = check(call);
+    describe(&request, kind.as_str_name(), checked.as_ref().ok());
+    let call = match checked {
         Ok(call) => call,
         Err(text) => return Response::bad_request(format!("Failed to validate agent::Call: {text}")),
     };

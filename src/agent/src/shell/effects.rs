@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use agent_core::effect::{self, Effect, Launch, Level};
+use agent_core::effect::{self, Effect, Launch};
 use agent_core::ids::{ContainerId, Pid, RequestId};
 use agent_core::message::OutgoingMessage;
 use agent_core::recovered::RecoverableContainer;
@@ -76,9 +76,7 @@ impl Shell {
             }
             Effect::Authenticate { master, attempt, timeout } => self.authenticate(&master, attempt, timeout),
             Effect::Detect => self.detection.restart(self.answered.clone()),
-            Effect::Log { level: Level::Info, text } => tracing::info!("{text}"),
-            Effect::Log { level: Level::Warning, text } => tracing::warn!("{text}"),
-            Effect::Log { level: Level::Error, text } => tracing::error!("{text}"),
+            Effect::Log(record) => record::Sink::put(&mut logging::Log, record),
             Effect::Exit { code, text } => self.ended = Some(Ended { code: u8::try_from(code).unwrap_or(1), text }),
         }
     }

@@ -137,7 +137,7 @@ impl Shell<'_> {
     fn act(&mut self, now: Instant, effect: Effect) -> Option<Input> {
         match effect {
             Effect::Send(call) => self.transport.send(now, &call),
-            Effect::Log(severity, text) => log::write(severity, "executor.rs", line!(), format_args!("{text}")),
+            Effect::Log(severity, text) => log::write(severity, file!(), line!(), format_args!("{text}")),
             Effect::Launch(task) => return Some(Input::Launched(self.launch(&task))),
             Effect::StartChecks(task) => {
                 let place = self.in_image.take().map_or_else(|| Place::Here { environment: self.variables.clone() }, Place::Image);

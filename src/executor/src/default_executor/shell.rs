@@ -144,7 +144,7 @@ impl Shell {
         match effect {
             Effect::Send(call) => self.transport.send(now, &call),
             Effect::Log(severity, text) => {
-                log::write(severity, "default_executor.rs", line!(), format_args!("{text}"));
+                log::write(severity, file!(), line!(), format_args!("{text}"));
             }
             Effect::Ask(ticket, call) => match self.agent.ask(&call) {
                 Ok(exchange) => drop(self.exchanges.insert(ticket, exchange)),

@@ -237,7 +237,7 @@ impl Shell<'_> {
     fn act(&mut self, now: Instant, effect: Effect) -> Option<Input> {
         match effect {
             Effect::Send(call) => self.transport.send(now, &call),
-            Effect::Log(severity, text) => log::write(severity, "docker_executor.rs", line!(), format_args!("{text}")),
+            Effect::Log(severity, text) => log::write(severity, file!(), line!(), format_args!("{text}")),
             Effect::Run(task) => {
                 self.complaints = Complaints::new();
                 match self.start(&task) {

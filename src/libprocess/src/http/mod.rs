@@ -7,6 +7,7 @@ pub mod authentication;
 mod browser;
 pub mod client;
 mod local;
+pub mod observe;
 mod query;
 mod request;
 mod response;

@@ -32,6 +32,8 @@ pub struct Request {
     pub client: SocketAddr,
     /// Who asks, if the endpoint has a realm with an authenticator.
     pub principal: Option<Arc<Principal>>,
+    /// See [`Request::describe`].
+    pub exchange: Option<Arc<super::observe::Exchange>>,
 }
 
 impl Request {

@@ -18,6 +18,7 @@ use hyper::service::service_fn;
 use tokio::net::TcpStream;
 
 use super::authentication::{Authentication, Principal, RequestHead};
+use super::observe::Exchange;
 use super::rewind::Rewind;
 use super::spelling::spell;
 use super::router::{EndpointOptions, HttpHandler};
@@ -45,7 +46,8 @@ pub(super) async fn serve_only(node: Arc<NodeInner>, stream: TcpStream, prefix: 
         }
         let (node, paths) = (Arc::clone(&node), paths.clone());
         async move {
-            let (parts, body) = request.into_parts();
+            let (mut parts, body) = request.into_parts();
+            let exchange = Exchange::begin(node.observer.get().cloned(), &mut parts, peer);
             let gzip = super::accepts_encoding(&parts.headers, "gzip");
             let browser = super::browser::asks(&parts.headers);
             let path = parts.uri.path();
@@ -56,8 +58,8 @@ pub(super) async fn serve_only(node: Arc<NodeInner>, stream: TcpStream, prefix: 
                 Response::forbidden().into()
             };
             let mut sent = match answer {
-                Answered::Now(response) => Sent::of(response, gzip).await,
-                Answered::By(handler, request) => handle(&node, handler, *request, gzip).await,
+                Answered::Now(response) => Sent::of(exchange.end(response).await, gzip).await,
+                Answered::By(handler, request) => handle(&node, handler, *request, exchange, gzip).await,
             };
             super::browser::instruct(sent.headers_mut(), browser);
             spell(&mut sent);
@@ -122,9 +124,10 @@ async fn answer(node: &Arc<NodeInner>, peer: SocketAddr, parts: Parts, body: Inc
 }
 
 /// Has a request answered: on the thread that read it if its place among others counts, else on the program's own threads.
-async fn handle(node: &NodeInner, handler: Arc<dyn HttpHandler>, request: Request, gzip: bool) -> hyper::Response<Sent> {
+async fn handle(node: &NodeInner, handler: Arc<dyn HttpHandler>, request: Request, exchange: Arc<Exchange>, gzip: bool) -> hyper::Response<Sent> {
     let in_order = handler.options(&request.path).is_some_and(|options| options.in_order);
-    let answered = async move { Sent::of(handler.handle(request).await, gzip).await };
+    exchange.admitted(&request);
+    let answered = async move { Sent::of(exchange.end(handler.handle(request).await).await, gzip).await };
     if !node.config.in_order_of_arrival {
         return answered.await;
     }
@@ -203,6 +206,10 @@ async fn request(
     let query = Query::parse(raw_query.as_deref().unwrap_or_default())
         .map_err(|error| Box::new(Response::bad_request(error.to_string())))?;
     let options = handler.options(&target.path);
+    let exchange = Exchange::of(&parts).cloned();
+    if let (Some(exchange), Some(options)) = (&exchange, &options) {
+        exchange.endpoint.get_or_init(|| (["/", &target.id, &options.name].concat(), target.full_path.clone()));
+    }
     let streaming = options.as_ref().is_some_and(|options| options.request_streaming);
     let (body, reader) = if streaming {
         (Bytes::new(), Some(BodyReader::decompressed(body, &parts.headers)))
@@ -226,6 +233,7 @@ async fn request(
         reader,
         client: peer,
         principal,
+        exchange,
     })
 }
 
@@ -249,6 +257,9 @@ async fn admit(
             Authentication::Refused(response) => return Err(response),
         },
     };
+    if let (Some(exchange), Some(principal)) = (Exchange::of(parts), &principal) {
+        exchange.principal.get_or_init(|| principal.clone());
+    }
     if let Some(callback) = node.authorization(&format!("/{}{}", target.id, options.name))
         && !callback(head(), principal.clone()).await
     {

@@ -6,12 +6,14 @@ use std::sync::Arc;
 use allocator::AgentOptions;
 use imbl::{OrdMap, OrdSet};
 use proto::mesos::{SlaveInfo, Uuid, slave_info};
+use record::info;
 
 use super::observer::Observer;
 use crate::Resources;
 use crate::effect::{Effect, OperatorEvent};
 use crate::ids::{AgentId, ObserverId, Pid};
 use crate::master::Master;
+use crate::records::ALLOCATOR;
 use crate::state::{Agent, AgentCapabilities};
 
 /// What a registration tells.
@@ -75,6 +77,15 @@ impl Master {
         if self.unavailability(&agent).is_some() {
             self.allocator.update_unavailability(&id, true);
         }
+        info!(
+            self,
+            in ALLOCATOR,
+            [id],
+            "Added agent {id} ({}) with {} (offered or allocated: {})",
+            agent.info.hostname,
+            agent.total_resources,
+            agent.allocated()
+        );
         let observer = agent.observer;
         let agent = Arc::new(agent);
         self.state.agents.insert(id.clone(), agent.clone());
@@ -92,6 +103,8 @@ impl Master {
         if let Some(agent) = self.agent_mut(id) {
             agent.active = false;
         }
+        info!(self, [id], "Deactivating agent {}", self.agent_name(id));
+        info!(self, in ALLOCATOR, [id], "Agent {id} deactivated");
         self.allocator.deactivate_agent(id);
         self.rescind_offers_of_agent(id);
         self.rescind_inverse_offers_of_agent(id);

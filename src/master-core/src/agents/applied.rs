@@ -1,5 +1,7 @@
 //! The registrar has answered.
 
+use record::{Field, warning};
+
 use super::Continuation;
 use crate::ids::Ticket;
 use crate::master::Master;
@@ -73,6 +75,6 @@ impl Master {
             }
             Continuation::Pruned { .. } | Continuation::WeightsStored => String::new(),
         };
-        self.warn(format!("the registry refused a change for agent {agent}: {error}"));
+        warning!(self, [(Field::Agent, &agent)], "The registry refused a change for agent {agent}: {error}");
     }
 }

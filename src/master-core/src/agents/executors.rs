@@ -1,6 +1,7 @@
 //! ExitedExecutorMessage (upstream: src/master/master.cpp `exitedExecutor`).
 
 use proto::mesos::internal as m;
+use record::{info, warning, words};
 
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, ExecutorId, FrameworkId};
@@ -13,10 +14,21 @@ impl Master {
         let framework = FrameworkId::from(&message.framework_id);
         let executor = ExecutorId::from(&message.executor_id);
         if !self.agent(&agent).is_some_and(|agent| agent.has_executor(&framework, &executor)) {
-            self.warn(format!("ignoring exited executor '{executor}' of framework {framework} on agent {agent}"));
+            warning!(
+                self,
+                [executor, framework, agent],
+                "Ignoring unknown exited executor '{executor}' of framework {framework} on agent {}",
+                self.agent_name(&agent)
+            );
             return;
         }
-        self.info(format!("executor '{executor}' of framework {framework} on agent {agent} exited"));
+        info!(
+            self,
+            [executor, framework, agent],
+            "Executor '{executor}' of framework {framework} on agent {}: {}",
+            self.agent_name(&agent),
+            words::wait_status(message.status)
+        );
         self.remove_executor(&agent, &framework, &executor);
         if self.framework(&framework).is_some_and(|framework| framework.connected()) {
             self.notify(&framework, FrameworkMessage::ExitedExecutor(message));

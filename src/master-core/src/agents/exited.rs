@@ -2,6 +2,7 @@
 //! Framework*)`).
 
 use proto::mesos::{TaskState, task_status};
+use record::{info, warning};
 
 use crate::ids::{AgentId, FrameworkId};
 use crate::master::Master;
@@ -15,10 +16,11 @@ impl Master {
     pub(crate) fn agent_exited(&mut self, id: &AgentId) {
         let Some(agent) = self.agent(id).cloned() else { return };
         if !agent.connected {
-            self.warn(format!("ignoring duplicate disconnection of agent {id}"));
+            warning!(self, [id], "Ignoring duplicate disconnection of agent {id}");
             return;
         }
-        self.info(format!("agent {id} disconnected"));
+        info!(self, [id], "Agent {agent} disconnected");
+        info!(self, [id], "Disconnecting agent {agent}");
         let deadline = self.now.instant + self.config.agent_reregister_timeout;
         if let Some(agent) = self.agent_mut(id) {
             agent.connected = false;
@@ -35,6 +37,11 @@ impl Master {
 
     fn lose_framework_on_agent(&mut self, agent: &Agent, id: &FrameworkId) {
         let Some(framework) = self.framework(id).cloned() else { return };
+        info!(
+            self,
+            [id, agent.id],
+            "Removing framework {framework} from disconnected agent {agent} because the framework is not checkpointing"
+        );
         let message = format!("Agent {} disconnected", agent.info.hostname);
         let update = MasterUpdate::new(TaskState::TaskLost, task_status::Reason::SlaveDisconnected, message);
         let tasks = agent.tasks.get(id).into_iter().flatten();

@@ -2,6 +2,7 @@
 //! `doRegistryGc`).
 
 use proto::mesos::TimeInfo;
+use record::info;
 
 use super::Continuation;
 use crate::ids::AgentId;
@@ -45,6 +46,6 @@ impl Master {
         for id in gone {
             self.state.gone_agents.remove(id);
         }
-        self.info(format!("pruned {} unreachable and {} gone agents", unreachable.len(), gone.len()));
+        info!(self, [], "Garbage collected {} unreachable and {} gone agents from the registry", unreachable.len(), gone.len());
     }
 }

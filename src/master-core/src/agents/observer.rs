@@ -1,11 +1,14 @@
 //! Pings (upstream: class `SlaveObserver` in src/master/master.cpp). Each agent has its observer, a
 //! process `slave-observer(N)` of its own, to which it answers.
 
+use std::collections::BTreeMap;
+
 use proto::mesos::internal as m;
+use record::info;
 
 use super::RemovalRequest;
 use crate::effect::{Effect, Sender};
-use crate::ids::{AgentId, ObserverId};
+use crate::ids::{AgentId, ObserverId, OfferId};
 use crate::master::Master;
 use crate::timers::Timer;
 
@@ -17,11 +20,13 @@ pub(crate) struct Observer {
     timeouts: u32,
     /// Whether the last ping is unanswered.
     pinged: bool,
+    /// The offers of the agent at the last ping, and at how many pings before they were out.
+    offers: BTreeMap<OfferId, u8>,
 }
 
 impl Observer {
     pub(crate) fn new(agent: AgentId) -> Self {
-        Self { agent, timeouts: 0, pinged: false }
+        Self { agent, timeouts: 0, pinged: false, offers: BTreeMap::new() }
     }
 }
 
@@ -48,9 +53,34 @@ impl Master {
             if enough && !self.removals.is_waiting(&request) {
                 self.state.counters.slave_unreachable_scheduled += 1;
                 self.removals.ask(request);
+                let agent = observer.agent.clone();
+                info!(self, [agent], "Scheduling transition of agent {agent} to UNREACHABLE because of health check timeout");
             }
         }
+        self.record_held_offers(id);
         self.ping(id);
+    }
+
+    /// Says once of each offer that it has been out from one ping to the next: nobody else gets its resources meanwhile.
+    fn record_held_offers(&mut self, id: ObserverId) {
+        let Some(observer) = self.observers.get_mut(&id) else { return };
+        let Some(agent) = self.state.agents.get(&observer.agent).cloned() else { return };
+        let age = |offer: &OfferId| observer.offers.get(offer).map_or(0, |pings| pings.saturating_add(1));
+        observer.offers = agent.offers.iter().map(|offer| (offer.clone(), age(offer))).collect();
+        let held = observer.offers.iter().filter(|(_, pings)| **pings == 1);
+        let held: Vec<_> = held.filter_map(|(offer, _)| self.state.offers.get(offer).cloned()).collect();
+        let interval = self.config.agent_ping_timeout;
+        for offer in held {
+            info!(
+                self,
+                [agent.id, offer.framework_id, interval],
+                "Agent {agent} is held by offer {} with {}, which framework {} has not answered within {}",
+                offer.id,
+                offer.resources,
+                self.framework_name(&offer.framework_id),
+                crate::validation::text::duration(interval)
+            );
+        }
     }
 
     /// PongSlaveMessage: the agent is well, and not removed if that was pending.
@@ -60,7 +90,8 @@ impl Master {
         observer.pinged = false;
         let request = RemovalRequest::Unhealthy(observer.agent.clone());
         if self.removals.withdraw(&request) {
-            self.info(format!("agent {request:?} answers again: not removing it"));
+            let agent = observer.agent.clone();
+            info!(self, [agent], "Canceling transition of agent {agent} to UNREACHABLE because a pong was received!");
             self.state.counters.slave_unreachable_canceled += 1;
         }
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proto::mesos::internal as m;
 use proto::mesos::{TaskStatus, task_status};
+use record::warning;
 
 use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
 use crate::master::Master;
@@ -30,7 +31,7 @@ impl Master {
             let framework = FrameworkId::from(&task.framework_id);
             let killed = agent.killed_tasks.get(&framework).is_some_and(|tasks| tasks.contains(&TaskId::from(&task.task_id)));
             if killed {
-                self.warn(format!("killing task {} again on agent {id}", task.task_id.value));
+                warning!(self, [id], "Killing task {} again on agent {id}", task.task_id.value);
                 let kill = m::KillTaskMessage {
                     framework_id: task.framework_id.clone(),
                     task_id: task.task_id.clone(),
@@ -40,7 +41,7 @@ impl Master {
             }
         }
         for framework in reported.keys().filter(|id| self.state.completed_frameworks.contains(id)).cloned().collect::<Vec<_>>() {
-            self.warn(format!("agent {id} reregistered with completed framework {framework}"));
+            warning!(self, [id, framework], "Agent {id} reregistered with completed framework {framework}");
             self.send(&agent.pid, m::ShutdownFrameworkMessage { framework_id: framework.to_proto() });
         }
     }
@@ -59,7 +60,7 @@ impl Master {
             if statuses.is_empty() {
                 continue;
             }
-            self.warn(format!("agent {} does not know {} tasks of framework {id}", agent.id, statuses.len()));
+            warning!(self, [id], "Agent {} does not know {} tasks of framework {id}", agent.id, statuses.len());
             reconciliations.push(m::ReconcileTasksMessage {
                 framework_id: id.to_proto(),
                 statuses,
@@ -91,7 +92,7 @@ impl Master {
         for (framework, executors) in &agent.executors {
             for executor in executors.keys() {
                 if !reported.contains(&(framework.clone(), executor.clone())) {
-                    self.warn(format!("executor '{executor}' of framework {framework} is unknown to agent {}", agent.id));
+                    warning!(self, [executor, framework], "Executor '{executor}' of framework {framework} is unknown to agent {}", agent.id);
                     self.remove_executor(&agent.id, framework, executor);
                 }
             }

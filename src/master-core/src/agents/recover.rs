@@ -6,12 +6,14 @@ use std::sync::Arc;
 use proto::mesos::internal::Registry;
 use proto::mesos::quota::QuotaConfig;
 use proto::mesos::{WeightInfo, master_info};
+use record::info;
 
 use super::{Continuation, Decision};
 use crate::ids::{AgentId, MachineId};
 use crate::master::Master;
 use crate::offers::HoldOffers;
 use crate::operator::{config_of, quota_of};
+use crate::records::ALLOCATOR;
 use crate::registry::RegistryOperation;
 use crate::state::{Leadership, UnreachableAgent};
 use crate::timers::Timer;
@@ -37,7 +39,15 @@ impl Master {
         self.timers.set(now + self.config.registry_gc_interval, Timer::RegistryGc);
         self.timers.set(now + self.config.agent_reregister_timeout, Timer::RecoveredAgents);
         self.timers.set(now + self.config.allocation_interval, Timer::Allocation);
-        self.info(format!("recovered {} agents from the registry", self.recovered_count));
+        info!(
+            self,
+            [],
+            "Recovered {} agents from the registry ({}B); allowing {} for agents to reregister",
+            self.recovered_count,
+            prost::Message::encoded_len(&registry),
+            crate::validation::text::duration(self.config.agent_reregister_timeout)
+        );
+        self.record_inherited();
     }
 
     fn missing_capabilities(&self, registry: &Registry) -> Option<String> {
@@ -77,10 +87,17 @@ impl Master {
         let old = registry.quotas.iter().map(|quota| config_of(quota.info.role(), &quota.info.guarantee));
         let configs: Vec<QuotaConfig> = registry.quota_configs.iter().cloned().chain(old).collect();
         self.allocator.update_quotas(configs.iter().map(|config| (config.role.clone(), quota_of(config))));
+        self.record_quotas(&configs);
         let expected = (self.recovered_count as f64 * self.config.allocator_agent_recovery_factor) as usize;
         if !configs.is_empty() && expected > 0 {
             let until = self.now.instant + self.config.allocator_recovery_timeout;
-            self.info(format!("waiting for {expected} agents before anything is offered, for the sake of quota"));
+            info!(
+                self,
+                in ALLOCATOR,
+                [],
+                "Triggered allocator recovery: waiting for {expected} agents to reconnect or {} to pass",
+                crate::validation::text::duration(self.config.allocator_recovery_timeout)
+            );
             self.hold_offers = Some(HoldOffers { expected, until });
         }
         self.state.quota_configs = Arc::new(configs);

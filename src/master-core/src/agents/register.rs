@@ -1,6 +1,7 @@
 //! RegisterSlaveMessage (upstream: src/master/master.cpp `registerSlave` and its continuations).
 
 use proto::mesos::{SlaveInfo, internal as m};
+use record::{info, warning};
 
 use super::{Continuation, RemovalReason};
 use crate::{Resources, authorization};
@@ -19,19 +20,33 @@ impl Master {
     ) {
         self.state.counters.messages_register_slave += 1;
         if self.config.authenticate_agents && principal.is_none() {
-            self.warn(format!("refusing registration of agent at {from}: not authenticated"));
+            warning!(
+                self,
+                [self.refusal("REGISTER_AGENT", "not authenticated")],
+                "Refusing registration of agent at {from} because it is not authenticated"
+            );
             return;
         }
         let valid = validation::agent::validate_register(&message)
             .and_then(|()| total_resources(&message.slave, &message.checkpointed_resources).map(|_| ()));
         if let Err(text) = valid {
-            self.warn(format!("dropping invalid registration of agent at {from}: {text}"));
+            warning!(
+                self,
+                [self.refusal("REGISTER_AGENT", &text)],
+                "Dropping registration of agent at {from} because it sent an invalid registration: {text}"
+            );
             return;
         }
         if self.pending.registering.contains(&from) {
-            self.info(format!("registration of agent at {from} is already in progress"));
+            info!(
+                self,
+                [from],
+                "Ignoring register agent message from {from} ({}) as registration is already in progress",
+                message.slave.hostname
+            );
             return;
         }
+        info!(self, [from], "Received register agent message from {from} ({})", message.slave.hostname);
         resources::upgrade_resources(&mut message.slave.resources);
         resources::upgrade_resources(&mut message.checkpointed_resources);
         if !self.may_register(&from, &message.slave, message.version(), principal) {
@@ -40,7 +55,7 @@ impl Master {
         let present = self.agent_pids.get(&from).cloned().unwrap_or_default();
         let connected = present.iter().find(|id| self.agent(id).is_some_and(|agent| agent.connected));
         if let Some(id) = connected {
-            self.info(format!("agent {id} already registered, resending acknowledgement"));
+            info!(self, [id], "Agent {} already registered, resending acknowledgement", self.agent_name(id));
             self.send_registered_agent(id);
             return;
         }
@@ -49,7 +64,7 @@ impl Master {
             self.remove_agent(&old, cause, RemovalReason::Registered);
         }
         let id = self.new_agent_id();
-        self.info(format!("registering agent {id} at {from} ({})", message.slave.hostname));
+        info!(self, [id, self.accepted("REGISTER_AGENT")], "Registering agent at {from} ({}) with id {id}", message.slave.hostname);
         message.slave.id = Some(id.to_proto());
         self.pending.registering.insert(from.clone());
         let operation = RegistryOperation::AdmitSlave(Box::new(message.slave.clone()));
@@ -58,13 +73,25 @@ impl Master {
 
     /// Principal, machine, version and domain.
     pub(super) fn may_register(&mut self, from: &Pid, info: &SlaveInfo, version: &str, principal: Option<&Principal>) -> bool {
+        let again = if info.id.is_some() { "re-" } else { "" };
         if !authorization::agent(&self.config.authorizer, principal, info) {
             let name = principal.and_then(|principal| principal.value.as_deref()).unwrap_or("ANY");
-            self.warn(format!("refusing agent at {from}: principal '{name}' may not register an agent with its resources"));
+            warning!(
+                self,
+                [info.id, self.refusal("REGISTER_AGENT", "not authorized")],
+                "Refusing {again}registration of agent at {from} ({}): Not authorized to register with its resources as principal '{name}'",
+                info.hostname
+            );
             return false;
         }
         if self.is_down(&MachineId::of_agent(&info.hostname, from)) {
-            self.warn(format!("refusing agent at {from}: its machine is down"));
+            warning!(
+                self,
+                [info.id, self.refusal("REGISTER_AGENT", "its machine is down")],
+                "Refusing {again}registration of agent at {from} because the machine '{} ({})' that it is running on is `DOWN`",
+                info.hostname,
+                from.address.ip()
+            );
             self.send(from, m::ShutdownMessage { message: Some("Machine is `DOWN`".into()) });
             return false;
         }
@@ -79,7 +106,11 @@ impl Master {
             Ok(()) => None,
         };
         if let Some(text) = &refusal {
-            self.warn(format!("ignoring registration attempt of agent at {from}: {text}"));
+            warning!(
+                self,
+                [info.id, self.refusal("REGISTER_AGENT", text)],
+                "Ignoring {again}registration attempt of agent at {from}: {text}"
+            );
         }
         refusal.is_none()
     }
@@ -99,6 +130,7 @@ impl Master {
             resource_version: message.resource_version_uuid,
         });
         self.state.counters.slave_registrations += 1;
+        info!(self, [id, agent.pid], "Registered agent {agent} with {}", agent.total_resources);
         self.add_agent(agent);
         self.send_registered_agent(&id);
     }

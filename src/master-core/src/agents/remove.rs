@@ -2,12 +2,14 @@
 //! `_removeSlave`).
 
 use proto::mesos::{TaskState, internal as m, task_status};
+use record::{Field, info, warning};
 
 use super::{Continuation, RemovalReason};
 use crate::effect::OperatorEvent;
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, FrameworkId, Pid};
 use crate::master::Master;
+use crate::records::ALLOCATOR;
 use crate::registry::RegistryOperation;
 use crate::tasks::MasterUpdate;
 
@@ -20,7 +22,7 @@ impl Master {
             Some(agent) if agent.pid == *from => {
                 self.remove_agent(&id, "the agent unregistered", RemovalReason::Unregistered);
             }
-            Some(_) | None => self.warn(format!("ignoring unregistration of agent {id} from {from}")),
+            Some(_) | None => warning!(self, [id, from], "Ignoring unregistration of agent {id} from {from}"),
         }
     }
 
@@ -28,10 +30,14 @@ impl Master {
         let Some(agent) = self.agent(id).cloned() else { return };
         let pending = &self.pending;
         if pending.marking_unreachable.contains(id) || pending.removing.contains(id) || pending.marking_gone.contains(id) {
-            self.warn(format!("ignoring removal of agent {id}: it is being removed already"));
+            warning!(self, [id], "Ignoring removal of agent {id}: it is being removed already");
             return;
         }
-        self.info(format!("removing agent {id}: {cause}"));
+        info!(
+            self,
+            [id, (Field::Reason, cause), self.caller.as_ref().map(|_| self.accepted("REMOVE_AGENT"))],
+            "Removing agent {agent}: {cause}"
+        );
         self.pending.removing.insert(id.clone());
         let operation = RegistryOperation::RemoveSlave(Box::new((*agent.info).clone()));
         self.apply(operation, Continuation::Removed { id: id.clone(), cause: cause.to_owned(), reason });
@@ -41,6 +47,7 @@ impl Master {
     pub(super) fn removed(&mut self, id: &AgentId, cause: &str, reason: RemovalReason) {
         self.pending.removing.remove(id);
         let Some(agent) = self.agent(id).cloned() else { return };
+        info!(self, [id, (Field::Reason, cause)], "Removed agent {agent}: {cause}");
         self.state.counters.slave_removals += 1;
         match reason {
             RemovalReason::Registered => self.state.counters.slave_removals_reason_registered += 1,
@@ -51,7 +58,7 @@ impl Master {
         let update = MasterUpdate::new(TaskState::TaskLost, task_status::Reason::SlaveRemoved, message);
         self.lose_agent(id, |_, _| (update.clone(), false));
         self.decisions.remove(id);
-        self.tell_lost_agent(id);
+        self.tell_lost_agent(id, &agent.info.hostname);
         self.publish(OperatorEvent::AgentRemoved(id.clone()));
     }
 
@@ -60,6 +67,7 @@ impl Master {
     pub(crate) fn lose_agent(&mut self, id: &AgentId, fate: impl Fn(&FrameworkId, bool) -> (MasterUpdate, bool)) {
         let Some(agent) = self.agent(id).cloned() else { return };
         self.allocator.remove_agent(id);
+        info!(self, in ALLOCATOR, [id], "Removed agent {id}");
         for (framework_id, tasks) in &agent.tasks {
             let Some(framework) = self.framework(framework_id).cloned() else { continue };
             let (update, unreachable) = fate(framework_id, framework.capabilities.partition_aware);
@@ -87,9 +95,10 @@ impl Master {
     }
 
     /// Every connected framework is told, whether it had anything there or not.
-    pub(crate) fn tell_lost_agent(&mut self, id: &AgentId) {
+    pub(crate) fn tell_lost_agent(&mut self, id: &AgentId, hostname: &str) {
         let connected = self.state.frameworks.values().filter(|framework| framework.connected());
         for framework in connected.map(|framework| framework.id.clone()).collect::<Vec<_>>() {
+            info!(self, [id, framework], "Notifying framework {} of lost agent {id} ({hostname})", self.framework_name(&framework));
             self.notify(&framework, FrameworkMessage::LostAgent(m::LostSlaveMessage { slave_id: id.to_proto() }));
         }
     }

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use proto::mesos::internal as m;
+use record::{info, warning};
 
 use super::Continuation;
 use super::register::total_resources;
@@ -22,18 +23,27 @@ impl Master {
     ) {
         self.state.counters.messages_reregister_slave += 1;
         if self.config.authenticate_agents && principal.is_none() {
-            self.warn(format!("refusing re-registration of agent at {from}: not authenticated"));
+            warning!(
+                self,
+                [message.slave.id, self.refusal("REGISTER_AGENT", "not authenticated")],
+                "Refusing re-registration of agent at {from} because it is not authenticated"
+            );
             return;
         }
         let Some(id) = message.slave.id.as_ref().map(AgentId::from) else {
-            self.warn(format!("dropping re-registration of agent at {from}: it has no id"));
+            warning!(self, [from], "Dropping re-registration of agent at {from}: it has no id");
             return;
         };
         // The agent tries again. (Upstream lets it in while it is being removed, only to remove it then.)
         let pending = &self.pending;
         let leaving = [&pending.marking_unreachable, &pending.marking_gone, &pending.removing];
         if pending.reregistering.contains(&id) || leaving.into_iter().any(|agents| agents.contains(&id)) {
-            self.info(format!("ignoring re-registration of agent {id}: it is returning or being removed"));
+            info!(
+                self,
+                [id, from],
+                "Ignoring reregister agent message from agent {id} at {from} ({}) as re-registration is already in progress, or its removal",
+                message.slave.hostname
+            );
             return;
         }
         if self.refuse_gone(&from, &id) {
@@ -42,11 +52,21 @@ impl Master {
         let valid = validation::agent::validate_reregister(&message)
             .and_then(|()| total_resources(&message.slave, &message.checkpointed_resources).map(|_| ()));
         if let Err(text) = valid {
-            self.warn(format!("dropping invalid re-registration of agent {id} at {from}: {text}"));
+            warning!(
+                self,
+                [id, self.refusal("REGISTER_AGENT", &text)],
+                "Dropping re-registration of agent at {from} because it sent an invalid re-registration: {text}"
+            );
             return;
         }
         upgrade(&mut message);
         if self.may_register(&from, &message.slave, message.version(), principal) {
+            info!(
+                self,
+                [id, self.accepted("REGISTER_AGENT")],
+                "Received reregister agent message from agent {id} at {from} ({})",
+                message.slave.hostname
+            );
             self.consult_registry(from, message, id);
         }
     }
@@ -55,7 +75,11 @@ impl Master {
     pub(super) fn refuse_gone(&mut self, from: &Pid, id: &AgentId) -> bool {
         let gone = self.state.gone_agents.contains_key(id);
         if gone {
-            self.warn(format!("refusing re-registration of agent {id} at {from}: it is gone"));
+            warning!(
+                self,
+                [id, from, self.refusal("REGISTER_AGENT", "marked gone")],
+                "Refusing re-registration of agent at {from} because it is already marked gone"
+            );
             self.send(from, m::ShutdownMessage { message: Some("Agent has been marked gone".into()) });
         }
         gone
@@ -66,7 +90,14 @@ impl Master {
         if let Some(agent) = self.agent(&id).cloned() {
             let same_place = agent.pid.address.ip() == from.address.ip() && agent.info.hostname == message.slave.hostname;
             if !same_place {
-                self.warn(format!("agent {id} at {from} reregisters with different IP / hostname"));
+                warning!(
+                    self,
+                    [id, self.refusal("REGISTER_AGENT", "different IP / hostname")],
+                    "Agent {id} at {from} ({}) attempted to reregister with different IP / hostname; expected {} ({}) shutting it down",
+                    message.slave.hostname,
+                    agent.pid.address.ip(),
+                    agent.info.hostname
+                );
                 let text = "Agent attempted to reregister with different IP / hostname";
                 self.send(&from, m::ShutdownMessage { message: Some(text.into()) });
                 return;

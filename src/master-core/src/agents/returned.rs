@@ -7,6 +7,7 @@ use std::sync::Arc;
 use allocator::AgentOptions;
 use proto::mesos::internal as m;
 use proto::mesos::{FrameworkInfo, TaskState, task_status};
+use record::{info, warning};
 
 use super::add::NewAgent;
 use super::register::total_resources;
@@ -15,6 +16,7 @@ use crate::effect::Effect;
 use crate::frameworks::update_message;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid};
 use crate::master::Master;
+use crate::records::ALLOCATOR;
 use crate::state::{Agent, AgentCapabilities, AgentCapability, Task, add_to};
 use crate::tasks::{MasterUpdate, is_over};
 use crate::timers::Timer;
@@ -57,7 +59,9 @@ impl Master {
         self.state.counters.slave_reregistrations += 1;
         adopt(&mut agent, &tasks, &message.executor_infos);
         let executors = agent.executors.clone();
+        info!(self, [id, agent.pid], "Re-registered agent {agent} with {}", agent.total_resources);
         self.add_agent(agent);
+        self.record_holders(&id);
         for (framework, executors) in executors {
             for info in executors.values() {
                 self.add_executor_to_framework(&id, &framework, info.clone());
@@ -96,7 +100,7 @@ impl Master {
                 && task.state != TaskState::TaskUnreachable
                 && seen.insert((task.framework_id.clone(), task.id.clone()));
             if !adopted {
-                self.warn(format!("ignoring task {} that an agent brings back: it cannot be there", task.id));
+                self.warn(format!("Ignoring task {} that an agent brings back: it cannot be there", task.id));
             }
             adopted
         });
@@ -156,7 +160,13 @@ impl Master {
         let Some(pid) = self.agent(id).map(|agent| agent.pid.clone()) else { return };
         for info in infos.iter().filter(|info| self.is_completed(info)).cloned().collect::<Vec<_>>() {
             let Some(framework_id) = info.id else { continue };
-            self.info(format!("shutting down completed framework {} at agent {id}", framework_id.value));
+            info!(
+                self,
+                [id, framework_id],
+                "Shutting down framework {} at reregistered agent {} because the framework has been shutdown at the master",
+                framework_id.value,
+                self.agent_name(id)
+            );
             self.send(&pid, m::ShutdownFrameworkMessage { framework_id });
         }
         self.update_frameworks_of_agent(&pid, infos, known);
@@ -192,7 +202,7 @@ impl Master {
             return;
         }
         let Some(agent) = self.agent(&id).cloned() else {
-            self.warn(format!("dropping re-registration of agent {id}: it was removed meanwhile"));
+            warning!(self, [id], "Dropping re-registration of agent {id}: it was removed meanwhile");
             return;
         };
         let provides = agent.capabilities.has(AgentCapability::ResourceProvider);
@@ -201,7 +211,7 @@ impl Master {
         let total = match total_resources(&message.slave, &checkpointed) {
             Ok(total) => total,
             Err(text) => {
-                self.warn(format!("refusing re-registration of agent {id}: {text}"));
+                warning!(self, [id], "Refusing re-registration of agent {id}: {text}");
                 self.send(&from, m::ShutdownMessage { message: Some(text) });
                 return;
             }
@@ -223,6 +233,7 @@ impl Master {
         self.allocator.update_agent(&id, options, Some(total));
         self.reconcile_known_agent(&id, &message);
         self.reconnect_agent(&id);
+        self.record_holders(&id);
         self.send_drain(&id);
         let known = self.known_frameworks(&message.frameworks);
         self.update_frameworks_of_agent(&from, &message.frameworks, &known);
@@ -251,6 +262,8 @@ impl Master {
         if !agent.deactivated {
             agent.active = true;
             self.allocator.activate_agent(id);
+            info!(self, [id], "Reactivating re-registered agent {}", self.agent_name(id));
+            info!(self, in ALLOCATOR, [id], "Agent {id} reactivated");
         }
         if let Some(deadline) = deadline {
             self.timers.clear(deadline, Timer::AgentReregister(id.clone()));
@@ -267,7 +280,7 @@ impl Master {
         if !agent.capabilities.has(AgentCapability::ReservationRefinement)
             && let Err(text) = resources::downgrade_resources(&mut resources)
         {
-            self.warn(format!("not sending checkpointed resources to agent {id}: {text}"));
+            warning!(self, [id], "Not sending checkpointed resources to agent {id}: {text}");
             return;
         }
         self.send(&agent.pid, m::CheckpointResourcesMessage { resources });

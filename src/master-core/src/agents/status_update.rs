@@ -1,6 +1,7 @@
 //! StatusUpdateMessage from an agent (upstream: src/master/master.cpp `statusUpdate`).
 
 use proto::mesos::internal as m;
+use record::{info, warning, words};
 
 use crate::ids::{AgentId, FrameworkId, TaskId, names_a_process};
 use crate::master::Master;
@@ -20,33 +21,46 @@ impl Master {
         let (pid, agent) = match (valid, agent) {
             (Ok(pid), Some(agent)) => (pid, agent),
             (Err(text), _) => {
-                self.invalid_update(text);
+                warning!(self, [update], "Ignoring status update {}: {text}", words::update(&update));
+                self.state.counters.invalid_status_updates += 1;
                 return;
             }
             (Ok(_), None) => return,
         };
         let framework = FrameworkId::from(&update.framework_id);
         let task = TaskId::from(&update.status.task_id);
+        info!(self, [update], "Status update {} from agent {}", words::update(&update), self.agent_name(&agent));
         let connected = self.framework(&framework).is_some_and(|framework| framework.connected());
         if connected {
             self.forward(&framework, update.clone(), pid);
         }
         let known = self.agent(&agent).and_then(|agent| agent.tasks.get(&framework));
         if !known.is_some_and(|tasks| tasks.contains(&task)) {
-            self.invalid_update(format!("task {task} of framework {framework} is not known on agent {agent}"));
+            warning!(
+                self,
+                [update],
+                "Could not lookup task for status update {} from agent {}",
+                words::update(&update),
+                self.agent_name(&agent)
+            );
+            self.record_task_end(&update);
+            self.state.counters.invalid_status_updates += 1;
             return;
         }
         self.update_task(&framework, &task, &update);
         if connected {
             self.state.counters.valid_status_updates += 1;
         } else {
-            self.invalid_update(format!("framework {framework} is unknown or disconnected"));
+            let which = if self.framework(&framework).is_some() { "a disconnected" } else { "an unknown" };
+            warning!(
+                self,
+                [update],
+                "Received status update {} from agent {} for {which} framework",
+                words::update(&update),
+                self.agent_name(&agent)
+            );
+            self.state.counters.invalid_status_updates += 1;
         }
-    }
-
-    fn invalid_update(&mut self, why: String) {
-        self.state.counters.invalid_status_updates += 1;
-        self.warn(format!("status update: {why}"));
     }
 }
 

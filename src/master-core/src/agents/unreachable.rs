@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use proto::mesos::{OperationState, SlaveInfo, TaskState, TimeInfo, task_status};
+use record::{Field, info, warning};
 
 use super::{Continuation, RemovalRequest};
 use crate::ids::AgentId;
@@ -21,6 +22,13 @@ impl Master {
             return;
         }
         self.state.counters.slave_unreachable_scheduled += 1;
+        info!(
+            self,
+            [id],
+            "Scheduling removal of agent {}; did not reregister within {} after disconnecting",
+            self.agent_name(id),
+            text::duration(self.config.agent_reregister_timeout)
+        );
         self.removals.ask(RemovalRequest::Disconnected(id.clone()));
     }
 
@@ -91,10 +99,10 @@ impl Master {
             || pending.marking_gone.contains(&id)
             || self.state.gone_agents.contains_key(&id);
         if busy {
-            self.warn(format!("skipping transition of agent {id} to unreachable: another is in progress"));
+            warning!(self, [id], "Skipping transition of agent {id} to unreachable: another is in progress");
             return false;
         }
-        self.info(format!("marking agent {id} unreachable: {message}"));
+        info!(self, [id, (Field::Reason, &message)], "Marking agent {id} ({}) unreachable: {message}", info.hostname);
         self.pending.marking_unreachable.insert(id);
         let since = self.now.wall.to_time_info();
         let info = Box::new(info);
@@ -113,6 +121,7 @@ impl Master {
     ) {
         let Some(id) = info.id.as_ref().map(AgentId::from) else { return };
         self.pending.marking_unreachable.remove(&id);
+        info!(self, [id, (Field::Reason, message)], "Marked agent {id} ({}) unreachable: {message}", info.hostname);
         self.state.counters.slave_removals += 1;
         self.state.counters.slave_removals_reason_unhealthy += 1;
         let decision = self.decisions.get(&id).cloned().unwrap_or_default();
@@ -133,6 +142,6 @@ impl Master {
                 (update, true)
             });
         }
-        self.tell_lost_agent(&id);
+        self.tell_lost_agent(&id, &info.hostname);
     }
 }

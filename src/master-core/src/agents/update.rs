@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use proto::mesos::internal as m;
+use record::{info, warning};
 
 use crate::Resources;
 use crate::ids::{AgentId, OfferId};
 use crate::master::Master;
 use crate::operations::hold::taken;
+use crate::records::ALLOCATOR;
 use crate::state::Agent;
 
 impl Master {
@@ -16,7 +18,7 @@ impl Master {
         self.state.counters.messages_update_slave += 1;
         let id = AgentId::from(&message.slave_id);
         if self.agent(&id).is_none() {
-            self.warn(format!("ignoring update of agent {id}, which is not registered"));
+            warning!(self, [id], "Ignoring update of agent {id}, which is not registered");
             return;
         }
         resources::upgrade_resources(&mut message.oversubscribed_resources);
@@ -34,7 +36,7 @@ impl Master {
                 && new.iter().all(|(id, provider)| agent.resource_providers.get(id) == Some(provider))
         });
         if total == agent.total_resources && version == agent.resource_version && same_providers {
-            self.info(format!("ignoring update of agent {id}, which reports no changes"));
+            info!(self, [id], "Ignoring update on agent {agent} as it reports no changes");
             self.check_drained(&id);
             return;
         }
@@ -45,6 +47,7 @@ impl Master {
                 agent.resource_providers = providers.into_iter().collect();
             }
         }
+        info!(self, in ALLOCATOR, [id], "Agent {id} ({}) updated with total resources {total}", agent.info.hostname);
         self.allocator.update_agent_total(&id, total);
         self.rescind_outdated(&agent, oversubscribed, message.resource_providers.is_some());
         self.check_drained(&id);

@@ -6,6 +6,7 @@
 use proto::mesos::offer::{Operation, operation};
 use proto::mesos::scheduler::call;
 use proto::mesos::{HealthCheck, Resource, TaskInfo, TaskState, health_check, task_status};
+use record::{Field, info, warning, words};
 use resources::ResourceConversion;
 
 use crate::Resources;
@@ -101,6 +102,13 @@ impl Master {
             return;
         }
         let Some(first) = offers.first().and_then(|offer| self.state.offers.get(offer)).cloned() else { return };
+        info!(
+            self,
+            [id, first.agent_id],
+            "Processing ACCEPT call for offers: [ {} ] on agent {} for framework {framework}",
+            words::list(&offers),
+            self.agent_name(&first.agent_id)
+        );
         let mut operations = Vec::with_capacity(call.operations.len());
         for operation in call.operations {
             operations.extend(self.prepare(id, &first.agent_id, operation, &first.role));
@@ -119,7 +127,7 @@ impl Master {
         if !budget.conversions.is_empty()
             && let Err(text) = self.allocator.update_allocation(id, &first.agent_id, &offered, &budget.conversions)
         {
-            self.warn(format!("allocation of framework {id} on agent {}: {text}", first.agent_id));
+            warning!(self, [id], "Allocation of framework {id} on agent {}: {text}", first.agent_id);
         }
         let (made, declined) = budget.rest(&offered);
         let filters = call.filters.unwrap_or_default();
@@ -141,7 +149,7 @@ impl Master {
 
     /// None of the operations is performed; offers that are still there go back.
     fn accept_invalid(&mut self, id: &FrameworkId, offers: &[OfferId], operations: &[Operation], text: &str) {
-        self.warn(format!("ACCEPT of framework {id} used invalid offers: {text}"));
+        warning!(self, [id, (Field::Reason, text)], "ACCEPT call used invalid offers '[ {} ]': {text}", words::list(offers));
         for offer in offers {
             // Only its own: upstream takes back those of other frameworks as well.
             if self.state.offers.get(offer).is_some_and(|offer| offer.framework_id == *id) {
@@ -169,6 +177,7 @@ impl Master {
             let agent = AgentId::from(&task.slave_id);
             let update = self.make_update(id, Some(&agent), &TaskId::from(&task.task_id), None, update);
             self.count_end(&update.status);
+            info!(self, [update, self.refusal("LAUNCH", update.status.reason().as_str_name())], "{}", words::task_end(&update));
             self.forward_own(id, update);
         }
     }
@@ -203,7 +212,7 @@ impl Master {
                 return self.may_have_feedback(id, agent, &operation).then_some(operation);
             }
             operation::Type::Unknown => {
-                self.warn(format!("ignoring unknown operation of framework {id}"));
+                warning!(self, [id], "Ignoring unknown operation of framework {id}");
                 return None;
             }
         };

@@ -2,6 +2,7 @@
 
 use proto::mesos::internal as m;
 use proto::mesos::scheduler::call;
+use record::{info, words};
 
 use crate::ids::{AgentId, FrameworkId, TaskId};
 use crate::master::Master;
@@ -16,6 +17,13 @@ impl Master {
             self.invalid_acknowledgement(format!("agent {agent_id} is not registered or disconnected"));
             return;
         };
+        info!(
+            self,
+            [id, agent_id, task_id],
+            "Processing ACKNOWLEDGE call for status {} for task {task_id} of framework {} on agent {agent_id}",
+            words::uuid(&call.uuid),
+            self.framework_name(id)
+        );
         let known = agent.tasks.get(id).is_some_and(|tasks| tasks.contains(&task_id));
         let task = self.framework(id).and_then(|framework| framework.tasks.get(&task_id)).filter(|_| known).cloned();
         if let Some(task) = task {
@@ -40,6 +48,6 @@ impl Master {
 
     pub(super) fn invalid_acknowledgement(&mut self, why: String) {
         self.state.counters.invalid_status_update_acknowledgements += 1;
-        self.warn(format!("ignoring status update acknowledgement: {why}"));
+        self.warn(format!("Ignoring status update acknowledgement: {why}"));
     }
 }

@@ -2,6 +2,7 @@
 
 use proto::mesos::internal as m;
 use proto::mesos::scheduler::call;
+use record::{info, warning};
 
 use crate::ids::{AgentId, FrameworkId, TaskId};
 use crate::master::Master;
@@ -10,23 +11,48 @@ impl Master {
     pub(crate) fn kill(&mut self, id: &FrameworkId, call: &call::Kill) {
         self.state.counters.messages_kill_task += 1;
         let task_id = TaskId::from(&call.task_id);
+        info!(self, [id, task_id], "Processing KILL call for task '{task_id}' of framework {}", self.framework_name(id));
         let Some(task) = self.framework(id).and_then(|framework| framework.tasks.get(&task_id)).cloned() else {
-            self.warn(format!("cannot kill unknown task {task_id} of framework {id}; reconciling"));
+            warning!(
+                self,
+                [id, task_id, self.refusal("KILL", "unknown task")],
+                "Cannot kill task {task_id} of framework {} because it is unknown; performing reconciliation",
+                self.framework_name(id)
+            );
             let task = call::reconcile::Task { task_id: call.task_id.clone(), slave_id: call.slave_id.clone() };
             self.reconcile(id, &[task]);
             return;
         };
         if let Some(agent) = call.slave_id.as_ref().map(AgentId::from).filter(|agent| *agent != task.agent_id) {
-            self.warn(format!("cannot kill task {task_id} of framework {id} on {agent}: it is on {}", task.agent_id));
+            warning!(
+                self,
+                [id, task_id, agent, self.refusal("KILL", "wrong agent")],
+                "Cannot kill task {task_id} of agent {agent} of framework {} because it belongs to different agent {}",
+                self.framework_name(id),
+                task.agent_id
+            );
             return;
         }
         let Some(agent) = self.agent_mut(&task.agent_id) else { return };
         agent.killed_tasks.entry(id.clone()).or_default().insert(task_id.clone());
         if !agent.connected {
-            self.warn(format!("task {task_id} will be killed when agent {} is back", task.agent_id));
+            warning!(
+                self,
+                [id, task_id, task.agent_id, self.accepted("KILL")],
+                "Cannot kill task {task_id} of framework {} because the agent {} is disconnected. Kill will be retried if the agent reregisters",
+                self.framework_name(id),
+                self.agent_name(&task.agent_id)
+            );
             return;
         }
         let pid = agent.pid.clone();
+        info!(
+            self,
+            [id, task_id, task.agent_id, self.accepted("KILL")],
+            "Telling agent {} to kill task {task_id} of framework {}",
+            self.agent_name(&task.agent_id),
+            self.framework_name(id)
+        );
         let message = m::KillTaskMessage {
             framework_id: id.to_proto(),
             task_id: task_id.to_proto(),

@@ -3,6 +3,7 @@
 use proto::mesos::internal as m;
 use proto::mesos::offer::operation;
 use proto::mesos::{TaskInfo, TaskState, task_status};
+use record::{info, words};
 
 use super::accept::Budget;
 use crate::{Resources, authorization};
@@ -32,7 +33,14 @@ impl Master {
         }
         self.add_task(staging_task(&task, id, resources));
         budget.take(&consumed);
-        self.info(format!("launching task {} of framework {id} on agent {agent}", task.task_id.value));
+        info!(
+            self,
+            [id, agent, task.task_id, self.accepted("LAUNCH")],
+            "Launching task {} of framework {framework} with resources {} on agent {entry} on  {} executor",
+            task.task_id.value,
+            words::resources(&task.resources),
+            if launch_executor { "new" } else { "existing" }
+        );
         *self.state.counters.framework(id).operations.entry(operation::Type::Launch as i32).or_insert(0) += 1;
         let mut message = m::RunTaskMessage {
             framework: (*framework.info).clone(),

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use proto::mesos::internal as m;
 use proto::mesos::offer::operation;
 use proto::mesos::{TaskState, task_status};
+use record::{Field, info, words};
 
 use super::accept::Budget;
 use super::launch::resource_versions;
@@ -68,7 +69,14 @@ impl Master {
             self.add_task(staging_task(task, id, resources));
         }
         budget.remaining -= &consumed;
-        self.info(format!("launching a group of {} tasks of framework {id} on agent {agent}", task_group.tasks.len()));
+        let tasks = || words::list(task_group.tasks.iter().map(|task| &task.task_id.value));
+        info!(
+            self,
+            [id, agent, executor.executor_id, (Field::Object, tasks()), self.accepted("LAUNCH_GROUP")],
+            "Launching task group {{ {} }} of framework {framework} with resources {consumed} on agent {entry} on  {} executor",
+            tasks(),
+            if launch_executor { "new" } else { "existing" }
+        );
         *self.state.counters.framework(id).operations.entry(operation::Type::LaunchGroup as i32).or_insert(0) += 1;
         let mut message = m::RunTaskGroupMessage {
             framework: (*framework.info).clone(),

@@ -4,6 +4,7 @@
 use proto::mesos::internal as m;
 use proto::mesos::offer::{Operation, operation};
 use proto::mesos::scheduler::call;
+use record::warning;
 
 use crate::ids::{FrameworkId, Pid};
 use crate::master::Master;
@@ -15,7 +16,11 @@ impl Master {
         if self.framework(&id).is_some_and(|framework| framework.pid() == Some(from)) {
             return Some(id);
         }
-        self.warn(format!("ignoring {what} from {from}: no such framework {id}, or not from there"));
+        warning!(
+            self,
+            [id, self.refusal(what, "not from the framework")],
+            "Ignoring {what} from {from}: no such framework {id}, or not from there"
+        );
         None
     }
 

@@ -2,6 +2,7 @@
 
 use proto::mesos::internal as m;
 use proto::mesos::scheduler::call;
+use record::{info, warning};
 
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, FrameworkId};
@@ -13,9 +14,16 @@ impl Master {
         let agent_id = AgentId::from(&call.slave_id);
         let Some(pid) = self.agent(&agent_id).filter(|agent| agent.connected).map(|agent| agent.pid.clone()) else {
             self.state.counters.invalid_framework_to_executor_messages += 1;
-            self.warn(format!("cannot send a message of framework {id} to agent {agent_id}: not connected"));
+            warning!(self, [id, agent_id], "Cannot send a message of framework {id} to agent {agent_id}: not connected");
             return;
         };
+        info!(
+            self,
+            [id, agent_id, call.executor_id],
+            "Processing MESSAGE call from framework {} to agent {}",
+            self.framework_name(id),
+            self.agent_name(&agent_id)
+        );
         let message = m::FrameworkToExecutorMessage {
             slave_id: call.slave_id,
             framework_id: id.to_proto(),
@@ -33,7 +41,7 @@ impl Master {
         let connected = self.framework(&id).is_some_and(|framework| framework.connected());
         if self.agent(&agent).is_none() || !connected {
             self.state.counters.invalid_executor_to_framework_messages += 1;
-            self.warn(format!("not forwarding a message from agent {agent} to framework {id}"));
+            warning!(self, [agent, id], "Not forwarding a message from agent {agent} to framework {id}");
             return;
         }
         self.notify(&id, FrameworkMessage::Message(message));

@@ -21,6 +21,7 @@ pub(crate) use accept::Budget;
 
 use proto::mesos::allocator::inverse_offer_status::Status;
 use proto::mesos::scheduler::{Call, call};
+use record::{info, warning};
 
 use crate::event::NewStream;
 use crate::ids::{FrameworkId, Pid, Principal, RequestId};
@@ -54,7 +55,7 @@ impl Master {
             (Ok(SchedulerCall::Subscribe(mut subscribe)), Some(stream)) => {
                 let name = principal.and_then(|principal| principal.value.clone());
                 if subscribe.framework_info.principal.is_none() && name.is_some() {
-                    self.warn("framework has no principal: it gets the authenticated one".into());
+                    self.warn("Framework has no principal: it gets the authenticated one".into());
                     subscribe.framework_info.principal = name;
                 }
                 return self.subscribe_http(request, *subscribe, stream);
@@ -120,7 +121,13 @@ impl Master {
             SchedulerCall::Of(id, call) => self.perform_for_driver(from, &id, kind, call),
         });
         if let Err(why) = done {
-            self.warn(format!("dropping {} call of framework {} at {from}: {why}", kind.as_str_name(), named.value));
+            warning!(
+                self,
+                [named, self.refusal(kind.as_str_name(), &why)],
+                "Dropping {} call from framework {} at {from}: {why}",
+                kind.as_str_name(),
+                named.value
+            );
         }
     }
 
@@ -133,7 +140,13 @@ impl Master {
         let connected = framework.connected();
         self.state.counters.framework(id).call(kind);
         if !connected {
-            self.info(format!("refusing {} of framework {id}: disconnected", kind.as_str_name()));
+            info!(
+                self,
+                [id, self.refusal(kind.as_str_name(), "disconnected")],
+                "Refusing {} call from framework {}: Framework disconnected",
+                kind.as_str_name(),
+                self.framework_name(id)
+            );
             self.refuse(from, "Framework disconnected");
             return Ok(());
         }
@@ -152,7 +165,7 @@ impl Master {
     fn perform(&mut self, id: &FrameworkId, call: FrameworkCall) -> (u16, String) {
         match call {
             FrameworkCall::Unknown => return (501, "501 Not Implemented.".into()),
-            FrameworkCall::Teardown => self.remove_framework(id),
+            FrameworkCall::Teardown => self.remove_on_request(id),
             FrameworkCall::Accept(call) => self.accept(id, call),
             FrameworkCall::Decline(call) => self.decline(id, &call),
             FrameworkCall::AcceptInverseOffers(call) => self.answer_inverse_offers(id, &call.inverse_offer_ids, Status::Accept, call.filters),

@@ -3,6 +3,7 @@
 
 use proto::mesos::offer::Operation;
 use proto::mesos::{OperationState, OperationStatus};
+use record::warning;
 use resources::resource_provider;
 
 use crate::frameworks::FrameworkMessage;
@@ -20,7 +21,7 @@ impl Master {
         if self.framework(id).is_none_or(|framework| framework.http().is_none()) {
             let text = "The 'id' field was set in an offer operation, but operation feedback is not supported \
                         for the SchedulerDriver API; please use the HTTP scheduler API for this feature";
-            self.warn(format!("dropping {name} operation of framework {id}: no feedback for drivers"));
+            warning!(self, [id, self.refusal(name, text)], "Dropping {name} operation from framework {}: {text}", self.framework_name(id));
             self.notify(id, FrameworkMessage::Error(text.into()));
             return false;
         }
@@ -42,7 +43,7 @@ impl Master {
     /// OPERATION_ERROR for those who asked for feedback, a log line in any case.
     pub(crate) fn drop_operation(&mut self, id: &FrameworkId, operation: &Operation, text: &str) {
         let name = operation.r#type().as_str_name();
-        self.warn(format!("dropping {name} operation of framework {id}: {text}"));
+        warning!(self, [id, self.refusal(name, text)], "Dropping {name} operation from framework {}: {text}", self.framework_name(id));
         let ended = (operation.r#type() as i32, OperationState::OperationError as i32);
         *self.state.counters.operations_over.entry(ended).or_insert(0) += 1;
         let http = self.framework(id).is_some_and(|framework| framework.http().is_some());

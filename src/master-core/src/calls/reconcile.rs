@@ -3,6 +3,7 @@
 use proto::mesos::internal as m;
 use proto::mesos::scheduler::call::reconcile;
 use proto::mesos::{TaskState, task_status};
+use record::{debug, info, words};
 
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, FrameworkId, TaskId};
@@ -16,12 +17,14 @@ impl Master {
         self.state.counters.messages_reconcile_tasks += 1;
         let Some(framework) = self.framework(id).cloned() else { return };
         if tasks.is_empty() {
+            info!(self, [id], "Performing implicit task state reconciliation for framework {framework}");
             for task in framework.tasks.values() {
                 let update = self.latest_state(task);
                 self.send_reconciliation(id, update);
             }
             return;
         }
+        info!(self, [id], "Performing explicit task state reconciliation for {} tasks of framework {framework}", tasks.len());
         for asked in tasks {
             let task_id = TaskId::from(&asked.task_id);
             if let Some(task) = framework.tasks.get(&task_id) {
@@ -70,6 +73,7 @@ impl Master {
     }
 
     fn send_reconciliation(&mut self, id: &FrameworkId, update: m::StatusUpdate) {
+        debug!(self, [update], "Sending reconciliation state {}", words::update(&update));
         let message = m::StatusUpdateMessage { update, pid: None };
         self.notify(id, FrameworkMessage::Update(Box::new(message)));
     }

@@ -2,6 +2,7 @@
 
 use proto::mesos::internal as m;
 use proto::mesos::scheduler::call;
+use record::{info, warning};
 
 use crate::ids::{AgentId, FrameworkId};
 use crate::master::Master;
@@ -10,9 +11,21 @@ impl Master {
     pub(crate) fn shutdown_executor(&mut self, id: &FrameworkId, call: &call::Shutdown) {
         let agent = AgentId::from(&call.slave_id);
         let Some(pid) = self.agent(&agent).map(|agent| agent.pid.clone()) else {
-            self.warn(format!("cannot shut down executor '{}' of unknown agent {agent}", call.executor_id.value));
+            warning!(
+                self,
+                [id, agent, call.executor_id, self.refusal("SHUTDOWN", "unknown agent")],
+                "Unable to shutdown executor '{}' of framework {id} of unknown agent {agent}",
+                call.executor_id.value
+            );
             return;
         };
+        info!(
+            self,
+            [id, agent, call.executor_id, self.accepted("SHUTDOWN")],
+            "Processing SHUTDOWN call for executor '{}' of framework {} on agent {agent}",
+            call.executor_id.value,
+            self.framework_name(id)
+        );
         let message = m::ShutdownExecutorMessage {
             executor_id: Some(call.executor_id.clone()),
             framework_id: Some(id.to_proto()),

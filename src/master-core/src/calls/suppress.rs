@@ -3,8 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use record::{info, warning, words};
+
 use crate::ids::FrameworkId;
 use crate::master::Master;
+use crate::records::ALLOCATOR;
 
 impl Master {
     pub(crate) fn suppress(&mut self, id: &FrameworkId, roles: &[String]) {
@@ -30,9 +33,10 @@ impl Master {
             Ok(()) => None,
         });
         if let Some(text) = wrong {
-            self.warn(format!("dropping {call} call of framework {id}: {text}"));
+            warning!(self, [id, self.refusal(call, &text)], "Dropping {call} call from framework {}: {text}", self.framework_name(id));
             return None;
         }
+        info!(self, [id, self.accepted(call)], "Processing {call} call for framework {}", self.framework_name(id));
         Some(roles.iter().cloned().collect())
     }
 
@@ -47,6 +51,8 @@ impl Master {
                 framework.suppressed_roles.remove(role);
             }
         }
+        let done = if suppressed { "Suppressed offers" } else { "Unsuppressed offers and cleared filters" };
+        info!(self, in ALLOCATOR, [id], "{done} for roles {{ {} }} of framework {id}", words::list(&roles));
         let counters = self.state.counters.framework(id);
         for role in roles {
             counters.suppressed.insert(Arc::from(role), suppressed);

@@ -2,10 +2,12 @@
 //! `disconnect`, `deactivate`, `frameworkFailoverTimeout`).
 
 use proto::mesos::internal as m;
+use record::{info, warning};
 
 use super::FrameworkMessage;
 use crate::ids::{FrameworkId, Pid};
 use crate::master::Master;
+use crate::records::ALLOCATOR;
 use crate::state::FrameworkState;
 use crate::timers::Timer;
 use crate::validation;
@@ -20,7 +22,7 @@ impl Master {
     /// The framework cannot be reached: it has `failover_timeout` to come back.
     pub(crate) fn framework_disconnected(&mut self, id: &FrameworkId) {
         let Some(framework) = self.framework(id).cloned() else { return };
-        self.info(format!("framework {id} disconnected"));
+        info!(self, [id], "Framework {framework} disconnected");
         if framework.connected() {
             self.disconnect_framework(id);
         }
@@ -28,6 +30,7 @@ impl Master {
         let timeout = validation::framework::failover_timeout(&framework.info).unwrap_or_default();
         // One that is disconnected already does not get more time.
         if framework.failover_deadline.is_none() {
+            info!(self, [id, timeout], "Giving framework {framework} {} to failover", validation::text::duration(timeout));
             let deadline = self.now.instant + timeout;
             if let Some(framework) = self.framework_mut(id) {
                 framework.failover_deadline = Some(deadline);
@@ -42,11 +45,12 @@ impl Master {
         if framework.connected() || framework.failover_deadline.is_none_or(|at| at > self.now.instant) {
             return;
         }
-        self.info(format!("failover timeout of framework {id}"));
+        info!(self, [id], "Framework failover timeout, removing framework {framework}");
         self.remove_framework(id);
     }
 
     fn disconnect_framework(&mut self, id: &FrameworkId) {
+        info!(self, [id], "Disconnecting framework {}", self.framework_name(id));
         self.deactivate_framework(id, true);
         // A pid is kept, and found again by it; a stream is gone.
         if self.framework(id).is_some_and(|framework| framework.http().is_some()) {
@@ -65,6 +69,8 @@ impl Master {
         }
         framework.active = false;
         self.allocator.deactivate_framework(id);
+        info!(self, [id], "Deactivating framework {}", self.framework_name(id));
+        info!(self, in ALLOCATOR, [id], "Deactivated framework {id}");
         if rescind {
             self.rescind_offers_of_framework(id);
         } else {
@@ -77,11 +83,11 @@ impl Master {
         self.state.counters.messages_deactivate_framework += 1;
         let id = FrameworkId::from(&message.framework_id);
         let Some(framework) = self.framework(&id) else {
-            self.warn(format!("ignoring deactivation of unknown framework {id}"));
+            warning!(self, [id], "Ignoring deactivation of unknown framework {id}");
             return;
         };
         if framework.pid() != Some(from) || !framework.connected() {
-            self.warn(format!("ignoring deactivation of framework {id} from {from}"));
+            warning!(self, [id, from], "Ignoring deactivation of framework {id} from {from}");
             return;
         }
         self.deactivate_framework(&id, true);

@@ -1,6 +1,8 @@
 //! A framework's connection is replaced by another (upstream: src/master/master.cpp
 //! `failoverFramework`).
 
+use record::info;
+
 use super::FrameworkMessage;
 use crate::ids::FrameworkId;
 use crate::master::Master;
@@ -10,7 +12,7 @@ impl Master {
     /// The old scheduler, if it is another one and still connected, is told; its offers go back.
     pub(super) fn fail_over(&mut self, id: &FrameworkId, connection: Connection) {
         let Some(framework) = self.framework(id).cloned() else { return };
-        self.info(format!("framework {id} failed over"));
+        info!(self, [id], "Framework {framework} failed over");
         let same_pid = matches!((&framework.connection, &connection),
             (Connection::Pid(old), Connection::Pid(new)) if old == new);
         if framework.connected() && !same_pid {

@@ -2,6 +2,7 @@
 //! (upstream: src/master/master.cpp `recoverFramework`).
 
 use proto::mesos::FrameworkInfo;
+use record::info;
 
 use crate::effect::OperatorEvent;
 use crate::ids::FrameworkId;
@@ -15,7 +16,7 @@ impl Master {
         if self.framework(&id).is_some() {
             return;
         }
-        self.info(format!("recovering framework {id}"));
+        info!(self, [id], "Recovering framework {id}");
         self.add_framework(Framework::new(info.clone(), id.clone(), &self.config));
         if let Some(framework) = self.framework(&id).cloned() {
             self.publish(OperatorEvent::FrameworkAdded(framework));

@@ -4,10 +4,12 @@
 use std::sync::Arc;
 
 use proto::mesos::{TaskState, internal as m, task_status};
+use record::{info, warning};
 
 use crate::effect::{Effect, OperatorEvent};
 use crate::ids::{FrameworkId, Pid};
 use crate::master::Master;
+use crate::records::ALLOCATOR;
 use crate::state::{Connection, FrameworkState};
 use crate::tasks::MasterUpdate;
 
@@ -18,6 +20,12 @@ impl Master {
     /// TEARDOWN by a driver: counted, unlike that over HTTP.
     pub(crate) fn teardown(&mut self, id: &FrameworkId) {
         self.state.counters.messages_unregister_framework += 1;
+        self.remove_on_request(id);
+    }
+
+    /// What drivers and HTTP share of that: only the former are counted.
+    pub(crate) fn remove_on_request(&mut self, id: &FrameworkId) {
+        info!(self, [id, self.accepted("TEARDOWN")], "Processing TEARDOWN call for framework {}", self.framework_name(id));
         self.remove_framework(id);
     }
 
@@ -25,13 +33,18 @@ impl Master {
         let id = FrameworkId::from(&message.framework_id);
         match self.framework(&id) {
             Some(framework) if framework.pid() == Some(from) => self.teardown(&id),
-            Some(_) => self.warn(format!("ignoring unregistration of framework {id} from {from}")),
+            Some(_) => warning!(
+                self,
+                [id, self.refusal("TEARDOWN", "not from the framework")],
+                "Ignoring unregister framework message for framework {} because it is not expected from {from}",
+                self.framework_name(&id)
+            ),
             None => {}
         }
     }
 
     pub(crate) fn remove_framework(&mut self, id: &FrameworkId) {
-        self.info(format!("removing framework {id}"));
+        info!(self, [id], "Removing framework {}", self.framework_name(id));
         self.deactivate_framework(id, false);
         let shutdown = m::ShutdownFrameworkMessage { framework_id: id.to_proto() };
         let agents: Vec<Pid> = self.state.agents.values().map(|agent| agent.pid.clone()).collect();
@@ -56,6 +69,7 @@ impl Master {
             self.untrack_role(id, role);
         }
         self.allocator.remove_framework(id);
+        info!(self, in ALLOCATOR, [id], "Removed framework {id}");
         self.adopt_operations(id);
         if let Some(framework) = self.state.frameworks.remove(id) {
             self.complete(framework);

@@ -6,12 +6,14 @@ use std::sync::Arc;
 
 use allocator::{FrameworkOptions, OfferConstraints};
 use proto::mesos::{FrameworkInfo, internal as m, scheduler};
+use record::info;
 
 use super::FrameworkMessage;
 use crate::effect::{Effect, OperatorEvent};
 use crate::event::NewStream;
 use crate::ids::{FrameworkId, Pid};
 use crate::master::Master;
+use crate::records::ALLOCATOR;
 use crate::state::{Connection, Framework, FrameworkState, HttpConnection};
 use crate::time::WallTime;
 use crate::timers::Timer;
@@ -104,9 +106,9 @@ impl Master {
         framework.active = true;
         framework.registered_time = self.now.wall;
         framework.reregistered_time = self.now.wall;
-        self.info(format!("adding framework {id} ({})", framework.info.name));
         self.add_framework(framework);
         self.connect(&id, connection);
+        self.record_subscription("Adding", &id);
         self.send_registered(&id);
         if let Some(framework) = self.framework(&id).cloned() {
             self.publish(OperatorEvent::FrameworkAdded(framework));
@@ -120,6 +122,7 @@ impl Master {
         let roles = framework.roles.clone();
         let options = allocator_options(&framework);
         self.allocator.add_framework(id.clone(), options, &BTreeMap::new(), framework.active);
+        info!(self, in ALLOCATOR, [id], "Added framework {id}");
         self.note_roles(&framework);
         self.state.frameworks.insert(id.clone(), Arc::new(framework));
         for role in roles {
@@ -200,6 +203,7 @@ impl Master {
         if !framework.active {
             framework.active = true;
             self.allocator.activate_framework(id);
+            info!(self, in ALLOCATOR, [id], "Activated framework {id}");
         }
     }
 

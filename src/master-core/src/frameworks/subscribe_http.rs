@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use proto::mesos::scheduler::{Event, call, event};
+use record::{Field, info};
 
 use super::Subscription;
 use crate::authorization;
@@ -12,11 +13,13 @@ use crate::effect::Effect;
 use crate::event::NewStream;
 use crate::ids::RequestId;
 use crate::master::Master;
+use crate::records::abilities;
 use crate::validation;
 
 impl Master {
     pub(crate) fn subscribe_http(&mut self, request: RequestId, mut call: call::Subscribe, stream: NewStream) {
         self.count_subscription(&call.framework_info);
+        info!(self, [call.framework_info.id], "Received subscription request for HTTP framework '{}'", call.framework_info.name);
         let connection = stream.connection;
         self.emit(Effect::OpenStream { request, stream: stream.clone() });
         let stated = call.offer_constraints.take();
@@ -30,11 +33,23 @@ impl Master {
         let constraints = match valid {
             Ok(constraints) => constraints,
             Err(text) => {
-                self.info(format!("refusing subscription of framework '{}': {text}", call.framework_info.name));
+                info!(
+                    self,
+                    [call.framework_info.id, (Field::Object, &call.framework_info.name), self.refusal("SUBSCRIBE", &text)],
+                    "Refusing subscription of framework '{}': {text}",
+                    call.framework_info.name
+                );
                 self.refuse_stream(&stream, text);
                 return;
             }
         };
+        info!(
+            self,
+            [call.framework_info.id],
+            "Subscribing framework '{}' with {}",
+            call.framework_info.name,
+            abilities(&call.framework_info)
+        );
         let mut subscription = Subscription::new(call, constraints);
         let Some(id) = subscription.id() else {
             let connection = self.http_connection(&stream);
@@ -50,6 +65,12 @@ impl Master {
             let warnings = validation::framework::preserve_immutable(&framework.info, &mut subscription.info);
             warnings.into_iter().for_each(|text| self.warn(text));
             if let Err(text) = validation::framework::validate_update(&framework.info, &subscription.info) {
+                info!(
+                    self,
+                    [subscription.info.id, (Field::Object, &subscription.info.name), self.refusal("SUBSCRIBE", &text)],
+                    "Refusing subscription of framework '{}': {text}",
+                    subscription.info.name
+                );
                 self.refuse_stream(&stream, text);
                 return;
             }
@@ -61,6 +82,7 @@ impl Master {
             } else {
                 self.fail_over(&id, connection);
             }
+            self.record_subscription("Updating", &id);
             self.send_framework_updates(&id);
         } else {
             // Unreachable: it was recovered above. Closing keeps the promise of one answer.

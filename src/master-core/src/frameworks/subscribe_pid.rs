@@ -3,11 +3,13 @@
 
 use proto::mesos::internal as m;
 use proto::mesos::scheduler::call;
+use record::{Field, error, info, warning};
 
 use super::{FrameworkMessage, Subscription};
 use crate::authorization;
 use crate::ids::{FrameworkId, Pid, Principal};
 use crate::master::Master;
+use crate::records::abilities;
 use crate::state::Connection;
 use crate::validation;
 
@@ -48,6 +50,7 @@ impl Master {
 
     pub(crate) fn subscribe_pid(&mut self, from: &Pid, mut call: call::Subscribe, principal: Option<&Principal>) {
         self.count_subscription(&call.framework_info);
+        info!(self, [call.framework_info.id, from], "Received SUBSCRIBE call for framework '{}' at {from}", call.framework_info.name);
         let stated = call.offer_constraints.take();
         let valid = self
             .validate_framework(&call.framework_info, &call.suppressed_roles)
@@ -56,7 +59,12 @@ impl Master {
         let constraints = match valid {
             Ok(constraints) => constraints,
             Err(text) => {
-                self.info(format!("refusing subscription of framework '{}' at {from}: {text}", call.framework_info.name));
+                info!(
+                    self,
+                    [call.framework_info.id, (Field::Object, &call.framework_info.name), self.refusal("SUBSCRIBE", &text)],
+                    "Refusing subscription of framework '{}' at {from}: {text}",
+                    call.framework_info.name
+                );
                 self.refuse(from, text);
                 return;
             }
@@ -64,14 +72,26 @@ impl Master {
         if call.framework_info.principal.is_none()
             && let Some(name) = principal.and_then(|principal| principal.value.clone())
         {
-            self.warn(format!("framework at {from} has no principal: it gets the authenticated one, '{name}'"));
+            warning!(self, [from], "Framework at {from} has no principal: it gets the authenticated one, '{name}'");
             call.framework_info.principal = Some(name);
         }
         if let Err(text) = authorization::framework(&self.config.authorizer, &call.framework_info) {
-            self.info(format!("refusing subscription of framework '{}' at {from}: {text}", call.framework_info.name));
+            info!(
+                self,
+                [call.framework_info.id, (Field::Object, &call.framework_info.name), self.refusal("SUBSCRIBE", &text)],
+                "Refusing subscription of framework '{}' at {from}: {text}",
+                call.framework_info.name
+            );
             self.refuse(from, text);
             return;
         }
+        info!(
+            self,
+            [call.framework_info.id, from],
+            "Subscribing framework {} with {}",
+            call.framework_info.name,
+            abilities(&call.framework_info)
+        );
         let force = call.force();
         let subscription = Subscription::new(call, constraints);
         match subscription.id() {
@@ -101,7 +121,7 @@ impl Master {
     /// Without an id: a new framework, or a driver that repeats itself.
     fn subscribe_new(&mut self, from: &Pid, subscription: Subscription) {
         if let Some(id) = self.framework_pids.get(from).cloned() {
-            self.info(format!("framework {id} already subscribed, resending acknowledgement"));
+            info!(self, [id], "Framework {} already subscribed, resending acknowledgement", self.framework_name(&id));
             self.send_registered(&id);
             return;
         }
@@ -113,7 +133,7 @@ impl Master {
         if let Some(other) = self.framework_pids.get(from)
             && other != id
         {
-            let text = format!("dropping SUBSCRIBE of framework {id}: framework {other} is connected at {from}");
+            let text = format!("Dropping SUBSCRIBE of framework {id}: framework {other} is connected at {from}");
             self.warn(text);
             return;
         }
@@ -124,11 +144,21 @@ impl Master {
         let warnings = validation::framework::preserve_immutable(&framework.info, &mut subscription.info);
         warnings.into_iter().for_each(|text| self.warn(text));
         if let Err(text) = validation::framework::validate_update(&framework.info, &subscription.info) {
+            info!(
+                self,
+                [subscription.info.id, (Field::Object, &subscription.info.name), self.refusal("SUBSCRIBE", &text)],
+                "Refusing subscription of framework '{}' at {from}: {text}",
+                subscription.info.name
+            );
             self.refuse(from, text);
             return;
         }
         if !framework.recovered() && framework.pid() != Some(from) && !force {
-            self.warn(format!("disallowing subscription of framework {id} from {from}"));
+            error!(
+                self,
+                [id, self.refusal("SUBSCRIBE", "Framework failed over")],
+                "Disallowing subscription attempt of framework {framework} because it is not expected from {from}"
+            );
             self.refuse(from, "Framework failed over");
             return;
         }
@@ -141,6 +171,7 @@ impl Master {
         } else {
             self.reconnect_pid(id, connection);
         }
+        self.record_subscription("Updating", id);
         self.send_framework_updates(id);
     }
 

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use proto::mesos::scheduler::call;
+use record::info;
 
 use super::subscribe::allocator_options;
 use super::Subscription;
@@ -63,6 +64,7 @@ impl Master {
             .offer_constraints(call.offer_constraints)
             .map_err(|text| (400, format!("'UpdateFramework.offer_constraints' are not valid: {text}")))?;
         authorization::framework(&self.config.authorizer, &call.framework_info).map_err(|text| (403, text))?;
+        info!(self, [id, self.accepted("UPDATE_FRAMEWORK")], "Processing UPDATE_FRAMEWORK call for framework {id}");
         let changed = *framework.info != call.framework_info;
         let subscription = Subscription {
             info: call.framework_info,
@@ -79,6 +81,12 @@ impl Master {
     /// UPDATE_FRAMEWORK from a driver: silence, or an error that aborts it.
     pub(crate) fn update_framework_pid(&mut self, from: &Pid, id: &FrameworkId, call: call::UpdateFramework) {
         if let Err((_, text)) = self.update_framework_call(id, call) {
+            info!(
+                self,
+                [id, self.refusal("UPDATE_FRAMEWORK", &text)],
+                "Refusing UPDATE_FRAMEWORK call from framework {}: {text}",
+                self.framework_name(id)
+            );
             self.refuse(from, text);
         }
     }

@@ -1,6 +1,7 @@
 //! How offers end: taken back with or without a word, or used.
 
 use proto::mesos::{Filters, internal as m};
+use record::{debug, info};
 
 use crate::Resources;
 use crate::frameworks::FrameworkMessage;
@@ -19,6 +20,13 @@ impl Master {
     pub(crate) fn rescind_filtered(&mut self, id: &OfferId, filters: Option<&Filters>) {
         let Some(offer) = self.state.offers.get(id).cloned() else { return };
         self.state.counters.framework(&offer.framework_id).offers_rescinded += 1;
+        info!(
+            self,
+            [offer.framework_id, offer.agent_id],
+            "Rescinding offer {id} with resources {} on agent {}",
+            offer.resources,
+            self.agent_name(&offer.agent_id)
+        );
         let message = m::RescindResourceOfferMessage { offer_id: id.to_proto() };
         self.notify(&offer.framework_id, FrameworkMessage::Rescind(message));
         self.discard_offer(id, filters);
@@ -74,6 +82,7 @@ impl Master {
     /// Takes an offer out of the books. What it held still counts as used with the allocator.
     pub(crate) fn remove_offer(&mut self, id: &OfferId) -> Option<(FrameworkId, AgentId, Resources)> {
         let offer = self.state.offers.remove(id)?;
+        debug!(self, [offer.framework_id, offer.agent_id], "Removing offer {id}");
         if let Some(framework) = self.framework_mut(&offer.framework_id) {
             framework.offers.remove(id);
             subtract_from(&mut framework.offered_resources, &offer.agent_id, &offer.resources);

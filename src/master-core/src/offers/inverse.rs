@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proto::mesos::internal as m;
+use record::{info, words};
 
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, FrameworkId, OfferId};
@@ -32,6 +33,13 @@ impl Master {
                 }
             }
             if !message.inverse_offers.is_empty() {
+                info!(
+                    self,
+                    [framework],
+                    "Sending inverse offers [ {} ] to framework {}",
+                    words::list(message.inverse_offers.iter().map(|offer| &offer.id.value)),
+                    self.framework_name(&framework)
+                );
                 self.notify(&framework, FrameworkMessage::InverseOffers(message));
             }
         }

@@ -6,6 +6,7 @@ use allocator::Allocation;
 use imbl::OrdMap;
 use proto::mesos::resource::AllocationInfo;
 use proto::mesos::{Filters, internal as m};
+use record::{info, trace, warning, words};
 
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{ExecutorId, FrameworkId};
@@ -33,30 +34,48 @@ impl Master {
         for allocation in allocations {
             let agent = self.agent(&allocation.agent).filter(|agent| agent.active && agent.connected).cloned();
             let (Some(framework), Some(agent)) = (&receiver, agent) else {
-                self.warn(format!("returning resources of agent {} offered to {id}", allocation.agent));
+                warning!(self, [id], "Returning resources of agent {} offered to {id}", allocation.agent);
                 self.recover_resources(id, &allocation.agent, &allocation.resources, None);
                 continue;
             };
             let executors: usize = agent.executors.values().map(OrdMap::len).sum();
             if self.config.max_executors_per_agent.is_some_and(|limit| executors >= limit) {
-                self.warn(format!("returning resources of agent {}: it has {executors} executors", agent.id));
+                warning!(
+                    self,
+                    [id, agent.id],
+                    "Master returning resources offered because agent {agent} has reached the maximum number of executors"
+                );
                 self.recover_resources(id, &agent.id, &allocation.resources, Some(&Filters::default()));
                 continue;
             }
             let offer = self.add_offer(allocation);
             match offer_message(&offer, framework, &agent) {
                 Ok(entry) => {
+                    trace!(
+                        self,
+                        [id, agent.id],
+                        "Sending offer {} containing resources {} on agent {agent} to framework {framework}",
+                        offer.id,
+                        offer.resources
+                    );
                     message.pids.push(agent.pid.to_string());
                     message.offers.push(entry);
                 }
                 Err(text) => {
-                    self.warn(format!("returning resources of agent {} offered to {id}: {text}", agent.id));
+                    warning!(self, [id], "Returning resources of agent {} offered to {id}: {text}", agent.id);
                     self.discard_offer(&offer.id, None);
                 }
             }
         }
         if !message.offers.is_empty() {
             self.state.counters.framework(id).offers_sent += message.offers.len() as u64;
+            info!(
+                self,
+                [id],
+                "Sending offers [ {} ] to framework {}",
+                words::list(message.offers.iter().map(|offer| &offer.id.value)),
+                self.framework_name(id)
+            );
             self.notify(id, FrameworkMessage::Offers(message));
         }
     }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use allocator::{Options, SorterKind};
 use proto::mesos::Filters;
+use record::debug;
 use resources::{ResourceQuantities, Scalar};
 
 use crate::Resources;
@@ -16,6 +17,7 @@ use crate::Instant;
 use crate::config::Config;
 use crate::ids::{AgentId, FrameworkId};
 use crate::master::Master;
+use crate::records::ALLOCATOR;
 use crate::timers::Timer;
 
 /// The allocator's part of the flags.
@@ -96,5 +98,15 @@ impl Master {
     ) {
         let refuse = allocator::refuse_timeout(filters);
         self.allocator.recover_resources(framework, agent, resources, refuse, self.allocator_time());
+        debug!(self, in ALLOCATOR, [framework, agent], "Recovered {resources} on agent {agent} from framework {framework}");
+        if let Some(refuse) = refuse.filter(|_| !resources.is_empty()) {
+            debug!(
+                self,
+                in ALLOCATOR,
+                [framework, agent, refuse],
+                "Framework {framework} filtered agent {agent} for {}",
+                crate::validation::text::duration(refuse)
+            );
+        }
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use proto::mesos::scheduler::call;
+use record::warning;
 
 use crate::ids::{AgentId, FrameworkId};
 use crate::master::Master;
@@ -14,7 +15,7 @@ impl Master {
         let Some(operation) = self.acknowledged_operation(id, call) else {
             self.state.counters.invalid_operation_status_update_acknowledgements += 1;
             let operation = &call.operation_id.value;
-            self.warn(format!("dropping the acknowledgement of operation '{operation}' of framework {id}: it is not known"));
+            warning!(self, [id], "Dropping the acknowledgement of operation '{operation}' of framework {id}: it is not known");
             return;
         };
         let acknowledged = operation.statuses.iter().find(|status| {
@@ -23,7 +24,7 @@ impl Master {
         let Some(status) = acknowledged else {
             // Upstream counts this one among those of tasks.
             self.state.counters.invalid_status_update_acknowledgements += 1;
-            self.warn(format!("dropping an acknowledgement of operation {}: its status is not known", operation.uuid));
+            self.warn(format!("Dropping an acknowledgement of operation {}: its status is not known", operation.uuid));
             return;
         };
         self.state.counters.valid_operation_status_update_acknowledgements += 1;

@@ -10,6 +10,7 @@
 use std::sync::Arc;
 
 use proto::mesos::{OperationState, OperationStatus};
+use record::warning;
 use resources::{ResourceConversion, consumed_resources};
 
 use crate::Resources;
@@ -79,7 +80,7 @@ impl Master {
         let total = self.agent(agent)?.total_resources.apply_conversions(&[unallocated]).ok()?;
         let conversion = ResourceConversion::new(consumed.clone(), made.clone());
         if let Err(text) = self.allocator.update_allocation(framework, agent, consumed, &[conversion]) {
-            self.warn(format!("allocation of framework {framework} on agent {agent}: {text}"));
+            warning!(self, [framework, agent], "Allocation of framework {framework} on agent {agent}: {text}");
             return None;
         }
         self.agent_mut(agent)?.total_resources = total;

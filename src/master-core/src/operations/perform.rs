@@ -40,7 +40,7 @@ impl Master {
             *self.state.counters.framework(id).operations.entry(info.r#type() as i32).or_insert(0) += 1;
         }
         let Some(entry) = self.agent(agent).cloned() else { return };
-        self.info(format!("applying {} on agent {agent}", info.r#type().as_str_name()));
+        self.record_operation(framework, &entry, &info);
         match version(&entry, &info).filter(|_| entry.capabilities.has(AgentCapability::ResourceProvider)) {
             Some(version) => self.send_operation(framework, agent, info, version),
             None => self.send_checkpointed_resources(agent),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use proto::mesos::scheduler::call;
 use proto::mesos::{OperationState, OperationStatus, ResourceProviderId, internal as m};
+use record::warning;
 use resources::{consumed_resources, resource_provider};
 
 use crate::frameworks::FrameworkMessage;
@@ -112,7 +113,7 @@ impl Master {
             });
         }
         if !missing.is_empty() {
-            self.warn(format!("agent {id} did not report {} operations: asking for them", missing.len()));
+            warning!(self, [id], "Agent {id} did not report {} operations: asking for them", missing.len());
             self.send(&agent.pid, m::ReconcileOperationsMessage { operations: missing, ..Default::default() });
         }
     }

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use proto::mesos::internal as m;
+use record::{Field, info, warning, words};
 
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, FrameworkId, OperationUuid};
@@ -22,12 +23,12 @@ impl Master {
         self.state.counters.messages_operation_status_update += 1;
         let Some(agent) = message.slave_id.as_ref().map(AgentId::from) else {
             self.state.counters.invalid_operation_status_updates += 1;
-            self.warn("dropping an operation status update without agent".into());
+            self.warn("Dropping an operation status update without agent".into());
             return;
         };
         if self.agent(&agent).is_none() {
             self.state.counters.invalid_operation_status_updates += 1;
-            self.warn(format!("dropping an operation status update of agent {agent}, which is not registered"));
+            warning!(self, [agent], "Dropping an operation status update of agent {agent}, which is not registered");
             return;
         }
         let uuid = message.operation_uuid.as_ref().and_then(OperationUuid::from_proto);
@@ -66,6 +67,16 @@ impl Master {
             }
         }
         let operation = Arc::new(operation.clone());
+        info!(
+            self,
+            [agent, operation.framework_id, (Field::State, status.state().as_str_name())],
+            "Updating the state of operation '{}' (uuid: {}) for {} (latest state: {}, status update state: {})",
+            operation.info.id.as_ref().map_or("", |id| &id.value),
+            words::uuid(&uuid.to_proto().value),
+            self.operation_owner(operation.framework_id.as_ref()),
+            operation.latest.state().as_str_name(),
+            message.status.state().as_str_name()
+        );
         if ended {
             self.count_operation(&operation, operation.latest.state());
             self.release(&operation, super::hold::made_of(&operation.latest));
@@ -104,7 +115,7 @@ impl Master {
         if self.framework(framework).is_some_and(|framework| framework.connected()) {
             self.notify(framework, FrameworkMessage::OperationStatus(Box::new(status)));
         } else {
-            self.warn(format!("dropping an operation status update for framework {framework}, which is not connected"));
+            warning!(self, [framework], "Dropping an operation status update for framework {framework}, which is not connected");
         }
     }
 

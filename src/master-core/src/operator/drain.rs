@@ -10,12 +10,14 @@
 use std::sync::Arc;
 
 use proto::mesos::{DrainConfig, DrainInfo, DrainState, internal as m};
+use record::info;
 
 use super::permit::Permit;
 use super::{Change, Checked, Refusal, bad};
 use crate::agents::{Continuation, Decision};
 use crate::ids::{AgentId, MachineId};
 use crate::master::Master;
+use crate::records::{ALLOCATOR, HTTP};
 use crate::registry::RegistryOperation;
 use crate::state::AgentCapability;
 
@@ -49,6 +51,8 @@ impl Master {
     }
 
     pub(super) fn draining(&mut self, id: &AgentId, config: DrainConfig) -> Result<(), Refusal> {
+        info!(self, in HTTP, [id], "Transitioning agent {id} to the DRAINING state");
+        self.record_holders(id);
         let info = DrainInfo { state: DrainState::Draining as i32, config };
         self.decide(id, Decision { drain_info: Some(info), deactivated: true });
         let now = self.now.wall;
@@ -97,6 +101,8 @@ impl Master {
         if agent.connected {
             agent.active = true;
             self.allocator.activate_agent(id);
+            info!(self, in HTTP, [id], "Reactivating agent {}", self.agent_name(id));
+            info!(self, in ALLOCATOR, [id], "Agent {id} reactivated");
         }
         Ok(())
     }
@@ -128,11 +134,12 @@ impl Master {
             return;
         }
         if info.config.mark_gone() {
-            self.info(format!("marking the drained agent {id} gone"));
+            info!(self, [id], "Marking agent {id} in the DRAINED state as gone");
             if let Ok(Some((operation, change))) = self.mark_gone(id.clone()) {
                 self.apply(operation, Continuation::Changed { request: None, change: Box::new(change) });
             }
         } else {
+            info!(self, [id], "Transitioning agent {id} to the DRAINED state");
             self.pending.marking_drained.insert(id.clone());
             self.apply(RegistryOperation::MarkAgentDrained(id.clone()), Continuation::Drained(id.clone()));
         }
@@ -144,7 +151,7 @@ impl Master {
         let Some(mut decision) = self.decisions.get(id).cloned() else { return };
         if let Some(info) = &mut decision.drain_info {
             info.state = DrainState::Drained as i32;
-            self.info(format!("agent {id} is drained"));
+            info!(self, [id], "Agent {id} successfully marked as DRAINED");
             self.decide(id, decision);
         }
     }

@@ -2,10 +2,12 @@
 //! src/master/master.cpp `markGone`).
 
 use proto::mesos::{OperationState, TaskState, TimeInfo, internal as m, task_status};
+use record::info;
 
 use super::{Change, Checked, Refusal};
 use crate::ids::AgentId;
 use crate::master::Master;
+use crate::records::HTTP;
 use crate::registry::RegistryOperation;
 use crate::tasks::MasterUpdate;
 
@@ -43,6 +45,7 @@ impl Master {
         if !known {
             return Err((404, format!("Agent '{id}' not found")));
         }
+        info!(self, in HTTP, [id], "Marking agent '{id}' as gone");
         self.pending.marking_gone.insert(id.clone());
         let since = self.now.wall.to_time_info();
         Ok(Some((RegistryOperation::MarkSlaveGone { id: id.clone(), since }, Change::Gone { id, since })))
@@ -62,7 +65,7 @@ impl Master {
             // As upstream, tasks of frameworks that know no partitions stay among the unreachable ones.
             self.lose_agent(id, |_, partition_aware| (last_update(partition_aware), !partition_aware));
             self.state.removed_agents.remove(id);
-            self.tell_lost_agent(id);
+            self.tell_lost_agent(id, &agent.info.hostname);
         }
         Ok(())
     }

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use proto::json::{Json as _, Protobuf};
 use proto::mesos::{MachineId as Message, MachineInfo, Unavailability, internal as m, machine_info, maintenance::Schedule};
+use record::info;
 
 use super::permit::Permit;
 use super::{Change, Checked, Refusal, bad};
@@ -95,8 +96,18 @@ impl Master {
         self.rescind_inverse_offers_of_agent(id);
         let Some(agent) = self.agent_mut(id) else { return };
         agent.answers = OrdMap::new();
-        let is_planned = self.agent(id).is_some_and(|agent| self.unavailability(agent).is_some());
-        self.allocator.update_unavailability(id, is_planned);
+        let planned = self.agent(id).and_then(|agent| self.unavailability(agent));
+        match planned {
+            Some(when) => info!(
+                self,
+                [id],
+                "Updating unavailability of agent {}, starting at {}",
+                self.agent_name(id),
+                stout::Duration::from_nanos(when.start.nanoseconds)
+            ),
+            None => info!(self, [id], "Removing unavailability of agent {}", self.agent_name(id)),
+        }
+        self.allocator.update_unavailability(id, planned.is_some());
     }
 
     /// Machines that are to go from one mode to the next.

@@ -5,6 +5,7 @@
 //!
 //! Upstream: src/master/http.cpp, src/master/maintenance.cpp, src/master/weights_handler.cpp.
 
+mod describe;
 mod drain;
 mod gone;
 mod maintenance;
@@ -145,7 +146,7 @@ impl Master {
         if let Change::Gone { id, .. } = change {
             self.pending.marking_gone.remove(id);
         }
-        self.warn(format!("the registry refused what an operator asked for: {error}"));
+        self.warn(format!("The registry refused what an operator asked for: {error}"));
         if let Some(request) = request {
             self.respond(request, 409, error.to_string());
         }

@@ -176,6 +176,7 @@ impl Master {
     pub(super) fn quota_removed(&mut self, role: &str) -> Result<(), Refusal> {
         Arc::make_mut(&mut self.state.quota_configs).retain(|config| config.role != role);
         self.allocator.update_quotas([(role.to_owned(), Quota::default())]);
+        self.record_quotas(&[config_of(role, &[])]);
         Ok(())
     }
 
@@ -191,6 +192,7 @@ impl Master {
         }
         self.state.quota_configs = Arc::new(all.into_values().collect());
         self.allocator.update_quotas(configs.iter().map(|config| (config.role.clone(), quota_of(config))));
+        self.record_quotas(configs);
     }
 
     /// Takes back offers of the role that are beyond its limits, then those of others as far as its guarantees lack.

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use proto::mesos::ExecutorInfo;
+use record::info;
 
 use crate::Resources;
 use crate::ids::{AgentId, ExecutorId, FrameworkId};
@@ -16,6 +17,13 @@ impl Master {
         let id = ExecutorId::from(&info.executor_id);
         let info = Arc::new(info.clone());
         let resources = Resources::from_proto(&info.resources);
+        info!(
+            self,
+            [id, framework, agent],
+            "Adding executor '{id}' with resources {resources} of framework {} on agent {}",
+            self.framework_name(framework),
+            self.agent_name(agent)
+        );
         if let Some(entry) = self.agent_mut(agent) {
             entry.executors.entry(framework.clone()).or_default().insert(id, info.clone());
             add_to(&mut entry.used_resources, framework, &resources);
@@ -49,6 +57,12 @@ impl Master {
         }
         let resources = Resources::from_proto(&info.resources);
         subtract_from(&mut entry.used_resources, framework, &resources);
+        info!(
+            self,
+            [id, framework, agent],
+            "Removing executor '{id}' with resources {resources} of framework {framework} on agent {}",
+            self.agent_name(agent)
+        );
         self.recover_resources(framework, agent, &resources, None);
         if let Some(entry) = self.framework_mut(framework) {
             if let Some(executors) = entry.executors.get_mut(agent) {

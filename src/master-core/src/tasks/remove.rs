@@ -1,5 +1,7 @@
 //! A task leaves the live ones (upstream: src/master/master.cpp `removeTask`).
 
+use record::{info, warning};
+
 use crate::ids::{FrameworkId, TaskId};
 use crate::master::Master;
 use crate::tasks::update::is_over;
@@ -10,8 +12,23 @@ impl Master {
         let Some(task) = self.framework(framework).and_then(|framework| framework.tasks.get(id)).cloned() else {
             return;
         };
-        if !is_over(task.state) {
-            self.warn(format!("removing task {id} of framework {framework} in a state that is not terminal"));
+        if is_over(task.state) {
+            info!(
+                self,
+                [id, framework, task.agent_id],
+                "Removing task {id} with resources {} of framework {framework} on agent {}",
+                task.resources,
+                self.agent_name(&task.agent_id)
+            );
+        } else {
+            warning!(
+                self,
+                [id, framework, task.agent_id],
+                "Removing task {id} with resources {} of framework {framework} on agent {} in non-terminal state {}",
+                task.resources,
+                self.agent_name(&task.agent_id),
+                task.state.as_str_name()
+            );
             self.free_task_resources(framework, &task.agent_id, &task.resources);
         }
         if let Some(entry) = self.framework_mut(framework) {

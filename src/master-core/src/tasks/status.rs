@@ -3,6 +3,7 @@
 
 use proto::mesos::internal as m;
 use proto::mesos::{CheckStatusInfo, ContainerStatus, TaskState, TaskStatus, TimeInfo, task_status};
+use record::{info, words};
 
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid, TaskId};
@@ -72,12 +73,14 @@ impl Master {
 
     /// Sends an update that the master made.
     pub(crate) fn forward_own(&mut self, framework: &FrameworkId, update: m::StatusUpdate) {
+        info!(self, [update], "Sending status update {} '{}'", words::update(&update), words::message(&update.status));
         self.forward(framework, update, Pid::empty().to_string());
     }
 
     /// Sends an update to its framework; `acknowledgee` is the agent that waits for an acknowledgement.
     pub(crate) fn forward(&mut self, framework: &FrameworkId, update: m::StatusUpdate, acknowledgee: String) {
         if update.uuid.is_some() {
+            info!(self, [update], "Forwarding status update {}", words::update(&update));
             let id = TaskId::from(&update.status.task_id);
             let state = update.status.state();
             let uuid = update.status.uuid.clone();

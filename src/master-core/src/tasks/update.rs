@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use proto::mesos::internal as m;
 use proto::mesos::{TaskInfo, TaskState, TaskStatus, task_status};
+use record::info;
 use validation::secrets::Redact;
 
 use crate::Resources;
@@ -52,6 +53,15 @@ impl Master {
     /// Enters a task with its framework and its agent.
     pub(crate) fn add_task(&mut self, task: Task) {
         let (framework, agent) = (task.framework_id.clone(), task.agent_id.clone());
+        info!(
+            self,
+            [task.id, framework, agent],
+            "Adding task {} with resources {} of framework {} on agent {}",
+            task.id,
+            task.resources,
+            self.framework_name(&framework),
+            self.agent_name(&agent)
+        );
         let used = if is_over(task.state) { Resources::default() } else { task.resources.clone() };
         if let Some(entry) = self.agent_mut(&agent) {
             entry.tasks.entry(framework.clone()).or_default().insert(task.id.clone());
@@ -82,6 +92,14 @@ impl Master {
         let news = record(task, update, false);
         let (after, agent) = (task.state, task.agent_id.clone());
         let resources = task.resources.clone();
+        info!(
+            self,
+            [update],
+            "Updating the state of task {id} of framework {framework} (latest state: {}, status update state: {})",
+            after.as_str_name(),
+            update.status.state().as_str_name()
+        );
+        self.record_task_end(update);
         if before != after {
             self.count_task_state(framework, after);
         }
@@ -101,6 +119,7 @@ impl Master {
         let before = task.state;
         record(Arc::make_mut(task), update, true);
         let task = task.clone();
+        self.record_task_end(update);
         if task.state != before {
             self.count_task_state(framework, task.state);
         }

@@ -168,7 +168,7 @@ impl Harness {
             content_type: ContentType::Protobuf,
         });
         let principal = self.principal.clone();
-        self.handle(Event::SchedulerCall { request, call: Box::new(call), stream_id, stream, principal })
+        self.handle(Event::SchedulerCall { client: ([10, 0, 0, 9], 40000).into(), request, call: Box::new(call), stream_id, stream, principal })
     }
 
     /// Runs one command and returns the trace.

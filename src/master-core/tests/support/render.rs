@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use master_core::ids::Pid;
-use master_core::{Effect, Level, OperatorEvent, OutgoingMessage, Resources, Sender, State};
+use master_core::{Effect, OperatorEvent, OutgoingMessage, Resources, Sender, State};
 use proto::mesos::internal as m;
 use proto::mesos::scheduler::{Event, event};
 use proto::mesos::*;
@@ -36,8 +36,8 @@ fn effect(effect: &Effect) -> String {
         Effect::Publish(event) => format!("publish {}", operator_event(event)),
         Effect::ApplyRegistry { operation, .. } => format!("registry {}", operation.name()),
         Effect::FrameworkForgotten(id) => format!("forget {id}"),
-        Effect::Log { level: Level::Info, .. } => String::new(),
-        Effect::Log { level: Level::Warning | Level::Error, text } => format!("warn {text}"),
+        Effect::Log(record) if record.level < record::Level::Warning => String::new(),
+        Effect::Log(record) => format!("warn {}", record.text),
         Effect::Abort { reason } => format!("abort {reason}"),
     }
 }

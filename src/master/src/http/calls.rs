@@ -21,6 +21,6 @@ pub async fn teardown(context: Arc<Context>, request: Request) -> Response {
     };
     match form.get("frameworkId") {
         None => Response::bad_request("Missing 'frameworkId' query parameter in the request body"),
-        Some(id) => changes::perform(&context, context.asker(&request).principal(), OperatorCall::Teardown(id.into())).await,
+        Some(id) => changes::perform(&context, &request, OperatorCall::Teardown(id.into())).await,
     }
 }

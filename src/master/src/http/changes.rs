@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use authorizer::Action;
+use libprocess::http::observe::Purpose;
 use libprocess::http::{Endpoint, Query, Request, Response, Router};
 use libprocess::processes::HelpText;
-use master_core::ids::Principal;
 use master_core::{Event, OperatorCall, State};
 use prost::{Message, Name};
 use proto::json;
@@ -39,7 +39,9 @@ pub(super) fn destruction(volumes: Vec<mesos::Resource>) -> Operation {
 }
 
 /// Hands the change to the master's loop and answers when it is done.
-pub async fn perform(context: &Context, principal: Option<Principal>, call: OperatorCall) -> Response {
+pub async fn perform(context: &Context, request: &Request, call: OperatorCall) -> Response {
+    request.describe(Purpose::Change, &[&call]);
+    let principal = context.asker(request).principal();
     context.handle.request(move |request| Event::OperatorCall { request, call: Box::new(call), principal }).await
 }
 
@@ -110,7 +112,7 @@ async fn change(context: Arc<Context>, path: &'static str, request: Request) -> 
         return response;
     }
     match posted(path, &request) {
-        Ok(call) => perform(&context, context.asker(&request).principal(), call).await,
+        Ok(call) => perform(&context, &request, call).await,
         Err(text) => Response::bad_request(text),
     }
 }
@@ -146,7 +148,7 @@ async fn weights(context: Arc<Context>, request: Request) -> Response {
         "GET" => Response::json(weight_list(&state, &context.asker(&request).viewer()), request.jsonp()),
         "PUT" => match http_api::parse_value(&request.body) {
             Ok(json::Value::Array(_)) => match list(&request.body) {
-                Ok(weights) => perform(&context, context.asker(&request).principal(), OperatorCall::UpdateWeights(weights)).await,
+                Ok(weights) => perform(&context, &request, OperatorCall::UpdateWeights(weights)).await,
                 Err(error) => {
                     let body = String::from_utf8_lossy(&request.body);
                     Response::bad_request(format!("Failed to convert weights JSON array to protobuf '{body}': {error}"))
@@ -192,12 +194,12 @@ async fn quota(context: Arc<Context>, request: Request) -> Response {
                 Err(error) => return Response::bad_request(format!("Failed to parse set quota request JSON '{body}': {error}")),
             };
             match json::from_value(&value) {
-                Ok(quota) => perform(&context, context.asker(&request).principal(), OperatorCall::SetQuota(quota)).await,
+                Ok(quota) => perform(&context, &request, OperatorCall::SetQuota(quota)).await,
                 Err(error) => Response::bad_request(format!("Failed to validate set quota request JSON '{body}': {error}")),
             }
         }
         "DELETE" => match request.path.trim_matches('/').split_once('/') {
-            Some((_, role)) => perform(&context, context.asker(&request).principal(), OperatorCall::RemoveQuota(role.to_owned())).await,
+            Some((_, role)) => perform(&context, &request, OperatorCall::RemoveQuota(role.to_owned())).await,
             None => Response::bad_request(format!(
                 "Failed to parse remove quota request for path '/master{}': expected 3 tokens, found 2 tokens",
                 request.path

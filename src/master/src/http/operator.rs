@@ -5,12 +5,15 @@ use std::sync::Arc;
 use authorizer::Action;
 use daemon::answers;
 use http_api::{ContentType, negotiate, parse_call, serialize};
+use libprocess::http::observe::Purpose;
 use libprocess::http::{Request, Response, header};
+use logging::Log;
 use master_core::State;
 use proto::evolve::{devolve_master_call, reinterpret};
 use proto::mesos::master::response::{self, Type as Answered};
 use proto::mesos::master::{Response as Answer, call};
 use proto::mesos::{self, v1};
+use record::{Field, info};
 
 use super::check::{MasterCall, check};
 use super::{Asker, Context, changes, posted, recovered, refused};
@@ -36,19 +39,33 @@ pub async fn api(context: Arc<Context>, request: Request) -> Response {
         Ok(call) => call,
         Err(rejection) => return refused(rejection),
     };
+    let name = (Field::Call, call.r#type().as_str_name());
     let call = match check(devolve_master_call(&call)) {
         Ok(call) => call,
-        Err(text) => return Response::bad_request(format!("Failed to validate master::Call: {text}")),
+        Err(text) => {
+            request.describe(Purpose::Change, &[&name]);
+            return Response::bad_request(format!("Failed to validate master::Call: {text}"));
+        }
     };
     let accepted = match negotiate::accept(|media_type| request.accepts(media_type)) {
         Ok(accepted) => accepted,
         Err(rejection) => return refused(rejection),
     };
-    answer(&context, call, accepted, context.asker(&request)).await
+    info!(Log, [name, request.client], "Processing call {}", name.1);
+    match &call {
+        // Described where the old endpoints join.
+        MasterCall::Change(_) => {}
+        MasterCall::SetLoggingLevel(set) => request.describe(Purpose::Change, &[&name, &(Field::Object, format!("level {}", set.level))]),
+        MasterCall::ReadFile(call::ReadFile { path, .. }) | MasterCall::ListFiles(call::ListFiles { path }) => {
+            request.describe(Purpose::Read, &[&name, &(Field::Object, format!("path '{path}'"))]);
+        }
+        _ => request.describe(Purpose::Read, &[&name]),
+    }
+    answer(&context, call, accepted, &request).await
 }
 
-async fn answer(context: &Arc<Context>, call: MasterCall, accepted: ContentType, asker: Asker) -> Response {
-    let state = context.handle.state();
+async fn answer(context: &Arc<Context>, call: MasterCall, accepted: ContentType, request: &Request) -> Response {
+    let (state, asker) = (context.handle.state(), context.asker(request));
     match call {
         MasterCall::Unknown => Response::not_implemented(),
         MasterCall::GetHealth => message(accepted, Answer {
@@ -105,7 +122,7 @@ async fn answer(context: &Arc<Context>, call: MasterCall, accepted: ContentType,
             get_quota: Some(response::GetQuota { status: changes::quota_status(&state, &asker) }),
             ..Answer::default()
         }),
-        MasterCall::Change(change) => changes::perform(context, asker.principal(), change).await,
+        MasterCall::Change(change) => changes::perform(context, request, change).await,
     }
 }
 

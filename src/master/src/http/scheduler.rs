@@ -4,11 +4,13 @@
 use std::sync::Arc;
 
 use http_api::{ContentType, negotiate, parse_call};
+use libprocess::http::observe::Purpose;
 use libprocess::http::{Request, Response, header};
 use master_core::ids::Principal;
 use master_core::{Event, NewStream};
 use proto::evolve::devolve_scheduler_call;
 use proto::mesos::v1::scheduler::{Call, call};
+use record::Field;
 
 use super::{Context, posted, recovered, refused};
 
@@ -48,5 +50,7 @@ pub async fn api(context: Arc<Context>, request: Request) -> Response {
     let stream_id = request.header("Mesos-Stream-Id").map(str::to_owned);
     let principal = request.principal.as_ref().map(|principal| Principal { value: principal.value.clone() });
     let call = Box::new(devolve_scheduler_call(&call));
-    context.handle.request_in_turn(turn, move |request| Event::SchedulerCall { request, call, stream_id, stream, principal }).await
+    request.describe(Purpose::HandedOn, &[&(Field::Call, call.r#type().as_str_name()), &call.framework_id]);
+    let client = request.client;
+    context.handle.request_in_turn(turn, move |request| Event::SchedulerCall { client, request, call, stream_id, stream, principal }).await
 }

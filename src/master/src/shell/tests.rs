@@ -21,7 +21,7 @@ fn subscription(number: u64, name: &str) -> Input {
     let content_type = master_core::ContentType::Json;
     let stream = Some(NewStream { connection: ConnectionId(number), stream_id: String::new(), content_type });
     let request = RequestId(number);
-    let event = Event::SchedulerCall { request, call: Box::new(call), stream_id: None, stream, principal: None };
+    let event = Event::SchedulerCall { client: ([10, 0, 0, 9], 40000).into(), request, call: Box::new(call), stream_id: None, stream, principal: None };
     Input::Request { request, event, answer: oneshot::channel().0 }
 }
 

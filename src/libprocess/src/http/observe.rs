@@ -1,0 +1,115 @@
+//! A request from its head to its response, for the log and the audit file. The server and the handler each add what they
+//! learn; the node's [`Observer`] is told.
+
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Instant;
+
+use ::http::request::Parts;
+use ::http::{Method, Uri};
+use record::Fields;
+
+use super::authentication::Principal;
+use super::{Request, Response};
+
+/// What a response waits for.
+pub type Hold = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+/// Sees the requests of a node.
+pub trait Observer: std::fmt::Debug + Send + Sync {
+    /// The request goes to its handler.
+    fn admitted(&self, request: &Request);
+
+    /// Once for every request, also a refused one. Without a response the client has left.
+    fn ended(&self, exchange: &Exchange, response: Option<&Response>) -> Option<Hold>;
+}
+
+/// What a handler has found a request to be.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    Read,
+    Change,
+    /// A call of a scheduler: if it is taken, the core records what becomes of it.
+    HandedOn,
+}
+
+/// One request.
+#[derive(Debug)]
+pub struct Exchange {
+    pub method: Method,
+    pub uri: Uri,
+    pub client: SocketAddr,
+    pub began: Instant,
+    /// `/master/state`, however the client spelled it, and the path after delegation.
+    pub endpoint: OnceLock<(String, String)>,
+    pub principal: OnceLock<Arc<Principal>>,
+    pub call: OnceLock<(Purpose, Fields)>,
+    observer: Option<Arc<dyn Observer>>,
+    ended: AtomicBool,
+}
+
+impl Exchange {
+    /// The exchange travels in the extensions of the head.
+    pub(super) fn begin(
+        observer: Option<Arc<dyn Observer>>,
+        head: &mut Parts,
+        client: SocketAddr,
+    ) -> Arc<Self> {
+        let exchange = Arc::new(Self {
+            method: head.method.clone(),
+            uri: head.uri.clone(),
+            client,
+            began: Instant::now(),
+            endpoint: OnceLock::new(),
+            principal: OnceLock::new(),
+            call: OnceLock::new(),
+            observer,
+            ended: AtomicBool::new(false),
+        });
+        head.extensions.insert(exchange.clone());
+        exchange
+    }
+
+    pub(super) fn of(head: &Parts) -> Option<&Arc<Self>> {
+        head.extensions.get()
+    }
+
+    pub(super) fn admitted(&self, request: &Request) {
+        if let Some(observer) = &self.observer {
+            observer.admitted(request);
+        }
+    }
+
+    /// Gives the response back when it may be sent.
+    pub(super) async fn end(&self, response: Response) -> Response {
+        if let Some(hold) = self.tell(Some(&response)) {
+            hold.await;
+        }
+        response
+    }
+
+    fn tell(&self, response: Option<&Response>) -> Option<Hold> {
+        let first = !self.ended.swap(true, Ordering::Relaxed);
+        self.observer
+            .as_ref()
+            .filter(|_| first)?
+            .ended(self, response)
+    }
+}
+
+impl Drop for Exchange {
+    fn drop(&mut self) {
+        self.tell(None);
+    }
+}
+
+impl Request {
+    /// Says which call this is, and about what. The first description stays.
+    pub fn describe(&self, purpose: Purpose, about: &[&dyn record::About]) {
+        if let Some(exchange) = &self.exchange {
+            exchange.call.get_or_init(|| (purpose, Fields::of(about)));
+        }
+    }
+}
