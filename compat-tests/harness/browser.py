@@ -1,16 +1,20 @@
 """A headless Chromium, by the WebDriver protocol, to see pages as people do."""
+import base64
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 import urllib.request
 
 from .ports import free_port
-from .waiting import eventually
+from .waiting import Timeout, eventually
 
 DRIVER = shutil.which("chromedriver")
 # The rest keeps Chromium from looking for hosts of its own.
-ARGUMENTS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--window-size=1300,900"]
+ARGUMENTS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--window-size=1300,900",
+             "--disable-component-update", "--disable-sync", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE *localhost, EXCLUDE 127.*"]
+TAB, ENTER = "\ue004", "\ue007"
 
 
 class Browser:
@@ -55,12 +59,46 @@ class Browser:
 
     def see(self, text, seconds=30):
         """Waits until the page shows the text."""
-        return eventually(lambda: text in self.text(), seconds, f"the page shows {text!r}")
+        try:
+            return eventually(lambda: text in self.text(), seconds, interval=0.1)
+        except Timeout:
+            raise Timeout(f"the page does not show {text!r}:\n{self.text()[:1500]}\n{self.complaints()[:5]}") from None
 
     def click(self, text, seconds=30):
         """Follows the first link that reads so."""
         find = "const link = [...document.links].find(l => l.textContent === arguments[0]); link?.click(); return !!link"
         eventually(lambda: self.run(find, text), seconds, f"there is a link {text!r}")
+
+    def press(self, text):
+        """Presses the first button that reads so; of the dialog, if one is open."""
+        find = """const buttons = (document.querySelector('dialog[open]') ?? document).querySelectorAll('button:enabled')
+                  const button = [...buttons].find(b => b.textContent === arguments[0]); button?.focus(); button?.click(); return !!button"""
+        eventually(lambda: self.run(find, text), what=f"there is a button {text!r}", interval=0.1)
+
+    def type(self, keys, into=None):
+        """On the keyboard; over what the field named `into` holds."""
+        if into:
+            self.run("const field = document.getElementsByName(arguments[0])[0]; field.focus(); field.select()", into)
+        strokes = [{"type": way, "value": key} for key in keys for way in ("keyDown", "keyUp")]
+        self.call("POST", self.session + "/actions", actions=[{"type": "key", "id": "keyboard", "actions": strokes}])
+
+    def resize(self, width, height):
+        size = dict(width=width, height=height, deviceScaleFactor=1, mobile=False)
+        self.call("POST", self.session + "/goog/cdp/execute", cmd="Emulation.setDeviceMetricsOverride", params=size)
+
+    def new_tab(self, close=False):
+        """Goes on in a new tab; with `close`, the only one."""
+        others = self.call("GET", self.session + "/window/handles") if close else []
+        new = self.call("POST", self.session + "/window/new", type="tab")["handle"]
+        for handle in others:
+            self.call("POST", self.session + "/window", handle=handle)
+            self.call("DELETE", self.session + "/window")
+        self.call("POST", self.session + "/window", handle=new)
+
+    def picture(self, name):
+        """Saves a screenshot, if COMPAT_PICTURES names a directory."""
+        if directory := os.environ.get("COMPAT_PICTURES"):
+            pathlib.Path(directory, f"{name}.png").write_bytes(base64.b64decode(self.call("GET", self.session + "/screenshot")))
 
     def complaints(self):
         """What the console has of errors."""

@@ -15,6 +15,7 @@ use proto::mesos::master::{event, response};
 use proto::numbers::mesos::master::event as number;
 use proto::{Writer, json};
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 use tokio::time::{Interval, interval};
 
 use crate::backlog::{Backlog, MAX_RECORDS};
@@ -51,7 +52,7 @@ impl Subscribers {
     pub fn start(most: usize) -> Self {
         let (commands, inbox) = mpsc::unbounded_channel();
         let count = Arc::new(std::sync::atomic::AtomicUsize::new(0));
-        tokio::spawn(Hub { most, subscribers: VecDeque::new(), count: count.clone() }.run(inbox));
+        tokio::spawn(Hub { most, subscribers: VecDeque::new(), streams: JoinSet::new(), count: count.clone() }.run(inbox));
         Self { commands, count }
     }
 
@@ -86,16 +87,22 @@ struct Subscriber {
 struct Hub {
     most: usize,
     subscribers: VecDeque<Subscriber>,
+    streams: JoinSet<()>,
     count: Arc<std::sync::atomic::AtomicUsize>,
 }
 
 impl Hub {
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<Command>) {
-        while let Some(command) = inbox.recv().await {
-            match command {
-                Command::Add(subscriber, state) => self.add(subscriber, state),
-                Command::Publish(event) => self.publish(&event),
-                Command::Disconnect => self.subscribers.clear(),
+        loop {
+            tokio::select! {
+                command = inbox.recv() => match command {
+                    Some(Command::Add(subscriber, state)) => self.add(subscriber, state),
+                    Some(Command::Publish(event)) => self.publish(&event),
+                    Some(Command::Disconnect) => self.subscribers.clear(),
+                    None => return self.streams.detach_all(),
+                },
+                // Who has left frees a place at once, also where nothing is published.
+                Some(_) = self.streams.join_next() => self.subscribers.retain(|subscriber| !subscriber.records.is_closed()),
             }
             self.count.store(self.subscribers.len(), std::sync::atomic::Ordering::Relaxed);
         }
@@ -104,7 +111,7 @@ impl Hub {
     fn add(&mut self, new: NewSubscriber, state: Arc<State>) {
         let (records, waiting) = mpsc::channel(MAX_RECORDS);
         let (content_type, viewer) = (new.content_type, new.viewer.clone());
-        tokio::spawn(serve(new, state, waiting));
+        self.streams.spawn(serve(new, state, waiting));
         self.subscribers.push_back(Subscriber { records, backlog: Backlog::default(), content_type, viewer });
         while self.subscribers.len() > self.most {
             self.subscribers.pop_front();

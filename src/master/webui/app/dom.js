@@ -1,21 +1,56 @@
-// Elements, facts and tables. Text always enters as text, never as HTML: names come from frameworks.
+// Elements and facts. Text always enters as text, never as HTML: names come from frameworks.
+
+const SVG = new Set(['svg', 'polyline', 'polygon'])
+const HANDLERS = ['onclick', 'oninput', 'onsubmit']
+const present = (child) => child !== undefined && child !== null && child !== false && child !== ''
 
 export function h(name, attributes = {}, ...children) {
-  const element = document.createElement(name)
+  const element = SVG.has(name) ? document.createElementNS('http://www.w3.org/2000/svg', name) : document.createElement(name)
   for (const [key, value] of Object.entries(attributes)) {
-    if (key.startsWith('on')) element.addEventListener(key.slice(2), value)
+    if (HANDLERS.includes(key)) element[key] = value
     else if (value === true) element.toggleAttribute(key, true)
     else if (value !== undefined && value !== null && value !== false) element.setAttribute(key, value)
   }
-  element.append(...children.flat(Infinity).filter((child) => child !== undefined && child !== null))
+  element.append(...children.flat(Infinity).filter(present))
   return element
 }
 
-// A link within the UI: parts of the path are escaped.
-export function link(parts, text, query) {
-  const address = `#/${parts.map(encodeURIComponent).join('/')}${query ? `?${new URLSearchParams(query)}` : ''}`
-  return h('a', { href: address }, text)
+// Gives an element these children by changing only what differs, so that focus, selection and scrolling stay.
+export function patch(element, ...children) {
+  patchChildren(element, h('div', {}, children))
 }
+
+function patchChildren(element, wanted) {
+  const nodes = [...wanted.childNodes]
+  const kept = new Set(nodes.map((node) => node.id).filter(Boolean))
+  nodes.forEach((node, i) => {
+    // An element with an id stays itself when others come and go before it.
+    const same = node.id && [...element.childNodes].slice(i).find((old) => old.id === node.id)
+    while (same && element.childNodes[i] !== same) element.childNodes[i].remove()
+    const old = element.childNodes[i]
+    if (!old || (!same && kept.has(old.id))) element.insertBefore(node, old ?? null)
+    else if (old.nodeName !== node.nodeName) old.replaceWith(node)
+    else if (node.nodeType !== Node.TEXT_NODE) patchElement(old, node)
+    else if (!node.data.startsWith(old.data)) old.data = node.data
+    else if (node.length > old.length) old.appendData(node.data.slice(old.length))
+  })
+  while (element.childNodes.length > nodes.length) element.lastChild.remove()
+}
+
+function patchElement(old, node) {
+  for (const name of old.getAttributeNames()) if (!node.hasAttribute(name)) old.removeAttribute(name)
+  for (const { name, value } of node.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value)
+  for (const name of HANDLERS) old[name] = node[name]
+  if (old.nodeName === 'INPUT' && old.value !== node.value) old.value = node.value
+  patchChildren(old, node)
+}
+
+// An address within the UI: parts of the path are escaped.
+export function href(parts, query) {
+  return `#/${parts.map(encodeURIComponent).join('/')}${query ? `?${new URLSearchParams(query)}` : ''}`
+}
+
+export const link = (parts, text, query) => h('a', { href: href(parts, query) }, text)
 
 // A link that a framework gave. Only the web is linked: "javascript:" is an address, too.
 export function foreignLink(address) {
@@ -24,56 +59,11 @@ export function foreignLink(address) {
 
 // Pairs of a name and a value; those without a value are left out.
 export function facts(pairs) {
-  return h('dl', { class: 'facts' }, pairs.filter(([, value]) => value !== undefined && value !== null && value !== '')
-    .map(([name, value]) => [h('dt', {}, name), h('dd', {}, value)]))
+  return h('dl', { class: 'facts' }, pairs.filter(([, value]) => present(value)).map(([name, value]) => [h('dt', {}, name), h('dd', {}, value)]))
 }
 
-const PAGE = 50
-const remembered = new Map() // how each table was last sorted, filtered and paged
-
-// A table that keeps its order, filter and page while its rows change.
-//
-// A column is { name, value: row => text or number to sort and filter by, show?: row => what is shown, number?: true }.
-export function table(name, columns, { empty = 'None', descending } = {}) {
-  const view = remembered.get(name) ?? { column: 0, down: descending ?? false, filter: '', page: 0 }
-  remembered.set(name, view)
-  let rows = []
-  const body = h('tbody')
-  const count = h('span')
-  const sort = (column) => {
-    view.down = view.column === column && !view.down
-    view.column = column
-    draw()
-  }
-  const heads = columns.map((column, i) =>
-    h('th', { scope: 'col', class: column.number && 'number' }, h('button', { type: 'button', onclick: () => sort(i) }, column.name)))
-  const filter = h('input', { type: 'search', placeholder: 'Filter', 'aria-label': `Filter ${name}`, value: view.filter,
-    oninput: () => { view.filter = filter.value; view.page = 0; draw() } })
-  const turn = (by) => () => { view.page += by; draw() }
-  const back = h('button', { type: 'button', hidden: true, onclick: turn(-1) }, 'Previous')
-  const on = h('button', { type: 'button', hidden: true, onclick: turn(1) }, 'Next')
-
-  function draw() {
-    const wanted = view.filter.toLowerCase()
-    const found = rows.filter((row) => !wanted || columns.some((c) => String(c.value(row) ?? '').toLowerCase().includes(wanted)))
-    const { value } = columns[view.column]
-    const compare = (a, b) => (typeof a === 'number' && typeof b === 'number' ? a - b : String(a ?? '').localeCompare(String(b ?? ''), undefined, { numeric: true }))
-    found.sort((a, b) => (view.down ? -1 : 1) * compare(value(a), value(b)))
-    view.page = Math.max(0, Math.min(view.page, Math.ceil(found.length / PAGE) - 1))
-    const first = view.page * PAGE
-    const shown = found.slice(first, first + PAGE)
-    heads.forEach((head, i) => head.setAttribute('aria-sort', i !== view.column ? 'none' : view.down ? 'descending' : 'ascending'))
-    body.replaceChildren(...shown.map((row) => h('tr', {}, columns.map((c) =>
-      h('td', { class: c.number && 'number', title: c.show ? undefined : c.value(row) }, c.show ? c.show(row) : String(c.value(row) ?? ''))))))
-    if (!shown.length) body.append(h('tr', {}, h('td', { colspan: columns.length, class: 'quiet' }, rows.length ? 'Nothing matches' : empty)))
-    count.textContent = found.length > PAGE ? `${first + 1} to ${first + shown.length} of ${found.length}` : `${found.length}`
-    back.hidden = on.hidden = found.length <= PAGE
-    back.disabled = view.page === 0
-    on.disabled = first + PAGE >= found.length
-  }
-  return {
-    element: h('div', {}, h('div', { class: 'tools' }, filter, count, back, on),
-      h('div', { class: 'wide' }, h('table', {}, h('thead', {}, h('tr', {}, heads)), body))),
-    update(newRows) { rows = newRows; draw() },
-  }
-}
+export const button = (text, onclick, more) => h('button', { type: 'button', onclick, ...more }, text)
+export const tools = (...children) => h('div', { class: 'tools' }, children)
+export const note = (...text) => h('p', { class: 'quiet' }, text)
+export const section = (title, ...children) => h('section', { id: title.toLowerCase().replaceAll(' ', '-') }, h('h2', {}, title), children)
+export const cards = (...sections) => h('div', { class: 'cards' }, sections)

@@ -1,5 +1,5 @@
-// Numbers and times as people read them, and the columns that several tables have.
-import { h, link } from './dom.js'
+// Numbers and times as people read them.
+import { h } from './dom.js'
 
 // Mesos counts memory and disk in megabytes (of 1024 x 1024 bytes).
 export function megabytes(amount) {
@@ -20,22 +20,38 @@ export function cpus(amount) {
   return String(Number((amount ?? 0).toFixed(3)))
 }
 
-export function resources({ cpus: some = 0, gpus = 0, mem = 0, disk = 0 } = {}) {
-  return [`${cpus(some)} cpus`, gpus ? `${gpus} gpus` : null, megabytes(mem), disk ? `${megabytes(disk)} disk` : null].filter(Boolean).join(', ')
+// Amounts by name. Zero says nothing, except in a limit.
+export function resources(amounts, withZeros = false) {
+  const { cpus: some, gpus, mem, disk, ...others } = amounts ?? {}
+  return Object.entries({ cpus: some, gpus, mem, disk, ...others }).filter(([, amount]) => amount || (withZeros && amount === 0)).map(([name, amount]) => {
+    if (typeof amount !== 'number') return `${name} ${amount}`
+    return name === 'mem' ? megabytes(amount) : `${name === 'disk' ? megabytes(amount) : cpus(amount)} ${name}`
+  }).join(', ')
 }
+
+export const count = (number, noun) => `${number} ${noun}${number === 1 ? '' : 's'}`
+
+// How many there are of each key.
+export function tally(all, keyOf) {
+  const numbers = new Map()
+  for (const key of all.map(keyOf)) numbers.set(key, (numbers.get(key) ?? 0) + 1)
+  return numbers
+}
+
+// Seconds since 1970 in the reader's time zone; Swedes write dates as ISO 8601 does.
+export const moment = (seconds) => (seconds ? new Date(seconds * 1000).toLocaleString('sv', { dateStyle: 'short', timeStyle: 'long' }) : '')
 
 // Seconds since 1970 as a moment: how long ago, with the exact time as a tooltip.
 export function when(seconds) {
   if (!seconds) return ''
-  const moment = new Date(seconds * 1000)
+  const exact = new Date(seconds * 1000).toJSON()
   const past = Date.now() / 1000 - seconds
-  return h('time', { datetime: moment.toISOString(), title: moment.toISOString() }, past >= 0 ? `${span(past)} ago` : `in ${span(-past)}`)
+  return h('time', { datetime: exact, title: exact }, past >= 0 ? `${span(past)} ago` : `in ${span(-past)}`)
 }
 
 export function span(seconds) {
   for (const [length, name] of [[86400, 'day'], [3600, 'hour'], [60, 'minute']]) {
-    const count = Math.floor(seconds / length)
-    if (count) return `${count} ${name}${count > 1 ? 's' : ''}`
+    if (seconds >= length) return count(Math.floor(seconds / length), name)
   }
   return `${Math.floor(seconds)} s`
 }
@@ -49,26 +65,16 @@ export function short(id) {
 const GOOD = new Set(['TASK_RUNNING', 'TASK_FINISHED'])
 const BAD = new Set(['TASK_FAILED', 'TASK_LOST', 'TASK_ERROR', 'TASK_UNREACHABLE', 'TASK_GONE', 'TASK_DROPPED', 'TASK_GONE_BY_OPERATOR'])
 
-export function state(name) {
-  return h('span', { class: GOOD.has(name) ? 'good' : BAD.has(name) ? 'bad' : undefined }, name.replace('TASK_', '').toLowerCase())
+// A constant of the schema as words.
+export const words = (name = '') => name.replace(/^(TASK|REASON|SOURCE)_/, '').replaceAll('_', ' ').toLowerCase()
+
+export function state(name, health) {
+  return h('span', { class: BAD.has(name) || health === 'unhealthy' ? 'bad' : GOOD.has(name) && 'good' }, words(name), health && `, ${health}`)
 }
 
-const latest = (task) => task.statuses?.at(-1)
+export const health = (status) => (status?.healthy === undefined ? '' : status.healthy ? 'healthy' : 'unhealthy')
 export const started = (task) => task.statuses?.[0]?.timestamp
-
-// Tasks as the master's /tasks and /frameworks and an agent's /state print them.
-export const taskColumns = [
-  { name: 'Started', value: (task) => started(task) ?? 0, show: (task) => when(started(task)) },
-  { name: 'Task', value: (task) => task.id },
-  { name: 'Name', value: (task) => task.name },
-  { name: 'State', value: (task) => task.state, show: (task) => state(task.state) },
-  { name: 'Health', value: (task) => (latest(task)?.healthy === undefined ? '' : latest(task).healthy ? 'healthy' : 'unhealthy') },
-  { name: 'Changed', value: (task) => latest(task)?.timestamp ?? 0, show: (task) => when(latest(task)?.timestamp) },
-  { name: 'Resources', value: (task) => task.resources.cpus, show: (task) => resources(task.resources) },
-  { name: 'Agent', value: (task) => task.slave_id, show: (task) => link(['agents', task.slave_id], short(task.slave_id)) },
-  { name: '', value: () => '', show: (task) => link(
-    ['agents', task.slave_id, 'frameworks', task.framework_id, 'executors', task.executor_id || task.id, 'tasks', task.id, 'browse'], 'Sandbox') },
-]
+export const rolesOf = (framework) => (framework.capabilities.includes('MULTI_ROLE') ? framework.roles ?? [] : [framework.role ?? '*'])
 
 // How much of something is used.
 export function use(name, used, total, text) {

@@ -1,7 +1,9 @@
-// Which page is shown, and when its data is asked for again. The addresses are those that frameworks and people have
+// Which page is shown, and when it is drawn again. The addresses are those that frameworks and people have
 // linked to for years: #/agents/ID/frameworks/ID/executors/ID and so on, also with "slaves".
-import { AnotherLeads } from './api.js'
-import { h } from './dom.js'
+import { AnotherLeads, call } from './api.js'
+import { flags, isLive, mayCall, watch } from './cluster.js'
+import { drawDialog } from './dialog.js'
+import { button, h, note, patch } from './dom.js'
 import { agent, agents } from './pages/agents.js'
 import { executor, sandboxOf } from './pages/executor.js'
 import { framework, frameworks } from './pages/frameworks.js'
@@ -10,11 +12,15 @@ import { maintenance } from './pages/maintenance.js'
 import { offers } from './pages/offers.js'
 import { roles } from './pages/roles.js'
 import { sandbox } from './pages/sandbox.js'
+import { task } from './pages/task.js'
+import { attempt, dropUnused, outdate } from './sources.js'
+import { query } from './table.js'
 
 const ROUTES = [
   ['', home],
   ['frameworks', frameworks],
   ['frameworks/:framework', framework],
+  ['frameworks/:framework/tasks/:task', task],
   ['agents', agents],
   ['agents/:agent', agent],
   ['agents/:agent/browse', sandbox],
@@ -27,21 +33,21 @@ const ROUTES = [
   ['maintenance', maintenance],
 ]
 
-// A large cluster takes longer to answer, and is asked less often.
-const SHORTEST_PAUSE = 3000
-const PAUSE_PER_WORK = 10
+const TICK = 1000 // ms between drawings when nothing happens
+const PAUSE_PER_WORK = 3
 
-let current = 0 // grows with each page, so that late answers for an older one are dropped
+const main = document.querySelector('main')
+let shownPlace, timer
+let [due, rested] = [Infinity, 0]
 
 function route(address) {
-  const [path, query = ''] = address.replace(/^#?\/*/, '').split('?')
-  const parts = path.split('/').filter(Boolean).map(decodeURIComponent)
+  const parts = address.replace(/^#?\/*/, '').split('?')[0].split('/').filter(Boolean).map(decodeURIComponent)
   if (parts[0] === 'slaves') parts[0] = 'agents'
   for (const [pattern, page] of ROUTES) {
     const names = pattern.split('/').filter(Boolean)
     if (names.length !== parts.length || names.some((name, i) => name[0] !== ':' && name !== parts[i])) continue
     const named = names.map((name, i) => [name.slice(1), parts[i]]).filter((_, i) => names[i][0] === ':')
-    return [page, { ...Object.fromEntries(new URLSearchParams(query)), ...Object.fromEntries(named) }]
+    return [page, { ...Object.fromEntries(query()), ...Object.fromEntries(named) }]
   }
   return [home, {}]
 }
@@ -49,41 +55,61 @@ function route(address) {
 function say(problem) {
   const place = document.getElementById('problem')
   place.hidden = !problem
-  place.replaceChildren(problem ?? '')
+  if (problem instanceof AnotherLeads) patch(place, 'Another master leads. ', h('a', { href: `master/redirect${location.hash}` }, 'Go there'))
+  else patch(place, problem?.message, problem?.status === 401 ? [' ', button('Sign in', outdate)] : problem && ' (trying again)')
+  main.classList.toggle('stale', Boolean(problem))
 }
 
-async function show() {
-  const mine = ++current
-  let open
-  try {
-    open = route(location.hash)
-  } catch { // an escape that is none
-    open = [home, {}]
-  }
-  const [page, parameters] = open
-  const { title, element, refresh } = page(parameters)
-  document.title = `${title} - Mesos`
-  document.querySelector('main').replaceChildren(h('h1', {}, title), element)
-  for (const link of document.querySelectorAll('nav a')) {
-    link.toggleAttribute('aria-current', location.hash.startsWith(link.getAttribute('href')))
-  }
-  while (mine === current) {
-    const started = performance.now()
-    try {
-      await refresh()
-      if (mine !== current) return
-      say(null)
-    } catch (error) {
-      if (mine !== current) return
-      say(error instanceof AnotherLeads
-        ? h('span', {}, 'Another master leads. ', h('a', { href: 'master/redirect', style: 'color: inherit; text-decoration: underline' }, 'Go there'))
-        : `${error.message} (trying again)`)
-    }
-    const pause = Math.max(SHORTEST_PAUSE, PAUSE_PER_WORK * (performance.now() - started))
-    await new Promise((done) => setTimeout(done, pause))
-    while (document.hidden && mine === current) await new Promise((done) => setTimeout(done, 500))
-  }
+function drawHeader(problem) {
+  const signIn = () => call('GET_HEALTH').then(outdate, outdate)
+  patch(document.getElementById('cluster'), h('bdi', {}, flags().cluster ?? location.host),
+    !problem && h('span', { id: 'mode', class: isLive() && 'good' }, isLive() ? 'live' : 'polling'), !problem && !mayCall() && button('Sign in', signIn))
+  for (const link of document.querySelectorAll('header nav a')) link.ariaCurrent = location.hash.startsWith(link.getAttribute('href')) ? 'page' : null
 }
 
-addEventListener('hashchange', show)
-show()
+function draw() {
+  // An escape that is none leads home.
+  const [page, parameters] = attempt(() => route(location.hash)).made ?? [home, {}]
+  const place = JSON.stringify([location.hash.split('?')[0] || '#/', parameters.path, parameters.file])
+  if (place !== shownPlace) {
+    main.replaceChildren(note('Loading…'))
+    document.querySelector('dialog')?.close()
+    if (shownPlace) main.focus({ preventScroll: true })
+    shownPlace = place
+  }
+  attempt(watch)
+  const { made, problem } = attempt(() => page(parameters))
+  if (made) {
+    document.title = `${made.title} - Mesos`
+    patch(main, h('h1', {}, made.title), made.body)
+  }
+  say(problem)
+  drawHeader(problem)
+  drawDialog()
+  dropUnused()
+}
+
+// A hidden tab draws nothing, and so asks for nothing. A busy cluster leaves the browser time for people.
+function drawIn(pause) {
+  const at = Math.max(performance.now() + pause, rested)
+  if (at >= due) return
+  due = at
+  clearTimeout(timer)
+  timer = setTimeout(() => {
+    due = Infinity
+    if (document.hidden) return
+    const began = performance.now()
+    draw()
+    rested = performance.now() + PAUSE_PER_WORK * (performance.now() - began)
+    drawIn(TICK)
+  }, at - performance.now())
+}
+
+for (const event of ['redraw', 'visibilitychange']) addEventListener(event, () => drawIn(0))
+addEventListener('hashchange', draw)
+addEventListener('keydown', (event) => {
+  if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.closest('input, dialog')) return
+  event.preventDefault()
+  main.querySelector('input[type=search]')?.focus()
+})
+drawIn(0)

@@ -1,60 +1,109 @@
-// All agents, and one with what runs there, as the agent itself tells it.
-import { agentAddress, agentHost, elsewhere, findAgent, master } from '../api.js'
-import { facts, h, link, table } from '../dom.js'
-import { cpus, megabytes, resources, short, use, when } from '../format.js'
+// All agents, and one with what runs there and what that really uses.
+import { deactivate, drain, markGone, reactivate } from '../actions.js'
+import { downloadAddress } from '../api.js'
+import { agents as known, executors, model, readAgent, unreachableAgents } from '../cluster.js'
+import { frameworkColumn, reservations, taskTable } from '../columns.js'
+import { button, cards, facts, h, link, note, section, tools } from '../dom.js'
+import { bytes, count, cpus, megabytes, resources, short, span, tally, use, when } from '../format.js'
+import { isActive, seconds } from '../model.js'
+import { attempt, part } from '../sources.js'
+import { plainTable, table } from '../table.js'
+import { agentCharts, usage } from '../usage.js'
+import { schedule } from './maintenance.js'
 
-const share = (agent, kind) => (agent.resources[kind] ? (agent.used_resources[kind] ?? 0) / agent.resources[kind] : 0)
-const percent = (part) => `${Math.round(100 * part)} %`
-const life = (agent) => (agent.drain_info ? agent.drain_info.state.toLowerCase() : agent.deactivated ? 'deactivated' : agent.active ? 'active' : 'disconnected')
+const share = (agent, kind) => (agent.resources?.[kind] ? (agent.used_resources[kind] ?? 0) / agent.resources[kind] : 0)
+const attributes = (agent) => Object.entries(agent.attributes ?? {}).map(([name, value]) => `${name}: ${value}`).join(', ')
 
-const columns = [
-  { name: 'Agent', value: (a) => a.id, show: (a) => link(['agents', a.id], short(a.id)) },
-  { name: 'Host', value: (a) => a.hostname },
-  { name: 'State', value: life },
-  { name: 'Running', value: (a) => a.TASK_RUNNING, number: true },
-  { name: 'CPUs', value: (a) => a.resources.cpus, show: (a) => cpus(a.resources.cpus), number: true },
-  { name: 'used', value: (a) => share(a, 'cpus'), show: (a) => percent(share(a, 'cpus')), number: true },
-  { name: 'Memory', value: (a) => a.resources.mem, show: (a) => megabytes(a.resources.mem), number: true },
-  { name: 'used', value: (a) => share(a, 'mem'), show: (a) => percent(share(a, 'mem')), number: true },
-  { name: 'Disk', value: (a) => a.resources.disk, show: (a) => megabytes(a.resources.disk), number: true },
-  { name: 'Version', value: (a) => a.version },
-  { name: 'Attributes', value: (a) => Object.entries(a.attributes).map(([name, value]) => `${name}: ${value}`).join(', ') },
-  { name: 'Registered', value: (a) => a.registered_time, show: (a) => when(a.registered_time) },
-]
-
-export function agents() {
-  const all = table('agents', columns)
-  return { title: 'Agents', element: all.element, refresh: async () => all.update((await master('state-summary')).slaves) }
+export function life(agent) {
+  if (agent.recovered) return 'expected back'
+  if (agent.unreachable) return 'unreachable'
+  return agent.drain_info ? agent.drain_info.state.toLowerCase() : agent.deactivated ? 'deactivated' : agent.active ? 'active' : 'disconnected'
 }
 
-export const executorColumns = (agentId) => [
-  { name: 'Executor', value: (e) => e.id, show: (e) => link(['agents', agentId, 'frameworks', e.framework_id, 'executors', e.id], e.id) },
-  { name: 'Name', value: (e) => e.name },
-  { name: 'Framework', value: (e) => e.framework_id, show: (e) => link(['frameworks', e.framework_id], short(e.framework_id)) },
-  { name: 'Tasks', value: (e) => e.tasks.length + e.queued_tasks.length, number: true },
-  { name: 'Resources', value: (e) => e.resources.cpus, show: (e) => resources(e.resources) },
-  { name: '', value: () => '', show: (e) => link(['agents', agentId, 'browse'], 'Sandbox', { path: e.directory }) },
+const shownLife = (agent) => h('span', { class: life(agent) === 'active' ? 'good' : 'bad' }, life(agent))
+
+export const everyAgent = () => [...known().values(),
+  ...(attempt(unreachableAgents).made ?? []).filter(({ id }) => !known().has(id.value)).map(({ id, timestamp }) => ({ id: id.value, unreachable: seconds(timestamp) }))]
+
+export function agents() {
+  const running = tally(model().tasks.filter(isActive), (task) => task.slave_id)
+  const allocated = (name, kind, text) => ({
+    name, kind: 'number', value: (a) => share(a, kind), show: (a) => a.resources && `${Math.round(100 * share(a, kind))} % of ${text(a.resources[kind])}` })
+  const columns = [
+    { name: 'Host', kind: 'name', value: (a) => a.hostname, also: (a) => `${a.id} ${a.pid ?? ''}`, show: (a) => link(['agents', a.id], a.hostname ?? short(a.id)) },
+    { name: 'State', value: life, show: shownLife },
+    { name: 'Tasks', kind: 'number', value: (a) => running.get(a.id) ?? 0 },
+    allocated('CPUs', 'cpus', cpus), allocated('Memory', 'mem', megabytes), allocated('Disk', 'disk', megabytes),
+    { name: 'Version', value: (a) => a.version },
+    { name: 'Attributes', kind: 'name', value: attributes },
+    { name: 'Registered', value: (a) => a.registered_time ?? 0, show: (a) => when(a.registered_time) },
+  ]
+  return { title: 'Agents', body: table('agents', columns, everyAgent()) }
+}
+
+function executorTable(id, framework) {
+  const figures = attempt(() => usage(id)).made?.executors
+  const used = (name, key, text) => {
+    const of = (e) => !e.completed && figures?.get(`${e.framework_id}/${e.id}`)?.[key]
+    return { name, kind: 'number', value: (e) => of(e) || 0, show: (e) => Number.isFinite(of(e)) && text(of(e)) }
+  }
+  return table('executors', [
+    { name: 'Executor', kind: 'name', value: (e) => e.id, also: (e) => e.name, show: (e) => link(['agents', id, 'frameworks', e.framework_id, 'executors', e.id], e.id) },
+    frameworkColumn((e) => e.framework_id),
+    { name: 'State', value: (e) => (e.completed ? 'completed' : 'running') },
+    { name: 'Tasks', kind: 'number', value: (e) => e.tasks.length + e.queued_tasks.length },
+    used('CPUs used', 'cpus', cpus), used('Memory used', 'mem_rss_bytes', bytes),
+    { name: 'Allocated', kind: 'text', value: (e) => e.resources.cpus, show: (e) => resources(e.resources) },
+    { name: 'Sandbox', show: (e) => link(['agents', id, 'browse'], 'Sandbox', { path: e.directory }) },
+  ], executors(id).filter((e) => !framework || e.framework_id === framework), { sort: '-State' })
+}
+
+function frameworkTable(tasks) {
+  const sum = (id, kind) => tasks.reduce((all, task) => all + (task.framework_id === id ? task.resources[kind] ?? 0 : 0), 0)
+  return plainTable([frameworkColumn(([id]) => id), { name: 'Tasks', kind: 'number', value: ([, number]) => number },
+    { name: 'Resources', value: ([id]) => resources(Object.fromEntries(['cpus', 'gpus', 'mem', 'disk'].map((kind) => [kind, sum(id, kind)]))) },
+  ], [...tally(tasks, (task) => task.framework_id)])
+}
+
+const reservationColumns = [
+  { name: 'Role', kind: 'name', value: (r) => r.role },
+  { name: 'Reserved', kind: 'text', value: (r) => resources(r.amounts) },
+  { name: 'Kind', kind: 'text', value: (r) => r.makers.join(', ') },
+  { name: 'Volumes', kind: 'text', value: (r) => r.volumes.join(', ') },
 ]
 
-// With a framework, only the executors of that one.
-export function agent({ agent: id, framework }) {
-  const about = h('div')
-  const [running, completed] = ['executors', 'completed executors'].map((name) => table(`${name} of an agent`, executorColumns(id)))
-  const element = h('div', {}, about, h('h2', {}, 'Executors'), running.element, h('h2', {}, 'Completed executors'), completed.element)
+function about(agent, left) {
+  const { config, state } = agent.drain_info ?? {}
+  const own = attempt(() => readAgent(agent.id, 'state')).made
+  return facts([
+    ['State', [shownLife(agent), state === 'DRAINING' && `, ${count(left, 'task')} left`]], ['Since', when(agent.unreachable ?? agent.estimated_drain_start_time_seconds)],
+    ['Longest grace', config?.max_grace_period && span(seconds(config.max_grace_period))], ['When drained', config?.mark_gone && 'marked gone'],
+    ['Id', agent.id], ['Address', agent.pid?.split('@')[1]], ['Version', agent.version], ['Registered', when(agent.registered_time)],
+    ['Registered again', when(agent.reregistered_time)], ['Attributes', attributes(agent)],
+    ['Domain', agent.domain?.fault_domain && `${agent.domain.fault_domain.region.name}, ${agent.domain.fault_domain.zone.name}`],
+    ['Log', (own?.log_dir || own?.external_log_file) && [
+      link(['agents', agent.id, 'browse'], 'Follow', { file: '/slave/log' }), ' · ', h('a', { href: downloadAddress(agent, '/slave/log') }, 'Download')]]])
+}
 
-  async function refresh() {
-    const known = await findAgent(id)
-    about.replaceChildren(facts([
-      ['Host', known.hostname], ['State', life(known)], ['Version', known.version], ['Registered', when(known.registered_time)],
-      ['Registered again', known.reregistered_time && when(known.reregistered_time)],
-      ['Attributes', Object.entries(known.attributes).map(([name, value]) => `${name}: ${value}`).join(', ')],
-      ['Log', h('a', { href: `${agentHost(known)}/files/download?path=/slave/log` }, 'Download')]]),
-    h('h2', {}, 'Resources'), h('dl', { class: 'facts' }, use('CPUs', known.used_resources.cpus, known.resources.cpus, cpus),
-      use('Memory', known.used_resources.mem, known.resources.mem, megabytes), use('Disk', known.used_resources.disk, known.resources.disk, megabytes)))
-    const { frameworks, completed_frameworks: past } = await elsewhere(`${agentAddress(known)}/state`)
-    const of = (list, kind) => list.filter((f) => !framework || f.id === framework).flatMap((f) => f[kind].map((e) => ({ ...e, framework_id: f.id })))
-    running.update(of(frameworks, 'executors'))
-    completed.update([...of(frameworks, 'completed_executors'), ...of(past, 'completed_executors')])
-  }
-  return { title: `Agent ${id}`, element, refresh }
+// With a framework, only the tasks and executors of that one.
+export function agent({ agent: id, framework }) {
+  const found = known().get(id) ?? everyAgent().find((one) => one.id === id)
+  const tasks = model().tasks.filter((task) => task.slave_id === id)
+  const shownTasks = section('Tasks', taskTable(tasks.filter((task) => !framework || task.framework_id === framework), 'Agent'))
+  if (!found) return { title: `Agent ${id}`, body: [note('No such agent is registered.'), shownTasks] }
+  const active = tasks.filter(isActive)
+  const registered = Boolean(found.pid)
+  const action = (text, open, more) => button(text, () => open(found), more)
+  const allocated = (name, kind, text) => found.resources[kind] > 0 && use(name, found.used_resources[kind], found.resources[kind], text)
+  return { title: `Agent ${found.hostname ?? id}`, body: [
+    tools(action('Drain', drain, { disabled: Boolean(found.drain_info) }), found.deactivated ? action('Reactivate', reactivate) : action('Deactivate', deactivate),
+      registered && action('Schedule maintenance', schedule), action('Mark gone', markGone)),
+    cards(section('Agent', about(found, active.length)), registered && [
+      section('Allocated', h('dl', { class: 'facts' },
+        allocated('CPUs', 'cpus', cpus), allocated('GPUs', 'gpus', cpus), allocated('Memory', 'mem', megabytes), allocated('Disk', 'disk', megabytes))),
+      section('Used by containers', part(() => agentCharts(found)))]),
+    registered && [section('Reservations', plainTable(reservationColumns, reservations(found))), section('Frameworks', frameworkTable(active))],
+    shownTasks,
+    registered && section('Executors', part(() => executorTable(id, framework))),
+  ] }
 }

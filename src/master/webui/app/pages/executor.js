@@ -1,41 +1,39 @@
 // One executor with its tasks, and the way from a task to its sandbox.
-import { agentAddress, elsewhere, findAgent } from '../api.js'
-import { facts, h, link, table } from '../dom.js'
-import { resources, taskColumns } from '../format.js'
+import { executors } from '../cluster.js'
+import { agentLink, frameworkLink, taskTable } from '../columns.js'
+import { cards, facts, href, link, note, section } from '../dom.js'
+import { resources, started } from '../format.js'
+import { part } from '../sources.js'
+import { executorCharts } from '../usage.js'
 
-// The executor as its agent tells of it, the latest run if there were several.
-async function find({ agent, framework, executor }) {
-  const known = await findAgent(agent)
-  const { frameworks, completed_frameworks: past } = await elsewhere(`${agentAddress(known)}/state`)
-  const found = [...frameworks, ...past].filter((f) => f.id === framework)
-  const all = [...found.flatMap((f) => f.executors), ...found.flatMap((f) => f.completed_executors).reverse()]
-  const one = all.find((e) => e.id === executor)
-  if (!one) throw new Error(`Agent ${agent} remembers no executor ${executor} of framework ${framework}`)
-  return one
+const tasksOf = (executor) => [...executor.tasks, ...executor.completed_tasks]
+
+// The executor as its agent tells of it. Of several runs the latest, or the latest with that task.
+function find({ agent, framework, executor, task, started: start }) {
+  const runs = executors(agent).filter((e) => e.framework_id === framework && e.id === executor)
+  const has = (run) => tasksOf(run).some((t) => t.id === task && (!start || Math.abs(started(t) - start) < 0.001))
+  if (!runs.length) throw new Error(`The agent remembers no executor ${executor} of this framework`)
+  return runs.find(has) ?? runs[0]
 }
 
 export function executor(ids) {
-  const about = h('div')
-  const [running, completed] = ['tasks', 'completed tasks'].map((name) => table(`${name} of an executor`, taskColumns, { descending: true }))
-  const element = h('div', {}, about, h('h2', {}, 'Tasks'), running.element, h('h2', {}, 'Completed tasks'), completed.element)
-
-  async function refresh() {
-    const found = await find(ids)
-    about.replaceChildren(facts([
-      ['Name', found.name], ['Framework', link(['frameworks', ids.framework], ids.framework)], ['Container', found.container], ['Resources', resources(found.resources)],
-      ['Sandbox', link(['agents', ids.agent, 'browse'], found.directory, { path: found.directory })]]))
-    running.update(found.tasks)
-    completed.update(found.completed_tasks)
-  }
-  return { title: `Executor ${ids.executor}`, element, refresh }
+  const found = find(ids)
+  return { title: `Executor ${ids.executor}`, body: [
+    cards(section('Executor', facts([
+      ['Name', found.name], ['Framework', frameworkLink(ids.framework)], ['Agent', agentLink(ids.agent)], ['Container', found.container],
+      ['Resources', resources(found.resources)], ['Files', link(['agents', ids.agent, 'browse'], 'Sandbox', { path: found.directory })]])),
+    !found.completed && section('Used', part(() => executorCharts(ids.agent, ids.framework, ids.executor)))),
+    section('Tasks', taskTable(tasksOf(found), 'Agent')),
+  ] }
 }
 
-// Goes on to the sandbox of an executor, or of a task that has one of its own within it.
+// The sandbox of an executor, or of a task that has one of its own within it.
+export function sandboxPath(ids) {
+  const { directory, type } = find(ids)
+  return ids.task && type === 'DEFAULT' ? `${directory}/tasks/${ids.task}` : directory
+}
+
 export function sandboxOf(ids) {
-  async function refresh() {
-    const { directory, type } = await find(ids)
-    const path = ids.task && type === 'DEFAULT' ? `${directory}/tasks/${ids.task}` : directory
-    location.replace(link(['agents', ids.agent, 'browse'], '', { path }).getAttribute('href'))
-  }
-  return { title: 'Sandbox', element: h('p', { class: 'quiet' }, 'Looking for the sandbox'), refresh }
+  location.replace(href(['agents', ids.agent, 'browse'], { path: sandboxPath(ids) }))
+  return { title: 'Sandbox', body: note('Looking for the sandbox') }
 }

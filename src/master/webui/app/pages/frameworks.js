@@ -1,47 +1,49 @@
 // All frameworks, and one with its tasks.
-import { master } from '../api.js'
-import { facts, foreignLink, h, link, table } from '../dom.js'
-import { resources, short, taskColumns, when } from '../format.js'
+import { tearDown } from '../actions.js'
+import { model } from '../cluster.js'
+import { frameworkColumn, taskTable } from '../columns.js'
+import { button, facts, foreignLink, note, section, tools } from '../dom.js'
+import { resources, rolesOf, span, tally, when } from '../format.js'
+import { isActive } from '../model.js'
+import { read } from '../sources.js'
+import { table } from '../table.js'
 
-const rolesOf = (framework) => (framework.roles ?? [framework.role]).join(', ')
-const life = (framework) => (framework.unregistered_time ? 'completed' : !framework.connected ? 'disconnected' : framework.active ? 'active' : 'inactive')
+export const life = (f) => (f.unregistered_time ? 'completed' : f.recovered ? 'expected back' : !f.connected ? 'disconnected' : f.active ? 'active' : 'inactive')
 
-const columns = [
-  { name: 'Framework', value: (f) => f.id, show: (f) => link(['frameworks', f.id], short(f.id)) },
-  { name: 'Name', value: (f) => f.name },
-  { name: 'Host', value: (f) => f.hostname },
-  { name: 'User', value: (f) => f.user },
-  { name: 'Roles', value: rolesOf },
-  { name: 'Principal', value: (f) => f.principal },
-  { name: 'State', value: life },
-  { name: 'Running', value: (f) => f.TASK_RUNNING ?? f.tasks?.length, number: true },
-  { name: 'Used', value: (f) => f.used_resources?.cpus ?? 0, show: (f) => resources(f.used_resources) },
-  { name: 'Offered', value: (f) => f.offered_resources?.cpus ?? 0, show: (f) => resources(f.offered_resources) },
-]
+// What frameworks use and are offered has no events.
+const summaries = () => new Map(read('state-summary').frameworks.map((f) => [f.id, f]))
+const text = (name, value) => ({ name, kind: 'name', value: (f) => value(f) || '-' })
+const time = (name, key) => ({ name, value: (f) => f[key], show: (f) => when(f[key]) })
 
 export function frameworks() {
-  const all = table('frameworks', columns)
-  return { title: 'Frameworks', element: all.element, refresh: async () => all.update((await master('state-summary')).frameworks) }
+  const [all, summary] = [[...model().frameworks.values()], summaries()]
+  const running = tally(model().tasks.filter(isActive), (task) => task.framework_id)
+  const held = (name, key) => {
+    const of = (f) => summary.get(f.id)?.[key] ?? {}
+    return { name, value: (f) => of(f).cpus ?? 0, show: (f) => resources({ cpus: of(f).cpus, gpus: of(f).gpus, mem: of(f).mem }) || '-' }
+  }
+  const who = [frameworkColumn((f) => f.id), text('Host', (f) => f.hostname), text('User', (f) => f.user), text('Roles', (f) => rolesOf(f).join(', ')),
+    text('Principal', (f) => f.principal)]
+  return { title: 'Frameworks', body: [
+    table('frameworks', [...who, { name: 'State', value: life }, { name: 'Tasks', kind: 'number', value: (f) => running.get(f.id) ?? 0 },
+      held('Allocated', 'used_resources'), held('Offered', 'offered_resources')], all.filter((f) => !f.unregistered_time)),
+    section('Completed frameworks', table('completed', [...who, time('Registered', 'registered_time'), time('Ended', 'unregistered_time')],
+      all.filter((f) => f.unregistered_time), { sort: '-Ended' })),
+  ] }
 }
 
 export function framework({ framework: id }) {
-  const about = h('div')
-  const [running, unreachable, completed] = ['Tasks', 'Unreachable tasks', 'Completed tasks'].map((name) => table(`${name} of a framework`, taskColumns, { descending: true }))
-  const element = h('div', {}, about, h('h2', {}, 'Tasks'), running.element, h('h2', {}, 'Unreachable tasks'), unreachable.element, h('h2', {}, 'Completed tasks'), completed.element)
-
-  async function refresh() {
-    const answer = await master('frameworks', { framework_id: id })
-    const found = [...answer.frameworks, ...answer.completed_frameworks][0]
-    if (!found) throw new Error(`The master knows no framework ${id}`)
-    about.replaceChildren(facts([
-      ['Name', found.name], ['State', life(found)], ['Web', found.webui_url && foreignLink(found.webui_url)], ['Host', found.hostname], ['User', found.user],
-      ['Roles', rolesOf(found)], ['Principal', found.principal], ['Registered', when(found.registered_time)],
-      ['Registered again', found.reregistered_time && when(found.reregistered_time)], ['Ended', found.unregistered_time ? when(found.unregistered_time) : null],
-      ['Failover timeout', `${found.failover_timeout} s`], ['Used', resources(found.used_resources)], ['Offered', resources(found.offered_resources)],
-      ['Capabilities', found.capabilities.join(', ')]]))
-    running.update(found.tasks)
-    unreachable.update(found.unreachable_tasks)
-    completed.update(found.completed_tasks)
-  }
-  return { title: `Framework ${id}`, element, refresh }
+  const found = model().frameworks.get(id)
+  if (!found) return { title: `Framework ${id}`, body: note('The master remembers no such framework, or you may not see it.') }
+  const summary = summaries().get(id)
+  return { title: `Framework ${found.name || id}`, body: [
+    tools(!found.unregistered_time && button('Tear down', () => tearDown(found))),
+    facts([
+      ['State', life(found)], ['Id', id], ['Web', found.webui_url && foreignLink(found.webui_url)], ['Host', found.hostname], ['User', found.user],
+      ['Roles', rolesOf(found).join(', ')], ['Principal', found.principal], ['Registered', when(found.registered_time)],
+      ['Registered again', found.reregistered_time !== found.registered_time && when(found.reregistered_time)], ['Ended', when(found.unregistered_time)],
+      ['Failover timeout', span(found.failover_timeout ?? 0)], ['Allocated', resources(summary?.used_resources)], ['Offered', resources(summary?.offered_resources)],
+      ['Capabilities', found.capabilities.join(', ')]]),
+    section('Tasks', taskTable(model().tasks.filter((task) => task.framework_id === id), 'Framework')),
+  ] }
 }

@@ -1,34 +1,42 @@
-// The cluster at a glance: who leads, how much is used, what was started last.
-import { master } from '../api.js'
-import { facts, h, table } from '../dom.js'
-import { cpus, megabytes, span, taskColumns, use } from '../format.js'
+// The cluster at a glance: who leads, how much is allocated, and every task.
+import { agents, flags, metrics, model } from '../cluster.js'
+import { taskTable } from '../columns.js'
+import { cards, facts, h, link, section } from '../dom.js'
+import { count, cpus, megabytes, span, tally, words } from '../format.js'
+import { attempt, part, read } from '../sources.js'
+import { chart } from '../usage.js'
+import { everyAgent, life as agentLife } from './agents.js'
+import { life as frameworkLife } from './frameworks.js'
 
-const AT_MOST = 200 // tasks
+function charts() {
+  const now = metrics()
+  const of = (name, kind, text) => chart(`cluster ${kind}`, name, { time: now.time, used: now[`master/${kind}_used`], total: now[`master/${kind}_total`] }, text)
+  return [of('CPUs', 'cpus', cpus), now['master/gpus_total'] > 0 && of('GPUs', 'gpus', cpus), of('Memory', 'mem', megabytes), of('Disk', 'disk', megabytes)]
+}
+
+// How many are in each state, as links.
+function states(all, stateOf, to) {
+  return all.length ? [...tally(all, stateOf)].sort().map(([state, number], i) => [i > 0 && ', ', to(`${number} ${words(state)}`, state)]) : 'none'
+}
 
 export function home() {
-  const about = h('section'), used = h('section'), counts = h('section')
-  const tasks = table('recent tasks', taskColumns, { descending: true })
-  const element = h('div', {}, h('div', { class: 'cards' }, about, used, counts), h('h2', {}, 'Latest tasks'), tasks.element)
-
-  async function refresh() {
-    const [metrics, version, flags, recent] = await Promise.all([
-      master('metrics/snapshot'), master('version'), master('flags').catch(() => ({ flags: {} })), master('tasks', { limit: AT_MOST })])
-    const of = (name) => metrics[`master/${name}`] ?? 0
-    document.getElementById('cluster').textContent = flags.flags.cluster ?? location.host
-    about.replaceChildren(h('h2', {}, 'Master'), facts([
-      ['Cluster', flags.flags.cluster], ['Address', location.host], ['Version', version.version], ['Build', version.git_sha?.slice(0, 12)],
-      ['Up for', span(of('uptime_secs'))],
-      ['Log', flags.flags.log_dir || flags.flags.external_log_file ? h('a', { href: 'files/download?path=/master/log' }, 'Download') : null]]))
-    used.replaceChildren(h('h2', {}, 'Resources'), h('dl', { class: 'facts' },
-      use('CPUs', of('cpus_used'), of('cpus_total'), cpus), of('gpus_total') ? use('GPUs', of('gpus_used'), of('gpus_total'), String) : [],
-      use('Memory', of('mem_used'), of('mem_total'), megabytes), use('Disk', of('disk_used'), of('disk_total'), megabytes)))
-    counts.replaceChildren(h('h2', {}, 'Counts'), facts([
-      ['Agents', `${of('slaves_active')} active, ${of('slaves_inactive')} inactive, ${of('slaves_unreachable')} unreachable`],
-      ['Frameworks', `${of('frameworks_active')} active, ${of('frameworks_inactive')} inactive`],
-      ['Tasks now', `${of('tasks_running')} running, ${of('tasks_staging') + of('tasks_starting')} starting, ${of('tasks_killing')} ending`],
-      ['Since the start', `${of('tasks_finished')} finished, ${of('tasks_killed')} killed, ${of('tasks_failed')} failed, ${of('tasks_lost')} lost`],
-      ['Offers', of('outstanding_offers')]]))
-    tasks.update(recent.tasks)
-  }
-  return { title: 'Cluster', element, refresh }
+  const [version, now] = [attempt(() => read('version')).made, attempt(metrics).made]
+  const expected = [...agents().values()].filter((agent) => agent.recovered).length
+  const { tasks, frameworks } = model()
+  const ended = now && ['finished', 'killed', 'failed', 'lost'].map((state) => `${now[`master/tasks_${state}`]} ${state}`).join(', ')
+  return { title: 'Cluster', body: [
+    h('p', { class: 'notice', hidden: !expected }, `This master waits for ${count(expected, 'agent')} of its registry. Their tasks and resources appear when they are back.`),
+    cards(
+      section('Now', facts([
+        ['Agents', states(everyAgent(), agentLife, (text, state) => link(['agents'], text, { 'agents.filter': state }))],
+        ['Frameworks', states([...frameworks.values()], frameworkLife, (text) => link(['frameworks'], text))],
+        ['Tasks', states(tasks, (task) => task.state, (text, state) => link([], text, { 'tasks.filter': state }))],
+        ['Offers', now && link(['offers'], now['master/outstanding_offers'])]])),
+      section('Allocated', part(charts)),
+      section('Master', facts([
+        ['Cluster', flags().cluster], ['Address', location.host], ['Version', version?.version], ['Build', version?.git_sha?.slice(0, 12)],
+        ['Up for', now && span(now['master/uptime_secs'])], ['Tasks since', ended],
+        ['Log', (flags().log_dir || flags().external_log_file) && h('a', { href: 'files/download?path=/master/log' }, 'Download')]]))),
+    section('Tasks', taskTable(tasks)),
+  ] }
 }

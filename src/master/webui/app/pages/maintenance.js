@@ -1,27 +1,77 @@
-// Which machines will be or are down for maintenance.
-import { master } from '../api.js'
-import { h, table } from '../dom.js'
-import { span, when } from '../format.js'
+// Which machines will be or are down for maintenance, and the changes to that.
+import { agentPlan, effect, list, nanoseconds } from '../actions.js'
+import { call } from '../api.js'
+import { agents, mayCall } from '../cluster.js'
+import { ask, field } from '../dialog.js'
+import { button, note, tools } from '../dom.js'
+import { span, when, words } from '../format.js'
+import { seconds } from '../model.js'
+import { read } from '../sources.js'
+import { table } from '../table.js'
 
-const machine = ({ hostname, ip }) => [hostname, ip].filter(Boolean).join(' ')
-const seconds = (time) => time.nanoseconds / 1e9
+const machine = ({ hostname, ip }) => [hostname?.toLowerCase(), ip].filter(Boolean).join(' ')
+const machineOf = (agent) => ({ hostname: agent.hostname, ip: agent.pid.match(/@(.*):/)?.[1] })
+const registered = () => [...agents().values()].filter((agent) => !agent.recovered)
+const plan = (ids) => agentPlan(registered().filter((agent) => ids.map(machine).includes(machine(machineOf(agent)))).map((agent) => agent.id))
+
+// The master takes only whole schedules, so the latest is read just before the change.
+async function reschedule(ids, unavailability) {
+  const moved = new Set(ids.map(machine))
+  const { windows = [] } = (await call('GET_MAINTENANCE_SCHEDULE')).schedule
+  const others = windows.map((w) => ({ ...w, machine_ids: w.machine_ids.filter((id) => !moved.has(machine(id))) })).filter((w) => w.machine_ids.length)
+  await call('UPDATE_MAINTENANCE_SCHEDULE', { schedule: { windows: unavailability ? [...others, { machine_ids: ids, unavailability }] : others } })
+}
+
+// A window reaches an agent only if both its host name and its IP address are in it.
+function machinesNamed(text) {
+  const all = registered().map(machineOf)
+  const found = text.split(/[\s,]+/).filter(Boolean).flatMap((name) => {
+    const [hostname, ip] = name.split('=')
+    const ids = ip ? [{ hostname, ip }] : all.filter((id) => id.hostname.toLowerCase() === name.toLowerCase() || id.ip === name)
+    if (!ids.length) throw new Error(`No agent is registered on ${name}. Write HOST=IP for a machine without one`)
+    return ids
+  })
+  return [...new Map(found.map((id) => [machine(id), id])).values()]
+}
+
+export function schedule(agent) {
+  const now = new Date(Date.now() - new Date().getTimezoneOffset() * 60000).toISOString().slice(0, 16)
+  const chosen = ({ hosts }) => (agent ? [machineOf(agent)] : machinesNamed(hosts))
+  ask({
+    verb: 'Schedule maintenance', subject: agent?.hostname,
+    fields: [!agent && field('Hosts, with commas between', 'hosts', { required: true, autocapitalize: 'none' }),
+      field('From, in your time zone', 'start', { type: 'datetime-local', required: true, value: now }),
+      field('Hours', 'hours', { type: 'number', min: 0, step: 'any', placeholder: 'open end' })],
+    preview: (values) => [effect('Frameworks are asked to leave. No task is killed until a machine is taken down.'),
+      list('machine', chosen(values).map(machine)), plan(chosen(values))],
+    change: (values) => reschedule(chosen(values), {
+      start: nanoseconds(new Date(values.start) / 1000), duration: values.hours ? nanoseconds(values.hours * 3600) : undefined }),
+  })
+}
+
+const action = (verb, id, change, text, final) => button(verb, () => ask({ verb, subject: machine(id), preview: () => [effect(text, final), plan([id])], change }))
+
+const actions = ({ id, down }) => tools(down
+  ? action('Bring up', id, () => call('STOP_MAINTENANCE', { machines: [id] }), 'It leaves the schedule, and its agents may register again.')
+  : [action('Take down', id, () => call('START_MAINTENANCE', { machines: [id] }), 'Its agents are shut down and their tasks are killed.', true),
+    action('Unschedule', id, () => reschedule([id]), 'It leaves the schedule. Its tasks go on.')])
 
 const columns = [
-  { name: 'Machine', value: (row) => machine(row.id) },
-  { name: 'State', value: (row) => row.state },
-  { name: 'From', value: (row) => seconds(row.unavailability.start), show: (row) => when(seconds(row.unavailability.start)) },
-  { name: 'For', value: (row) => (row.unavailability.duration ? seconds(row.unavailability.duration) : Infinity),
-    show: (row) => (row.unavailability.duration ? span(seconds(row.unavailability.duration)) : 'an open end') },
+  { name: 'Machine', kind: 'name', value: (row) => machine(row.id) },
+  { name: 'State', value: (row) => (row.down ? 'down' : 'draining') },
+  { name: 'From', value: (row) => seconds(row.start), show: (row) => when(seconds(row.start)) },
+  { name: 'For', value: (row) => (row.duration ? seconds(row.duration) : Number.MAX_VALUE), show: (row) => (row.duration ? span(seconds(row.duration)) : 'an open end') },
+  { name: 'Answers of frameworks', kind: 'text', value: (row) => row.answers.map(({ status }) => words(status)).join(', ') },
+  { name: 'Actions', show: actions },
 ]
 
 export function maintenance() {
-  const all = table('maintenance', columns, { empty: 'No maintenance is planned' })
-
-  async function refresh() {
-    const [schedule, status] = await Promise.all([master('maintenance/schedule'), master('maintenance/status')])
-    const down = new Set((status.down_machines ?? []).map(machine))
-    all.update((schedule.windows ?? []).flatMap((window) => window.machine_ids.map((id) => (
-      { id, unavailability: window.unavailability, state: down.has(machine(id)) ? 'down' : 'draining' }))))
-  }
-  return { title: 'Maintenance', element: h('div', {}, all.element), refresh }
+  // Even to read the schedule takes the password for changes.
+  if (!mayCall()) return { title: 'Maintenance', body: note('Sign in to see the schedule.') }
+  const status = read('maintenance/status')
+  const down = new Set((status.down_machines ?? []).map(machine))
+  const answers = new Map((status.draining_machines ?? []).map(({ id, statuses }) => [machine(id), statuses]))
+  const rows = (read('maintenance/schedule').windows ?? []).flatMap((window) => window.machine_ids.map((id) => (
+    { id, ...window.unavailability, down: down.has(machine(id)), answers: answers.get(machine(id)) ?? [] })))
+  return { title: 'Maintenance', body: [tools(button('Schedule maintenance', () => schedule())), table('machines', columns, rows, { empty: 'No maintenance is planned' })] }
 }

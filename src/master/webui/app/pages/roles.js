@@ -1,18 +1,20 @@
 // Roles with their weights, quotas and what they have.
-import { master } from '../api.js'
-import { table } from '../dom.js'
+import { setQuota, setWeight } from '../actions.js'
+import { button, tools } from '../dom.js'
 import { resources } from '../format.js'
+import { read } from '../sources.js'
+import { table } from '../table.js'
 
 const columns = [
-  { name: 'Role', value: (role) => role.name },
-  { name: 'Weight', value: (role) => role.weight, number: true },
-  { name: 'Frameworks', value: (role) => role.frameworks.length, number: true },
+  { name: 'Role', kind: 'name', value: (role) => role.name },
+  { name: 'Weight', kind: 'number', value: (role) => role.weight },
+  { name: 'Frameworks', kind: 'number', value: (role) => role.frameworks.length },
   ...[['Guaranteed', (role) => role.quota?.guarantee], ['Limit', (role) => role.quota?.limit], ['Allocated', (role) => role.allocated], ['Offered', (role) => role.offered],
     ['Reserved', (role) => role.reserved]].map(([name, of]) => ({
-    name, value: (role) => of(role)?.cpus ?? 0, show: (role) => (Object.keys(of(role) ?? {}).length ? resources(of(role)) : '-') })),
+    name, kind: 'text', value: (role) => of(role)?.cpus ?? 0, show: (role) => resources(of(role), name === 'Limit') || '-' })),
+  { name: 'Actions', show: (role) => tools(button('Edit weight', () => setWeight(role)), role.name !== '*' && button('Edit quota', () => setQuota(role))) },
 ]
 
 export function roles() {
-  const all = table('roles', columns)
-  return { title: 'Roles', element: all.element, refresh: async () => all.update((await master('roles')).roles) }
+  return { title: 'Roles', body: [tools(button('Set weight', () => setWeight()), button('Set quota', () => setQuota())), table('roles', columns, read('roles').roles)] }
 }

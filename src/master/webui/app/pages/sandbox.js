@@ -1,68 +1,68 @@
 // A directory of a sandbox, or a file in it as it grows.
-import { agentHost, elsewhere, findAgent } from '../api.js'
-import { h, link, table } from '../dom.js'
+import { downloadAddress, fromAgent } from '../api.js'
+import { registeredAgent } from '../cluster.js'
+import { agentLink, frameworkLink } from '../columns.js'
+import { h, link, note } from '../dom.js'
 import { bytes, when } from '../format.js'
+import { need, part } from '../sources.js'
+import { table } from '../table.js'
 
-const TAIL = 50000 // bytes shown at first
-const KEPT = 2000000 // characters on the page, at most
+const TAIL = 50000 // bytes shown at first, and read at a time
+const KEPT = 1000000 // characters on the page, at most
+const SANDBOX = /^(.*?\/frameworks\/([^/]+)\/executors\/([^/]+)\/runs\/[^/]+)(.*)$/s
 
-const download = (agent, path, text) => h('a', { href: `${agentHost(agent)}/files/download?${new URLSearchParams({ path })}` }, text)
+const download = (id, path) => h('a', { href: downloadAddress(registeredAgent(id), path) }, 'Download')
+const base = (path) => path.split('/').findLast(Boolean) ?? '/'
 
 export function sandbox({ agent, path = '/', file }) {
-  return file ? tail(agent, file) : directory(agent, path)
+  const atTop = !file && path.match(SANDBOX)?.[4] === ''
+  return { title: atTop ? 'Sandbox' : base(file ?? path), body: [
+    breadcrumbs(agent, file ?? path), part(() => (file ? [tail(agent, file), h('p', {}, download(agent, file))] : directory(agent, path)))] }
+}
+
+// An agent shows nothing above a sandbox, so those steps lead to the pages of the executor, framework and agent.
+function breadcrumbs(agent, path) {
+  const [, top, framework, executor, below] = path.match(SANDBOX) ?? []
+  const names = below?.split('/').filter(Boolean)
+  const step = (name, i) => (i === names.length ? h('bdi', { 'aria-current': 'page' }, name) : link(['agents', agent, 'browse'], name, { path: [top, ...names.slice(0, i)].join('/') }))
+  const steps = top ? [frameworkLink(framework), link(['agents', agent, 'frameworks', framework, 'executors', executor], executor), ...['sandbox', ...names].map(step)] : [path]
+  return h('nav', { 'aria-label': 'Breadcrumbs' }, h('ol', {}, [agentLink(agent), ...steps].map((one) => h('li', {}, one))))
 }
 
 function directory(id, path) {
-  let agent
-  const base = (entry) => entry.path.split('/').at(-1)
+  const agent = registeredAgent(id)
   const isDirectory = (entry) => entry.mode.startsWith('d')
-  const entries = table('files', [
-    { name: 'Name', value: base, show: (e) => link(['agents', id, 'browse'], isDirectory(e) ? `${base(e)}/` : base(e), isDirectory(e) ? { path: e.path } : { file: e.path }) },
-    { name: 'Size', value: (e) => e.size, show: (e) => (isDirectory(e) ? '' : bytes(e.size)), number: true },
+  const open = (e) => link(['agents', id, 'browse'], isDirectory(e) ? `${base(e.path)}/` : base(e.path), isDirectory(e) ? { path: e.path } : { file: e.path })
+  return table('files', [
+    { name: 'Name', kind: 'name', value: (e) => base(e.path), show: open },
+    { name: 'Size', kind: 'number', value: (e) => e.size, show: (e) => !isDirectory(e) && bytes(e.size) },
     { name: 'Changed', value: (e) => e.mtime, show: (e) => when(e.mtime) },
     { name: 'Mode', value: (e) => e.mode },
     { name: 'User', value: (e) => e.uid },
     { name: 'Group', value: (e) => e.gid },
-    { name: '', value: () => '', show: (e) => (isDirectory(e) ? '' : download(agent, e.path, 'Download')) },
-  ], { empty: 'The directory is empty' })
-  const up = path.split('/').slice(0, -1).join('/')
-  const element = h('div', {}, h('p', {}, link(['agents', id], 'Agent'), ' · ', up ? link(['agents', id, 'browse'], 'Up', { path: up }) : null), entries.element)
-
-  async function refresh() {
-    agent ??= await findAgent(id)
-    entries.update(await elsewhere(`${agentHost(agent)}/files/browse`, { path }))
-  }
-  return { title: path, element, refresh }
+    { name: 'Download', show: (e) => !isDirectory(e) && download(id, e.path) },
+  ], need(`directory ${id} ${path}`, () => fromAgent(agent, 'files/browse', { path })), { empty: 'The directory is empty' })
 }
 
-function tail(id, path) {
-  let agent, offset
-  const text = h('pre', { tabindex: 0 })
-  const tools = h('p')
-  const element = h('div', {}, tools, text)
-
-  async function refresh() {
-    if (!agent) {
-      agent = await findAgent(id)
-      const up = path.split('/').slice(0, -1).join('/')
-      tools.replaceChildren(link(['agents', id, 'browse'], 'Directory', { path: up }), ' · ', download(agent, path, 'Download'))
-    }
-    const read = (parameters) => elsewhere(`${agentHost(agent)}/files/read`, { path, ...parameters })
+// The last `first` bytes of a file, and all that is added.
+export function tail(id, path, first = TAIL) {
+  const agent = registeredAgent(id)
+  const read = (parameters) => fromAgent(agent, 'files/read', { path, ...parameters })
+  const shown = need(`tail ${id} ${first} ${path}`, async (before) => {
     const end = (await read({ offset: -1 })).offset
-    if (offset === undefined || end < offset) { // a file that got shorter was begun anew
-      offset = Math.max(0, end - TAIL)
-      text.replaceChildren()
-    }
-    const atEnd = text.scrollTop + text.clientHeight >= text.scrollHeight - 4
+    // A file that got shorter was begun anew; one that runs away is caught up with.
+    const goesOn = before && before.offset <= end && end - before.offset < KEPT
+    let { offset, text, cut } = goesOn ? before : { offset: Math.max(0, end - first), text: '', cut: end > first }
     while (offset < end) {
-      const { data } = await read({ offset, length: TAIL })
-      if (!data) break
-      // Bytes that are no text came as characters of three bytes.
-      offset = Math.min(end, offset + new TextEncoder().encode(data).length)
-      text.append(data)
+      const length = Math.min(TAIL, end - offset)
+      const { data } = await read({ offset, length })
+      // A character that was cut in two is read again.
+      const split = offset + length < end && data.length > 1 && data.indexOf('\ufffd') === data.length - 1
+      text += split ? data.slice(0, -1) : data
+      offset += split ? new TextEncoder().encode(data.slice(0, -1)).length : length
     }
-    if (text.textContent.length > KEPT) text.textContent = text.textContent.slice(-KEPT / 2)
-    if (atEnd) text.scrollTop = text.scrollHeight
-  }
-  return { title: path, element, refresh }
+    return text.length > KEPT ? { offset, text: text.slice(-KEPT / 2), cut: true } : { offset, text, cut }
+  })
+  return [shown.cut && note(`The end of ${bytes(shown.offset)}.`),
+    shown.text ? h('div', { id: 'log', tabindex: 0, role: 'region', 'aria-label': base(path) }, h('pre', {}, shown.text)) : note('The file is empty')]
 }

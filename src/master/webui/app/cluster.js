@@ -1,0 +1,94 @@
+// The cluster as pages see it: tasks and frameworks from the shared event stream or else by polling, and the agents.
+import { call, fromAgent, master, session } from './api.js'
+import { apply, fromEndpoint, fromState } from './model.js'
+import { need, outdate, Pending, read, redraw, want } from './sources.js'
+
+const FLAGS_PAUSE = 60000
+const FIRST_WORD = 5000 // ms for which the stream is waited for
+const OUTDATE_PAUSE = 1000 // ms between readings that events cause
+
+let port, connected, streamed
+let outdated = 0
+
+const flagsSource = () => want('flags', () => master('flags'), FLAGS_PAUSE)
+
+// The master's flags; none for who may not see them.
+export const flags = () => flagsSource().value?.flags ?? {}
+
+// Whether the operator API can be used without the browser asking for a password, which readers may not have.
+export const mayCall = () => session.accepted || flags().authenticate_http_readwrite === 'false' || flags().authenticate_http_readonly === 'true'
+
+export const isLive = () => Boolean(streamed)
+
+function hear({ data: { model, events } }) {
+  const broke = streamed && model === null
+  if (events) events.forEach((event) => apply(streamed, event))
+  else streamed = model
+  if (broke || (events?.some(({ type }) => !type.startsWith('TASK_')) && Date.now() - outdated > OUTDATE_PAUSE)) {
+    outdated = Date.now()
+    outdate()
+  }
+  redraw()
+}
+
+// Keeps the stream open; with `renew` the state is read anew.
+export function watch(renew = false) {
+  const places = Number(flags().max_operator_event_stream_subscribers)
+  if (!places || !mayCall() || !globalThis.SharedWorker) return
+  if (!connected) {
+    connected = Date.now()
+    port = new SharedWorker(new URL('app/stream.js', session.base), { type: 'module', name: session.user }).port
+    port.onmessage = hear
+    addEventListener('pagehide', () => port.postMessage(null))
+  }
+  port?.postMessage({ authorization: session.authorization, places, renew })
+}
+
+// { tasks, latest, frameworks }, as model.js has them.
+export function model() {
+  if (streamed) return streamed
+  const { value, error, asked } = flagsSource()
+  if (streamed === undefined && Date.now() - (value || error ? connected : asked) < FIRST_WORD) throw new Pending()
+  return need('model', () => (mayCall() ? call('GET_STATE').then(fromState) : master('frameworks').then(fromEndpoint)))
+}
+
+// By id. Those that a new leader knows from its registry and still waits for are `recovered`, and have little more than a host name.
+export const agents = () => need('agents', async () => {
+  const { slaves, recovered_slaves: recovered } = await master('slaves')
+  return new Map([...recovered.map((agent) => ({ ...agent, recovered: true })), ...slaves].map((agent) => [agent.id, agent]))
+})
+
+export const metrics = () => need('metrics', async () => ({ ...await master('metrics/snapshot'), time: Date.now() / 1000 }))
+
+// Those that the master has given up waiting for; it keeps their ids and nothing else.
+export function unreachableAgents() {
+  if (!metrics()['master/slaves_unreachable']) return []
+  return read('registrar(1)/registry').unreachable?.slaves ?? []
+}
+
+export function registeredAgent(id) {
+  const agent = agents().get(id)
+  if (!agent) throw new Error(`No agent ${id} is registered`)
+  if (agent.recovered) throw new Error(`${agent.hostname} has not registered with this master yet`)
+  return agent
+}
+
+// What an endpoint of an agent answered last.
+export function readAgent(id, path, parameters) {
+  const agent = registeredAgent(id)
+  return need(JSON.stringify([id, path, parameters]), () => fromAgent(agent, path, parameters))
+}
+
+// The executors that an agent remembers: those that run, then the `completed` ones, the latest first.
+export function executors(id) {
+  const { frameworks, completed_frameworks: past } = readAgent(id, 'state')
+  const of = (kind, completed) => [...past, ...frameworks].flatMap((f) => f[kind].map((e) => ({ ...e, framework_id: f.id, completed })))
+  const seen = new Set()
+  return [...of('executors', false), ...of('completed_executors', true).reverse()].map((e) => {
+    // The master can tell from this form of a path whose sandbox it is. Only the latest run has one.
+    const latest = `/frameworks/${e.framework_id}/executors/${e.id}/runs/latest`
+    const directory = seen.has(latest) ? e.directory : latest
+    seen.add(latest)
+    return { ...e, directory }
+  })
+}

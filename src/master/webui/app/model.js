@@ -1,0 +1,64 @@
+// Tasks and frameworks, from the operator API's state and events or from /frameworks. Both get the shapes of the latter.
+
+const ACTIVE = new Set(['TASK_STAGING', 'TASK_STARTING', 'TASK_RUNNING', 'TASK_KILLING', 'TASK_UNREACHABLE'])
+
+export const isActive = (task) => ACTIVE.has(task.state)
+export const seconds = (time) => Number(time?.nanoseconds ?? 0) / 1e9
+export const taskKey = (framework, task) => `${framework}/${task}`
+
+function amounts(resources = []) {
+  const sums = new Map()
+  for (const { name, scalar, ranges } of resources) {
+    if (scalar) sums.set(name, (sums.get(name) ?? 0) + scalar.value)
+    else if (ranges?.range) sums.set(name, `${sums.get(name) ?? ''}[${ranges.range.map((r) => `${r.begin}-${r.end}`).join(', ')}]`)
+  }
+  return Object.fromEntries(sums)
+}
+
+const status = ({ state, timestamp, reason, message, source, healthy }) => ({ state, timestamp, reason, message, source, healthy })
+
+const task = (t) => ({
+  id: t.task_id.value, name: t.name, framework_id: t.framework_id.value, executor_id: t.executor_id?.value, slave_id: t.agent_id.value,
+  state: t.state, resources: amounts(t.resources), role: t.resources?.[0]?.allocation_info?.role, user: t.user, labels: t.labels?.labels,
+  statuses: (t.statuses ?? []).map(status),
+})
+
+const framework = ({ framework_info: info, ...f }) => ({
+  ...info, id: info.id.value, capabilities: (info.capabilities ?? []).map(({ type }) => type), active: f.active, connected: f.connected, recovered: f.recovered,
+  registered_time: seconds(f.registered_time), reregistered_time: seconds(f.reregistered_time), unregistered_time: seconds(f.unregistered_time),
+})
+
+// Frameworks may use the id of an ended task again: `tasks` has every run, `latest` the last one of each id.
+const model = (frameworks, tasks) => ({
+  frameworks: new Map(frameworks.map((f) => [f.id, f])), tasks, latest: new Map(tasks.map((t) => [taskKey(t.framework_id, t.id), t])),
+})
+const allTasks = (of) => [of.completed_tasks, of.unreachable_tasks, of.tasks].flatMap((list) => list ?? [])
+const allFrameworks = (of) => [of.completed_frameworks, of.frameworks].flatMap((list) => list ?? [])
+
+export const fromState = (state) => model(allFrameworks(state.get_frameworks ?? {}).map(framework), allTasks(state.get_tasks ?? {}).map(task))
+export const fromEndpoint = (answer) => model(allFrameworks(answer), allFrameworks(answer).flatMap(allTasks))
+
+// Changes a model by an event; `again` for one that its state may hold already.
+export function apply({ frameworks, tasks, latest }, event, again = false) {
+  const body = event[event.type.toLowerCase()]
+  if (event.type === 'TASK_ADDED') {
+    const added = task(body.task)
+    const key = taskKey(added.framework_id, added.id)
+    const known = latest.get(key)
+    if (known && again) return
+    if (known && isActive(known)) Object.assign(known, added)
+    else tasks.push(latest.set(key, added).get(key))
+  } else if (event.type === 'TASK_UPDATED') {
+    const known = latest.get(taskKey(body.framework_id.value, body.status.task_id.value))
+    const last = known?.statuses.at(-1)
+    if (!known || (again && last?.timestamp > body.status.timestamp)) return
+    if (last?.state === body.status.state) known.statuses.pop()
+    known.statuses.push(status(body.status))
+    known.state = body.state
+  } else if (event.type === 'FRAMEWORK_ADDED' || event.type === 'FRAMEWORK_UPDATED') {
+    frameworks.set(body.framework.framework_info.id.value, framework(body.framework))
+  } else if (event.type === 'FRAMEWORK_REMOVED') {
+    const known = frameworks.get(body.framework_info.id.value)
+    if (known) known.unregistered_time ||= Date.now() / 1000
+  }
+}

@@ -1,0 +1,66 @@
+// The life of one task: each state with its cause, where it ran, and its last words if it failed.
+import { mayCall, model, watch } from '../cluster.js'
+import { agentLink, frameworkLink, sandboxLink, taskTable } from '../columns.js'
+import { cards, facts, link, note, section } from '../dom.js'
+import { health, moment, resources, span, started, state, when, words } from '../format.js'
+import { isActive, taskKey } from '../model.js'
+import { attempt, part, read } from '../sources.js'
+import { plainTable } from '../table.js'
+import { executorCharts } from '../usage.js'
+import { sandboxPath } from './executor.js'
+import { tail } from './sandbox.js'
+
+const STDERR = 4000 // bytes
+
+const columns = [
+  { name: 'Time', value: (s) => moment(s.timestamp) },
+  { name: 'State', value: (s) => s.state, show: (s) => state(s.state, health(s)) },
+  { name: 'Source', value: (s) => words(s.source) },
+  { name: 'Reason', value: (s) => words(s.reason) },
+  { name: 'Message', kind: 'text', value: (s) => s.message },
+]
+
+const same = (a, b) => Math.abs((a ?? 0) - (b ?? 0)) < 0.001
+let renewedFor
+
+// The master's own entry, which has more. A status in it that came with no event is fetched with the state.
+function entry(task) {
+  const runs = attempt(() => read('tasks', { framework_id: task.framework_id, task_id: task.id })).made?.tasks ?? []
+  const found = runs.length === 1 ? runs[0] : runs.find((run) => same(started(run), started(task)))
+  if (found !== renewedFor && found?.statuses.at(-1)?.timestamp > (task.statuses.at(-1)?.timestamp ?? 0) + 0.001) watch(true)
+  renewedFor = found
+  return found
+}
+
+function about(task) {
+  const last = task.statuses.at(-1)
+  const { container, limits, statuses = [] } = entry(task) ?? {}
+  const networks = statuses.findLast((status) => status.container_status)?.container_status.network_infos ?? []
+  return facts([
+    ['State', state(task.state, health(last))], ['Exit status', last?.message?.match(/exited with status (\d+)/)?.[1]],
+    ['Signal', last?.message?.match(/terminated with signal (.+)/)?.[1]], ['Id', task.id], ['Name', task.name !== task.id && task.name],
+    ['Started', when(started(task))],
+    ['Ran for', last && !isActive(task) && span(Math.max(0, last.timestamp - started(task)))], ['Resources', resources(task.resources)],
+    ['Limits', resources(limits)], ['Role', task.role], ['User', task.user], ['Image', container?.docker?.image ?? container?.mesos?.image?.docker?.name],
+    ['Addresses', networks.flatMap((network) => network.ip_addresses ?? []).map((address) => address.ip_address).join(', ')],
+    ['Labels', task.labels?.map(({ key, value }) => `${key}=${value ?? ''}`).join(', ')]])
+}
+
+export function task({ framework, task: id, started: start }) {
+  const runs = model().tasks.filter((t) => t.id === id && t.framework_id === framework)
+  const found = (start && runs.find((run) => same(started(run), start))) || model().latest.get(taskKey(framework, id))
+  if (!found) return { title: `Task ${id}`, body: note('The master remembers no such task, or you may not see it.') }
+  const [agent, executor] = [found.slave_id, found.executor_id || id]
+  const file = (name) => `${sandboxPath({ agent, framework, executor, task: id, started: started(found) })}/${name}`
+  const logs = attempt(() => ['stdout', 'stderr'].map((name) => [' · ', link(['agents', agent, 'browse'], name, { file: file(name) })])).made
+  const failed = found.state === 'TASK_FAILED' || found.statuses.at(-1)?.healthy === false
+  return { title: `Task ${found.name || id}`, body: [
+    cards(section('Task', about(found)),
+      section('Where', facts([['Framework', frameworkLink(framework)], ['Agent', agentLink(agent)],
+        ['Executor', link(['agents', agent, 'frameworks', framework, 'executors', executor], executor)], ['Files', [sandboxLink(found), logs]]])),
+      isActive(found) && section('Used by its executor', part(() => executorCharts(agent, framework, executor)))),
+    section('History', plainTable(columns, found.statuses, { empty: 'No status yet' }), !mayCall() && note('Sign in to see reasons and messages.')),
+    failed && section('End of stderr', part(() => tail(agent, file('stderr'), STDERR))),
+    runs.length > 1 && section('Other runs with this id', taskTable(runs.filter((run) => run !== found), 'Framework')),
+  ] }
+}

@@ -1,0 +1,112 @@
+// A shared worker: one subscription to the master's events for all tabs of a browser.
+//
+// A visible tab says { authorization, places, renew } again and again, and null when it closes. It is told { model } (null
+// without a stream), then { events }.
+import { call, master, post, signIn } from './api.js'
+import { apply, fromState } from './model.js'
+
+const RETRY = 5000 // ms between attempts to subscribe
+const GATHER = 100 // ms for which events are gathered
+const SILENCE = 45000 // ms without a heartbeat until the stream counts as broken
+const UNWATCHED = 120000 // ms without a visible tab until the place is given back
+// Changes of health and the forgetting of old tasks have no events, so the state is read again now and then.
+const RENEWAL = 30000
+const PAUSE_PER_WORK = 100
+
+const tabs = new Set()
+let model // undefined until the first attempt has ended
+let untold = []
+let meanwhile = null // the events since a renewal began
+let [watched, nextAttempt, nextRenewal] = [0, 0, 0]
+
+const tell = (message) => tabs.forEach((tab) => tab.postMessage(message))
+
+function tellEvents() {
+  if (untold.length) tell({ events: untold })
+  untold = []
+}
+
+function replace(next, began = Date.now()) {
+  tellEvents()
+  model = next
+  nextRenewal = Date.now() + Math.max(RENEWAL, PAUSE_PER_WORK * (Date.now() - began))
+  tell({ model })
+}
+
+// The JSON records of a RecordIO body.
+async function* records(body) {
+  const reader = body.getReader()
+  const decoder = new TextDecoder()
+  let [text, missing] = ['', null]
+  for (let chunk; (chunk = (await reader.read()).value);) {
+    while (chunk.length) {
+      const wanted = missing ?? (chunk.indexOf(10) + 1 || Infinity)
+      const taken = chunk.subarray(0, wanted)
+      chunk = chunk.subarray(taken.length)
+      text += decoder.decode(taken, { stream: true })
+      if (taken.length < wanted) {
+        missing &&= missing - taken.length
+        continue
+      }
+      if (missing !== null) yield JSON.parse(text)
+      missing = missing === null ? Number(text) : null
+      text = ''
+    }
+  }
+}
+
+async function follow(places) {
+  // A master with too many subscribers drops the oldest, which may be a load balancer: half of the places are left to others.
+  const taken = (await master('metrics/snapshot'))['master/operator_event_stream_subscribers']
+  if (!(taken + 1 <= places / 2)) return
+  const [ending, began] = [new AbortController(), Date.now()]
+  let heard = began
+  const watchdog = setInterval(() => (Date.now() - heard > SILENCE || Date.now() - watched > UNWATCHED) && ending.abort(), RETRY)
+  try {
+    for await (const event of records((await post({ type: 'SUBSCRIBE' }, ending.signal)).body)) {
+      heard = Date.now()
+      if (event.type === 'SUBSCRIBED') replace(fromState(event.subscribed.get_state), began)
+      else if (event.type !== 'HEARTBEAT') {
+        apply(model, event)
+        meanwhile?.push(event)
+        if (untold.push(event) === 1) setTimeout(tellEvents, GATHER)
+      }
+    }
+  } finally {
+    clearInterval(watchdog)
+    ending.abort()
+  }
+}
+
+async function subscribe(places) {
+  nextAttempt = Infinity
+  await follow(places).catch(() => {}) // the tabs poll now, and say what is wrong
+  replace(null)
+  nextAttempt = Date.now() + RETRY
+}
+
+async function renew() {
+  const [before, began] = [model, Date.now()]
+  meanwhile = []
+  const next = await call('GET_STATE').then(fromState, () => null)
+  if (next && model === before) {
+    meanwhile.forEach((event) => apply(next, event, true))
+    replace(next, began)
+  } else nextRenewal = Date.now() + RENEWAL
+  meanwhile = null
+}
+
+onconnect = ({ ports: [tab] }) => {
+  tab.onmessage = ({ data }) => {
+    if (!data) return tabs.delete(tab)
+    if (!tabs.has(tab)) {
+      tellEvents()
+      tabs.add(tab)
+      if (model !== undefined) tab.postMessage({ model })
+    }
+    watched = Date.now()
+    signIn(data.authorization)
+    if (watched >= nextAttempt) subscribe(data.places)
+    else if (model && !meanwhile && (data.renew || watched >= nextRenewal)) renew()
+  }
+}
