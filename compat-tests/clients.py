@@ -94,7 +94,8 @@ def openssl():
         return
     shutil.rmtree(target, ignore_errors=True)
     target.mkdir()
-    run(CACHE / "compat-venv/bin/pip", "download", "-q", "--no-deps", "--only-binary=:all:", "--platform=manylinux1_x86_64", "--python-version=27",
+    pip = [sys.executable, "-m", "pip"] if "COMPAT_INSTALLED" in os.environ else [CACHE / "compat-venv/bin/pip"]
+    run(*pip, "download", "-q", "--no-deps", "--only-binary=:all:", "--platform=manylinux1_x86_64", "--python-version=27",
         "--implementation=cp", "--abi=cp27mu", f"--dest={target}", "psycopg2-binary==2.7.7")
     with zipfile.ZipFile(next(target.glob("*.whl"))) as wheel:
         for name in wheel.namelist():

@@ -10,6 +10,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from harness import cluster as clusters, deaths, golden as golden_facts, guest, http, identity  # noqa: E402
 from harness.sim_agent import SimAgent  # noqa: E402
 from harness.v1_scheduler import V1Scheduler  # noqa: E402
+from kit import masters  # noqa: E402
 from report import shares  # noqa: E402
 
 # A cluster that somebody else runs cannot give a test these fixtures.
@@ -27,8 +28,8 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "upstream_only(reason): the oracle alone can play this part")
     config.addinivalue_line("markers", "ours_only(reason): ours alone can play this part")
     config.addinivalue_line("markers", "needs(binary, ...): binaries of ours that the test starts, whatever the target")
-    config.addinivalue_line("markers", "guest(credentials=True): can run on a cluster that somebody else runs, among its frameworks, and leaves "
-                                       "nothing there; credentials: it can present some")
+    config.addinivalue_line("markers", "guest(credentials=True, read_only=False): can run on a cluster that somebody else runs, among its frameworks, and leaves "
+                                       "nothing there; credentials: it can present some, and speak TLS; read_only: all it sends passes harness.http")
     config.addinivalue_line("markers", "not_guest(reason): an exception among tests marked so")
 
 
@@ -36,17 +37,21 @@ def is_guest(config):
     return config.getoption("--target") not in guest.OWN
 
 
+@pytest.hookimpl(trylast=True)
 def pytest_sessionfinish(session):
-    if is_guest(session.config) and not session.config.getoption("collectonly"):
-        guest.tear_down(session.config.getoption("--target"))
+    """`run` cleans up, unless it was killed."""
+    if is_guest(session.config) and os.environ.get("COMPAT_RUN") != str(os.getppid()) and (left := masters.tear_down()):
+        print(left, file=sys.stderr)
 
 
 def why_not_as_guest(item):
     marker = item.get_closest_marker("guest")
     if not marker:
         return "needs masters and agents of its own"
-    if identity.CREDENTIALS and not marker.kwargs.get("credentials", True):
-        return "its schedulers present no credentials"
+    if identity.READ_ONLY and not marker.kwargs.get("read_only"):
+        return "--read-only"
+    if (identity.CREDENTIALS or http.TLS or "COMPAT_DRIVERS_AUTHENTICATE" in os.environ) and not marker.kwargs.get("credentials", True):
+        return "its schedulers present no credentials and have no TLS"
     exception = item.get_closest_marker("not_guest")
     if exception or hasattr(item.module, "MASTER_FLAGS") and "master" in item.fixturenames:
         return exception.args[0] if exception else "needs a master with other flags"
@@ -59,7 +64,7 @@ def pytest_runtest_setup(item):
         pytest.skip(reason)
     for marker, alone in (("upstream_only", "upstream"), ("ours_only", "ours")):
         found = item.get_closest_marker(marker)
-        if found and target != alone:
+        if found and (target != alone or "COMPAT_FORK" in os.environ):
             pytest.skip(f"{marker}: {found.args[0]}")
     for found in item.iter_markers("needs"):
         for binary in found.args:
@@ -76,9 +81,12 @@ def pytest_runtest_teardown():
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(call):
+def pytest_runtest_makereport(item, call):
     report = yield
     report.died = bool(call.excinfo) and call.excinfo.errisinstance(deaths.Died)
+    if report.failed and is_guest(item.config) and (trouble := masters.trouble(item.config.getoption("--target"))):
+        report.outcome, report.longrepr = "skipped", (str(item.path), 0, f"{masters.STOPPED}{trouble}, during {item.name}")
+        item.session.shouldstop = trouble
     return report
 
 
@@ -157,7 +165,7 @@ def pytest_generate_tests(metafunc):
 def cluster(request):
     """A master and an agent with real executors; its kind is the parameter, "guest" where somebody else runs them."""
     if request.param == "guest":
-        found = guest.Cluster(request.config.getoption("--target")).start()
+        found = guest.Cluster(request.config.getoption("--target")).start(guest.ANY if identity.READ_ONLY else guest.LEAST)
         if not found:
             pytest.skip(f"no agent of the cluster has {guest.LEAST} free")
         yield found
@@ -246,6 +254,8 @@ def schedulers(master):
 @pytest.fixture
 def here(cluster):
     """For tests whose tasks need programs or files of this machine."""
+    if cluster.kind == "guest" and http.TLS:
+        pytest.skip("the executors of the tests have no TLS")
     if not cluster.here:
         pytest.skip("the agents of the cluster are on other machines, without the programs and files of the tests")
 

@@ -2,13 +2,39 @@
 import base64
 import gzip
 import json
+import os
+import re
 import socket
+import ssl
 
-from .identity import CREDENTIALS
+from .identity import CREDENTIALS, READ_ONLY
 
 
-# Connections are encrypted where a suite has set an ssl.SSLContext.
-TLS = None
+def guest_tls():
+    """By --ca, --cert and --key; with the ciphers that are all that Apache Mesos has by default."""
+    context = ssl.create_default_context(cafile=os.environ.get("COMPAT_CA"))
+    context.set_ciphers("DEFAULT:AES128-SHA:AES256-SHA:@SECLEVEL=1")
+    if "COMPAT_CERT" in os.environ:
+        context.load_cert_chain(os.environ["COMPAT_CERT"], os.environ.get("COMPAT_KEY"))
+    return context
+
+
+# Connections are encrypted where a suite has set an ssl.SSLContext, or the cluster wants it.
+TLS = guest_tls() if "COMPAT_TLS" in os.environ else None
+
+
+def host_and_port(address):
+    host, _, port = address.rpartition(":")
+    return host.strip("[]"), int(port)
+
+
+def only_reads(method, path, body):
+    if method != "POST" or not path.endswith("/api/v1"):
+        return method in ("GET", "HEAD")
+    from .messages import message_class
+    types = message_class(f"mesos.v1.{'agent' if 'slave' in path else 'master'}.Call").Type.items()
+    in_protobuf = tuple(bytes([8, number]) for name, number in types if name.startswith("GET_"))
+    return bool(body) and (body.startswith(in_protobuf) or bool(re.match(rb'{"type": ?"GET_', body)))
 
 
 class Response:
@@ -41,11 +67,11 @@ class Connection:
     """One TCP connection; `send` and `receive` may be interleaved as a test likes."""
 
     def __init__(self, address, timeout=20.0):
-        host, _, port = address.partition(":")
-        self.socket = socket.create_connection((host, int(port)), timeout=timeout)
+        host, port = host_and_port(address)
+        self.socket = socket.create_connection((host, port), timeout=timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if TLS:
-            self.socket = TLS.wrap_socket(self.socket, server_hostname="localhost")
+            self.socket = TLS.wrap_socket(self.socket, server_hostname=host if "COMPAT_TLS" in os.environ else "localhost")
         self.buffer = b""
 
     def close(self):
@@ -124,6 +150,9 @@ class Connection:
 
 def encode_request(method, path, headers=(), body=None):
     """The bytes of a request; Host, Content-Length and Authorization are added unless given."""
+    if READ_ONLY and not only_reads(method, path, body):
+        import pytest
+        pytest.skip("--read-only")
     headers = list(headers.items() if isinstance(headers, dict) else headers)
     names = {n.lower() for n, _ in headers}
     if "host" not in names:

@@ -1,12 +1,14 @@
 """Who the tests are to a cluster: the address at which it reaches them, the user and the names of their frameworks; and who it is.
 
-For a cluster that somebody else runs, `guest.describe` sets COMPAT_HOST, COMPAT_NAME and COMPAT_CLUSTER (its host names and
+For a cluster that somebody else runs, kit/ sets COMPAT_HOST, COMPAT_NAME and COMPAT_CLUSTER (its host names and
 addresses); an engineer may set COMPAT_HOST, COMPAT_USER and COMPAT_CREDENTIALS (`principal:secret`)."""
 import os
 
 HOST = os.environ.get("COMPAT_HOST", "127.0.0.1")
 CREDENTIALS = os.environ.get("COMPAT_CREDENTIALS", "")
 NAME = os.environ.get("COMPAT_NAME", "")
+READ_ONLY = "COMPAT_READ_ONLY" in os.environ
+VERSION = os.environ.get("COMPAT_VERSION", "1.11.0")  # of a cluster or a build of others
 CLUSTER = ["127.0.0.1", "localhost", *os.environ.get("COMPAT_CLUSTER", "").split()]
 
 

@@ -44,9 +44,10 @@ def tests():
     """Every test in suites/: its function, by `suite::test_name`, and its source."""
     for path in sorted((HERE / "suites").glob("*.py")):
         text = path.read_text()
+        lines = text.split("\n")
         for node in ast.parse(text).body:
             if isinstance(node, ast.FunctionDef) and node.name.startswith("test_"):
-                yield f"{path.stem}::{node.name}", ast.get_source_segment(text, node)
+                yield f"{path.stem}::{node.name}", "\n".join(lines[node.lineno - 1:node.end_lineno])
 
 
 def cited():

@@ -37,10 +37,6 @@ def read() -> Expected:
 JUDGED = "skipped, which skips.toml does not expect: "
 
 
-def judged(case: Case) -> bool:
-    return case.outcome == "failed" and case.reason.startswith(JUDGED)
-
-
 def judge(cases: list[Case]) -> None:
     """Makes failures of the skips that nobody expects."""
     expected = read()

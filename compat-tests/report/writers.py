@@ -34,7 +34,7 @@ def text(about, cases, areas):
     reasons = collections.Counter(c.reason for c in cases if c.outcome == "skipped")
     lines += [""] + [f"SKIPPED {n}: {shortened(reason)}" for reason, n in reasons.most_common()]
     lines += [f"UNSTEADY: failed among the others, passed alone: {c.id}" for c in cases if c.unsteady]
-    lines += [f"FAILED {c.id}" + " (a program of ours died)" * c.died + f": {shortened(c.reason)}" * skips.judged(c) for c in cases if c.outcome == "failed"]
+    lines += [f"FAILED {c.id}" + " (a program of ours died)" * c.died + f": {headline(c.reason)}" for c in cases if c.outcome == "failed"]
     if areas:
         lines += ["", f"{'rows of ledger.toml':44}{'covered':>8}{'of':>5}{'passed':>8}{'failed':>8}{'skipped':>8}{'not run':>8}"]
     for area, rows in areas.items():
@@ -67,6 +67,11 @@ def uncovered(areas):
     return lines
 
 
+def headline(reason):
+    """The first line of a failure is the difference."""
+    return reason.partition("\n")[0][:3 * TOLD_REASONS]
+
+
 def shortened(reason):
     line = " ".join(reason.split())
     return line if len(line) <= TOLD_REASONS else line[:TOLD_REASONS] + "..."
@@ -90,7 +95,7 @@ def junit(about, cases):
         for case in mine:
             found = xml.SubElement(element, "testcase", classname=suite, name=printable(case.name), time=f"{case.seconds:.3f}")
             if case.outcome == "failed":
-                xml.SubElement(found, "failure", message=printable(shortened(case.reason))).text = printable(case.reason)
+                xml.SubElement(found, "failure", message=printable(headline(case.reason))).text = printable(case.reason)
             elif case.outcome == "skipped":
                 xml.SubElement(found, "skipped", message=printable(case.reason))
     xml.indent(root)

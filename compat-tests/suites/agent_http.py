@@ -9,7 +9,7 @@ from harness import guest, http, messages, shapes
 from harness.golden import steady
 from harness.waiting import eventually
 
-pytestmark = pytest.mark.guest
+pytestmark = pytest.mark.guest(read_only=True)
 without_tasks = pytest.mark.not_guest("compares an agent that has default flags and no tasks")
 HEADERS_SHOWN = ("Content-Type", "Allow", "Location", "Transfer-Encoding", "WWW-Authenticate", "Content-Encoding", "Content-Disposition")
 MINE = {"hostname", "ip", "port", "work_dir", "runtime_dir", "launcher_dir", "master", "fetcher_cache_dir", "resources", "attributes",
@@ -20,7 +20,7 @@ MINE = {"hostname", "ip", "port", "work_dir", "runtime_dir", "launcher_dir", "ma
 def agent(request, target):
     """`address` of an agent without tasks. A genuine one shares its master's listener, under /slave(1)."""
     if target not in guest.OWN:
-        cluster = guest.Cluster(target).start(least={"cpus": float("-inf")})
+        cluster = guest.Cluster(target).start(least=guest.ANY)
         if not cluster:
             pytest.skip("the cluster has no active agent")
         yield guest.Master(cluster.agent_address)
@@ -132,6 +132,7 @@ def test_the_metrics_are_those_of_the_snapshot(agent):
     assert {m["name"] for m in listed} >= set(http.get_json(agent.address, "/metrics/snapshot"))
 
 
+@pytest.mark.not_guest("raises the logging level")
 def test_the_logging_level_is_raised_for_a_while(agent):
     # upstream: AgentAPITest.SetLoggingLevel
     def level():
@@ -205,7 +206,10 @@ for _name, _status in {"without uuid": {k: v for k, v in _update.items() if k !=
     PROBES[f"executor UPDATE {_name}"] = ("POST", "/slave(1)/api/v1/executor", JSON_TYPE, json.dumps(dict(NOBODY, type="UPDATE", update={"status": _status})).encode())
 
 
-@pytest.mark.parametrize("name", PROBES)
+LIST_CONTAINERS = ("containers jsonp", "statistics jsonp", "containers by POST")
+
+
+@pytest.mark.parametrize("name", [pytest.param(name, marks=[without_tasks] * (name in LIST_CONTAINERS)) for name in PROBES])
 def test_a_probe_gets_upstreams_answer(agent, golden, name):
     method, path, headers, body = PROBES[name]
     response = http.request(agent.address, method, path, headers, body)

@@ -9,6 +9,7 @@ import pytest
 from harness import cluster as clusters
 from harness import messages
 from harness.messages import internal
+from harness.identity import VERSION
 from harness.sim_master import OBSERVER, SimMaster, field_paths
 from harness.tasks import custom_task
 from harness.waiting import eventually, never
@@ -91,7 +92,7 @@ def test_the_registration_has_the_fields_and_headers_of_a_genuine_one(sim, agent
     assert list(found.headers) == ["User-Agent", "Libprocess-From", "Connection", "Host", "Transfer-Encoding"]
     assert found.headers["User-Agent"] == "libprocess/" + found.headers["Libprocess-From"] and found.headers["Host"] == ""
     sent = sim.received("RegisterSlaveMessage")[0]
-    assert (sent.version, sent.slave.hostname, sent.slave.checkpoint) == ("1.11.0", "localhost", True)
+    assert (sent.version, sent.slave.hostname, sent.slave.checkpoint) == (VERSION, "localhost", True)
     assert found.sender == f"slave(1)@127.0.0.1:{sent.slave.port}"
 
 
@@ -131,7 +132,7 @@ def test_a_ping_that_says_disconnected_makes_the_agent_come_again(sim, agent, go
     sim.send("PingSlaveMessage", OBSERVER, connected=False)
     again = sim.readmit(since)
     assert again.slave.id.value == sim.agent_id
-    assert "slave" in golden.facts["ReregisterSlaveMessage"]["always"] and again.version == "1.11.0"
+    assert "slave" in golden.facts["ReregisterSlaveMessage"]["always"] and again.version == VERSION
 
 
 @alone

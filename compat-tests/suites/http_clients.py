@@ -1,5 +1,6 @@
 """The master's HTTP as clients use it today: pools of connections, proxies that speak HTTP/1.0, typed bodies, header names."""
 import json
+import os
 import socket
 
 import pytest
@@ -92,6 +93,7 @@ def test_metrics_that_monitoring_reads_are_there_without_agents_and_after_framew
     assert counted <= set(http.get_json(address, "/metrics/snapshot"))
 
 
+@pytest.mark.skipif("COMPAT_FORK" in os.environ, reason="a fork has tags of its own, or none")
 def test_the_version_names_its_tag(master):
     tags = [http.get_json(master.address, path)["git_tag"] for path in ("/version", "/state")]
     assert tags == ["1.11.0", "1.11.0"]

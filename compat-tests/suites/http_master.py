@@ -10,7 +10,7 @@ from harness.golden import steady
 from harness.waiting import eventually
 from harness.v1_scheduler import capabilities
 
-pytestmark = pytest.mark.guest
+pytestmark = pytest.mark.guest(read_only=True)
 HEADERS_SHOWN = ("Content-Type", "Allow", "Location", "Transfer-Encoding", "WWW-Authenticate", "Content-Encoding", "Content-Disposition")
 MAPS = ("metrics",)
 RESOURCES = {"cpus", "mem", "disk", "gpus"}
@@ -378,7 +378,11 @@ def answer(master, method, path, headers, body):
         return connection.head()
 
 
-@pytest.mark.parametrize("name", PROBES)
+BY_SETTINGS = ("files/debug", "logging/toggle", "profiler", "profiler stopped", "memory profiler", "flags by POST", "api UPDATE_QUOTA with an empty one")
+by_settings = pytest.mark.not_guest("depends on the master's settings, or might change them")
+
+
+@pytest.mark.parametrize("name", [pytest.param(name, marks=[by_settings] * (name in BY_SETTINGS)) for name in PROBES])
 def test_a_probe_gets_upstreams_answer(master, golden, name):
     method, path, headers, body = PROBES[name]
     response = answer(master, method, path, headers, body)

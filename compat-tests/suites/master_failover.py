@@ -120,7 +120,7 @@ class World:
 
 
 def pytest_generate_tests(metafunc):
-    metafunc.parametrize("kinds", CLUSTERS[metafunc.config.getoption("--target")].items(), ids=lambda kinds: kinds[0])
+    metafunc.parametrize("kinds", CLUSTERS.get(metafunc.config.getoption("--target"), CLUSTERS["ours"]).items(), ids=lambda kinds: kinds[0])
 
 
 def test_tasks_frameworks_and_agents_come_back_whenever_the_leader_dies(daemons, kinds):

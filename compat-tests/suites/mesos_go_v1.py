@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from harness.cluster import plain_environment
+from harness.identity import NAME
 from harness.mesos_go import BIN, Program, installed
 from harness.waiting import eventually
 
@@ -26,8 +27,8 @@ def watch(cluster):
 
 
 def msh(cluster, *command):
-    return subprocess.run([BIN / "msh", "-master", cluster.master.address, "--", *command], capture_output=True, text=True, timeout=60,
-                          env=plain_environment())
+    return subprocess.run([BIN / "msh", "-master", cluster.master.address, "-framework_name", f"{NAME}msh", "--", *command],
+                          capture_output=True, text=True, timeout=60, env=plain_environment())
 
 
 def test_msh_runs_a_command_and_mwatch_sees_it(cluster, watch):

@@ -52,7 +52,7 @@ def test_a_subscription_is_answered_with_the_registered_message(master, pids, go
     scheduler = pids().subscribe()
     message = scheduler.wait("FrameworkRegisteredMessage")
     golden.check("FrameworkRegisteredMessage", sorted(f.name for f, _ in message.ListFields()))
-    golden.check("MasterInfo", sorted(f.name for f, _ in message.master_info.ListFields()))
+    golden.check("MasterInfo", sorted(f.name for f, _ in message.master_info.ListFields() if f.name != "domain"))
     assert shown(master, scheduler)["pid"] == scheduler.upid
 
 

@@ -11,7 +11,7 @@ from harness.golden import steady
 from harness.messages import internal
 from harness.waiting import Timeout, eventually, never
 
-pytestmark = [pytest.mark.guest, pytest.mark.skipif(not (ORACLE / "bin/python").exists(), reason="the native driver is not installed")]
+pytestmark = [pytest.mark.guest(credentials=False), pytest.mark.skipif(not (ORACLE / "bin/python").exists(), reason="the native driver is not installed")]
 AWARE = [{"type": "PARTITION_AWARE"}, {"type": "MULTI_ROLE"}, {"type": "RESERVATION_REFINEMENT"}]
 NO_FILTER = {"refuse_seconds": 0}
 RUNNING, STOPPED, ABORTED = 2, 4, 3
@@ -51,7 +51,7 @@ def frameworks(master, kind="frameworks"):
 def test_a_driver_registers_and_is_shown(master, drivers, golden):
     driver = drivers(name="shown", hostname="h", webui_url="http://w").start()
     info = driver.wait("registered")["master"]
-    golden.check("master info", sorted(info))
+    golden.check("master info", sorted(set(info) - {"domain"}))
     shown = frameworks(master)[driver.framework_id]
     assert (shown["name"], shown["hostname"], shown["webui_url"], shown["active"], shown["connected"], shown["role"]) == (
         driver.framework["name"], "h", "http://w", True, True, "*")

@@ -5,7 +5,7 @@ import uuid
 
 import pytest
 
-from harness import http, messages, shapes
+from harness import http, identity, messages, shapes
 from harness.golden import steady
 from harness.http import Connection, RecordStream
 from harness.v1_scheduler import capabilities
@@ -34,7 +34,7 @@ def test_the_stream_begins_with_subscribed_then_a_heartbeat_then_offers(agents, 
 
 
 def test_a_protobuf_subscriber_gets_protobuf_records(master, schedulers):
-    call = messages.make("mesos.v1.scheduler.Call", type="SUBSCRIBE", subscribe={"framework_info": {"user": "u", "name": "binary"}})
+    call = messages.make("mesos.v1.scheduler.Call", type="SUBSCRIBE", subscribe={"framework_info": identity.framework_info(name="binary")})
     with Connection(master.address) as connection:
         connection.send("POST", "/api/v1/scheduler", {"Content-Type": "application/x-protobuf", "Accept": "application/x-protobuf"},
                         messages.encode(call))
@@ -42,7 +42,7 @@ def test_a_protobuf_subscriber_gets_protobuf_records(master, schedulers):
         assert (head.status, head.header("Content-Type")) == (200, "application/x-protobuf")
         stream = RecordStream(connection)
         events = [messages.decode("mesos.v1.scheduler.Event", stream.next()) for _ in range(2)]
-    assert events[0].subscribed.framework_id.value and events[0].subscribed.master_info.version == "1.11.0"
+    assert events[0].subscribed.framework_id.value and events[0].subscribed.master_info.version == identity.VERSION
     assert [e.Type.Name(e.type) for e in events] == ["SUBSCRIBED", "HEARTBEAT"]
 
 

@@ -1,0 +1,1 @@
+"""What `run` needs for other people's clusters and builds."""
