@@ -1,32 +1,82 @@
 // Where data comes from: the master's endpoints, by addresses relative to this page, so that it works behind a proxy;
-// and those of agents, on other hosts, which browsers allow as scripts only (JSONP).
+// and those of agents, through the master or else as scripts (JSONP), which is all that browsers allow of other hosts.
 
 export class AnotherLeads extends Error {}
 
 const PATIENCE = 20000 // ms until an agent counts as out of reach
+const MASTER_PATIENCE = 120000 // ms; a request also lasts while somebody types a password
+
+// `accepted`: the operator API has taken the password, or one was given.
+export const session = { base: globalThis.document ? new URL('.', document.baseURI) : new URL('..', location.href) }
+
+export function signIn(authorization) {
+  Object.assign(session, { authorization, accepted: Boolean(authorization) })
+}
+
+// Browsers open http://user:password@host/, but fetch nothing from such an address.
+if (session.base.username) {
+  const { username, password } = session.base
+  signIn(`Basic ${btoa(`${username}:${password}`.replace(/%([\da-f]{2})/gi, (_, code) => String.fromCharCode(parseInt(code, 16))))}`)
+  session.user = username
+  session.base.username = session.base.password = ''
+}
+
+const REFUSALS = { 401: 'The master asks for a name and a password', 403: 'The access control lists do not allow you this', 404: 'Not found' }
+
+async function request(address, { headers = {}, signal = AbortSignal.timeout(MASTER_PATIENCE), ...more } = {}) {
+  if (session.authorization) headers.Authorization = session.authorization
+  let response
+  try {
+    response = await fetch(new URL(address, session.base), { redirect: 'manual', cache: 'no-store', headers, signal, ...more })
+  } catch {
+    throw Object.assign(new Error('The master does not answer'), { unanswered: true })
+  }
+  if (response.type === 'opaqueredirect') throw new AnotherLeads('Another master leads')
+  if (response.ok) return response
+  const { status, statusText } = response
+  const text = (await response.text()).trim()
+  const cause = text && !text.startsWith(`${status} `) ? text : REFUSALS[status] ?? `${status} ${statusText}`
+  throw Object.assign(new Error(cause), { status, relayed: response.headers.has('Mesos-Agent-Proxy') })
+}
 
 // What GET of a master's endpoint answers, as JSON.
 export async function master(path, parameters = {}) {
   const query = new URLSearchParams(parameters).toString()
-  let response
+  return (await request(query ? `${path}?${query}` : path)).json().catch(() => Promise.reject(new Error('The answer is cut off or is not JSON')))
+}
+
+export const post = (message, signal) => request('api/v1', {
+  method: 'POST', headers: { 'Content-Type': 'application/json', Accept: 'application/json' }, body: JSON.stringify(message), signal })
+
+// A call of the operator API, and its part of the response. Nanoseconds become strings: as numbers they would be rounded.
+export async function call(type, part) {
+  const text = await (await post({ type, [type.toLowerCase()]: part })).text()
+  session.accepted = true
+  return text ? JSON.parse(text.replace(/"nanoseconds":(-?\d+)/g, '"nanoseconds":"$1"'))[type.toLowerCase()] : undefined
+}
+
+const agentHost = (agent) => `//${agent.hostname}:${agent.port}`
+const direct = new Set() // agents that last answered the browser, and not through the master
+
+// What GET of an agent's endpoint answers.
+export async function fromAgent(agent, path, parameters) {
   try {
-    response = await fetch(query ? `${path}?${query}` : path, { redirect: 'manual' })
-  } catch {
-    throw new Error('The master does not answer')
+    const answer = await master('agent-proxy', { agent_id: agent.id, endpoint: `/${path}`, ...parameters })
+    direct.delete(agent.id)
+    return answer
+  } catch (error) {
+    // The master lacks the route, does not reach the agent, or leaves the decision to the agent.
+    if (!(error.relayed ? [403, 502, 504] : [404]).includes(error.status)) throw error
+    const process = path.startsWith('files/') ? '' : `/${agent.pid.split('@')[0]}`
+    const answer = await elsewhere(`${agentHost(agent)}${process}/${path}`, parameters).catch((own) => Promise.reject(error.relayed ? error : own))
+    direct.add(agent.id)
+    return answer
   }
-  if (response.type === 'opaqueredirect') throw new AnotherLeads()
-  if (!response.ok) throw new Error((await response.text()) || `${response.status} ${response.statusText}`)
-  return response.json()
 }
 
-// The base address of an agent as /slaves and /state-summary describe it: its pid is "slave(1)@IP:PORT".
-export function agentAddress(agent) {
-  return `${agentHost(agent)}/${agent.pid.split('@')[0]}`
-}
-
-// `//host:port` of an agent, for the endpoints that are not its own process's.
-export function agentHost(agent) {
-  return `//${agent.hostname}:${agent.port}`
+export function downloadAddress(agent, path) {
+  if (direct.has(agent.id)) return `${agentHost(agent)}/files/download?${new URLSearchParams({ path })}`
+  return `agent-proxy?${new URLSearchParams({ agent_id: agent.id, endpoint: '/files/download', path })}`
 }
 
 // What GET of an endpoint of another host answers. Its script runs in a frame without this page's origin; only data comes back.
@@ -50,11 +100,4 @@ export function elsewhere(address, parameters = {}) {
     frame.addEventListener('load', () => frame.contentWindow.postMessage(url.href, '*', [port2]), { once: true })
     document.body.append(frame)
   })
-}
-
-// One agent as the master describes it; an error names it when the master has none.
-export async function findAgent(id) {
-  const { slaves } = await master('slaves', { slave_id: id })
-  if (!slaves.length) throw new Error(`No agent ${id} is registered`)
-  return slaves[0]
 }
