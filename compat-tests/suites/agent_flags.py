@@ -18,7 +18,6 @@ def known(cluster):
 
 
 def test_attributes_are_numbers_only_when_they_fit_one(cluster):
-    # upstream: ValuesTest.ValidInput
     assert known(cluster)["attributes"] == {
         "commit": "12e3456", "pci": "0x10de", "tiny": 0.0, "large": 100000.0, "half": 0.5, "letter": "1f", "too": "-1e999"}
 

@@ -158,7 +158,7 @@ def test_calls_that_are_refused(cluster, providers, golden):
 
 
 def test_a_framework_makes_a_disk(cluster, offer, golden):
-    # upstream: ResourceProviderManagerHttpApiTest.ConvertResources, StorageLocalResourceProviderTest.CreateDestroyDisk
+    # upstream: ResourceProviderManagerHttpApiTest.ConvertResources
     provider, scheduler, given = offer
     raw, since = disks(given["resources"])[0], scheduler.mark()
     scheduler.accept([given], [create_disk(raw)], filters=NO_FILTER)
@@ -207,7 +207,6 @@ def test_disks_are_reserved_at_once(cluster, offer, golden):
 
 
 def test_an_operation_of_which_the_provider_knows_nothing_is_dropped(offer):
-    # upstream: ResourceProviderManagerHttpApiTest.UpdateState
     provider, scheduler, given = offer
     scheduler.accept([given], [create_disk(disks(given["resources"])[0])], filters=NO_FILTER)
     applied, since = provider.applied(), scheduler.mark()

@@ -137,7 +137,6 @@ def test_a_ping_that_says_disconnected_makes_the_agent_come_again(sim, agent, go
 
 @alone
 def test_a_master_that_falls_silent_is_registered_with_again(sim, agent):
-    # upstream: SlaveTest.PingTimeoutSomePings
     agent(total_ping_timeout=1.0)
     since = sim.mark()
     assert sim.readmit(since).slave.id.value == sim.agent_id
@@ -238,7 +237,6 @@ def test_a_task_for_an_executor_that_is_not_there_is_dropped(sim, agent, golden)
 
 @alone
 def test_an_executor_that_ended_is_reported_to_the_master(sim, agent, golden):
-    # upstream: SlaveTest.RemoveExecutorUponFailedLaunch
     agent()
     framework = sim.framework()
     offer = {"slave_id": {"value": sim.agent_id}, "allocation_info": {"role": "dev"}}
@@ -251,7 +249,6 @@ def test_an_executor_that_ended_is_reported_to_the_master(sim, agent, golden):
 
 @alone
 def test_a_stranger_is_not_obeyed(sim, agent):
-    # upstream: SlaveTest.IgnoreNonLeaderStatusUpdateAcknowledgement, SlaveTest.ShutdownUnregisteredExecutor
     started = agent()
     sim.run(sim.framework(), sender="stranger")
     sim.send("ShutdownMessage", "stranger", message="no")
@@ -352,7 +349,6 @@ def test_a_kill_is_carried_out_and_reported(sim, agent):
 
 @alone
 def test_the_agent_takes_its_id_from_its_meta_directory_after_a_restart(sim, agent):
-    # upstream: SlaveRecoveryTest.RecoverSlaveState
     started = agent()
     eventually(lambda: list(started.work_dir.glob("meta/slaves/latest/slave.info")), what="slave.info")
     started.kill()

@@ -33,7 +33,6 @@ def basic(text):
 
 
 def test_http_requests_need_a_principal_with_its_secret(guarded, golden):
-    # upstream: AuthenticationTest.UnauthenticatedFramework
     seen = []
     for path in ("/state", "/weights", "/api/v1", "/api/v1/scheduler", "/health", "/version"):
         for who in ("", "ops:ops-s", "ops:wrong", "nobody:ops-s"):
@@ -44,7 +43,7 @@ def test_http_requests_need_a_principal_with_its_secret(guarded, golden):
 
 
 def test_an_agent_registers_when_the_master_knows_who_it_is(guarded):
-    # upstream: AuthenticationTest.UnauthenticatedSlave, AuthenticationTest.AuthenticatedSlave
+    # upstream: AuthenticationTest.UnauthenticatedSlave
     agent = SimAgent(guarded.address)
     try:
         agent.register(wait=False)
@@ -61,7 +60,6 @@ def test_an_agent_registers_when_the_master_knows_who_it_is(guarded):
 @pytest.mark.needs("mesos-agent")
 @pytest.mark.parametrize("secret, accepted", [("peer-s", True), ("wrong", False)])
 def test_our_agent_proves_who_it_is(guarded, daemons, tmp_path, secret, accepted):
-    # upstream: AuthenticationTest.RetrySlaveAuthentication
     path = tmp_path / "credential"
     path.write_text(json.dumps({"principal": "peer", "secret": secret}))
     agent = daemons(OurAgent(guarded.address, flags={"credential": path}))
@@ -73,7 +71,6 @@ def test_our_agent_proves_who_it_is(guarded, daemons, tmp_path, secret, accepted
 
 
 def test_a_v1_framework_subscribes_as_its_principal_only(guarded, golden):
-    # upstream: AuthenticationTest.MismatchedFrameworkInfoPrincipal
     def subscribe(principal, headers):
         call = {"type": "SUBSCRIBE", "subscribe": {"framework_info": {"user": "root", "name": "f", "principal": principal}}}
         with http.Connection(guarded.address, 10) as connection:

@@ -173,7 +173,7 @@ def on(agent, **fields):
 
 
 def test_frameworks_change_resources_that_they_may_change(master, agents, schedulers, golden):
-    # upstream: ReservationTest.ACLMultipleOperations, PersistentVolumeTest.BadACLDropCreateAndDestroy
+    # upstream: PersistentVolumeTest.BadACLDropCreateAndDestroy
     agent = agents()
     for type, fields in (("RESERVE_RESOURCES", dict(resources=[reserved("disk", 100, "team/a", "boss"), reserved("mem", 64, "team/a", "boss")])),
                          ("CREATE_VOLUMES", dict(volumes=[reserved("disk", 100, "team/a", "boss", "v")]))):
@@ -207,7 +207,7 @@ MACHINE = {"hostname": "away", "ip": "127.0.0.9"}
 
 def test_operators_change_what_they_may_change(master, agents, schedulers, golden):
     # upstream: ReservationEndpointsTest.GoodReserveAndUnreserveACL, DynamicWeightsTest.UnauthorizedWeightUpdateRequest
-    # upstream: MasterQuotaTest.AuthorizeGetUpdateQuotaRequests, TeardownTest.BadCredentials, MasterMaintenanceTest.EnterMaintenanceMode
+    # upstream: MasterQuotaTest.AuthorizeGetUpdateQuotaRequests
     agent = agents(hostname="busy")
     framework = schedulers(**framework_of("boss", ["closed"])).subscribe()
     names = {"AGENT": agent.slave_id, "PORT": str(agent.peer.port)}
@@ -341,7 +341,6 @@ def test_readers_see_what_they_may_see(master, populated, golden):
 
 
 def test_readers_see_the_registry_that_they_may_see(master, golden):
-    # upstream: MasterQuotaTest.AuthorizeGetUpdateQuotaRequestsWithoutPrincipal
     def limit(role):
         return {"role": role, "limits": {"cpus": {"value": 100}}}
     schedule = {"schedule": {"windows": [{"machine_ids": [MACHINE], "unavailability": WINDOW}]}}

@@ -34,7 +34,6 @@ def offered_to(scheduler, agents, seconds=2.5):
     ("HIERARCHICAL_ROLE", dict(role="dev/team", capabilities=[])),
 ])
 def test_an_agent_is_not_offered_to_those_it_does_not_understand(agents, schedulers, lacking, framework):
-    # upstream: HierarchicalAllocatorTest.UpdateSlaveCapabilities
     agents(hostname="new")
     agents(hostname="old", capabilities=without(lacking, *(["HIERARCHICAL_ROLE"] if lacking == "MULTI_ROLE" else [])))
     offered_to(schedulers(**framework).subscribe(), ["new"])
@@ -74,7 +73,6 @@ def test_agents_of_another_region_are_offered_to_those_who_know_regions(own_mast
 
 
 def test_a_shared_volume_is_offered_while_it_is_in_use(agents, schedulers, golden):
-    # upstream: PersistentVolumeTest.SharedPersistentVolumeMultipleTasks, PersistentVolumeTest.DestroyPersistentVolumeMultipleTasks
     agent = agents(task_reply="TASK_RUNNING")
     scheduler = schedulers(name="shares", roles=["dev"], capabilities=MULTI + capabilities("SHARED_RESOURCES")).subscribe()
     own = {"reservations": [{"type": "DYNAMIC", "role": "dev"}], "allocation_info": {"role": "dev"}}

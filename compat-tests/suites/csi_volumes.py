@@ -65,7 +65,6 @@ def launch(node, name, command, *volumes):
 @pytest.mark.parametrize("node", WHOSE, indirect=True)
 def test_a_volume_is_here_as_long_as_a_container_needs_it(node, target, tmp_path):
     # upstream: VolumeCSIIsolatorTest.ROOT_INTERNET_CURL_CommandTaskWithVolume, VolumeCSIIsolatorTest.ROOT_UnmanagedPlugin,
-    # upstream: VolumeCSIIsolatorTest.ROOT_PluginConfigAddedAtRuntime
     secret = {"password": {"type": "VALUE", "value": {"data": "aHVzaA=="}}}
     launch(node, "t", "echo here > data/file; while [ ! -e data/end ]; do sleep 0.1; done", volume(node_publish_secrets=secret))
     data = tmp_path / "volumes/a/data"

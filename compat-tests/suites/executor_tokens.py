@@ -57,7 +57,7 @@ def token(claims, key=KEY, algorithm="HS256"):
 
 @pytest.mark.needs("mesos-executor", "mesos-containerizer")
 def test_an_executor_is_known_by_its_token(guarded, golden):
-    # upstream: ExecutorAuthorizationTest.RunTaskGroup, ExecutorAuthorizationTest.FailedSubscribe, ExecutorAuthorizationTest.FailedApiCalls
+    # upstream: ExecutorAuthorizationTest.FailedApiCalls
     master, agent = guarded
     scheduler = V1Scheduler(master.address, name="f", roles=["dev"], capabilities=MULTI).subscribe()
     offer = scheduler.offers()[0]

@@ -56,7 +56,6 @@ def fetched_past_the_cache(cluster, v1, uri, command):
 
 
 def test_a_download_that_does_not_fit_the_cache_goes_past_it(cluster, v1, server):
-    # upstream: FetcherCacheTest.FallbackFromEviction
     address, methods = server
     assert fetched_past_the_cache(cluster, v1, f"{address}/large", f"test $(wc -c < large) = {SIZE}")
     assert methods == ["HEAD", "GET"]

@@ -476,7 +476,6 @@ def test_the_process_list_names_the_processes_that_peers_rely_on(master):
 
 
 def test_the_event_stream_starts_with_a_snapshot_and_reports_a_new_framework(populated, master, golden, schedulers):
-    # upstream: MasterAPITest.Subscribe
     with http.Connection(master.address) as connection:
         connection.send("POST", "/api/v1", {"Content-Type": "application/json", "Accept": "application/json"}, b'{"type":"SUBSCRIBE"}')
         head = connection.head()

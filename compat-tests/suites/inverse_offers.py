@@ -59,7 +59,7 @@ def answer(scheduler, type, *offers, **filters):
 
 
 def test_a_framework_is_asked_to_leave_an_agent(master, agents, schedulers, golden):
-    # upstream: MasterMaintenanceTest.InverseOffers, MasterMaintenanceTest.PendingUnavailabilityTest
+    # upstream: MasterMaintenanceTest.PendingUnavailabilityTest
     agent, scheduler, inverse, _ = leaving(master, agents, schedulers)
     names = {"AGENT": agent.slave_id, "FRAMEWORK": scheduler.framework_id, "ID": inverse["id"]["value"], "HOST": agent.info["hostname"]}
     inverse["url"]["address"]["port"] = "port"
@@ -72,7 +72,7 @@ def test_a_framework_is_asked_to_leave_an_agent(master, agents, schedulers, gold
 
 @pytest.mark.parametrize("type", ["ACCEPT", "DECLINE"])
 def test_an_answer_is_shown_and_the_question_comes_again_after_the_filter(master, agents, schedulers, golden, type):
-    # upstream: MasterMaintenanceTest.InverseOffersFilters, MasterMaintenanceTest.MachineStatus
+    # upstream: MasterMaintenanceTest.InverseOffersFilters
     agent, scheduler, inverse, since = leaving(master, agents, schedulers)
     assert statuses(master) == {agent.info["hostname"]: []}
     answer(scheduler, type, inverse, refuse_seconds=3.0)
@@ -129,7 +129,6 @@ def test_an_answer_to_nothing_does_no_harm(master, agents, schedulers):
 
 
 def test_a_driver_is_sent_messages(master, agents):
-    # upstream: MasterMaintenanceTest.PreV1SchedulerSupport
     agent = agents(hostname=next(hosts))
     scheduler = PidScheduler(master.address).subscribe()
     try:

@@ -126,7 +126,6 @@ IPC = {"nothing": {}, "its own": {"ipc_mode": "PRIVATE"}, "its own of a size": {
 
 @pytest.mark.parametrize("name", IPC)
 def test_a_task_shares_memory_as_it_wants(cluster, v1, golden, name):
-    # upstream: NamespacesIsolatorTest.ROOT_PrivateIPCNamespace
     marker = pathlib.Path("/dev/shm") / ROOT
     marker.touch()
     try:
@@ -166,7 +165,6 @@ def test_tasks_of_a_group_share_what_they_want_with_their_executor(cluster, v1, 
 
 
 def test_a_secret_is_a_file_that_only_the_container_sees(cluster, v1):
-    # upstream: VolumeSecretIsolatorTest.ROOT_SecretInVolumeWithRootFilesystem
     def secret(text, at, mode="RO"):
         value = {"type": "VALUE", "value": {"data": base64.b64encode(text).decode()}}
         return {"container_path": at, "mode": mode, "source": {"type": "SECRET", "secret": value}}
@@ -197,7 +195,6 @@ def test_what_is_mounted_in_a_shared_volume_is_seen_on_both_sides(cluster, v1, g
 
 @pytest.mark.skipif(not PERF, reason="there is no program perf (package linux-perf), or the kernel has no perf_event cgroups")
 def test_events_are_counted_for_each_container(cluster, v1, golden):
-    # upstream: CgroupsAnyHierarchyWithPerfEventTest.ROOT_CGROUPS_PERF_PerfTest
     scheduler = launch(dev(v1).subscribe(), task("one", "while true; do true; done"))
     scheduler.update_to("one", "TASK_RUNNING")
 

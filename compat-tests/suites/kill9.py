@@ -167,7 +167,6 @@ def test_an_update_made_while_the_master_was_away_is_delivered(own_cluster):
 
 @pytest.mark.parametrize("program", [None, "v1_executor.py", "v0_executor.py"])
 def test_after_a_killed_agent_the_tasks_of_a_checkpointing_framework_go_on(own_cluster, program):
-    # upstream: SlaveRecoveryTest.ReconnectExecutor, SlaveRecoveryTest.RecoverTaskStatusUpdateManager
     cluster = own_cluster
     scheduler = running(cluster, program)
     since = scheduler.mark()

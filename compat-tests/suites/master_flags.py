@@ -41,7 +41,6 @@ def offered_agents(scheduler):
 
 
 def test_two_frameworks_get_equal_shares_of_equal_agents(started):
-    # upstream: HierarchicalAllocatorTest.SameShareFairness
     _, agent, scheduler = started()
     first = scheduler(name="a", roles=["x"], capabilities=MULTI).subscribe()
     second = scheduler(name="b", roles=["y"], capabilities=MULTI).subscribe()
@@ -52,7 +51,6 @@ def test_two_frameworks_get_equal_shares_of_equal_agents(started):
 
 
 def test_weights_divide_the_shares(started):
-    # upstream: HierarchicalAllocatorTest.UpdateWeight
     _, agent, scheduler = started(weights="x=2,y=1")
     first = scheduler(name="a", roles=["x"], capabilities=MULTI).subscribe()
     second = scheduler(name="b", roles=["y"], capabilities=MULTI).subscribe()
@@ -170,7 +168,6 @@ def test_the_oldest_event_stream_ends_when_there_are_too_many(started):
 
 
 def test_a_slow_allocation_interval_still_allocates_on_events(started):
-    # upstream: HierarchicalAllocatorTest.UnreservedDRF
     _, agent, scheduler = started(allocation_interval="1000secs")
     agent()
     framework = scheduler(role="x").subscribe()

@@ -48,7 +48,6 @@ def wait(ask, container, kind="WAIT_CONTAINER"):
 
 @pytest.mark.parametrize("kind", ["CONTAINER", "NESTED_CONTAINER"])
 def test_a_container_within_a_container_runs_and_its_end_is_remembered_until_it_is_removed(parent, ask, kind):
-    # upstream: AgentContainerAPITest.NestedContainerLaunch
     container = child(parent)
     ask(f"LAUNCH_{kind}", container_id=container, command={"value": "exit 7"})
     for _ in range(2):
@@ -69,7 +68,6 @@ def has_written(cluster, parent, container):
 
 
 def test_the_sandbox_of_an_ended_container_goes_while_its_parent_lives(cluster, parent, ask):
-    # upstream: GarbageCollectorIntegrationTest.LongLivedDefaultExecutor
     ended, alive = child(parent), child(parent)
     ask("LAUNCH_CONTAINER", container_id=alive, command={"value": "sleep 1000"})
     ask("LAUNCH_CONTAINER", container_id=ended, command={"value": "true"})

@@ -173,7 +173,6 @@ def test_what_is_written_down_of_a_network_is_gone_with_the_task(cluster, v1, go
 @pytest.mark.parametrize("why, networks", [("unknown", ["no-such-network"]), ("twice", ["plain", "plain"]), ("broken", ["broken"])])
 def test_a_network_that_cannot_be_had_fails_the_task(cluster, v1, golden, why, networks):
     # upstream: CniIsolatorTest.ROOT_FailedPlugin
-    # upstream: CniIsolatorTest.ROOT_DynamicAddDelofCniConfig
     configure(network("broken", bridge="lo"))
     status = start(v1, "true", *networks).update_to("t", "TASK_FAILED")
     golden.check(f"a network that is {why}", [status["reason"], steady(status["message"])])

@@ -68,7 +68,7 @@ EXPRESSIONS = ["", "a", "a" * 96, "a" * 97, "a" * 285, "a" * 286, ".{11}", ".{12
 
 
 def test_regular_expressions_are_checked_and_limited(master, schedulers, golden):
-    # upstream: OfferConstraintsFilter.InvalidTextMatches, OfferConstraintsFilter.InvalidTextNotMatches, OfferConstraintsFilter.RegexTooComplex
+    # upstream: OfferConstraintsFilter.InvalidTextMatches, OfferConstraintsFilter.RegexTooComplex
     for regex in EXPRESSIONS:
         scheduler = schedulers(roles=["r"], capabilities=capabilities("MULTI_ROLE"))
         try:

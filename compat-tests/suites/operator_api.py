@@ -104,7 +104,7 @@ def test_prometheus_reads_the_same_metrics(master):
 
 
 def test_the_masters_log_is_listed_and_read(own_master, tmp_path, golden):
-    # upstream: MasterAPITest.ReadFile, MasterAPITest.ListFiles
+    # upstream: MasterAPITest.ReadFile
     master = own_master(log_dir=tmp_path)
     listed = call(master, "LIST_FILES", path="/master/log")
     golden.check("LIST_FILES of the log", [listed.status, shape(listed.json())])

@@ -42,7 +42,7 @@ def on(agent, **fields):
 
 
 def test_reservations_and_volumes_of_an_operator(master, agents, golden):
-    # upstream: ReservationEndpointsTest.AvailableResources, PersistentVolumeEndpointsTest.StaticReservation
+    # upstream: ReservationEndpointsTest.AvailableResources
     agent = agents()
     names = {"AGENT": agent.slave_id, "PORT": str(agent.peer.port)}
     steps = [
@@ -79,7 +79,7 @@ def form(master, path, **fields):
 
 
 def test_the_old_endpoints_do_the_same(master, agents, golden):
-    # upstream: ReservationEndpointsTest.NoSlaveId, PersistentVolumeEndpointsTest.NoSlaveId
+    # upstream: ReservationEndpointsTest.NoSlaveId
     agent = agents()
     names = {"AGENT": agent.slave_id, "PORT": str(agent.peer.port)}
     volume = reserved("disk", 10, volume="v2")
@@ -93,7 +93,7 @@ def test_the_old_endpoints_do_the_same(master, agents, golden):
 
 
 def test_weights_are_updated_and_shown(master, golden):
-    # upstream: DynamicWeightsTest.UpdateWeightsWithExplictRoles, DynamicWeightsTest.NegativeWeight, DynamicWeightsTest.UnknownRole
+    # upstream: DynamicWeightsTest.NegativeWeight
     def put(weights):
         return http.request(master.address, "PUT", "/weights", [("Content-Type", "application/json")], json.dumps(weights).encode())
     seen = [told(call(master, "UPDATE_WEIGHTS", update_weights={"weight_infos": w})) for w in (
@@ -151,7 +151,6 @@ def drain_info(master, agent):
 
 
 def test_an_agent_drains_and_comes_back_into_use(master, agents, golden):
-    # upstream: MasterDrainingTest.DrainAgent, MasterDrainingTest2.DisallowReactivationWhileDraining
     agent = agents()
     grace = {"max_grace_period": {"seconds": 2}}
     seen = [told(call(master, "DRAIN_AGENT", drain_agent=on(agent, **grace)))]
@@ -177,7 +176,6 @@ def test_an_agent_that_is_marked_gone_may_not_return(master, agents, golden):
 
 
 def test_a_framework_reserves_makes_a_volume_and_hears_how_it_went(master, agents, schedulers, golden):
-    # upstream: OperationReconciliationTest.PendingOperation, PersistentVolumeTest.CreateAndDestroyPersistentVolumes
     agent = agents()
     scheduler = dev(schedulers).subscribe()
     offers = scheduler.offers()
@@ -253,7 +251,6 @@ def test_quota_by_the_old_endpoint(master, agents, golden):
 
 
 def test_a_role_is_offered_no_more_than_its_quota(master, agents, schedulers):
-    # upstream: MasterQuotaTest.AvailableResourcesAfterRescinding
     assert quota(master, {"role": "dev", "limits": scalars(cpus=1)}).status == 200
     try:
         agents(cpus=4)

@@ -56,7 +56,6 @@ def test_messages_wait_for_their_turn_and_what_exceeds_the_capacity_ends_the_fra
 
 
 def test_frameworks_without_a_limit_of_their_own_share_one(limited, pids):
-    # upstream: RateLimitingTest.SamePrincipalFrameworks
     master = limited({"limits": [{"principal": "free"}], "aggregate_default_qps": 0.25, "aggregate_default_capacity": 1})
     free, one, other, unnamed = (pids(master, **f) for f in ({"principal": "free"}, {"principal": "one"}, {"principal": "other"}, {}))
     suppress(one, 1)
@@ -70,7 +69,6 @@ def test_frameworks_without_a_limit_of_their_own_share_one(limited, pids):
 
 
 def test_messages_come_through_at_the_stated_rate(limited, pids):
-    # upstream: RateLimitingTest.DifferentPrincipalFrameworks
     master = limited({"limits": [{"principal": "p", "qps": 2.0}]})
     scheduler = pids(master, principal="p")
     suppress(scheduler, 4)

@@ -95,7 +95,6 @@ def test_disks_of_a_provider_are_shown_offered_and_gone_with_it(master, agents, 
 
 
 def test_a_disk_is_made_of_raw_storage(master, agents, schedulers, golden):
-    # upstream: StorageLocalResourceProviderTest.CreateDestroyDisk
     agent, scheduler, offer = providing(master, agents, schedulers, disk(100.0))
     raw, made = disks(offer["resources"])[0], disk(100.0, "MOUNT", "dev", id="volume", profile="fast", mount={"root": "m"})
     before, since = operations(master).get("finished", 0), scheduler.mark()
@@ -190,7 +189,6 @@ def test_what_a_former_master_began_goes_on(master, agents, schedulers, golden):
 
 
 def test_the_status_of_an_operation_waits_for_its_framework(master, agents, schedulers):
-    # upstream: StorageLocalResourceProviderTest.FrameworkTeardownBeforeTerminalOperationStatusUpdate
     agent, scheduler = agents(), dev(schedulers, id={"value": f"returns-{uuid.uuid4()}"})
     scheduler.framework_id = scheduler.framework["id"]["value"]
     old = brought_along(agent, scheduler.framework_id, "RESERVE", disk(100.0, role="dev"))
@@ -217,7 +215,7 @@ def revocable(scheduler):
 
 
 def test_revocable_resources_are_offered_to_those_who_know_them(master, agents, schedulers):
-    # upstream: OversubscriptionTest.RevocableOffer, OversubscriptionTest.RescindRevocableOfferWithIncreasedRevocable
+    # upstream: OversubscriptionTest.RescindRevocableOfferWithIncreasedRevocable
     # upstream: OversubscriptionTest.RescindRevocableOfferWithDecreasedRevocable
     agent = agents()
     scheduler = schedulers(name="r", roles=["dev"], capabilities=MULTI + capabilities("REVOCABLE_RESOURCES")).subscribe()

@@ -210,7 +210,7 @@ HEALTH = {"delay_seconds": 0.0, "interval_seconds": 0.2, "timeout_seconds": 5.0,
 
 @pytest.mark.parametrize("kind", ["command", "http", "tcp"])
 def test_a_healthy_task_is_reported_healthy(cluster, here, v1, golden, artifacts, kind):
-    # upstream: HealthCheckTest.HealthyTask, HealthCheckTest.HealthyTaskViaHTTP, HealthCheckTest.HealthyTaskViaTCP
+    # upstream: HealthCheckTest.HealthyTaskViaHTTP, HealthCheckTest.HealthyTaskViaTCP
     port = int(artifacts["http"].rpartition(":")[2])
     check = {"command": {"type": "COMMAND", "command": {"value": "exit 0"}}, "http": {"type": "HTTP", "http": {"port": port, "path": "/plain.txt"}},
              "tcp": {"type": "TCP", "tcp": {"port": port}}}[kind]
@@ -231,7 +231,6 @@ def test_an_unhealthy_task_is_killed_after_its_failures(cluster, v1, golden):
 
 
 def test_a_check_tells_its_result(cluster, v1, golden):
-    # upstream: CommandExecutorCheckTest.CommandCheckDeliveredAndReconciled
     scheduler = start(v1)
     offers = scheduler.offers()
     check = {"type": "COMMAND", "delay_seconds": 0.0, "interval_seconds": 0.2, "command": {"command": {"value": "exit 3"}}}
@@ -292,8 +291,8 @@ FETCHES = {
 @pytest.mark.parametrize("name", FETCHES)
 def test_a_uri_is_in_the_sandbox_before_the_command_runs(cluster, here, v1, artifacts, name):
     # upstream: FetcherTest.AbsoluteFilePath, FetcherTest.FileURI
-    # upstream: FetcherTest.OSNetUriTest, FetcherTest.NoExtractNotExecutable
-    # upstream: FetcherTest.ExtractTar, FetcherTest.CustomOutputFileSubdirectory
+    # upstream: FetcherTest.OSNetUriTest
+    # upstream: FetcherTest.CustomOutputFileSubdirectory
     # upstream: FetcherTest.UNZIP_ExtractFile
     if name == "a zip" and not any(os.access(f"{d}/unzip", os.X_OK) for d in os.environ["PATH"].split(":")):
         pytest.skip("unzip is not installed, which the fetcher calls")
@@ -320,7 +319,7 @@ BAD_FETCHES = {"a missing file": "file:///no/such/file", "a missing path": "/no/
 
 @pytest.mark.parametrize("name", BAD_FETCHES)
 def test_a_task_whose_uri_cannot_be_fetched_fails_as_upstream(cluster, here, v1, artifacts, golden, name):
-    # upstream: FetcherTest.NonExistingFile, FetcherTest.InvalidUser
+    # upstream: FetcherTest.NonExistingFile
     scheduler = start(v1)
     value = BAD_FETCHES[name].replace("<http>", artifacts["http"])
     status = run(scheduler, {"value": "true", "uris": [{"value": value}]}, "TASK_FAILED")

@@ -150,7 +150,6 @@ def test_a_returning_agent_without_provider_capability_is_told_its_checkpointed_
 # --- pings
 
 def test_pings_come_every_timeout_and_say_connected(agents):
-    # upstream: SlaveTest.PingTimeoutNoPings
     agent = agents()
     eventually(lambda: len(agent.received("PingSlaveMessage")) >= 3, 5, "three pings")
     assert all(p.connected for p in agent.received("PingSlaveMessage"))
@@ -214,7 +213,6 @@ def test_updates_from_an_unreachable_agent_are_dropped(master, agents, scheduler
 
 
 def test_pongs_after_some_missed_pings_save_the_agent(master, agents):
-    # upstream: PartitionTest.PartitionedSlave
     agent = agents()
     agent.answers_pings = False
     since = agent.peer.mark()
@@ -281,7 +279,6 @@ def test_tasks_that_a_returning_agent_does_not_know_are_reconciled(agents, sched
 
 
 def test_a_task_the_agent_reports_is_not_reconciled(agents, schedulers):
-    # upstream: MasterSlaveReconciliationTest.ReconcileRace
     agent, scheduler = running(agents, schedulers)
     answer = agent.reregister(tasks=[agent.task(scheduler.framework_id, "t", role="dev")], frameworks=[framework_info(scheduler)])
     assert not answer.reconciliations
@@ -403,7 +400,6 @@ def test_an_update_of_an_unknown_framework_is_dropped(master, agents, schedulers
 
 
 def test_an_update_with_an_unknown_agent_id_is_dropped(agents, schedulers):
-    # upstream: PartitionTest.PartitionedSlaveStatusUpdates
     agent, scheduler = running(agents, schedulers)
     since = scheduler.mark()
     uuid_, message = agent.status_message(scheduler.framework_id, "t", "TASK_FINISHED")
@@ -470,7 +466,6 @@ def operate(master, type, **body):
 
 
 def test_a_gone_agent_is_shut_down_and_stays_away(master, agents, schedulers, golden):
-    # upstream: RegistrarTest.MarkGone
     agent, scheduler = running(agents, schedulers)
     since, mine = scheduler.mark(), agent.peer.mark()
     response = operate(master, "MARK_AGENT_GONE", agent_id={"value": agent.slave_id})

@@ -126,7 +126,6 @@ def test_a_disk_is_made_filled_and_kept_whoever_is_the_agent(node, tmp_path):
 
 
 def test_a_disk_that_is_being_made_when_the_agent_dies_is_made_once(node, tmp_path):
-    # upstream: StorageLocalResourceProviderTest.AgentFailoverPluginKilled
     calls = tmp_path / "calls"
     (tmp_path / "hold").touch()
     eventually(lambda: sizes(node) == [200], 20, "there is room for the profile")

@@ -67,7 +67,6 @@ def calm(value, cluster, provider=None, **names):
 
 @pytest.mark.parametrize("version", ["v0", "v1"])
 def test_volumes_of_a_plugin_are_raw_disks(cluster, add, golden, tmp_path, version):
-    # upstream: StorageLocalResourceProviderTest.CreateDestroyPreprovisionedVolume
     provider = add(version=version, volumes=[("a", 100), ("b", 50)])
     golden.check("volumes", calm(disks(provider["total_resources"]), cluster, provider))
     containers = ask(cluster, "GET_CONTAINERS", show_standalone=True).json()["get_containers"]["containers"]
@@ -105,7 +104,6 @@ def test_a_disk_of_a_profile_that_nobody_knows_is_not_made(cluster, add, v1, gol
 
 
 def test_a_plugin_that_ends_is_started_again(cluster, add, tmp_path):
-    # upstream: StorageLocalResourceProviderTest.AgentFailoverPluginKilled
     add(volumes=[("a", 100)])
 
     def running():

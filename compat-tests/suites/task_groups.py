@@ -87,7 +87,6 @@ def test_the_tasks_of_a_group_end_one_by_one(cluster, v1):
 
 
 def test_an_executor_runs_more_than_one_group(cluster, v1):
-    # upstream: DefaultExecutorTest.CommitSuicideOnTaskFailure
     scheduler = running(v1, stays="sleep 1000")
     launch(scheduler, task("fails", "exit 1"), offers=scheduler.offers(since=scheduler.events.index(scheduler.wait("OFFERS")) + 1))
     scheduler.update_to("fails", "TASK_FAILED")
@@ -115,7 +114,6 @@ def test_a_task_has_a_sandbox_of_its_own_within_the_executors(cluster, v1, golde
 
 
 def test_a_task_that_takes_too_long_fails_for_that_reason(cluster, v1):
-    # upstream: DefaultExecutorTest.MaxCompletionTime
     scheduler = launch(dev(v1).subscribe(), task("one", "sleep 1000", max_completion_time={"nanoseconds": 1000000000}))
     status = scheduler.update_to("one", "TASK_FAILED")
     assert (status["reason"], states(scheduler, "one")) == ("REASON_MAX_COMPLETION_TIME_REACHED", ["TASK_STARTING", "TASK_RUNNING", "TASK_FAILED"])
@@ -145,7 +143,7 @@ def check(kind, **more):
 
 
 def test_a_command_checks_a_task_from_within_its_container(cluster, v1):
-    # upstream: DefaultExecutorCheckTest.CommandCheckDeliveredAndReconciled, DefaultExecutorCheckTest.CommandCheckSharesWorkDirWithTask
+    # upstream: DefaultExecutorCheckTest.CommandCheckSharesWorkDirWithTask
     command = {"command": {"command": {"value": "test -e made && test \"$OWN\" = yes && exit 7"}}}
     scheduler = launch(dev(v1).subscribe(), task("one", {"value": "touch made; sleep 1000", "environment": {
         "variables": [{"name": "OWN", "value": "yes"}]}}, check=check("COMMAND", **command)))
@@ -166,7 +164,6 @@ def test_a_command_checks_a_task_from_within_its_container(cluster, v1):
 
 
 def test_an_unhealthy_task_is_killed_with_its_group(cluster, v1):
-    # upstream: HealthCheckTest.DefaultExecutorCommandHealthCheck
     ill = check("COMMAND", command={"value": "exit 1"}, grace_period_seconds=0.0, consecutive_failures=2)
     scheduler = launch(dev(v1).subscribe(), task("ill", "sleep 1000", health_check=ill), task("other", "sleep 1000"))
     status = scheduler.update_to("ill", "TASK_KILLED")

@@ -111,7 +111,6 @@ def test_an_agent_registers_over_tls(start, daemons, certificates, kind, more, r
 @pytest.mark.needs("mesos-agent", "mesos-executor", "mesos-containerizer", "mesos-tls-relay")
 @pytest.mark.parametrize("http_command_executor", ["false", "true"], ids=["v0", "v1"])
 def test_a_task_runs_where_everything_is_encrypted(target, start, daemons, certificates, monkeypatch, http_command_executor):
-    # upstream: SSLTest.HTTPSPost
     flags = dict(resources=clusters.Cluster.RESOURCES, http_command_executor=http_command_executor,
                  executor_environment_variables=json.dumps(start.variables()))
     if target == "upstream":

@@ -195,7 +195,6 @@ def test_a_new_driver_with_the_id_takes_over(master, agents, drivers, golden):
 
 
 def test_a_killed_driver_is_replaced_within_its_failover_timeout(master, agents, drivers):
-    # upstream: FaultToleranceTest.SchedulerReregisterAfterFailoverTimeout
     agent = agents(task_reply="TASK_RUNNING")
     first = drivers(name="killed", failover_timeout=1000).start()
     offers = first.offers()
@@ -212,7 +211,6 @@ def test_a_killed_driver_is_replaced_within_its_failover_timeout(master, agents,
 
 
 def test_a_killed_driver_without_failover_timeout_is_removed_at_once(master, agents, drivers):
-    # upstream: FaultToleranceTest.SchedulerFailoverStatusUpdate
     agent = agents(task_reply="TASK_RUNNING")
     driver = drivers(name="gone").start()
     offers = driver.offers()
@@ -224,7 +222,6 @@ def test_a_killed_driver_without_failover_timeout_is_removed_at_once(master, age
 
 
 def test_stop_with_failover_leaves_the_tasks_and_stop_without_ends_them(master, agents, drivers):
-    # upstream: FaultToleranceTest.FrameworkReliableRegistration
     agent = agents(task_reply="TASK_RUNNING")
     driver = drivers(name="stops", failover_timeout=1000).start()
     offers = driver.offers()

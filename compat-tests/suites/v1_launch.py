@@ -235,7 +235,6 @@ def test_offers_of_two_agents_cannot_be_combined(agents, schedulers, golden):
 # --- task groups
 
 def test_a_task_group_reaches_the_agent_as_one(agents, schedulers):
-    # upstream: SchedulerTest.TaskGroupRunning
     agent = agents()
     scheduler = dev(schedulers).subscribe()
     offers = scheduler.offers()

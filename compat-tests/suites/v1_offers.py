@@ -109,7 +109,6 @@ def test_two_offers_of_one_agent_can_be_accepted_together(agents, schedulers):
 
 
 def test_offers_of_a_lost_agent_are_rescinded(agents, schedulers):
-    # upstream: MasterTest.RecoverResources
     agent = agents()
     scheduler = dev(schedulers).subscribe()
     offer = scheduler.offers()[0]
@@ -121,7 +120,7 @@ def test_offers_of_a_lost_agent_are_rescinded(agents, schedulers):
 
 @pytest.mark.parametrize("aware", [True, False])
 def test_explicit_reconciliation_answers_each_task(agents, schedulers, golden, aware):
-    # upstream: ReconciliationTest.TaskStateMismatch, ReconciliationTest.UnknownSlave, ReconciliationTest.UnknownTask
+    # upstream: ReconciliationTest.UnknownSlave, ReconciliationTest.UnknownTask
     agent = agents(task_reply="TASK_RUNNING")
     scheduler = schedulers(name="r", role="dev", capabilities=MULTI[1:] if aware else []).subscribe()
     offers = scheduler.offers()

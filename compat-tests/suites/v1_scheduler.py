@@ -129,7 +129,6 @@ def test_a_wrong_subscription_is_answered_with_upstreams_error(schedulers, golde
 # --- stream ids and calls
 
 def test_calls_without_or_with_a_foreign_stream_id_are_refused(schedulers, golden):
-    # upstream: SchedulerHttpApiTest.TeardownWithoutStreamId, SchedulerHttpApiTest.TeardownWrongStreamId
     scheduler, other = schedulers().subscribe(), schedulers().subscribe()
     for name, headers in {"missing": {}, "another's": {"Mesos-Stream-Id": other.stream_id}, "garbage": {"Mesos-Stream-Id": "x"},
                           "empty": {"Mesos-Stream-Id": ""}}.items():
@@ -255,7 +254,6 @@ def test_a_disconnected_framework_without_failover_timeout_is_removed(master, ag
 
 
 def test_a_disconnected_framework_keeps_its_tasks_until_its_failover_timeout(master, agents, schedulers):
-    # upstream: SchedulerTest.SchedulerReconnect
     agent = agents(task_reply="TASK_RUNNING")
     scheduler = dev(schedulers, failover_timeout=1000.0).subscribe()
     offers = scheduler.offers()
@@ -328,7 +326,7 @@ UPDATES = {
 @pytest.mark.parametrize("name", UPDATES)
 def test_an_update_of_the_framework_gets_upstreams_answer(schedulers, golden, name):
     # upstream: UpdateFrameworkTest.UserChangeFails, UpdateFrameworkTest.CheckpointingChangeFails
-    # upstream: UpdateFrameworkTest.PrincipalChangeFails, UpdateFrameworkTest.NoRedundantUpdates
+    # upstream: UpdateFrameworkTest.PrincipalChangeFails
     scheduler = dev(schedulers).subscribe()
     response = update_framework(scheduler, **UPDATES[name])
     golden.check(f"update with {name}", [response.status, steady(response.text, id=scheduler.framework_id)])
