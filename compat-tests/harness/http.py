@@ -79,7 +79,9 @@ class Connection:
             self.socket.shutdown(socket.SHUT_RDWR)
         except OSError:
             pass
-        self.socket.close()
+        # OpenSSL in a reading thread would go on with the descriptor when it is the next connection's: that one goes with its last user.
+        if not isinstance(self.socket, ssl.SSLSocket):
+            self.socket.close()
 
     def __enter__(self):
         return self

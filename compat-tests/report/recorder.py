@@ -32,7 +32,9 @@ class Recorder:
         telling = next((p for p in phases if p.failed), None) or next((p for p in phases if p.skipped), phases[-1])
         reason = telling.longrepr[2].removeprefix("Skipped: ") if telling.skipped else str(telling.longrepr or "")
         if crash := telling.failed and getattr(telling.longrepr, "reprcrash", None):
-            reason = crash.message.removeprefix("AssertionError: ").partition("\n")[0] + "\n\n" + reason
+            first, *more = crash.message.removeprefix("AssertionError: ").splitlines() or [""]
+            place = next((line.strip() for line in more if line.lstrip().startswith("At index")), None)
+            reason = f"{place if place and '...' in first else first}\n\n{reason}"
         line = dict(node=nodeid, outcome=telling.outcome, seconds=round(sum(p.duration for p in phases), 3), reason=reason,
                     died=any(getattr(p, "died", False) for p in phases))
         with open(self.path, "a") as out:

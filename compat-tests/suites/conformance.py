@@ -29,7 +29,9 @@ DOMAIN = json.dumps({"fault_domain": {"region": {"name": "here"}, "zone": {"name
 @contextlib.contextmanager
 def started(*arguments, program=RUN, **variables):
     environment = dict(os.environ, COMPAT_NAME=NAME, **variables)
-    with subprocess.Popen([*program, "--no-download", *arguments], env=environment, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as kit:
+    with subprocess.Popen(
+        [*program, "--no-download", *arguments], env=environment, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+    ) as kit:
         try:
             yield kit
         finally:

@@ -93,7 +93,8 @@ def test_the_updates_of_a_task_carry_what_upstreams_carry(cluster, v1, golden):
     for status in updates:
         golden.check(f"status {status['state']}", shapes.shape(shapes.parse(json.dumps(status))))
         assert status["executor_id"] == {"value": "t"} and status["source"] == "SOURCE_EXECUTOR"
-    address = {"protocol": "IPv4", "ip_address": cluster.agent_address.partition(":")[0]}
+    pid = http.get_json(cluster.agent_address, "/slave(1)/state")["pid"]
+    address = {"protocol": "IPv4", "ip_address": pid.partition("@")[2].partition(":")[0]}
     assert updates[0]["container_status"]["network_infos"] == [{"ip_addresses": [address]}]
 
 
@@ -154,7 +155,9 @@ def test_a_command_that_outlives_its_time_is_ended_with_its_reason(cluster, v1):
     # upstream: CommandExecutorTest.MaxCompletionTime
     status = run(start(v1), "sleep 1000", "TASK_STARTING", "TASK_RUNNING", "TASK_FAILED",
                  max_completion_time={"nanoseconds": 500000000})
-    assert (status["reason"], status["message"]) == ("REASON_MAX_COMPLETION_TIME_REACHED", "Command terminated with signal Terminated")
+    assert status["reason"] == "REASON_MAX_COMPLETION_TIME_REACHED"
+    # There is no grace period: on a busy machine SIGKILL overtakes SIGTERM.
+    assert status["message"] in ("Command terminated with signal Terminated", "Command terminated with signal Killed")
 
 
 def test_a_task_killed_right_after_its_launch_ends_killed(cluster, v1):
