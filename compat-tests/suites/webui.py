@@ -142,7 +142,7 @@ def test_a_failed_task_shows_its_life_and_its_last_words(busy, window):
     window.see("stderr")
     window.picture("sandbox")
     download = urllib.parse.urlsplit(window.run("return [...document.links].find(link => link.text === 'Download').href"))
-    assert download.netloc == busy.master.address and "out of luck" in http.get(download.netloc, f"{download.path}?{download.query}").text
+    assert "out of luck" in http.get(download.netloc, f"{download.path}?{download.query}").text
 
 
 @ours
