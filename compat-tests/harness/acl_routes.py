@@ -68,6 +68,9 @@ BOTH = [
 MASTER = [
     *BOTH,
     *files("/master/log", "access_mesos_logs"),
+    Route("GET /agent-proxy?agent_id=$AGENT&endpoint=/files/read&path=/slave/log", "access_mesos_logs"),
+    Route("GET /agent-proxy?agent_id=$AGENT&endpoint=/state", "view_frameworks view_tasks view_executors view_roles view_flags"),
+    Route("GET /agent-proxy?agent_id=$AGENT&endpoint=/containers", "view_frameworks view_tasks view_executors view_containers get_endpoints"),
     Route("GET_MASTER"),
     *views("SUBSCRIBE /frameworks /state-summary", "view_frameworks", "the-framework"),
     *views("SUBSCRIBE GET_STATE GET_TASKS /state /frameworks /tasks", "view_frameworks view_tasks", "the-task"),

@@ -1,6 +1,7 @@
 //! The master's HTTP side: which endpoint answers how, and what every request goes through first (upstream:
 //! src/master/http.cpp, the routes of `Master::initialize`).
 
+mod agent_proxy;
 mod calls;
 mod changes;
 mod check;
@@ -100,6 +101,7 @@ pub fn install(node: &Node, context: Arc<Context>, webui: &Path) {
     let mut router = Router::new();
     router = reads::routes(router, &context);
     router = changes::routes(router, &context);
+    router = agent_proxy::routes(router, &context);
     let with = |context: &Arc<Context>| context.clone();
     let c = with(&context);
     router = router.route(

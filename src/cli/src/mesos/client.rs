@@ -257,7 +257,9 @@ impl Server {
         serde_json::from_str(&String::from_utf8_lossy(json)).map_err(|error| self.malformed(error))
     }
 
-    /// Sends a call of the v1 API, whose `part` stands under the call's name in lower case. The response is protobuf.
+    /// Sends a call of the v1 API, whose `part` stands under the call's name in lower case.
+    ///
+    /// The response is JSON: in protobuf, Apache Mesos leaves out the tasks of completed frameworks.
     pub async fn post(
         &self,
         call: &str,
@@ -274,7 +276,7 @@ impl Server {
         );
         headers.insert(
             "Accept",
-            HeaderValue::from_static(ContentType::Protobuf.as_str()),
+            HeaderValue::from_static(ContentType::Json.as_str()),
         );
         let response = self
             .send(&self.api(), headers, body.to_string().into())
@@ -289,7 +291,12 @@ impl Server {
         part: Option<serde_json::Value>,
     ) -> Result<M, Failure> {
         let body = self.body(self.post(call, part).await?).await?;
-        proto::decode(body).map_err(|error| self.malformed(error))
+        self.message(&body)
+    }
+
+    pub fn message<M: prost::Name + Default>(&self, json: &[u8]) -> Result<M, Failure> {
+        proto::json::from_str(String::from_utf8_lossy(json).as_bytes())
+            .map_err(|error| self.malformed(error))
     }
 }
 

@@ -86,7 +86,11 @@ pub enum Command {
     Registry(registry::Command),
     /// List tasks with the memory and time they use
     #[command(after_help = "Example: mesos ps --master=master1:5050")]
-    Ps(Verbose),
+    Ps {
+        /// No effect: failures are always reported
+        #[arg(long = "verbose", short = 'v', value_name = "BOOL", num_args = 0..=1)]
+        _verbose: Option<String>,
+    },
     /// Print a file of a task's sandbox
     #[command(after_help = "Example: mesos cat --framework=ID --task=web-1 --file=stdout")]
     Cat(sandbox::File),
@@ -108,8 +112,15 @@ pub enum Command {
         /// HOST:PORT, zk://HOST:PORT/PATH or file://PATH
         #[arg(value_name = "MASTER")]
         place: String,
-        #[command(flatten)]
-        _verbose: Verbose,
+        /// No effect: failures are always reported
+        #[arg(
+            long = "verbose",
+            short = 'v',
+            alias = "no-verbose",
+            value_name = "BOOL"
+        )]
+        #[arg(num_args = 0..=1, require_equals = true)]
+        _verbose: Option<String>,
     },
     /// The settings file: $MESOS_CLI_CONFIG or ~/.mesos/config.toml
     #[command(subcommand, after_help = "Example: mesos config clusters")]
@@ -120,14 +131,6 @@ pub enum Command {
     /// Write the manual pages into a directory
     #[command(after_help = "Example: mesos man /usr/local/share/man/man1")]
     Man { directory: PathBuf },
-}
-
-#[derive(clap::Args)]
-pub struct Verbose {
-    /// No effect: failures are always reported
-    #[arg(long = "verbose", alias = "no-verbose", value_name = "BOOL")]
-    #[arg(num_args = 0..=1, require_equals = true)]
-    _verbose: Option<String>,
 }
 
 #[derive(Subcommand)]
@@ -149,7 +152,7 @@ impl Command {
         use task::Command::{Attach, Exec, List};
         matches!(
             self,
-            Self::Ps(_)
+            Self::Ps { .. }
                 | Self::Cat(_)
                 | Self::Tail(_)
                 | Self::Scp { .. }
@@ -184,7 +187,7 @@ impl Command {
             Self::Volume(command) => command.run(options).await,
             Self::Events(query) => query.run(options).await,
             Self::Registry(command) => command.run(options).await,
-            Self::Ps(_) => lists::processes(options).await,
+            Self::Ps { .. } => lists::processes(options).await,
             Self::Cat(file) => sandbox::cat(options, &file).await,
             Self::Tail(file) => sandbox::tail(options, &file).await,
             Self::Scp { files, directory } => copy::run(options, &files, &directory).await,

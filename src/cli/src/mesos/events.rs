@@ -314,8 +314,7 @@ impl Query {
                 .decode(&piece)
                 .map_err(|error| master.malformed(error))?
             {
-                let mut event: Event =
-                    proto::decode(record).map_err(|error| master.malformed(error))?;
+                let mut event: Event = master.message(&record)?;
                 let before = heard.replace(time::now());
                 if let Some(subscribed) = event.subscribed.take() {
                     self.print_past(

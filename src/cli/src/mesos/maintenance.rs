@@ -170,6 +170,15 @@ impl Command {
         };
         let snapshot = cluster.snapshot().await?;
         let machines = target.find(&snapshot.agents, &schedule)?;
+        let unscheduled = machines
+            .iter()
+            .find(|machine| !scheduled(&schedule).any(|one| one == **machine));
+        let hint = unscheduled.map(|machine| {
+            format!(
+                "'mesos maintenance schedule {}' comes first",
+                machine.hostname
+            )
+        });
         let names = Vec::from_iter(
             machines
                 .iter()
@@ -202,7 +211,15 @@ impl Command {
         let machine_ids: Vec<_> = machines.iter().map(Machine::message).collect();
         let part = json!({ "machines": Vec::from_iter(machine_ids.iter().map(to_json)) });
         match self {
-            Self::Down(_) => cluster.change("START_MAINTENANCE", part).await?,
+            Self::Down(_) => {
+                cluster
+                    .change("START_MAINTENANCE", part)
+                    .await
+                    .map_err(|failure| match hint {
+                        Some(hint) if failure.kind == Kind::Other => failure.and(&hint),
+                        _ => failure,
+                    })?
+            }
             Self::Up(_) => cluster.change("STOP_MAINTENANCE", part).await?,
             Self::Schedule {
                 start, duration, ..

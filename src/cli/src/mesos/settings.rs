@@ -38,6 +38,7 @@ struct Daemon {
     timeout: Option<f64>,
     #[serde(default)]
     ssl: bool,
+    ssl_verify: Option<bool>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -51,6 +52,9 @@ impl Daemon {
     fn access(&self, options: &Options, given: Option<(String, String)>) -> Result<Access, Failure> {
         if self.ssl {
             require_tls()?;
+        }
+        if self.ssl_verify.is_some() {
+            logging::errln!("Warning: 'ssl_verify' of the settings file is ignored: LIBPROCESS_SSL_VERIFY_SERVER_CERT decides");
         }
         let timeout = self.timeout.map(|seconds| time::duration(&seconds.to_string())).transpose();
         let timeout = timeout.map_err(|error| Failure::new(format!("'timeout' of the settings file: {error}")))?;

@@ -147,11 +147,17 @@ impl Command {
                 framework,
                 words,
             } => {
-                return session::exec(cluster, &words, framework.as_deref(), interactive, tty).await;
+                return session::exec(cluster, &words, framework.as_deref(), interactive, tty)
+                    .await;
             }
             Self::Attach { which, no_stdin } => {
-                return session::attach(cluster, &which.task, which.framework.as_deref(), !no_stdin)
-                    .await;
+                return session::attach(
+                    cluster,
+                    &which.task,
+                    which.framework.as_deref(),
+                    !no_stdin,
+                )
+                .await;
             }
         }
         Ok(0)

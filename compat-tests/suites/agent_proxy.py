@@ -1,0 +1,103 @@
+"""`/master/agent-proxy`: what the master passes on to an agent and back, and for whom."""
+
+import base64
+import contextlib
+import json
+import urllib.parse
+from unittest import mock
+
+import pytest
+
+from harness import cluster as clusters
+from harness import http
+from harness.cli import Mesos
+from harness.tasks import command_task
+from harness.v1_scheduler import V1Scheduler
+
+pytestmark = [pytest.mark.ours_only("Apache Mesos has no such endpoint"), pytest.mark.needs("mesos")]
+PRINCIPALS = ["all", "only-sandboxes", "barred-by-master", "barred-by-agent", "unknown-to-agent"]
+
+
+def barred(principal, objects):
+    return [{"principals": {"values": [principal]}, objects: {"type": "NONE"}}]
+
+
+class Site:
+    """The master and the agent have different credentials and ACLs."""
+
+    def __init__(self, directory, ending):
+        for name, known in ("master", PRINCIPALS), ("agent", PRINCIPALS[:-1]):
+            (directory / name).write_text(json.dumps({"credentials": [{"principal": who, "secret": "s"} for who in known]}))
+        acls = {"access_sandboxes": barred("barred-by-master", "users"), "access_mesos_logs": barred("only-sandboxes", "logs")}
+        with mock.patch.object(http, "CREDENTIALS", "all:s"):
+            self.master = clusters.start_master("ours", credentials=directory / "master", authenticate_http="true", acls=json.dumps(acls))
+        ending.callback(self.master.remove)
+        flags = {"http_credentials": directory / "agent", "authenticate_http_readonly": "true", "log_dir": directory}
+        self.agent = clusters.OurAgent(self.master.address, flags | {"acls": json.dumps({"access_sandboxes": barred("barred-by-agent", "users")})})
+        ending.callback(self.agent.remove)
+        ending.callback(self.agent.reap)
+        self.agent.start(wait=False)
+        scheduler = ending.enter_context(contextlib.closing(V1Scheduler(self.master.address))).subscribe()
+        offers = scheduler.offers(seconds=60)
+        scheduler.launch(offers, [command_task("t", offers[0], "echo '<b>' > page.html; truncate -s 1G sparse")])
+        scheduler.update_to("t", "TASK_FINISHED")
+        self.id, self.sandbox = offers[0]["agent_id"]["value"], f"/frameworks/{scheduler.framework_id}/executors/t/runs/latest"
+
+    def request(self, who="all", method="GET", **query):
+        query = {"agent_id": self.id, "endpoint": "/files/download", "path": f"{self.sandbox}/page.html"} | query
+        headers = [("Authorization", "Basic " + base64.b64encode(f"{who}:s".encode()).decode())] if who else []
+        return method, f"/master/agent-proxy?{urllib.parse.urlencode(query)}", headers
+
+    def ask(self, who="all", **more):
+        return http.request(self.master.address, *self.request(who, **more))
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    with contextlib.ExitStack() as ending:
+        yield Site(tmp_path_factory.mktemp("proxy"), ending)
+
+
+def test_the_credentials_and_acls_of_both_daemons_apply(site):
+    assert [site.ask(who).status for who in ["", *PRINCIPALS]] == [401, 200, 200, 403, 403, 403]
+    assert "requires other credentials" in site.ask("unknown-to-agent").text
+
+
+def test_a_restricted_caller_gets_only_paths_whose_owner_is_known(site):
+    real = next(site.agent.work_dir.glob("slaves/*/frameworks/*/executors/t/runs/latest")).resolve()
+    for path in "/slave/log", f"{real}/page.html":
+        assert [site.ask(who, path=path).status for who in PRINCIPALS[:2]] == [200, 403], path
+    assert site.ask("only-sandboxes", path=f"{site.sandbox}/../latest/page.html").status == 403
+
+
+def test_only_the_listed_reads_of_registered_agents_pass(site):
+    assert site.ask(endpoint="/state", jsonp="f").json()["id"] == site.id
+    assert [site.ask(endpoint=name).status for name in ("/containers", "/monitor/statistics", "/metrics/snapshot")] == [200] * 3
+    assert [site.ask(endpoint=name).status for name in ("/logging/toggle", "/state/../flags", "")] == [400] * 3
+    assert site.ask(method="POST").status == 405
+    unknown = site.ask(agent_id=site.agent.address)
+    assert (unknown.status, unknown.header("Mesos-Agent-Proxy")) == (404, "1")
+
+
+def test_a_page_of_a_sandbox_is_a_download(site):
+    page = site.ask()
+    assert (page.text, page.header("Content-Type")) == ("<b>\n", "application/octet-stream")
+    assert page.header("Content-Disposition") == "attachment; filename*=UTF-8''page.html"
+
+
+def test_a_firewall_rule_closes_the_route(own_master):
+    master = own_master(firewall_rules=json.dumps({"disabled_endpoints": {"paths": ["/master/agent-proxy"]}}))
+    assert [http.get(master.address, path).status for path in ("/master/agent-proxy", "/agent-proxy", "/master/agent-proxy/x")] == [403] * 3
+
+
+def test_an_agent_that_dies_is_noticed_and_named(tmp_path):
+    with contextlib.ExitStack() as ending:
+        site = Site(tmp_path, ending)
+        connection = ending.enter_context(http.Connection(site.master.address))
+        connection.send(*site.request(path=f"{site.sandbox}/sparse"))
+        assert connection.head().header("Content-Length") == str(1 << 30)
+        site.agent.kill()
+        assert sum(map(len, iter(lambda: connection.socket.recv(1 << 20), b""))) < 100 << 20
+        mesos = Mesos(tmp_path, site.master.address)
+        mesos.environment["MESOS_CLI_SECRET"] = "s"
+        assert f"The agent at {site.agent.address} does not answer the master" in mesos("task logs t --principal all", status=3)

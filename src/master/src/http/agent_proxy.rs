@@ -1,0 +1,311 @@
+//! `/agent-proxy`: passes reads on to a registered agent, for people who cannot reach it.
+//!
+//! The master lends no credentials: the agent gets the caller's, and applies its own ACLs. Since the network may be all that protects
+//! an agent, the master's ACLs apply first. The agent chooses no header that a browser would act on.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use authorizer::Action;
+use libprocess::http::client::{Answer, Connection};
+use libprocess::http::{
+    Endpoint, HeaderMap, HeaderName, Method, Request, Response, Router, StatusCode, header,
+    percent_encode,
+};
+use libprocess::processes::HelpText;
+use master_core::State;
+use master_core::ids::FrameworkId;
+use master_core::state::Agent;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::timeout;
+
+use super::{Asker, Context, READONLY, READWRITE, leading};
+use crate::views::entities::all_tasks;
+
+const FILES: [&str; 3] = ["/files/browse", "/files/read", "/files/download"];
+/// These are below the agent's process, and tell of all its frameworks.
+const VIEWS: [&str; 3] = ["/state", "/containers", "/monitor/statistics"];
+const METRICS: &str = "/metrics/snapshot";
+const PARAMETERS: [&str; 6] = [
+    "path",
+    "offset",
+    "length",
+    "container_id",
+    "show_nested",
+    "show_standalone",
+];
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long an agent may be silent.
+const AGENT_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a caller may stop reading, as in a pager.
+const CALLER_TIMEOUT: Duration = Duration::from_secs(600);
+/// Reads under way, each with a descriptor and a few pieces of memory.
+static SLOTS: Semaphore = Semaphore::const_new(128);
+
+pub fn routes(router: Router, context: &Arc<Context>) -> Router {
+    // Sandboxes require credentials if anything that operators do does.
+    let is_set = |flag| {
+        context
+            .identity
+            .flags
+            .get(flag)
+            .is_some_and(|value| value == "true")
+    };
+    let realm = if is_set("authenticate_http_readwrite") || is_set("authenticate_http") {
+        READWRITE
+    } else {
+        READONLY
+    };
+    let context = context.clone();
+    let endpoint = Endpoint::new(move |request| {
+        let context = context.clone();
+        async move {
+            respond(&context, request)
+                .await
+                .with_header(HeaderName::from_static("mesos-agent-proxy"), "1")
+        }
+    });
+    let help = HelpText::new("Passes a read on to a registered agent.")
+        .description(&usage())
+        .authenticated()
+        .authorization("The ACLs of both the master and the agent apply.");
+    router.route("/agent-proxy", endpoint.realm(realm).help(help))
+}
+
+fn usage() -> String {
+    let endpoints = [&FILES[..], &VIEWS, &[METRICS]].concat().join(", ");
+    format!("Expecting 'agent_id' and 'endpoint' (one of {endpoints}) in query")
+}
+
+async fn respond(context: &Context, request: Request) -> Response {
+    if request.method != Method::GET {
+        return Response::method_not_allowed(&["GET"], request.method.as_str());
+    }
+    let known = |endpoint: &&str| {
+        FILES.contains(endpoint) || VIEWS.contains(endpoint) || *endpoint == METRICS
+    };
+    let (Some(id), Some(endpoint)) = (
+        request.query.get("agent_id"),
+        request.query.get("endpoint").filter(known),
+    ) else {
+        return Response::bad_request(usage());
+    };
+    let state = match leading(context, &request) {
+        Ok(state) => state,
+        Err(response) => return response,
+    };
+    let Some(agent) = state.agents.get(id).cloned() else {
+        return Response::text(
+            StatusCode::NOT_FOUND,
+            format!("Agent '{id}' is not registered"),
+        );
+    };
+    let path = request.query.get("path").unwrap_or_default();
+    if !allowed(&context.asker(&request), &state, &agent, endpoint, path) {
+        return Response::text(
+            StatusCode::FORBIDDEN,
+            "The master's ACLs do not allow this read",
+        );
+    }
+    drop(state);
+    let Ok(slot) = SLOTS.try_acquire() else {
+        return Response::service_unavailable("Too many reads of agents are under way");
+    };
+    let mut headers = HeaderMap::new();
+    if let Some(credentials) = request.headers.get(header::AUTHORIZATION) {
+        headers.insert(header::AUTHORIZATION, credentials.clone());
+    }
+    let address = agent.pid.address.to_string();
+    let url = url(&agent, endpoint, &request);
+    let file = (endpoint == "/files/download").then(|| path.rsplit('/').next().unwrap_or_default());
+    let (status, what) = match ask(&address, &url, headers, slot).await {
+        // A challenge would make a browser forget the credentials that the master accepts.
+        Ok((_, answer)) if answer.status == StatusCode::UNAUTHORIZED => (
+            StatusCode::FORBIDDEN,
+            "requires other credentials".to_owned(),
+        ),
+        Ok((link, answer)) => return relay(link, answer, file),
+        Err(failure) => failure,
+    };
+    Response::text(status, format!("The agent at {address} {what}"))
+}
+
+fn url(agent: &Agent, endpoint: &str, request: &Request) -> String {
+    let given = PARAMETERS.iter().filter_map(|name| {
+        Some(format!(
+            "{name}={}",
+            percent_encode(request.query.get(name)?)
+        ))
+    });
+    let query = Vec::from_iter(given).join("&");
+    if VIEWS.contains(&endpoint) {
+        format!("/{}{endpoint}?{query}", percent_encode(&agent.pid.id))
+    } else {
+        format!("{endpoint}?{query}")
+    }
+}
+
+/// The master does not filter what an agent says, so a restricted caller gets only paths whose owner the master knows.
+fn allowed(asker: &Asker, state: &State, agent: &Agent, endpoint: &str, path: &str) -> bool {
+    let always = |actions: &[Action]| {
+        actions.iter().all(|action| {
+            asker
+                .authorizer
+                .approver(asker.subject(), *action)
+                .approves_everything()
+        })
+    };
+    let sees_all = always(&[
+        Action::ViewFramework,
+        Action::ViewTask,
+        Action::ViewExecutor,
+    ]);
+    match endpoint {
+        METRICS => asker.approves(Action::GetEndpoint, Some(endpoint)),
+        "/state" => sees_all && always(&[Action::ViewRole]) && asker.may(Action::ViewFlags),
+        _ if VIEWS.contains(&endpoint) => {
+            sees_all
+                && always(&[Action::ViewContainer])
+                && asker.approves(Action::GetEndpoint, Some(endpoint))
+        }
+        _ if path == "/slave/log" => asker.may(Action::AccessMesosLog),
+        _ if sees_all && always(&[Action::AccessSandbox]) && asker.may(Action::AccessMesosLog) => {
+            true
+        }
+        _ => allows_sandbox(asker, state, agent, path),
+    }
+}
+
+fn allows_sandbox(asker: &Asker, state: &State, agent: &Agent, path: &str) -> bool {
+    let parts: Vec<_> = path.split('/').collect();
+    let [
+        "",
+        "frameworks",
+        id,
+        "executors",
+        executor,
+        "runs",
+        "latest",
+        ..,
+    ] = parts[..]
+    else {
+        return false;
+    };
+    let id = FrameworkId::new(id);
+    let Some(framework) = state
+        .frameworks
+        .get(&id)
+        .or_else(|| state.completed_frameworks.get(&id))
+    else {
+        return false;
+    };
+    let info = &framework.info;
+    let running = framework
+        .executors
+        .get(&agent.id)
+        .and_then(|executors| executors.get(executor));
+    let tasks = all_tasks(framework).filter(|task| {
+        task.agent_id == agent.id
+            && task
+                .executor_id
+                .as_ref()
+                .map_or(task.id.as_str(), |id| id.as_str())
+                == executor
+    });
+    let mut users: Vec<_> = tasks
+        .map(|task| (Action::ViewTask, task.user().unwrap_or(&info.user)))
+        .collect();
+    users.extend(running.map(|running| {
+        (
+            Action::ViewExecutor,
+            authorizer::executor_user(running, info),
+        )
+    }));
+    !parts.contains(&"..")
+        && !users.is_empty()
+        && asker.approves(Action::ViewFramework, Some(&info.user))
+        && users.into_iter().all(|(view, user)| {
+            asker.approves(view, Some(user)) && asker.approves(Action::AccessSandbox, Some(user))
+        })
+}
+
+/// A connection that is closed when its slot is given back.
+struct Link {
+    connection: Connection,
+    _slot: SemaphorePermit<'static>,
+}
+
+impl Drop for Link {
+    fn drop(&mut self) {
+        self.connection.disconnect();
+    }
+}
+
+async fn ask(
+    address: &str,
+    url: &str,
+    headers: HeaderMap,
+    slot: SemaphorePermit<'static>,
+) -> Result<(Link, Answer), (StatusCode, String)> {
+    let late = |_| {
+        (
+            StatusCode::GATEWAY_TIMEOUT,
+            "does not answer the master in time".to_owned(),
+        )
+    };
+    let broken = |error| {
+        (
+            StatusCode::BAD_GATEWAY,
+            format!("does not answer the master: {error}"),
+        )
+    };
+    let connection = timeout(CONNECT_TIMEOUT, Connection::connect(address))
+        .await
+        .map_err(late)?
+        .map_err(broken)?;
+    let link = Link {
+        connection,
+        _slot: slot,
+    };
+    let answer = timeout(
+        AGENT_TIMEOUT,
+        link.connection.request(Method::GET, url, headers, ""),
+    )
+    .await
+    .map_err(late)?
+    .map_err(broken)?;
+    Ok((link, answer))
+}
+
+/// Streams the body at the caller's pace. `file` is the name of a download.
+fn relay(link: Link, mut answer: Answer, file: Option<&str>) -> Response {
+    let (sender, mut response) = Response::stream("application/json", 2);
+    response.status = answer.status;
+    response.set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
+    if answer.status != StatusCode::OK {
+        response.set(header::CONTENT_TYPE, "text/plain; charset=utf-8");
+    } else if let Some(name) = file.map(percent_encode) {
+        response.set(header::CONTENT_TYPE, "application/octet-stream");
+        response.set(
+            header::CONTENT_DISPOSITION,
+            &format!("attachment; filename*=UTF-8''{name}"),
+        );
+    }
+    // By this the caller notices when the agent breaks off.
+    if let Some(length) = answer.header(header::CONTENT_LENGTH) {
+        response.set(header::CONTENT_LENGTH, length);
+    }
+    tokio::spawn(async move {
+        while let Ok(Some(Ok(piece))) = timeout(AGENT_TIMEOUT, answer.body.read()).await {
+            if !matches!(
+                timeout(CALLER_TIMEOUT, sender.send(piece)).await,
+                Ok(Ok(()))
+            ) {
+                break;
+            }
+        }
+        drop(link);
+    });
+    response
+}
