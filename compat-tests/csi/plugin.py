@@ -4,6 +4,8 @@
     plugin.py VERSION WORK_DIR CAPACITY [ID:BYTES...]     # `v0` or `v1`, and the volumes that are there from the beginning
 
 It listens at CSI_ENDPOINT, and writes the names of all calls but probes to WORK_DIR/calls. While there is WORK_DIR/hold, no volume is made.
+While there is WORK_DIR/starting it is not ready, with WORK_DIR/paged it lists one volume a page, and WORK_DIR/METHOD.once holds the status
+that the next such call fails with.
 """
 import json
 import os
@@ -109,6 +111,20 @@ def stage(request, context):
     return {}
 
 
+def probe(*_):
+    if not (WORK / "starting").exists():
+        return {}
+    with open(WORK / "probes", "a") as probes:
+        probes.write(".")
+    return {"ready": {"value": False}}
+
+
+def list_volumes(request, _):
+    rest = [volume for volume in sorted(volumes()) if volume > request.starting_token]
+    page = rest[:1] if (WORK / "paged").exists() else rest
+    return {"entries": [{"volume": described(volume)} for volume in page], "next_token": "" if page == rest else page[-1]}
+
+
 def able(*names):
     return {"capabilities": [{"rpc": {"type": name}} for name in names]}
 
@@ -116,13 +132,13 @@ def able(*names):
 ANSWERS = {
     "GetPluginInfo": lambda *_: {"name": "org.apache.mesos.compat", "vendor_version": "1"},
     "GetPluginCapabilities": lambda *_: {"capabilities": [{"service": {"type": "CONTROLLER_SERVICE"}}]},
-    "Probe": lambda *_: {},
+    "Probe": probe,
     "ControllerGetCapabilities": lambda *_: able("CREATE_DELETE_VOLUME", "PUBLISH_UNPUBLISH_VOLUME", "LIST_VOLUMES", "GET_CAPACITY"),
     "NodeGetCapabilities": lambda *_: able("STAGE_UNSTAGE_VOLUME"),
     "NodeGetId": lambda *_: {"node_id": os.environ.get("MESOS_AGENT_ID", "node")},
     "NodeGetInfo": lambda *_: {"node_id": os.environ.get("MESOS_AGENT_ID", "node")},
     "CreateVolume": create, "DeleteVolume": delete, "ValidateVolumeCapabilities": validate,
-    "ListVolumes": lambda *_: {"entries": [{"volume": described(volume)} for volume in sorted(volumes())]},
+    "ListVolumes": list_volumes,
     "GetCapacity": lambda *_: {"available_capacity": free()},
     "ControllerPublishVolume": lambda request, context: known(request, context) or {PUBLISHED: {"node": "here"}},
     "ControllerUnpublishVolume": lambda *_: {},
@@ -137,6 +153,10 @@ def handler(method, request_class, response_class):
         if method != "Probe":
             with open(WORK / "calls", "a") as calls:
                 calls.write(f"{method}\n")
+        if (once := WORK / f"{method}.once").exists():
+            status = once.read_text()
+            once.unlink()
+            context.abort(grpc.StatusCode[status], f"told to be {status}")
         return response_class(**ANSWERS[method](request, context))
     return grpc.unary_unary_rpc_method_handler(answer, request_class.FromString, response_class.SerializeToString)
 

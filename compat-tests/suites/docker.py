@@ -349,6 +349,7 @@ def test_a_container_that_makes_no_sense_is_refused_in_upstreams_words(cluster, 
 def shown(line):
     """Without values that differ from run to run, and without the environment that agents pass on."""
     words, position = [], 0
+    line = [word for word in line if word != "--env-file=/dev/stdin"]
     while position < len(line):
         if line[position] == "-e":
             name = line[position + 1].partition("=")[0]

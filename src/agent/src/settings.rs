@@ -232,6 +232,7 @@ fn docker(flags: &AgentFlags) -> containerizer::docker::Settings {
         config: flags.images.docker_config.as_ref().map(stout::flags::FlagValue::stringify),
         remove_delay: docker.docker_remove_delay,
         stop_timeout: docker.docker_stop_timeout,
+        unprivileged: docker.docker_unprivileged,
         kill_orphans: docker.docker_kill_orphans,
         sandbox_directory: flags.directories.sandbox_directory.clone(),
         mesos_image: docker.docker_mesos_image.clone(),
@@ -240,14 +241,22 @@ fn docker(flags: &AgentFlags) -> containerizer::docker::Settings {
     }
 }
 
-fn networks(flags: &NetworkFlags) -> NetworkSettings {
+fn networks(flags: &NetworkFlags, host_ports: resources::Ranges) -> NetworkSettings {
     NetworkSettings {
+        host_ports,
         plugins_dir: flags.network_cni_plugins_dir.clone(),
         config_dir: flags.network_cni_config_dir.clone(),
         persist: flags.network_cni_root_dir_persist,
         metrics: flags.network_cni_metrics,
         dns: flags.default_container_dns.as_ref().map(|dns| (**dns).clone()).unwrap_or_default(),
     }
+}
+
+fn offered_ports(flags: &AgentFlags, work_dir: &str) -> Result<resources::Ranges, String> {
+    let text = flags.resources.resources.as_deref().unwrap_or_default();
+    let offered = detect::resources(text, &flags.resources.default_role, Path::new(work_dir));
+    let offered = offered.map_err(|error| format!("Failed to parse agent resources: {error}"))?;
+    Ok(Resources::from_proto(&offered).ports().unwrap_or_default())
 }
 
 /// For `network/ports`: all ports matter, or those that the agent offers, or those that the operator names.
@@ -262,12 +271,7 @@ fn ports(flags: &AgentFlags, work_dir: &str) -> Result<PortSettings, String> {
             let named = Resources::parse_combined(&format!("ports:{range}"), "*").ok().and_then(|named| named.ports());
             Some(named.ok_or_else(|| format!("Failed to parse isolated ports range '{range}'"))?)
         }
-        (None, true) => {
-            let text = flags.resources.resources.as_deref().unwrap_or_default();
-            let offered = detect::resources(text, &flags.resources.default_role, Path::new(work_dir));
-            let offered = offered.map_err(|error| format!("Failed to parse agent resources: {error}"))?;
-            Some(Resources::from_proto(&offered).ports().unwrap_or_default())
-        }
+        (None, true) => Some(offered_ports(flags, work_dir)?),
         (None, false) => None,
     };
     let watch_interval = network.container_ports_watch_interval.to_std();
@@ -361,7 +365,8 @@ pub fn containerizer(
         containerizers: flags.containerizer.containerizers.clone(),
         docker: has("docker").then(|| docker(flags)),
         launcher: if linux { LauncherKind::Linux } else { LauncherKind::Posix },
-        networks: networks(&flags.network),
+        // Wrong resources are refused with the agent's info.
+        networks: networks(&flags.network, offered_ports(flags, work_dir).unwrap_or_default()),
         ports,
         images: provisioner::Settings {
             backend: images.image_provisioner_backend.clone(),

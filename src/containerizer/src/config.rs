@@ -48,6 +48,8 @@ pub struct NetworkSettings {
     pub metrics: bool,
     /// Resolvers for networks that have none.
     pub dns: ContainerDnsInfo,
+    /// The agent's resource `ports`: those that may be mapped.
+    pub host_ports: Ranges,
 }
 
 /// For `network/ports`.

@@ -278,12 +278,14 @@ pub struct Containerizer {
 impl Containerizer {
     /// A containerizer that knows no containers, with the stream of notices. Fails if the machine lacks what launcher
     /// or isolators need.
-    pub fn new(config: Config) -> Result<(Containerizer, mpsc::UnboundedReceiver<Notice>), String> {
+    pub fn new(mut config: Config) -> Result<(Containerizer, mpsc::UnboundedReceiver<Notice>), String> {
         let (sender, receiver) = mpsc::unbounded_channel();
         if let Some(docker) = &config.docker {
             docker.validate().map_err(|error| format!("Could not create DockerContainerizer: {error}"))?;
         }
         let failed = |error| format!("Could not create MesosContainerizer: {error}");
+        crate::private::close_directories(&config);
+        config.fetcher_cache_dir = crate::store_dir::choose("fetcher_cache_dir", &config.fetcher_cache_dir, &config.work_dir, "fetch");
         let cache = Cache::new(&config.fetcher_cache_dir, config.fetcher_cache_size.bytes());
         let provisioner = Provisioner::new(&config.work_dir, &config.images);
         let provisioner = Arc::new(provisioner.map_err(|error| failed(format!("Failed to create provisioner: {error}")))?);

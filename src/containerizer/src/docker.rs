@@ -11,10 +11,12 @@
 
 pub(crate) mod cli;
 mod executor;
+mod home;
 mod image;
 pub(crate) mod life;
 pub(crate) mod recovery;
 pub(crate) mod resources;
+mod unprivileged;
 mod user;
 
 use std::os::unix::process::ExitStatusExt;
@@ -39,6 +41,8 @@ pub struct Settings {
     pub stop_timeout: Duration,
     /// Whether containers that nobody knows are ended at a restart.
     pub kill_orphans: bool,
+    /// `--docker_unprivileged`
+    pub unprivileged: bool,
     /// Where the sandbox is in containers.
     pub sandbox_directory: String,
     /// The image with `mesos-docker-executor` for an agent that is in a container itself: the executors of tasks are in one each, too,
@@ -66,6 +70,9 @@ impl Settings {
             return Err(failed(wait_status::describe(output.status.into_raw())));
         }
         tracing::info!("Using {}", String::from_utf8_lossy(&output.stdout).trim());
+        if !self.unprivileged {
+            tracing::warn!("Whoever may launch Docker containers can be root on this machine, whatever --acls say: see --docker_unprivileged");
+        }
         Ok(())
     }
 }

@@ -6,7 +6,7 @@ pub mod cache;
 mod size;
 mod uri;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,10 +18,21 @@ use proto::mesos::fetcher::FetcherInfo;
 use proto::mesos::fetcher::fetcher_info::{Item, item::Action};
 use proto::mesos::slave::ContainerConfig;
 
+use crate::lanes::Lanes;
 use crate::process::Handle;
 use crate::spawn::{Command, spawn};
-use crate::{Config, process, sandbox};
+use crate::{Config, process, sandbox, store_dir};
 use cache::{Cache, Claim};
+
+/// Fetches from the same servers at a time.
+static FETCHING: Lanes = Lanes::new(32);
+
+/// Waits until the container may ask its servers; the turn lasts until the result is dropped.
+pub async fn turn(container: &ContainerConfig) -> Option<tokio::sync::OwnedSemaphorePermit> {
+    let uris = container.command_info.uris.iter();
+    let servers: BTreeSet<&str> = uris.filter_map(|uri| uri.value.split_once("://")?.1.split('/').next()).collect();
+    FETCHING.turn(&Vec::from_iter(servers).join(" ")).await
+}
 
 /// How many runs went well, and how many did not.
 #[derive(Debug, Default)]
@@ -57,6 +68,7 @@ pub async fn ask_sizes(config: &Config, cache: &Cache, container: &ContainerConf
     }
     for uri in container.command_info.uris.iter().filter(|uri| uri.cache()).map(|uri| &uri.value) {
         if uri.contains("://") && !uri.starts_with("file://") && !sizes.contains_key(uri) && !cache.knows(user.as_deref(), uri) {
+            let _turn = turn(container).await;
             sizes.insert(uri.clone(), size::remote(uri, &environment, stall_seconds).await);
         }
     }
@@ -68,6 +80,13 @@ pub fn claim(config: &Config, cache: &Arc<Cache>, container: &ContainerConfig, s
     uri::validate(&container.command_info).map_err(|error| format!("Could not fetch: {error}"))?;
     let uris: Vec<Option<&str>> =
         container.command_info.uris.iter().map(|uri| uri.cache().then_some(uri.value.as_str())).collect();
+    // A cleaner may have removed the directory, and another user made it again.
+    if uris.iter().any(Option::is_some)
+        && let Err(error) = store_dir::make(&config.fetcher_cache_dir, &config.work_dir)
+    {
+        tracing::warn!("Fetching past the cache '{}': {error}", config.fetcher_cache_dir.display());
+        return Ok(uris.iter().map(|_| Claim::Bypass).collect());
+    }
     let size = |uri: &str| match uri::local_size(uri, &config.frameworks_home)? {
         Some(size) => Ok(size),
         // Thrown out since it was looked for.

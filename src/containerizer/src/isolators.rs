@@ -95,7 +95,7 @@ pub fn create(config: &Config, provisioner: &Arc<Provisioner>) -> Result<Isolato
         isolators.push(Box::new(secrets.map_err(|e| format!("Failed to create isolator 'volume/secret': {e}"))?));
     }
     if has("disk/du") {
-        let disk = disk_du::DiskDu::new(config.disk_watch_interval.to_std(), config.enforce_disk_quota);
+        let disk = disk_du::DiskDu::new(&config.work_dir, config.disk_watch_interval.to_std(), config.enforce_disk_quota);
         isolators.push(Box::new(disk.map_err(|error| format!("Failed to create isolator 'disk/du': {error}"))?));
     }
     if has("linux/devices") {

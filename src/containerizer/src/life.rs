@@ -298,13 +298,18 @@ async fn run_fetcher(shared: &Arc<Shared>, container: &Arc<Container>, config: C
     let asked = Arc::clone(&config);
     let claim = move |shared: &Shared, _: &Container| fetcher::claim(&shared.config, &shared.cache, &asked, &sizes);
     let mut claims = blocking(shared, container, claim).await?;
-    tokio::select! {
-        () = fetcher::await_downloads(&mut claims) => {}
+    // In this order: who has a turn waits for nobody.
+    let turn = async {
+        fetcher::await_downloads(&mut claims).await;
+        fetcher::turn(&config).await
+    };
+    let _turn = tokio::select! {
+        turn = turn => turn,
         () = container.doomed() => {
             fetcher::finish(&claims, false);
             return Err("Container is being destroyed during fetching".to_owned());
         }
-    }
+    };
     let claims = Arc::new(claims);
     let ordered = Arc::clone(&claims);
     let started = blocking(shared, container, move |shared, _| {

@@ -66,3 +66,12 @@ pub const SHARED_MEMORY: &str = "shm";
 pub const AGENT_PROC: &str = "mnt/host_proc";
 /// In the runtime directory: secrets of containers that are being launched.
 pub const SECRETS: &str = ".secret";
+
+/// The directory of a CSI volume in `parent`. Earlier builds spelled `!'()*~` the other way: theirs is used while it exists.
+pub fn csi_directory(parent: &Path, volume: &str) -> PathBuf {
+    let name = libprocess::http::percent_encode(volume);
+    let escape = |name: String, byte: u8| name.replace(char::from(byte), &format!("%{byte:02X}"));
+    let earlier = parent.join("!'()*\x7f".bytes().fold(name.replace("%7E", "~"), escape));
+    let current = parent.join(name);
+    if earlier != current && !current.exists() && earlier.exists() { earlier } else { current }
+}

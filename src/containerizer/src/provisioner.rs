@@ -16,6 +16,7 @@ mod program;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use linux::mounts;
@@ -26,6 +27,9 @@ use tokio::sync::RwLock;
 
 use crate::{ContainerId, checkpoint, paths};
 use backend::Backend;
+
+/// How often a removal of images looks whether all pulls have ended.
+const PRUNE_POLL: std::time::Duration = std::time::Duration::from_millis(20);
 
 /// From the agent's flags.
 #[derive(Debug, Clone, Default)]
@@ -63,11 +67,22 @@ pub struct Layers {
 pub struct Provisioner {
     root: PathBuf,
     backend: Backend,
-    docker: Option<docker::Store>,
+    docker: Option<Arc<docker::Store>>,
     /// Held for writing while images are removed, so that none loses a layer between its pull and its use.
     images: RwLock<()>,
     /// `containerizer/mesos/provisioner/remove_container_errors`
     pub remove_errors: AtomicU64,
+}
+
+/// The directories with what a container and those in it have written to their root file systems.
+pub(crate) fn changes(work_dir: &Path, id: &ContainerId) -> Vec<PathBuf> {
+    let entries = |directory: PathBuf| std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
+    let (mut queue, mut found) = (vec![paths::container(&work_dir.join("provisioner"), &id.to_string())], Vec::new());
+    while let Some(container) = queue.pop() {
+        found.extend(entries(container.join("backends/overlay/scratch")).map(|scratch| scratch.join("upperdir")));
+        queue.extend(entries(container.join("containers")));
+    }
+    found
 }
 
 impl Provisioner {
@@ -80,7 +95,7 @@ impl Provisioner {
         })?;
         let backend = Backend::choose(settings.backend.as_deref(), &root)?;
         tracing::info!("Using default backend '{}'", backend.name());
-        let docker = settings.docker.clone().map(docker::Store::new).transpose();
+        let docker = settings.docker.clone().map(|docker| docker::Store::new(docker, work_dir).map(Arc::new)).transpose();
         let docker = docker.map_err(|error| format!("Failed to create image stores: {error}"))?;
         Ok(Provisioner { root, backend, docker, images: RwLock::new(()), remove_errors: AtomicU64::new(0) })
     }
@@ -145,7 +160,13 @@ impl Provisioner {
 
     /// Removes all images but `kept` and those that containers use.
     pub async fn prune(&self, kept: &[Image]) -> Result<(), String> {
-        let _images = self.images.write().await;
+        // Waiting in the lock's queue would put every later launch behind the slowest pull.
+        let images = loop {
+            if let Ok(images) = self.images.try_write() {
+                break images;
+            }
+            tokio::time::sleep(PRUNE_POLL).await;
+        };
         let Some(store) = &self.docker else { return Ok(()) };
         let mut used = BTreeSet::new();
         for id in paths::list(&self.root) {
@@ -155,6 +176,9 @@ impl Provisioner {
             let layers = layers.unwrap_or_default();
             used.extend(layers.paths.into_iter().chain(layers.config).map(PathBuf::from));
         }
-        store.prune(kept, &used)
+        store.prune(kept, &used)?;
+        drop(images);
+        let store = Arc::clone(store);
+        tokio::task::spawn_blocking(move || store.remove_pruned()).await.map_err(|error| format!("internal failure: {error}"))
     }
 }

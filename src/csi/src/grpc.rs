@@ -28,6 +28,7 @@ pub struct Status {
 impl Status {
     const UNKNOWN: u32 = 2;
     const DEADLINE_EXCEEDED: u32 = 4;
+    const ABORTED: u32 = 10;
     const UNIMPLEMENTED: u32 = 12;
     const INTERNAL: u32 = 13;
     const UNAVAILABLE: u32 = 14;
@@ -41,13 +42,18 @@ impl Status {
         self.code == Self::UNIMPLEMENTED
     }
 
+    /// Whether the plugin is still busy with this call or another one for the same volume.
+    pub fn is_pending(&self) -> bool {
+        matches!(self.code, Self::ABORTED | Self::DEADLINE_EXCEEDED)
+    }
+
     /// Whether the same call may succeed later.
     pub fn is_temporary(&self) -> bool {
-        matches!(self.code, Self::UNAVAILABLE | Self::DEADLINE_EXCEEDED)
+        self.code == Self::UNAVAILABLE || self.is_pending()
     }
 }
 
-fn unavailable(error: impl std::fmt::Display) -> Status {
+pub(crate) fn unavailable(error: impl std::fmt::Display) -> Status {
     Status::new(Status::UNAVAILABLE, error.to_string())
 }
 

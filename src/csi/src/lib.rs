@@ -11,6 +11,7 @@
 //! Upstream: src/csi, src/slave/container_daemon.cpp.
 
 mod counts;
+pub mod durable;
 mod grpc;
 pub mod paths;
 mod plugin;

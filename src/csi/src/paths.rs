@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use containerizer::paths::csi_directory;
 pub use containerizer::csi_target as target;
-use libprocess::http::{percent_decode, percent_encode};
+use libprocess::http::percent_decode;
 use proto::mesos::CsiPluginInfo;
 
 /// All plugins.
@@ -28,12 +29,12 @@ pub fn mounts(plugin: &Path) -> PathBuf {
 
 /// What is known of a volume.
 pub fn state(plugin: &Path, volume: &str) -> PathBuf {
-    plugin.join("volumes").join(percent_encode(volume)).join("volume.state")
+    csi_directory(&plugin.join("volumes"), volume).join("volume.state")
 }
 
 /// Where a plugin stages a volume.
 pub fn staging(mounts: &Path, volume: &str) -> PathBuf {
-    mounts.join(percent_encode(volume)).join("staging")
+    csi_directory(mounts, volume).join("staging")
 }
 
 /// The volumes that have a directory in `parent`.

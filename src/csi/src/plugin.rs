@@ -66,6 +66,13 @@ impl From<v0::Volume> for Volume {
     }
 }
 
+/// `ProbeResponse` since version 0.3. A plugin that does not say is ready.
+#[derive(Clone, PartialEq, Message)]
+struct Probed {
+    #[prost(message, optional, tag = "1")]
+    ready: Option<bool>,
+}
+
 /// `GetPluginCapabilitiesResponse` of both versions.
 #[derive(Clone, PartialEq, Message)]
 struct PluginCapabilities {
@@ -118,17 +125,15 @@ struct ValidateResponse {
 }
 
 impl Plugin {
-    /// Whoever listens at `socket`, once it answers in one of the versions.
+    /// Whoever listens at `socket`, if it answers in one of the versions and is ready.
     pub async fn probe(socket: PathBuf, counts: Arc<Counts>) -> Result<Self, Status> {
         let mut plugin = Self { socket, version: Version::V1, counts };
-        let probed = plugin.call::<v0::ProbeResponse>("Identity/Probe", &v0::ProbeRequest {}).await;
+        let mut probed = plugin.call::<Probed>("Identity/Probe", &v0::ProbeRequest {}).await;
         if probed.as_ref().is_err_and(Status::is_unimplemented) {
             plugin.version = Version::V0;
-            plugin.call::<v0::ProbeResponse>("Identity/Probe", &v0::ProbeRequest {}).await?;
-        } else {
-            probed?;
+            probed = plugin.call("Identity/Probe", &v0::ProbeRequest {}).await;
         }
-        Ok(plugin)
+        if probed?.ready == Some(false) { Err(grpc::unavailable("the plugin is not ready")) } else { Ok(plugin) }
     }
 
     /// `method` is that of a service, `Service/Method`.

@@ -62,17 +62,25 @@ impl Server {
 
     /// A plugin by its type. One that was not there, or failed, is looked for again.
     async fn plugin(&self, name: &str) -> Result<Volumes, String> {
+        let failed = |error: String| format!("Failed to initialize CSI plugin '{name}': {error}");
+        let configuration = || {
+            let info = configurations(&self.directory).into_iter().find(|info| info.r#type == name);
+            info.ok_or_else(|| format!("No valid CSI plugin configurations found in '{}'", self.directory.display()))
+        };
+        // Tasks choose the name: only configured ones are remembered.
+        if !self.plugins.lock().unwrap_or_else(PoisonError::into_inner).contains_key(name) {
+            configuration().map_err(failed)?;
+        }
         let place = self.plugins.lock().unwrap_or_else(PoisonError::into_inner).entry(name.to_owned()).or_default().clone();
         let start = || async {
             let site = self.site.subscribe().wait_for(Option::is_some).await.map(|site| site.clone());
             let site = site.ok().flatten().ok_or("the agent is ending")?;
-            let info = configurations(&self.directory).into_iter().find(|info| info.r#type == name);
-            let info = info.ok_or_else(|| format!("No valid CSI plugin configurations found in '{}'", self.directory.display()))?;
+            let info = configuration()?;
             let services = Services::start(&site, &info, PREFIX, &place.counts).await.map_err(|error| error.to_string())?;
             Volumes::recover(services, &paths::root(&site.work_dir), &info).await.map_err(|error| error.to_string())
         };
         let started = place.volumes.get_or_try_init(start).await;
-        started.cloned().map_err(|error: String| format!("Failed to initialize CSI plugin '{name}': {error}"))
+        started.cloned().map_err(failed)
     }
 }
 
@@ -121,6 +129,11 @@ impl PluginVolumes for Server {
     }
 
     fn unpublish(&self, plugin: &str, volume: &str) -> Result<(), String> {
+        let started = self.plugins.lock().unwrap_or_else(PoisonError::into_inner).contains_key(plugin);
+        let ever_ran = self.site.borrow().as_ref().is_none_or(|site| paths::root(&site.work_dir).join(plugin).exists());
+        if !started && !ever_ran {
+            return Ok(());
+        }
         self.runtime.block_on(async { self.plugin(plugin).await?.unpublish(volume).await.map_err(|error| error.to_string()) })
     }
 }

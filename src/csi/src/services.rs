@@ -3,7 +3,7 @@
 //!
 //! Upstream: src/csi/service_manager.cpp, src/slave/container_daemon.cpp.
 
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,8 +20,11 @@ use crate::{Counts, Plugin, Status, paths};
 
 /// How long a plugin may take to listen.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How often that is looked at.
+/// How often that is looked at: at first, and at least.
 const GLANCE: Duration = Duration::from_millis(10);
+const SLOWEST_GLANCE: Duration = Duration::from_millis(500);
+/// Wait before a container that could not be started, or does not answer, is tried again.
+const RETRY: Duration = Duration::from_secs(5);
 
 /// What part of a plugin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -104,7 +107,11 @@ impl Services {
         let wanted: Vec<_> = info.containers.iter().map(|container| (container_id(info, prefix, container), container)).collect();
         for entry in std::fs::read_dir(paths::containers(&directory)).into_iter().flatten().flatten() {
             let id = ContainerId::parse(&entry.file_name().to_string_lossy());
-            let mut known = checkpoint::read_message::<CsiPluginContainerInfo>(&entry.path().join("container.info")).ok().flatten();
+            let path = entry.path().join("container.info");
+            let mut known = checkpoint::read_sound::<CsiPluginContainerInfo>(&path).unwrap_or_else(|error| {
+                checkpoint::report_damage(&path, &error, "the plugin's container is started anew");
+                None
+            });
             // Apache Mesos writes resources as agents before 1.4 knew them.
             known.iter_mut().for_each(|info| upgrade_resources(&mut info.resources));
             let runs = site.containerizer.status(&id.to_string()).is_some_and(|status| status.executor_pid.is_some());
@@ -159,9 +166,16 @@ pub async fn end(containerizer: &Containerizer, id: &ContainerId) -> Result<(), 
     Ok(())
 }
 
+/// The directory that the link `endpoint` names. After a reboot anybody may have put something else there.
+fn endpoint(container: &Path) -> Option<PathBuf> {
+    let directory = container.join(container.join("endpoint").read_link().ok()?);
+    let found = directory.symlink_metadata().ok()?;
+    (found.is_dir() && found.uid() == nix::unistd::geteuid().as_raw()).then_some(directory)
+}
+
 /// Forgets a container that has ended.
 fn clean_up(container: &Path) -> std::io::Result<()> {
-    if let Ok(endpoint) = container.join("endpoint").canonicalize() {
+    if let Some(endpoint) = endpoint(container) {
         std::fs::remove_dir_all(endpoint)?;
     }
     std::fs::remove_dir_all(container)
@@ -184,7 +198,7 @@ impl Keeper {
                 Err(error) => {
                     tracing::error!("Container daemon for '{}' failed: {error}", self.id);
                     tell.send_replace(Some(Err(error)));
-                    return;
+                    tokio::time::sleep(RETRY).await;
                 }
             }
         }
@@ -194,8 +208,11 @@ impl Keeper {
     async fn run(&self, tell: &watch::Sender<Answering>) -> Result<(), ServiceError> {
         let failed = |what: &str, error: std::io::Error| ServiceError::Container(format!("Failed to {what}: {}", stout::strerror(&error)));
         let directory = paths::containers(&self.plugin).join(self.id.to_string());
-        checkpoint::write_message(&directory.join("container.info"), &self.info)
-            .map_err(|error| failed("checkpoint plugin container config", error))?;
+        let path = directory.join("container.info");
+        // One that is there says the same, and a running plugin is taken over on a full disk, too.
+        if !path.exists() {
+            checkpoint::write_message(&path, &self.info).map_err(|error| failed(&format!("checkpoint '{}'", path.display()), error))?;
+        }
         let socket = socket(&directory).map_err(|error| failed("make the endpoint directory", error))?;
         let mounts = paths::mounts(&self.plugin);
         std::fs::create_dir_all(&mounts).map_err(|error| failed("make the directory for mounts", error))?;
@@ -271,9 +288,9 @@ impl Keeper {
 /// `endpoint` leads to.
 fn socket(container: &Path) -> std::io::Result<PathBuf> {
     let link = container.join("endpoint");
-    let directory = match link.canonicalize() {
-        Ok(directory) => directory,
-        Err(_) => {
+    let directory = match endpoint(container) {
+        Some(directory) => directory,
+        None => {
             if link.symlink_metadata().is_ok() {
                 std::fs::remove_file(&link)?;
             }
@@ -287,14 +304,18 @@ fn socket(container: &Path) -> std::io::Result<PathBuf> {
 
 /// The plugin, once it answers there. A socket appears a little earlier than somebody listens.
 async fn answering(socket: &Path, counts: &Arc<Counts>) -> Result<Plugin, ServiceError> {
+    let (mut glance, mut why) = (GLANCE, String::new());
     let answers = async {
         loop {
             match Plugin::probe(socket.to_owned(), counts.clone()).await {
-                Err(status) if status.is_temporary() => tokio::time::sleep(GLANCE).await,
+                Err(status) if status.is_temporary() => why = status.message,
                 probed => return probed.map_err(ServiceError::from),
             }
+            tokio::time::sleep(glance).await;
+            glance = (glance + GLANCE).min(SLOWEST_GLANCE);
         }
     };
-    let late = |_| ServiceError::Container(format!("Timed out waiting for endpoint 'unix://{}'", socket.display()));
-    tokio::time::timeout(PATIENCE, answers).await.map_err(late)?
+    let answered = tokio::time::timeout(PATIENCE, answers).await;
+    let late = |_| ServiceError::Container(format!("Timed out waiting for endpoint 'unix://{}': {why}", socket.display()));
+    answered.map_err(late)?
 }

@@ -3,13 +3,15 @@
 //! Upstream: src/csi/v1_volume_manager.cpp.
 
 mod calls;
+mod retry;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use containerizer::checkpoint;
+use containerizer::checkpoint::{self, ReadError};
+use guards::Guard;
 use prost::Message;
 use proto::csi::v0;
 use proto::evolve::reinterpret;
@@ -18,7 +20,7 @@ use proto::mesos::csi::state::{VolumeState, volume_state::State};
 use tokio::sync::Mutex as Turn;
 
 use crate::step::{self, Step};
-use crate::{Able, Parameters, Service, ServiceError, Services, Status, Volume, paths};
+use crate::{Able, Parameters, Service, ServiceError, Services, Status, Volume, durable, paths};
 
 /// How a volume is used.
 pub use proto::mesos::volume::source::csi_volume::VolumeCapability as Capability;
@@ -97,11 +99,18 @@ impl Volumes {
 
     async fn recover_volume(&self, volume: &str) -> Result<()> {
         let path = paths::state(&self.shared.directory, volume);
-        let read = checkpoint::read_message::<VolumeState>(&path);
-        let read = read.map_err(|error| VolumeError::Other(format!("Failed to read volume state from '{}': {error}", path.display())))?;
-        let Some(mut state) = read else { return Ok(()) };
+        let give_up = |why: &dyn std::fmt::Display| {
+            checkpoint::report_damage(&path, why, "the volume stays as it is, and is unknown until the file is restored or a task names it");
+            Ok(())
+        };
+        let mut state: VolumeState = match durable::read(&path) {
+            Ok(Some(state)) => state,
+            Ok(None) => return Ok(()),
+            Err(error @ ReadError::Io(_)) => return other(format!("Failed to read volume state from '{}': {error}", path.display())),
+            Err(error) => return give_up(&error),
+        };
         let on_this_boot = match state.state() {
-            State::Unknown => return other(format!("Volume '{volume}' is in UNKNOWN state")),
+            State::Unknown => return give_up(&"its state is UNKNOWN"),
             State::Created | State::NodeReady | State::ControllerPublish | State::ControllerUnpublish | State::NodeStage => false,
             State::VolReady | State::Published | State::NodeUnstage | State::NodePublish | State::NodeUnpublish => true,
         };
@@ -127,9 +136,7 @@ impl Volumes {
     pub async fn list(&self) -> Result<Vec<Volume>> {
         let mut volumes = Vec::new();
         if self.shared.able.list {
-            let request = v0::ListVolumesRequest::default();
-            let answer: v0::ListVolumesResponse = self.shared.controller("ListVolumes", &request).await?;
-            volumes.extend(answer.entries.into_iter().filter_map(|entry| entry.volume).map(Volume::from));
+            volumes = retry::while_pending("ListVolumes", || self.shared.list_pages()).await?;
             volumes.retain(|volume| is_usable(&volume.id));
         }
         Ok(volumes)
@@ -164,7 +171,7 @@ impl Volumes {
             return other(format!("The plugin made a volume with the id '{}'", volume.id));
         }
         if self.volume(&volume.id).is_none() {
-            self.take_on(&volume, capability, parameters)?;
+            self.take_on(&volume, capability, parameters).await;
         }
         Ok(volume)
     }
@@ -187,14 +194,14 @@ impl Volumes {
             });
         }
         let plugin = self.shared.services.plugin(Service::Controller).await?;
-        let valid = plugin.validate(volume, capability, parameters).await?;
+        let valid = retry::while_pending("ValidateVolumeCapabilities", || async { Ok(plugin.validate(volume, capability, parameters).await?) }).await?;
         if valid.is_ok() {
-            self.take_on(volume, capability, parameters)?;
+            self.take_on(volume, capability, parameters).await;
         }
         Ok(valid)
     }
 
-    fn take_on(&self, volume: &Volume, capability: &Capability, parameters: &Parameters) -> Result<()> {
+    async fn take_on(&self, volume: &Volume, capability: &Capability, parameters: &Parameters) {
         let mut state = VolumeState {
             volume_capability: Some(capability.clone()),
             parameters: parameters.clone(),
@@ -202,9 +209,8 @@ impl Volumes {
             ..VolumeState::default()
         };
         state.set_state(State::Created);
-        self.shared.write(&volume.id, &state)?;
+        durable::write_when_possible(&paths::state(&self.shared.directory, &volume.id), &state).await;
         self.shared.known().insert(volume.id.clone(), Arc::new(Turn::new(state)));
-        Ok(())
     }
 
     /// Takes a volume away from this machine and deletes it, if the plugin can. Whether it did.
@@ -219,7 +225,7 @@ impl Volumes {
                 // The next owner must not find what the last one left.
                 self.empty(volume)?;
                 state.node_publish_required = false;
-                self.shared.write(volume, state)?;
+                self.shared.write(volume, state, State::Created).await?;
             }
             self.bring(volume, state, State::Created).await?;
         }
@@ -235,7 +241,7 @@ impl Volumes {
 
     fn forget(&self, volume: &str) -> Result<()> {
         let state = paths::state(&self.shared.directory, volume);
-        let removed = state.parent().map_or(Ok(()), std::fs::remove_dir_all);
+        let removed = state.parent().filter(|directory| directory.exists()).map_or(Ok(()), std::fs::remove_dir_all);
         removed.map_err(|error| VolumeError::Other(format!("Failed to remove volume state: {}", stout::strerror(&error))))?;
         self.shared.known().remove(volume);
         self.forget_mounts(volume);
@@ -254,7 +260,9 @@ impl Volumes {
         }
         if state.state() == State::NodeReady {
             *state = given;
-            self.shared.write(volume, &state)?;
+            self.shared.write(volume, &state, State::Published).await?;
+        } else if Guard::CsiSecrets.is_on() && !has_secrets_of(&given, &state) {
+            return other(Guard::CsiSecrets.refusal(format!("Volume '{volume}' is mounted with other secrets than the task's")));
         }
         self.bring(volume, &mut state, State::Published).await
     }
@@ -288,8 +296,9 @@ impl Volumes {
             };
             if able {
                 if state.state() != step.during() {
-                    state.set_state(step.during());
-                    self.shared.write(volume, state)?;
+                    let during = VolumeState { state: step.during() as i32, ..state.clone() };
+                    self.shared.write(volume, &during, goal).await?;
+                    *state = during;
                 }
                 tracing::info!("Taking the step {step:?} with volume '{volume}'");
                 self.shared.take(step, volume, state).await?;
@@ -303,7 +312,7 @@ impl Volumes {
                 Step::ControllerPublish | Step::NodeUnpublish => {}
             }
             if able {
-                self.shared.write(volume, state)?;
+                self.shared.write(volume, state, goal).await?;
             }
         }
         Ok(())
@@ -321,6 +330,12 @@ impl Volumes {
             }
         }
     }
+}
+
+/// The plugin is not asked again for a volume that is mounted, so it cannot refuse wrong secrets itself.
+fn has_secrets_of(given: &VolumeState, mounted: &VolumeState) -> bool {
+    let both = [(&given.node_stage_secrets, &mounted.node_stage_secrets), (&given.node_publish_secrets, &mounted.node_publish_secrets)];
+    both.iter().all(|(given, needed)| needed.iter().all(|(name, secret)| given.get(name) == Some(secret)))
 }
 
 /// Whether the id can name a directory.
@@ -364,14 +379,28 @@ impl Shared {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn write(&self, volume: &str, state: &VolumeState) -> Result<()> {
+    /// What a full disk costs depends on where the volume is going: a deletion waits, a launch fails, and the end of a
+    /// container, which makes room, goes on.
+    async fn write(&self, volume: &str, state: &VolumeState, goal: State) -> Result<()> {
         let path = paths::state(&self.directory, volume);
-        let written = checkpoint::write_message(&path, state);
-        written.map_err(|error| VolumeError::Other(format!("Failed to checkpoint volume state to '{}': {}", path.display(), stout::strerror(&error))))
+        if goal == State::Created {
+            durable::write_when_possible(&path, state).await;
+            return Ok(());
+        }
+        let Err(error) = durable::write(&path, state).await else { return Ok(()) };
+        let text = format!("Failed to checkpoint volume state to '{}': {}", path.display(), stout::strerror(&error));
+        tracing::warn!("{text}");
+        // No file may go on saying that the volume is published.
+        let forgotten = goal == State::NodeReady && state.pre_provisioned && (!path.exists() || std::fs::remove_file(&path).is_ok());
+        if forgotten { Ok(()) } else { other(text) }
+    }
+
+    async fn call<Answer: Message + Default>(&self, service: Service, method: &str, request: &impl Message) -> Result<Answer> {
+        retry::while_pending(method, || async { Ok(self.services.plugin(service).await?.call(method, request).await?) }).await
     }
 
     async fn controller<Answer: Message + Default>(&self, method: &str, request: &impl Message) -> Result<Answer> {
-        Ok(self.services.plugin(Service::Controller).await?.call(&format!("Controller/{method}"), request).await?)
+        self.call(Service::Controller, &format!("Controller/{method}"), request).await
     }
 
     /// Until the plugin has decided.

@@ -4,6 +4,7 @@ use proto::mesos::CommandInfo;
 use stout::Duration;
 
 use crate::Run;
+use crate::run::variables::Variables;
 
 /// Which program to start, and where its daemon listens.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,6 +15,16 @@ pub struct Docker {
     pub socket: String,
 }
 
+/// How to call `docker run`.
+pub struct Invocation {
+    /// The program and its arguments.
+    pub words: Vec<String>,
+    /// What it must find in `/dev/stdin`.
+    pub input: String,
+    /// Additions to its environment.
+    pub environment: Vec<(String, String)>,
+}
+
 impl Docker {
     /// The command with its arguments, the program's name in front.
     fn command<'a>(&self, rest: impl IntoIterator<Item = &'a str>) -> Vec<String> {
@@ -22,10 +33,11 @@ impl Docker {
     }
 
     /// Starts a container and stays until it ends, with its exit code. The error says what is wrong with the container.
-    pub fn run(&self, run: &Run<'_>) -> Result<Vec<String>, String> {
+    pub fn run(&self, run: &Run<'_>) -> Result<Invocation, String> {
         let mut command = self.command(["run"]);
         command.extend(run.arguments()?);
-        Ok(command)
+        let variables = Variables::of(run);
+        Ok(Invocation { words: command, input: variables.file, environment: variables.inherited })
     }
 
     /// Asks a container to end, and kills it after `patience`.

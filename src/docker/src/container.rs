@@ -66,6 +66,11 @@ impl Container {
         };
         let started = text(container, &["State", "StartedAt"]).ok_or("Unable to find StartedAt in State")?;
         let mode = text(container, &["HostConfig", "NetworkMode"]).unwrap_or_default();
+        // The mode may be `default`, or the id of a network.
+        let mode = match member(container, &["NetworkSettings", "Networks"]) {
+            Some(Value::Object(networks)) if !networks.contains_key(&mode) => networks.keys().next().cloned().unwrap_or(mode),
+            _ => mode,
+        };
         let address = |field| text(container, &["NetworkSettings", "Networks", &mode, field]);
         // Where docker before 1.9 has it.
         let old = || text(container, &["NetworkSettings", "IPAddress"]);

@@ -3,6 +3,7 @@
 //! Upstream: `Docker::RunOptions::create`, `Docker::run`.
 
 pub mod network;
+pub mod variables;
 mod volumes;
 
 use std::collections::BTreeMap;
@@ -36,6 +37,10 @@ pub struct Run<'a> {
     pub environment: &'a BTreeMap<String, String>,
     /// `--default_container_dns`
     pub dns: Option<&'a ContainerDnsInfo>,
+    /// The `uid:gid` that it is confined to.
+    pub user: Option<&'a str>,
+    /// Whether variables are kept out of the arguments.
+    pub hide_variables: bool,
     /// Bytes of main memory of this machine.
     pub machine_memory: u64,
 }
@@ -47,8 +52,11 @@ impl Run<'_> {
         let mut arguments = Vec::new();
         let mut add = |name: &str, value: String| arguments.extend([name.to_owned(), value]);
         self.limits().into_iter().for_each(|(name, value)| add(name, value.to_string()));
-        for (name, value) in self.variables() {
-            add("-e", format!("{name}={value}"));
+        let variables = variables::Variables::of(self);
+        variables.arguments.into_iter().for_each(|variable| add("-e", variable));
+        if let Some(user) = self.user {
+            add("--user", user.to_owned());
+            add("--security-opt", "no-new-privileges".to_owned());
         }
         let volumes = volumes::Volumes::of(self, docker)?;
         volumes.bindings.into_iter().for_each(|binding| add("-v", binding));
@@ -58,7 +66,10 @@ impl Run<'_> {
             arguments.extend(["--entrypoint", "/bin/sh"].map(str::to_owned));
         }
         arguments.extend(["--name", self.name].map(str::to_owned));
-        arguments.extend(docker.parameters.iter().map(|one| format!("--{}={}", one.key, one.value)));
+        let parameters = docker.parameters.iter().filter(|one| !network::is_network(one));
+        arguments.extend(parameters.map(|one| format!("--{}={}", one.key, one.value)));
+        // After the parameters: a file that they name counts less than the command's variables.
+        arguments.extend((!variables.file.is_empty()).then(|| "--env-file=/dev/stdin".to_owned()));
         arguments.push(docker.image.clone());
         arguments.extend(self.command_arguments()?);
         if docker.privileged() {

@@ -30,6 +30,20 @@ macro_rules! guards {
 }
 
 guards! {
+    /// A CSI volume that is mounted with secrets is given only to tasks that bring the same ones.
+    CsiSecrets = "csi_secrets",
+    /// Variables of Docker containers are not among the arguments of `docker run`.
+    DockerEnvironment = "docker_environment",
+    /// `docker pull` does not have the sandbox as its home directory.
+    DockerHome = "docker_home",
+    /// A CNI network maps only ports that the agent offers.
+    HostPorts = "host_ports",
+    /// An image that was pulled with a secret is cached for the holders of that secret.
+    ImageSecrets = "image_secrets",
+    /// Other users cannot reach root file systems and volumes by their paths on the host.
+    PrivateDirectories = "private_directories",
+    /// Images and cached downloads are not kept below a directory that another user controls.
+    StoreOwner = "store_owner",
     /// Nothing is made, written, mounted or removed through a link that a task can have made.
     SandboxLinks = "sandbox_links",
     /// An executor that runs as root for a task gets none of the task's variables.

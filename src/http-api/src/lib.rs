@@ -9,6 +9,7 @@
 
 mod body;
 mod call;
+mod capabilities;
 mod content_type;
 pub mod negotiate;
 pub mod parts;

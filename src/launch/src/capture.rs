@@ -25,6 +25,13 @@ impl Capture {
         }
     }
 
+    /// A standard input that is at its end, and has `text` for a program that opens `/dev/stdin`.
+    pub fn holding(text: &str) -> io::Result<Stdio> {
+        let Capture(mut file) = Capture::new()?;
+        io::Write::write_all(&mut file, text.as_bytes())?;
+        Ok(file.into())
+    }
+
     /// For the program's standard output or error.
     pub fn stdio(&self) -> io::Result<Stdio> {
         self.0.try_clone().map(Stdio::from)

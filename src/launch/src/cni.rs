@@ -1,4 +1,4 @@
-//! Programs that attach containers to networks, by version 0.2 of the Container Network Interface: the network's
+//! Programs that attach containers to networks, by versions 0.1 to 1.0 of the Container Network Interface: the network's
 //! configuration comes in on standard input, the addresses or an error go out on standard output.
 //!
 //! The agent runs them, and [`port_mapper`], which is one itself, runs others.
@@ -6,6 +6,7 @@
 //! Upstream: `src/slave/containerizer/mesos/isolators/network/cni/spec.cpp`, and the calls of plugins in `cni.cpp`.
 
 pub mod port_mapper;
+pub mod result;
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -104,7 +105,7 @@ pub fn run(plugin: &Path, call: &Call<'_>, configuration: &str) -> std::io::Resu
 
 /// What a plugin says about a container that it attached.
 pub fn parse_result(text: &str) -> Result<NetworkInfo, String> {
-    parse(text.as_bytes())
+    result::parse(text)
 }
 
 /// Reads a message of the interface; the errors are upstream's.

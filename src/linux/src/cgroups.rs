@@ -11,6 +11,7 @@ mod cpu;
 mod cpuacct;
 mod cpuset;
 mod destroy;
+mod device_filter;
 mod devices;
 mod events;
 mod hierarchies;

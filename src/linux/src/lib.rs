@@ -9,6 +9,7 @@
 //!
 //! Upstream: `src/linux/cgroups.cpp`.
 
+pub mod attributes;
 pub mod cgroups;
 pub mod mounts;
 pub mod overlay;

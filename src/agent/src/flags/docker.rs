@@ -17,6 +17,10 @@ stout::flags! {
         /// Whether to kill docker containers that look like ours but are unknown.
         /// Not with several agents on one machine.
         docker_kill_orphans: bool = true, Implemented;
+        /// Whether docker containers of users other than root run as these users,
+        /// and are refused `privileged`, host paths and most `parameters`. Without
+        /// it whoever may launch such a container can be root on this machine.
+        docker_unprivileged: bool = false, Implemented;
         /// Deprecated: how long docker waits before it kills a container that was
         /// asked to stop.
         docker_stop_timeout: Duration = Duration::ZERO, Implemented;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use agent_core::ids::{SlaveId, Uuid};
 use containerizer::checkpoint;
+use csi::durable;
 use proto::mesos::resource_provider::ResourceProviderState;
 use proto::mesos::{ResourceProviderId, ResourceProviderInfo};
 
@@ -26,7 +27,7 @@ impl Records {
 
     /// The id that the provider was given in an earlier life.
     pub fn id(&self) -> Option<ResourceProviderId> {
-        let directory = self.directory.join("latest").canonicalize().ok()?;
+        let directory = self.directory.join("latest").read_link().ok()?;
         Some(ResourceProviderId { value: directory.file_name()?.to_str()?.to_owned() })
     }
 
@@ -38,7 +39,7 @@ impl Records {
         let (directory, link) = (self.directory.join(&id.value), self.directory.join("latest"));
         // There may be none, or one that leads nowhere.
         let _ = std::fs::remove_file(&link);
-        let made = std::fs::create_dir_all(&directory).and_then(|()| symlink(&directory, &link));
+        let made = std::fs::create_dir_all(&directory).and_then(|()| symlink(&directory, &link)).and_then(|()| checkpoint::sync_name(&link));
         made.map_err(|error| format!("Failed to create '{}': {}", directory.display(), stout::strerror(&error)))
     }
 
@@ -49,15 +50,17 @@ impl Records {
     /// Empty if nothing was written.
     pub fn read(&self, id: &ResourceProviderId) -> Result<ResourceProviderState, String> {
         let path = self.state(id);
-        let state = checkpoint::read_message(&path);
-        state.map(Option::unwrap_or_default).map_err(|error| format!("Failed to read resource provider state from '{}': {error}", path.display()))
+        durable::read(&path).map(Option::unwrap_or_default).map_err(|error| {
+            // Without it volumes that hold data would be offered as empty disks.
+            let remedy = "the provider offers nothing until the file is restored, or removed to give up its reservations and persistent volumes";
+            checkpoint::report_damage(&path, &error, remedy);
+            format!("Failed to read resource provider state from '{}': {error}", path.display())
+        })
     }
 
-    /// Replaces what was written.
-    pub fn write(&self, id: &ResourceProviderId, state: &ResourceProviderState) -> Result<(), String> {
-        let path = self.state(id);
-        let written = checkpoint::write_message(&path, state);
-        written.map_err(|error| format!("Failed to checkpoint resource provider state to '{}': {}", path.display(), stout::strerror(&error)))
+    /// Replaces what was written; waits while the disk is full.
+    pub async fn write(&self, id: &ResourceProviderId, state: &ResourceProviderState) {
+        durable::write_when_possible(&self.state(id), state).await;
     }
 
     /// What an agent of Apache Mesos wrote about an operation that is forgotten.

@@ -32,6 +32,8 @@ const RETRY: Duration = Duration::from_secs(10);
 const MOST_RETRY: Duration = Duration::from_secs(600);
 /// Wait before a provider whose stream has ended subscribes again.
 const RESUBSCRIPTION: Duration = Duration::from_secs(1);
+/// After failures that wait is doubled, up to this.
+const MOST_RESUBSCRIPTION: Duration = Duration::from_secs(30);
 
 /// What the plugin said.
 enum Answer {
@@ -39,30 +41,54 @@ enum Answer {
     Found(Result<(Vec<Volume>, BTreeMap<String, u64>), String>),
 }
 
-/// Runs the provider until it is dropped, or cannot go on.
-pub async fn serve(surroundings: Surroundings, info: ResourceProviderInfo, slave: SlaveId, tally: Arc<Tally>) {
+/// Runs the provider until it is dropped. Whatever fails is tried again: plugins get ready, and disks get room.
+pub async fn serve(surroundings: Surroundings, mut info: ResourceProviderInfo, slave: SlaveId, tally: Arc<Tally>) {
     let name = format!("resource provider with type '{}' and name '{}'", info.r#type, info.name);
-    if let Err(error) = run(surroundings, info, slave, tally).await {
-        tracing::error!("Failed to run {name}: {error}");
+    let records = Records::new(&surroundings.work_dir, &slave, &info);
+    info.id = records.id();
+    let mut wait = RESUBSCRIPTION;
+    let mut pause = |error: String| {
+        tracing::error!("Failed to run {name}: {error}. Retrying in {wait:?}");
+        let pause = tokio::time::sleep(wait);
+        wait = (wait * 2).min(MOST_RESUBSCRIPTION);
+        pause
+    };
+    let volumes = loop {
+        match recover(&surroundings, &info, &slave, &records, &tally).await {
+            Ok(volumes) => break volumes,
+            Err(error) => pause(error).await,
+        }
+    };
+    while let Err(error) = run(&surroundings, &mut info, &slave, &records, &volumes, &tally).await {
+        pause(error).await;
     }
 }
 
-async fn run(surroundings: Surroundings, mut info: ResourceProviderInfo, slave: SlaveId, tally: Arc<Tally>) -> Result<(), String> {
+async fn recover(surroundings: &Surroundings, info: &ResourceProviderInfo, slave: &SlaveId, records: &Records, tally: &Tally) -> Result<Volumes, String> {
     let plugin = info.storage.clone().unwrap_or_default().plugin;
-    let site = surroundings.site(&slave);
+    let site = surroundings.site(slave);
     let prefix = container_prefix(&info.r#type, &info.name);
     let services = Services::start(&site, &plugin, &prefix, &tally.plugin).await.map_err(|error| error.to_string())?;
     let root = csi::paths::root(&surroundings.work_dir);
     let volumes = Volumes::recover(services, &root, &plugin).await.map_err(|error| error.to_string())?;
-    let records = Records::new(&surroundings.work_dir, &slave, &info);
-    info.id = records.id();
     if let Some(id) = &info.id {
         records.read(id)?.operations.iter().for_each(|operation| tally.began(operation));
     }
+    Ok(volumes)
+}
+
+async fn run(
+    surroundings: &Surroundings,
+    info: &mut ResourceProviderInfo,
+    slave: &SlaveId,
+    records: &Records,
+    volumes: &Volumes,
+    tally: &Arc<Tally>,
+) -> Result<(), String> {
     loop {
-        if let Some((connection, events)) = Connection::open(&surroundings.handle, &info).await {
-            records.remember(&connection.id)?;
+        if let Some((connection, events)) = Connection::open(&surroundings.handle, info).await {
             info.id = Some(connection.id.clone());
+            records.remember(&connection.id)?;
             let state = records.read(&connection.id)?;
             let (answers, answered) = mpsc::unbounded_channel();
             let provider = Provider {
@@ -108,7 +134,7 @@ struct Provider {
 }
 
 impl Provider {
-    /// Until the stream ends. An error means that nothing can be written down.
+    /// Until the stream ends. An error means that the plugin does not say what there is.
     async fn work(
         mut self,
         mut events: mpsc::Receiver<Event>,
@@ -154,8 +180,8 @@ impl Provider {
         }
     }
 
-    fn save(&self) -> Result<(), String> {
-        self.records.write(&self.connection.id, &self.core.state())
+    async fn save(&self) {
+        self.records.write(&self.connection.id, &self.core.state()).await;
     }
 
     async fn received(&mut self, event: Event) -> Result<(), String> {
@@ -174,7 +200,7 @@ impl Provider {
                 if let Some(acknowledge) = event.acknowledge_operation_status
                     && self.core.acknowledged(&acknowledge.operation_uuid, &acknowledge.status_uuid)
                 {
-                    self.save()?;
+                    self.save().await;
                     self.records.forget(&self.connection.id, &acknowledge.operation_uuid.value);
                 }
             }
@@ -202,7 +228,7 @@ impl Provider {
         let uuid = Uuid::from_bytes(&apply.operation_uuid.value);
         let applied = self.core.apply(apply, obstacle, new_uuid());
         uuid.and_then(|uuid| self.core.operation(uuid)).into_iter().for_each(|operation| self.tally.began(operation));
-        self.save()?;
+        self.save().await;
         match applied {
             Ok((uuid, work)) => self.begin(uuid, work).await?,
             Err(why) => {
@@ -250,7 +276,7 @@ impl Provider {
                 self.moving.remove(&uuid);
                 let after = self.core.ended(uuid, outcome, new_uuid());
                 self.core.operation(uuid).into_iter().for_each(|operation| self.tally.ended(operation));
-                self.save()?;
+                self.save().await;
                 if after.tell {
                     self.tell_state().await;
                 }
@@ -273,7 +299,7 @@ impl Provider {
                     Err(error) => return Err(error),
                 };
                 if changed {
-                    self.save()?;
+                    self.save().await;
                 }
                 if changed || tell {
                     self.tell_state().await;

@@ -6,14 +6,16 @@ use std::collections::BTreeMap;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
-use docker::{Container as Inspected, Run};
+use docker::{Container as Inspected, Invocation, Run};
+use guards::Guard;
+use launch::capture::Capture;
 use launch::wait_status;
 use proto::mesos::container_info::{self, DockerInfo};
 use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{CommandInfo, ContainerInfo, Parameter, Volume, volume};
 use stout::Duration;
 
-use super::{Facts, Settings, cli, resources};
+use super::{Facts, Settings, cli, resources, unprivileged};
 use crate::containerizer::{Container, LaunchRequest, Shared};
 use crate::process::Handle;
 use crate::spawn::{Command, spawn};
@@ -58,7 +60,7 @@ pub fn start_program(
     let directory = mountable(shared, &container.id, &config.directory)?;
     let name = container.docker.as_ref().map(|facts| facts.name.as_str()).unwrap_or_default();
     let mut arguments = vec![PROGRAM.to_owned()];
-    arguments.extend(program_arguments(shared, settings, name, &directory));
+    arguments.extend(program_arguments(shared, settings, config, name, &directory)?);
     let output = shared.config.logger.open(&shared.config.launcher_dir, config)?;
     let failed = |error: std::io::Error| format!("Failed to fork executor: {}", stout::strerror(&error));
     let null = std::fs::File::open("/dev/null").map_err(failed)?;
@@ -76,7 +78,7 @@ pub fn start_program(
     handle.and_then(|handle| watched(container, request, pid).map(|()| handle)).inspect_err(|_| process::end_child(pid))
 }
 
-fn program_arguments(shared: &Shared, settings: &Settings, name: &str, directory: &Path) -> Vec<String> {
+fn program_arguments(shared: &Shared, settings: &Settings, config: &ContainerConfig, name: &str, directory: &Path) -> Result<Vec<String>, String> {
     let mut arguments = vec![
         format!("--container={name}"),
         format!("--docker={}", settings.docker.path),
@@ -89,7 +91,9 @@ fn program_arguments(shared: &Shared, settings: &Settings, name: &str, directory
     ];
     let dns = settings.default_dns.as_ref().map(proto::json::to_string);
     arguments.extend(dns.map(|dns| format!("--default_container_dns={dns}")));
-    arguments
+    arguments.extend(unprivileged::user(settings, config)?.map(|user| format!("--container_user={user}")));
+    arguments.extend((!Guard::DockerEnvironment.is_on()).then(|| "--hide_variables=false".to_owned()));
+    Ok(arguments)
 }
 
 /// The agent's variables, and those of the executor.
@@ -124,10 +128,11 @@ pub async fn start_container(
     let config = &request.config;
     let Some(facts) = &container.docker else { return Err("No docker info found in container info".to_owned()) };
     let name = executor_name(settings, facts);
-    let words = command_line(shared, settings, &container.id, facts, request)?;
+    let Invocation { words, input, environment } = command_line(shared, settings, &container.id, facts, request)?;
     let output = shared.config.logger.open(&shared.config.launcher_dir, config)?;
     let mut command = cli::command(&words);
-    command.stdout(output.stdout).stderr(output.stderr);
+    let input = Capture::holding(&input).map_err(|error| format!("Failed to create subprocess: {}", stout::strerror(&error)))?;
+    command.envs(environment).stdin(input).stdout(output.stdout).stderr(output.stderr);
     let mut run = cli::Running::start(&mut command, &words)?;
     let found = {
         let failed = async {
@@ -159,12 +164,12 @@ fn command_line(
     id: &str,
     facts: &Facts,
     request: &LaunchRequest,
-) -> Result<Vec<String>, String> {
+) -> Result<Invocation, String> {
     let config: &ContainerConfig = &request.config;
     let directory = mountable(shared, id, &config.directory)?;
     let program = settings.mesos_image.as_ref().filter(|_| facts.command_task);
+    let arguments = program_arguments(shared, settings, config, &facts.name, &directory)?;
     let program = program.map(|image| {
-        let arguments = program_arguments(shared, settings, &facts.name, &directory);
         let path = shared.config.launcher_dir.join(PROGRAM).display().to_string();
         let command = CommandInfo { shell: Some(false), value: Some(path), arguments, ..CommandInfo::default() };
         (around_program(image, &settings.docker.socket, &directory), command)
@@ -184,6 +189,8 @@ fn command_line(
         hard_cpus: shared.config.cgroups.enable_cfs,
         environment: &request.environment,
         dns: settings.default_dns.as_ref().filter(|_| program.is_none()),
+        user: unprivileged::user(settings, config)?.as_deref().filter(|_| program.is_none()),
+        hide_variables: Guard::DockerEnvironment.is_on(),
         machine_memory: detect::memory().unwrap_or(u64::MAX),
     })
 }

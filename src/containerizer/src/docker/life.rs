@@ -19,7 +19,7 @@ use proto::mesos::Resource;
 use proto::mesos::slave::ContainerTermination;
 use stout::Duration;
 
-use super::{Settings, cli, executor, image, user};
+use super::{Settings, cli, executor, image, unprivileged, user};
 use crate::containerizer::{Container, LaunchRequest, Shared, State};
 use crate::isolator::Isolator;
 use crate::isolators::filesystem_linux::FilesystemLinux;
@@ -59,6 +59,7 @@ async fn start(
     container: &Arc<Container>,
     request: LaunchRequest,
 ) -> Result<Handle, String> {
+    let restricted = unprivileged::user(settings, &request.config)?.is_some();
     fetch(shared, container, (*request.config).clone()).await?;
     container.facts().state = State::Pulling;
     let began = Instant::now();
@@ -70,7 +71,7 @@ async fn start(
         }
         () = container.doomed() => return Err("Container destroyed while pulling image".to_owned()),
     };
-    if let (Some(image), Some(facts), Some(info)) = (&image, &container.docker, image::docker_info(&request.config)) {
+    if let (Some(image), Some(facts), Some(info)) = (&image.filter(|_| !restricted), &container.docker, image::docker_info(&request.config)) {
         let sandbox = Path::new(&request.config.directory);
         if let Err(error) = user::give_sandbox(settings, &facts.name, info, image, sandbox).await {
             tracing::warn!("The sandbox of container {} is not for the user of its image: {error}", container.id);

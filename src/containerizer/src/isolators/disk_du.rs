@@ -20,7 +20,7 @@ use resources::Resources;
 use stout::Bytes;
 use tokio::sync::watch;
 
-use crate::ContainerId;
+use crate::{ContainerId, provisioner};
 use crate::isolator::{Isolator, Limited, Processes, Update};
 
 /// A directory with a quota.
@@ -52,6 +52,7 @@ struct Container {
 
 #[derive(Debug, Default)]
 struct Shared {
+    work_dir: PathBuf,
     containers: Mutex<HashMap<ContainerId, Container>>,
     /// Wakes the measuring thread when this isolator goes.
     ended: Condvar,
@@ -69,8 +70,8 @@ pub struct DiskDu(Arc<Shared>);
 
 impl DiskDu {
     /// Measures one path each `interval`; with `enforce` containers are ended.
-    pub fn new(interval: Duration, enforce: bool) -> Result<DiskDu, String> {
-        let shared = Arc::new(Shared::default());
+    pub fn new(work_dir: &Path, interval: Duration, enforce: bool) -> Result<DiskDu, String> {
+        let shared = Arc::new(Shared { work_dir: work_dir.to_owned(), ..Shared::default() });
         let measured = Arc::downgrade(&shared);
         let thread = std::thread::Builder::new().name("disk/du".to_owned());
         thread.spawn(move || measure_all(&measured, interval, enforce)).map_err(|error| stout::strerror(&error))?;
@@ -107,14 +108,15 @@ fn measure_all(shared: &Weak<Shared>, interval: Duration, enforce: bool) {
 }
 
 fn measure(shared: &Shared, id: &ContainerId, path: &Path, enforce: bool) {
-    let excluded: Vec<PathBuf> = match shared.containers().get(id) {
+    let (excluded, is_sandbox): (Vec<PathBuf>, bool) = match shared.containers().get(id) {
         Some(container) if container.sandbox == path => {
-            container.paths.keys().filter(|other| *other != path).cloned().collect()
+            (container.paths.keys().filter(|other| *other != path).cloned().collect(), true)
         }
-        Some(_) => Vec::new(),
+        Some(_) => (Vec::new(), false),
         None => return,
     };
-    let used = match disk_usage(path, &excluded) {
+    let in_images = if is_sandbox { provisioner::changes(&shared.work_dir, id) } else { Vec::new() };
+    let used = match disk_usage(path, &in_images, &excluded) {
         Ok(used) => used,
         Err(error) => {
             tracing::error!("Checking disk usage at '{}' for container {} has failed: {error}", path.display(), id);
@@ -136,17 +138,17 @@ fn measure(shared: &Shared, id: &ContainerId, path: &Path, enforce: bool) {
     }
 }
 
-/// Blocks that are used below `path`, which may be a link to a directory.
-fn disk_usage(path: &Path, excluded: &[PathBuf]) -> Result<Bytes, String> {
+/// Blocks that are used below `path`, which may be a link to a directory, and below `more`.
+fn disk_usage(path: &Path, more: &[PathBuf], excluded: &[PathBuf]) -> Result<Bytes, String> {
     let mut command = Command::new("du");
-    descriptors::as_given(&mut command).args(["-k", "-s"]).stdin(Stdio::null());
+    descriptors::as_given(&mut command).args(["-k", "-s", "-0"]).stdin(Stdio::null());
     for path in excluded {
         command.arg("--exclude").arg(path);
     }
-    let output = command.arg("--").arg(path.join("")).output().map_err(|error| stout::strerror(&error))?;
+    let output = command.arg("--").arg(path.join("")).args(more).output().map_err(|error| stout::strerror(&error))?;
     let text = String::from_utf8_lossy(&output.stdout);
     // Files that vanish meanwhile make `du` fail, but it gives a number all the same.
-    let kilobytes = text.split_ascii_whitespace().next().and_then(|number| number.parse().ok());
+    let kilobytes = text.split('\0').filter_map(|line| line.split_once('\t')?.0.parse().ok()).reduce(u64::saturating_add);
     kilobytes.map(Bytes::kilobytes).ok_or_else(|| String::from_utf8_lossy(&output.stderr).trim().to_owned())
 }
 
@@ -242,7 +244,7 @@ mod tests {
         std::fs::create_dir_all(&sandbox).unwrap();
         std::fs::write(sandbox.join("file"), vec![1; 2 << 20]).unwrap();
         let id = ContainerId::top_level("c");
-        let isolator = DiskDu::new(Duration::from_millis(5), true).unwrap();
+        let isolator = DiskDu::new(&sandbox, Duration::from_millis(5), true).unwrap();
         let limited = isolator.watch(&id);
         let resources = Resources::parse("disk:1", "*").unwrap();
         isolator.update(&id, &update(&sandbox, &resources)).unwrap();
@@ -262,7 +264,7 @@ mod tests {
         std::fs::create_dir_all(sandbox.join("data")).unwrap();
         std::fs::write(sandbox.join("data/file"), vec![1; 2 << 20]).unwrap();
         let id = ContainerId::top_level("c");
-        let isolator = DiskDu::new(Duration::from_millis(5), true).unwrap();
+        let isolator = DiskDu::new(&sandbox, Duration::from_millis(5), true).unwrap();
         let limited = isolator.watch(&id);
         let mut resources = Resources::parse("disk:1", "*").unwrap();
         resources.push(proto::json::from_str(volume.as_bytes()).unwrap());

@@ -159,11 +159,11 @@ impl<D: Driver> DriverVolumes<D> {
             }
             read => read.map_err(|error| stout::strerror(&error)),
         };
-        // An empty file is from a crash before anything was mounted.
-        let keys = written.and_then(|written| if written.is_empty() { Ok(Vec::new()) } else { self.driver.decode(written) });
-        let keys = keys.map_err(|error| {
-            format!("Failed to recover {} volumes for container {id}: Failed to read '{}': {error}", D::KIND, path.display())
-        })?;
+        let keys = written.and_then(|written| self.driver.decode(written));
+        let keys = keys.unwrap_or_else(|error| {
+            checkpoint::report_damage(&path, &error, &format!("the {} volumes of container {id} stay mounted when it ends", D::KIND));
+            Vec::new()
+        });
         lock(&self.containers).insert(id.clone(), keys);
         Ok(())
     }
@@ -209,7 +209,7 @@ impl<D: Driver> Isolator for DriverVolumes<D> {
             return Err(format!("Found duplicate {} volume with {first} '{driver}' and {second} '{name}'", D::KIND));
         }
         let path = self.of(id).join("volumes");
-        checkpoint::write(&path, &self.driver.encode(&keys))
+        checkpoint::write_synced(&path, &self.driver.encode(&keys))
             .map_err(|error| format!("Failed to checkpoint {} volumes at '{}': {}", D::KIND, path.display(), stout::strerror(&error)))?;
         lock(&self.containers).insert(id.clone(), keys);
         // All are tried, so that all errors are told.

@@ -7,7 +7,6 @@ use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use libprocess::http::percent_encode;
 use proto::mesos::resource::disk_info::source;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::Resource;
@@ -133,7 +132,7 @@ pub fn volume_path(work_dir: &Path, volume: &Resource) -> Option<PathBuf> {
 
 /// Where a plugin of the Container Storage Interface publishes a volume, `mounts` being the place for all of its volumes.
 pub fn csi_target(mounts: &Path, volume: &str) -> PathBuf {
-    mounts.join(percent_encode(volume)).join("target")
+    crate::paths::csi_directory(mounts, volume).join("target")
 }
 
 /// Held from the question whether a shared volume is in use until it is.

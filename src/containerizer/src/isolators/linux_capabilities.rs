@@ -75,8 +75,11 @@ impl Isolator for LinuxCapabilities {
         "linux/capabilities"
     }
 
-    fn prepare(&self, _: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
         let Some((effective, bounding)) = self.of(config)? else { return Ok(ContainerLaunchInfo::default()) };
+        for number in set(&bounding).into_iter().filter(|number| Capability::try_from(*number).is_err()) {
+            tracing::warn!("Ignoring the capability {number} of container {id}: the API has no such number");
+        }
         if config.task_info.is_none() || config.rootfs.is_none() {
             let (effective_capabilities, bounding_capabilities) = (effective, Some(bounding));
             return Ok(ContainerLaunchInfo { effective_capabilities, bounding_capabilities, ..Default::default() });

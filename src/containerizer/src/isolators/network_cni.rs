@@ -6,6 +6,7 @@
 //! Upstream: `src/slave/containerizer/mesos/isolators/network/cni/cni.cpp`.
 
 mod attachment;
+mod chain;
 mod names;
 mod networks;
 
@@ -14,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use guards::Guard;
 use launch::cni;
 use libprocess::descriptors;
 use linux::mounts;
@@ -22,6 +24,7 @@ use proto::mesos::internal::slave::cni::spec;
 use proto::mesos::network_info::{IpAddress, Protocol};
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::{ContainerInfo, ContainerStatus, Environment, NetworkInfo, ResourceStatistics, container_info};
+use resources::Ranges;
 
 use crate::ContainerId;
 use crate::config::{Config, NetworkSettings};
@@ -67,6 +70,7 @@ pub struct NetworkCni {
     /// `None` if the operator named no networks.
     attachable: Option<Attachable>,
     dns: ContainerDnsInfo,
+    host_ports: Ranges,
     metrics: bool,
     helper: PathBuf,
     /// Those that have anything that is not the host's.
@@ -116,6 +120,7 @@ impl NetworkCni {
         Ok(NetworkCni {
             attachable: attachable(config)?,
             dns: config.networks.dns.clone(),
+            host_ports: config.networks.host_ports.clone(),
             metrics: config.networks.metrics,
             helper: config.launcher_dir.join("mesos-containerizer"),
             containers: Mutex::default(),
@@ -131,6 +136,17 @@ impl NetworkCni {
         Ok(Attachment { networks, id, directory: root.join(id.to_string()) })
     }
 
+    /// A mapping takes a port from whoever listens there, the agent included.
+    fn check_ports(&self, network: &networks::Configuration, asked: &NetworkInfo) -> Result<(), String> {
+        let offered = |port: u64| self.host_ports.iter().any(|range| (range.begin..=range.end).contains(&port));
+        match asked.port_mappings.iter().map(|mapping| mapping.host_port).find(|port| !offered(u64::from(*port))) {
+            Some(port) if Guard::HostPorts.is_on() && chain::plugins(network)?.iter().any(chain::maps_ports) => {
+                Err(Guard::HostPorts.refusal(format!("Host port {port} is not among the agent's ports")))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// The networks that a container names.
     fn named(&self, info: &ContainerInfo) -> Result<Vec<Network>, String> {
         if info.r#type() != container_info::Type::Mesos {
@@ -140,7 +156,7 @@ impl NetworkCni {
         for asked in &info.network_infos {
             let Some(name) = &asked.name else { continue };
             match &self.attachable {
-                Some(Attachable { networks, .. }) => networks.configuration(name)?,
+                Some(Attachable { networks, .. }) => self.check_ports(&networks.configuration(name)?, asked)?,
                 None => return Err(networks::unknown(name)),
             };
             if found.iter().any(|network| network.name == *name) {
@@ -184,7 +200,7 @@ impl NetworkCni {
         self.set_up(container, pid, &attachment.directory, &[&name, "--bind_host_files"])
     }
 
-    /// Shows a container the files of `directory` as those in its `/etc`; without resolvers, those of the host.
+    /// Shows a container the files of `directory` as those in its `/etc`; without resolvers, a copy of the host's.
     fn set_up(&self, container: &Container, pid: i32, directory: &Path, more: &[&str]) -> Result<(), String> {
         let mut command = Command::new(&self.helper);
         descriptors::as_given(&mut command).arg("network-cni-setup").arg(format!("--pid={pid}")).args(more);
@@ -192,9 +208,10 @@ impl NetworkCni {
             command.arg(format!("--rootfs={rootfs}"));
         }
         for (flag, name) in [("etc_hosts_path", "hosts"), ("etc_hostname_path", "hostname"), ("etc_resolv_conf", "resolv.conf")] {
-            let mut path = directory.join(name);
+            let path = directory.join(name);
             if name == "resolv.conf" && !path.exists() {
-                path = Path::new("/etc").join(name);
+                let copied = std::fs::copy("/etc/resolv.conf", &path);
+                copied.map_err(|error| format!("Failed to copy host's /etc/resolv.conf: {}", stout::strerror(&error)))?;
             } else if !path.exists() {
                 continue;
             }

@@ -14,30 +14,36 @@
 //! Upstream: `src/slave/containerizer/mesos/provisioner/docker/{store,metadata_manager,paths}.cpp`.
 
 mod archive;
-mod credentials;
+pub mod challenge;
+mod client;
+pub(crate) mod credentials;
 mod digest;
+mod layer;
 mod reference;
 mod registry;
 mod request;
 pub(super) mod whiteout;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
+use guards::{Guard, Held};
 use proto::docker::spec::ImageReference;
 use proto::docker::spec::v1::ImageManifest;
 use proto::mesos::internal::slave::docker::{Image, Images};
 use stout::Duration;
-use tokio::sync::{broadcast, watch};
+use tokio::sync::{Semaphore, broadcast, watch};
 use tokio::task::AbortHandle;
 
 use super::backend::Backend;
 use super::{Layers, program};
-use crate::checkpoint;
+use crate::{checkpoint, store_dir};
 pub use credentials::Credentials;
+
+/// Archives that are unpacked at a time.
+static UNPACKING: Semaphore = Semaphore::const_new(8);
 
 /// From the agent's flags.
 #[derive(Debug, Clone)]
@@ -71,6 +77,7 @@ impl Drop for Pull {
 #[derive(Debug)]
 pub struct Store {
     settings: Arc<Settings>,
+    work_dir: PathBuf,
     /// By name.
     images: Arc<Mutex<BTreeMap<String, Image>>>,
     pulls: Mutex<HashMap<(String, &'static str), Weak<Pull>>>,
@@ -87,27 +94,36 @@ fn persist(directory: &Path, images: &BTreeMap<String, Image>) -> Result<(), Str
         .map_err(|error| format!("Failed to save state of Docker images: {}", stout::strerror(&error)))
 }
 
+/// Makes the store's directories: at the start, and again after a cleaner has removed them.
+fn make_directories(directory: &Path, work_dir: &Path) -> Result<(), String> {
+    let made = ["staging", "layers", "gc"].into_iter().map(|name| directory.join(name)).try_for_each(|path| {
+        store_dir::make(&path, work_dir)?;
+        // Images have programs that would give every user of this machine the rights of others.
+        Held::trusted(path)?.chmod(0o700)
+    });
+    made.map_err(|error| format!("Failed to create Docker store directory: {}", stout::strerror(&error)))
+}
+
 impl Store {
     /// Opens the store, or makes one. Blocks.
-    pub fn new(settings: Settings) -> Result<Store, String> {
-        let directory = &settings.store_dir;
+    pub fn new(mut settings: Settings, work_dir: &Path) -> Result<Store, String> {
         registry::check(&settings.registry)?;
+        settings.store_dir = store_dir::choose("docker_store_dir", &settings.store_dir, work_dir, "docker");
+        let directory = &settings.store_dir;
         // What was being fetched is fetched again.
-        let _ = std::fs::remove_dir_all(directory.join("staging"));
-        for name in ["staging", "layers", "gc"] {
-            let path = directory.join(name);
-            // Images have programs that would give every user of this machine the rights of others.
-            let made = std::fs::create_dir_all(&path)
-                .and_then(|()| std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o700)));
-            made.map_err(|error| format!("Failed to create Docker store directory: {}", stout::strerror(&error)))?;
+        let _ = Held::trusted(directory).and_then(|store| store.remove_all("staging"));
+        if let Err(error) = make_directories(directory, work_dir) {
+            tracing::warn!("{error}; launches with images fail until '{}' can be made", directory.display());
         }
         let path = directory.join("storedImages");
-        let stored: Option<Images> = checkpoint::read_message(&path)
-            .map_err(|error| format!("Failed to read images from '{}' {error}", path.display()))?;
+        let stored: Option<Images> = checkpoint::read_sound(&path).unwrap_or_else(|error| {
+            checkpoint::report_damage(&path, &error, "images are pulled again");
+            None
+        });
         let images: BTreeMap<String, Image> =
             stored.unwrap_or_default().images.into_iter().map(|image| (reference::text(&image.reference), image)).collect();
         tracing::info!("Successfully loaded {} Docker images", images.len());
-        Ok(Store { settings: Arc::new(settings), images: Arc::new(Mutex::new(images)), pulls: Mutex::default() })
+        Ok(Store { settings: Arc::new(settings), work_dir: work_dir.to_owned(), images: Arc::new(Mutex::new(images)), pulls: Mutex::default() })
     }
 
     /// The layers of an image, which is fetched if it is not there or its user wants it anew.
@@ -116,8 +132,11 @@ impl Store {
         let reference = reference::parse(&docker.name)
             .map_err(|error| format!("Failed to parse docker image '{}': {error}", docker.name))?;
         let name = reference::text(&reference);
-        let stored = lock(&self.images).get(&name).filter(|_| image.cached()).cloned();
-        let stored = match stored.filter(|stored| self.is_whole(stored, backend)) {
+        let secret = docker.config.as_ref().and_then(|secret| secret.value.as_ref()).filter(|_| Guard::ImageSecrets.is_on());
+        let own = secret.map_or_else(|| reference.clone(), |secret| reference::for_secret(&reference, &secret.data));
+        make_directories(&self.settings.store_dir, &self.work_dir)?;
+        let stored = [&reference::text(&own), &name].into_iter().find_map(|name| lock(&self.images).get(name).cloned());
+        let stored = match self.if_whole(stored.filter(|_| image.cached()), backend).await {
             Some(stored) => {
                 tracing::info!("Using cached image '{name}'");
                 stored
@@ -127,7 +146,7 @@ impl Store {
                 if let Some(secret) = &docker.config {
                     credentials.extend(Credentials::from_secret(secret)?);
                 }
-                self.pull(name, reference, credentials, backend).await?
+                self.pull(name, own, credentials, backend).await?
             }
         };
         let directory = self.settings.store_dir.clone();
@@ -135,10 +154,19 @@ impl Store {
         read.map_err(|error| format!("internal failure: {error}"))?
     }
 
-    fn is_whole(&self, image: &Image, backend: Backend) -> bool {
-        let layers = self.settings.store_dir.join("layers");
-        image.layer_ids.iter().all(|id| layers.join(id).join(backend.layer_directory()).exists())
-            && image.config_digest.as_ref().is_none_or(|digest| layers.join(digest).exists())
+    async fn if_whole(&self, image: Option<Image>, backend: Backend) -> Option<Image> {
+        let (image, layers) = (image?, self.settings.store_dir.join("layers"));
+        let check = move || {
+            let config = image.config_digest.as_ref().filter(|digest| !layers.join(digest).exists());
+            let hole = config.or_else(|| image.layer_ids.iter().find(|id| !layer::is_whole(&layers.join(id), backend)));
+            let Some(hole) = hole else { return Some(image) };
+            tracing::warn!(
+                "Files of '{}' are missing, so its image is pulled again. Keep --docker_store_dir where no cleaner removes files",
+                layers.join(hole).display()
+            );
+            None
+        };
+        tokio::task::spawn_blocking(check).await.ok()?
     }
 
     async fn pull(
@@ -151,7 +179,7 @@ impl Store {
         let pull = {
             let mut pulls = lock(&self.pulls);
             pulls.retain(|_, pull| pull.strong_count() > 0);
-            let key = (name.clone(), backend.layer_directory());
+            let key = (reference::text(&reference), backend.layer_directory());
             match pulls.get(&key).and_then(Weak::upgrade).filter(|pull| pull.result.borrow().is_none()) {
                 Some(pull) => pull,
                 None => {
@@ -185,11 +213,13 @@ impl Store {
             names.insert(reference::text(&reference));
         }
         let directory = &self.settings.store_dir;
+        make_directories(directory, &self.work_dir)?;
         let mut retained: BTreeSet<String> = BTreeSet::new();
         {
             let mut images = lock(&self.images);
-            images.retain(|name, _| names.contains(name));
-            persist(directory, &images)?;
+            images.retain(|_, image| names.contains(&reference::text(&reference::without_secret(&image.reference))));
+            // A full disk is a reason to go on: an image that is listed without its layers is pulled again.
+            persist(directory, &images).unwrap_or_else(|error| tracing::warn!("{error}"));
             retained.extend(images.values().flat_map(|image| image.layer_ids.iter().chain(&image.config_digest)).cloned());
         }
         let failed = |error: std::io::Error| format!("Failed to remove layers: {}", stout::strerror(&error));
@@ -200,14 +230,18 @@ impl Store {
                 std::fs::rename(&path, directory.join("gc").join(format!("{name}.{now}"))).map_err(failed)?;
             }
         }
-        for entry in std::fs::read_dir(directory.join("gc")).map_err(failed)?.flatten() {
-            let path = entry.path();
-            let removed = if path.is_dir() { std::fs::remove_dir_all(&path) } else { std::fs::remove_file(&path) };
-            if let Err(error) = removed {
-                tracing::warn!("Failed to delete '{}': {}", path.display(), stout::strerror(&error));
+        Ok(())
+    }
+
+    /// Deletes the layers that [`Store::prune`] has put aside. Blocks.
+    pub fn remove_pruned(&self) {
+        let path = self.settings.store_dir.join("gc");
+        let Ok(pruned) = Held::trusted(&path) else { return };
+        for name in pruned.list().into_iter().flatten().flatten().map(|entry| entry.file_name()) {
+            if let Err(error) = pruned.remove_all(&name) {
+                tracing::warn!("Failed to delete '{}': {}", path.join(name).display(), stout::strerror(&error));
             }
         }
-        Ok(())
     }
 }
 
@@ -232,7 +266,7 @@ impl Drop for Staging {
     fn drop(&mut self) {
         // What is large goes on a thread of its own; what stays is removed when the agent starts.
         let path = std::mem::take(&mut self.0);
-        std::thread::spawn(move || std::fs::remove_dir_all(path));
+        let _ = std::thread::Builder::new().spawn(move || std::fs::remove_dir_all(path));
     }
 }
 
@@ -248,18 +282,22 @@ async fn fetch(
     let staging = nix::unistd::mkdtemp(&staging).map_err(|errno| format!("Failed to create a staging directory: {}", errno.desc()))?;
     let staging = Staging(staging);
     let place = Place { settings: Arc::clone(settings), staging: staging.0.clone(), backend };
+    let asked = reference::without_secret(&reference);
     let image = if settings.registry.starts_with('/') {
-        archive::fetch(&place, &name, &reference).await?
+        archive::fetch(&place, &name, &asked).await?
     } else {
-        registry::fetch(&place, &reference, &credentials).await?
+        registry::fetch(&place, &asked, &credentials).await?
     };
-    let keep = || {
-        place.keep(&image)?;
-        let mut images = lock(images);
-        images.insert(name, image.clone());
-        persist(&settings.store_dir, &images)
-    };
-    keep()?;
+    let image = Image { reference, ..image };
+    let kept = tokio::task::spawn_blocking(move || {
+        // It must not be emptied meanwhile, even if nobody waits any more.
+        let _staging = staging;
+        place.keep(&image).map(|()| image)
+    });
+    let image = kept.await.map_err(|error| format!("internal failure: {error}"))??;
+    let mut images = lock(images);
+    images.insert(reference::text(&image.reference), image.clone());
+    persist(&settings.store_dir, &images)?;
     Ok(image)
 }
 
@@ -273,8 +311,9 @@ struct Place {
 
 impl Place {
     /// Whether the store has a layer already.
-    fn has(&self, id: &str) -> bool {
-        self.settings.store_dir.join("layers").join(id).join(self.backend.layer_directory()).exists()
+    async fn has(&self, id: &str) -> bool {
+        let (path, backend) = (self.settings.store_dir.join("layers").join(id), self.backend);
+        tokio::task::spawn_blocking(move || layer::is_whole(&path, backend)).await.unwrap_or(false)
     }
 
     /// Unpacks the files of a layer. `id` must be [`is_plain`].
@@ -293,17 +332,13 @@ impl Place {
         let layers = self.settings.store_dir.join("layers");
         for id in image.layer_ids.iter().chain(&image.config_digest) {
             let (source, target) = (self.staging.join(id), layers.join(id));
-            let rootfs = self.backend.layer_directory();
-            let moved = if !source.exists() || self.has(id) || target.is_file() {
-                Ok(())
-            } else if target.exists() {
-                std::fs::rename(source.join(rootfs), target.join(rootfs))
-            } else {
-                std::fs::rename(&source, &target)
-            };
-            moved.map_err(|error| {
+            if !source.exists() {
+                continue;
+            }
+            layer::fill_in(&self.staging, &layers, id).map_err(|error| {
                 format!("Failed to move layer from '{}' to '{}': {}", source.display(), target.display(), stout::strerror(&error))
             })?;
+            layer::note_whole(&target, self.backend);
         }
         Ok(())
     }
@@ -312,7 +347,11 @@ impl Place {
 /// `tar` leaves the directory by no name and through no link in the archive.
 async fn untar(archive: &Path, directory: &Path) -> Result<(), String> {
     let text = |path: &Path| path.to_string_lossy().into_owned();
-    let arguments = ["--numeric-owner", "-C", &text(directory), "-x", "-f", &text(archive)].map(str::to_owned);
+    // Not `trusted.*`: those steer overlay file systems.
+    let options = ["--numeric-owner", "--xattrs", "--xattrs-include=security.capability", "--xattrs-include=user.*"];
+    let files = ["-C", &text(directory), "-x", "-f", &text(archive)].map(str::to_owned);
+    let arguments: Vec<String> = options.map(str::to_owned).into_iter().chain(files).collect();
+    let _turn = UNPACKING.acquire().await;
     program::succeed("tar", &arguments).await
 }
 

@@ -15,7 +15,7 @@ use crate::{Parameters, Service, paths};
 
 impl Shared {
     async fn node<Answer: Message + Default>(&self, method: &str, request: &impl Message) -> Result<Answer> {
-        Ok(self.services.plugin(Service::Node).await?.call(&format!("Node/{method}"), request).await?)
+        self.call(Service::Node, &format!("Node/{method}"), request).await
     }
 
     /// Takes the step; what the plugin tells is kept in `state`.

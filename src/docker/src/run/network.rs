@@ -3,15 +3,21 @@
 use proto::mesos::container_info::DockerInfo;
 use proto::mesos::container_info::docker_info::{Network, PortMapping};
 use proto::mesos::internal::container_dns_info::docker_info::{Dns, NetworkMode};
-use proto::mesos::{ContainerInfo, NetworkInfo, network_info};
+use proto::mesos::{ContainerInfo, NetworkInfo, Parameter, network_info};
 use resources::Resources;
 
 use super::Run;
 use crate::Container;
 
+/// Such a parameter takes the place of the task's `network`: docker refuses a second one.
+pub(super) fn is_network(parameter: &Parameter) -> bool {
+    matches!(parameter.key.as_str(), "net" | "network")
+}
+
 /// The error is upstream's text.
 pub(super) fn arguments(run: &Run<'_>, docker: &DockerInfo) -> Result<Vec<String>, String> {
-    let network = name(run.container, docker.network())?;
+    let declared = name(run.container, docker.network());
+    let network = docker.parameters.iter().rfind(|one| is_network(one)).map_or(declared.clone(), |one| Ok(&one.value))?;
     let mut arguments = vec!["--net".to_owned(), network.to_owned()];
     let mut add = |name: &str, value: &str| arguments.extend([name.to_owned(), value.to_owned()]);
     if let Some(dns) = dns(run, docker, network) {
@@ -19,6 +25,8 @@ pub(super) fn arguments(run: &Run<'_>, docker: &DockerInfo) -> Result<Vec<String
         dns.search.iter().for_each(|one| add("--dns-search", one));
         dns.options.iter().for_each(|one| add("--dns-opt", one));
     }
+    // What the declared network allows stays allowed: docker ignores ports that it cannot publish.
+    let network = if matches!(network, "host" | "none") { declared.unwrap_or(network) } else { network };
     if let Some(hostname) = &run.container.hostname {
         if network == "host" {
             return Err("Unable to set hostname with host network mode".to_owned());
@@ -67,10 +75,12 @@ fn dns<'a>(run: &Run<'a>, docker: &DockerInfo, network: &str) -> Option<&'a Dns>
     if docker.parameters.iter().any(|parameter| own(&parameter.key)) {
         return None;
     }
-    let mode = match docker.network() {
-        Network::Bridge => NetworkMode::Bridge,
-        Network::User => NetworkMode::User,
-        Network::Host | Network::None => return None,
+    let mode = match (docker.parameters.iter().any(is_network), docker.network(), network) {
+        (false, Network::User, _) => NetworkMode::User,
+        (_, _, "bridge" | "default") => NetworkMode::Bridge,
+        (_, _, "host" | "none") => return None,
+        _ if network.starts_with("container:") => return None,
+        _ => NetworkMode::User,
     };
     let of_mode = || run.dns.iter().flat_map(|dns| &dns.docker).filter(|info| info.network_mode() == mode);
     let found = match mode {

@@ -38,6 +38,8 @@ impl Task {
             hard_cpus: false,
             environment: &self.environment,
             dns: self.dns.as_ref(),
+            user: None,
+            hide_variables: false,
             machine_memory: Bytes::gigabytes(1).bytes(),
         }
     }
@@ -151,6 +153,23 @@ fn a_network_of_the_operator_is_called_by_its_name() {
     let two = r#","network_infos":[{"name":"a"},{"name":"b"}]"#;
     assert_eq!(task(user, two).refusal(), "Only a single network can be defined in Docker run");
     assert_eq!(task("", r#","hostname":"h""#).refusal(), "Unable to set hostname with host network mode");
+}
+
+#[test]
+fn the_last_parameter_that_names_a_network_is_the_only_network() {
+    let parameters = r#","parameters":[{"key":"net","value":"a"},{"key":"network","value":"b"}]"#;
+    let line = task(parameters, r#","hostname":"h""#).line();
+    assert!(line.contains("--net b --hostname h ") && line.matches("--net").count() == 1, "{line}");
+}
+
+#[test]
+fn docker_inherits_no_variable_that_could_steer_it() {
+    let mut task = task("", "");
+    task.environment = ["LD_PRELOAD", "PATH", "DOCKER_KEY", "A=B_KEY", "TLS_KEY"].map(|name| (name.to_owned(), "a\nb".to_owned())).into();
+    task.environment.insert("MESOS_EXECUTOR_AUTHENTICATION_TOKEN".to_owned(), "t".to_owned());
+    let variables = variables::Variables::of(&Run { hide_variables: true, ..task.run() });
+    assert_eq!(variables.inherited, [("TLS_KEY".to_owned(), "a\nb".to_owned())]);
+    assert_eq!(variables.file, "MESOS_EXECUTOR_AUTHENTICATION_TOKEN=t\n");
 }
 
 // upstream: DockerContainerizerTest.ROOT_DOCKER_DefaultDNS

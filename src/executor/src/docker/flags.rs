@@ -23,6 +23,11 @@ stout::flags! {
         task_environment: Option<JsonObject>, Implemented;
         /// The DNS servers of containers, as JSON.
         default_container_dns: Option<TextMessage<ContainerDnsInfo>>, Implemented;
+        /// The `uid:gid` that the container runs as, without a way to gain
+        /// privileges.
+        container_user: Option<String>, Implemented;
+        /// Whether the task's variables are kept out of docker's arguments.
+        hide_variables: bool = true, Implemented;
         /// Whether CPUs are a hard limit.
         cgroups_enable_cfs: bool = false, Implemented;
         /// Deprecated: how long docker waits before it kills a container that was

@@ -7,7 +7,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Instant;
 
-use docker::{Docker, End, Run};
+use docker::{Docker, End, Invocation, Run};
 use launch::capture::Capture;
 use launch::{cgroup, log, machine, wait_status, warning};
 use linux::cgroups::Cgroup;
@@ -269,7 +269,7 @@ impl Shell<'_> {
         let (Some(container), Some(command_info)) = (&task.container, &task.command) else {
             return Err(refused("the task has no container or no command".to_owned()));
         };
-        let words = self.settings.docker.run(&Run {
+        let invocation = self.settings.docker.run(&Run {
             container,
             command: command_info,
             name: &self.settings.name,
@@ -280,10 +280,14 @@ impl Shell<'_> {
             hard_cpus: self.flags.cgroups_enable_cfs,
             environment: &self.settings.environment,
             dns: self.flags.default_container_dns.as_deref(),
+            user: self.flags.container_user.as_deref(),
+            hide_variables: self.flags.hide_variables,
             machine_memory: machine::memory().unwrap_or(u64::MAX),
         });
-        let mut command = command(&words.map_err(refused)?);
-        command.env_clear().envs(&self.variables);
+        let Invocation { words, input, environment } = invocation.map_err(refused)?;
+        let input = Capture::holding(&input).map_err(|error| refused(stout::strerror(&error)))?;
+        let mut command = command(&words);
+        command.env_clear().envs(&self.variables).envs(environment).stdin(input);
         Process::spawn(&mut command, "Failed to run docker container: Failed to create subprocess")
     }
 

@@ -16,7 +16,7 @@ use proto::mesos::NetworkInfo;
 use proto::mesos::internal::slave::cni::spec;
 use proto::mesos::network_info::PortMapping;
 
-use super::{Action, Call, MESOS_ARGS, address, find, object, parse_result, run, text};
+use super::{Action, Call, MESOS_ARGS, address, find, object, parse_result, result, run, text};
 
 /// What a plugin says when it fails.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,6 +45,7 @@ struct PortMapper {
     arguments: Option<String>,
     directories: String,
     mappings: Vec<PortMapping>,
+    configuration: BTreeMap<String, Value>,
     delegate: PathBuf,
     delegate_configuration: String,
     chain: String,
@@ -54,6 +55,10 @@ struct PortMapper {
 
 /// Runs the plugin; the status for the end of the program.
 pub fn main() -> i32 {
+    if std::env::var("CNI_COMMAND").is_ok_and(|command| command == "VERSION") {
+        println!(r#"{{"cniVersion":"1.0.0","supportedVersions":["0.1.0","0.2.0","0.3.0","0.3.1","0.4.0","1.0.0"]}}"#);
+        return 0;
+    }
     let configuration = std::io::read_to_string(std::io::stdin())
         .map_err(|error| PluginError { code: READ_FAILURE, message: stout::strerror(&error) });
     let result = configuration
@@ -136,6 +141,10 @@ impl PortMapper {
         if let Some(arguments) = arguments {
             delegate.insert("args".to_owned(), Value::Object(arguments.clone()));
         }
+        if result::is_at_least(&configuration, [0, 3]) && !delegate.contains_key("cniVersion") {
+            let inherited = ["cniVersion", "prevResult"].into_iter().filter_map(|name| configuration.get_key_value(name));
+            delegate.extend(inherited.map(|(name, value)| (name.clone(), value.clone())));
+        }
         let mut delegate_configuration = String::new();
         Value::Object(delegate).write(&mut delegate_configuration);
         Ok(PortMapper {
@@ -146,6 +155,7 @@ impl PortMapper {
             arguments: environment.get("CNI_ARGS").cloned(),
             directories,
             mappings,
+            configuration,
             delegate: program,
             delegate_configuration,
             chain,
@@ -166,9 +176,10 @@ impl PortMapper {
         let failed = |message: String| PluginError { code: DELEGATE_FAILURE, message };
         let result = self.call(Action::Add).and_then(|output| {
             parse_result(&output)
+                .and_then(|result| Ok((result, result::convert(&output, &self.configuration)?)))
                 .map_err(|error| format!("Failed to parse the output of the delegate CNI plugin '{plugin}': {error}"))
         });
-        let result = result.map_err(|error| {
+        let (result, converted) = result.map_err(|error| {
             failed(format!("Could not execute the delegate plugin '{plugin}' for ADD command: {error}"))
         })?;
         let own = result.ip4.as_ref();
@@ -182,7 +193,7 @@ impl PortMapper {
                 message: format!("Failed to add DNAT rule with tag: {error}"),
             })?;
         }
-        Ok(proto::json::to_string(&result))
+        Ok(converted)
     }
 
     /// The rules go first: a new container may get the address at once.

@@ -12,6 +12,9 @@ use proto::mesos::slave::ContainerLaunchInfo;
 
 use super::Failure;
 
+/// How many capabilities the schema has names for.
+const NAMED: u8 = 38;
+
 /// What a launch says about capabilities.
 #[derive(Debug)]
 pub struct Capabilities {
@@ -30,7 +33,12 @@ fn set(info: &CapabilityInfo) -> Result<CapsHashSet, Failure> {
         let name = format!("CAP_{}", capability.as_str_name());
         name.parse().map_err(|_| Failure(format!("Unknown capability '{name}'")))
     };
-    info.capabilities().map(one).collect()
+    let mut set: CapsHashSet = info.capabilities().map(one).collect::<Result<_, _>>()?;
+    // Who is given all that have a name is meant to have all.
+    if set.len() == usize::from(NAMED) {
+        set.extend(Capabilities::bounding(None)?.into_iter().filter(|one| one.index() >= NAMED));
+    }
+    Ok(set)
 }
 
 impl Capabilities {
@@ -86,8 +94,9 @@ mod tests {
     fn every_capability_that_mesos_names_is_one_of_the_kernel() {
         let all = (0..2000).filter_map(|number| Named::try_from(number).ok()).filter(|one| *one != Named::Unknown);
         let info = CapabilityInfo { capabilities: all.map(|one| one as i32).collect() };
-        assert_eq!(set(&info).unwrap().len(), 38);
-        assert_eq!(set(&info).unwrap().iter().map(|one| one.index()).max(), Some(37));
+        assert_eq!(set(&info).unwrap().iter().filter(|one| one.index() < NAMED).count(), 38);
+        assert!(set(&info).unwrap().is_superset(&Capabilities::bounding(None).unwrap()), "the newer ones come with all");
+        assert_eq!(set(&CapabilityInfo { capabilities: info.capabilities[1..].to_vec() }).unwrap().len(), 37);
         let unknown = CapabilityInfo { capabilities: vec![Named::Unknown as i32] };
         assert_eq!(set(&unknown).unwrap_err().0, "Unknown capability 'CAP_UNKNOWN'");
     }

@@ -51,13 +51,13 @@ fn hex(digit: &u8) -> Option<u8> {
     char::from(*digit).to_digit(16).and_then(|d| u8::try_from(d).ok())
 }
 
-/// Encodes everything but letters, digits and `-_.~`.
+/// Encodes everything but letters, digits and `-_.!'()*` and DEL, as Apache Mesos does in names of directories and metrics.
 pub fn percent_encode(text: &str) -> String {
     use std::fmt::Write as _;
     let mut out = String::with_capacity(text.len());
     for byte in text.bytes() {
         match byte {
-            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => out.push(byte.into()),
+            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'!' | b'\''..=b'*' | 0x7f => out.push(byte.into()),
             _ => {
                 let _ = write!(out, "%{byte:02X}");
             }
@@ -107,7 +107,7 @@ mod tests {
     fn percent_decoding_reverses_encoding() {
         let text = "a$&+,/:;=?@ \"<>#%{}|\\^~[]`\u{19}\u{80}\u{fffd}";
         assert_eq!(percent_decode(&percent_encode(text)).unwrap(), text);
-        assert_eq!(percent_encode("slave(1)"), "slave%281%29");
+        assert_eq!(percent_encode("vol(1)~x!'*"), "vol(1)%7Ex!'*");
     }
 
     #[test]

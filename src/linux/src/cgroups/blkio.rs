@@ -2,7 +2,7 @@
 //!
 //! Upstream: `cgroups::blkio` in `src/linux/cgroups.cpp`. Kernel: `Documentation/admin-guide/cgroup-v1/blkio-controller.rst`.
 
-use super::cgroup::{Cgroup, CgroupError};
+use super::cgroup::{Cgroup, CgroupError, Version};
 
 /// The controller's files.
 #[derive(Debug, Clone, Copy)]
@@ -76,9 +76,37 @@ fn counter(line: &str) -> Option<Counter> {
     Some(Counter { device, operation, value })
 }
 
+/// From lines such as `8:0 rbytes=4096 wbytes=0 rios=1`, with the totals that version 1 has.
+fn io_stat(text: &str, keys: [&str; 3]) -> Vec<Counter> {
+    let total = |device, value| Counter { device, operation: Some(Operation::Total), value };
+    let (mut counters, mut all) = (Vec::new(), 0u64);
+    for fields in text.lines().map(str::split_ascii_whitespace) {
+        // Some kernels leave out the line end after a disk without numbers.
+        let numbers = fields.clone().rev().find_map(|field| field.split_once(':'));
+        let device = numbers.and_then(|(major, minor)| Some(Device { major: major.parse().ok()?, minor: minor.parse().ok()? }));
+        if device.is_none() {
+            continue;
+        }
+        let mut sum = 0u64;
+        for (key, operation) in keys.into_iter().zip([Operation::Read, Operation::Write, Operation::Discard]) {
+            let value = fields.clone().find_map(|field| field.strip_prefix(key)?.parse().ok()).unwrap_or(0);
+            counters.push(Counter { device, operation: Some(operation), value });
+            sum = sum.saturating_add(value);
+        }
+        counters.push(total(device, sum));
+        all = all.saturating_add(sum);
+    }
+    counters.push(total(None, all));
+    counters
+}
+
 impl Blkio<'_> {
-    /// The numbers of a file such as `blkio.throttle.io_serviced`.
+    /// The numbers of a file such as `blkio.throttle.io_serviced`. Version 2 has those of throttling in `io.stat`.
     pub fn counters(self, file: &str) -> Result<Vec<Counter>, CgroupError> {
+        if self.0.version() == Version::V2 {
+            let keys = if file.ends_with("bytes") { ["rbytes=", "wbytes=", "dbytes="] } else { ["rios=", "wios=", "dios="] };
+            return Ok(io_stat(&self.0.read("io.stat")?, keys));
+        }
         let text = self.0.read(file)?;
         text.lines().map(|line| counter(line).ok_or_else(|| self.0.unexpected(file, line))).collect()
     }

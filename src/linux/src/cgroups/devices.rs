@@ -1,4 +1,4 @@
-//! `devices`: which devices a cgroup may use. Version 2 does it with programs in the kernel, which are not built.
+//! `devices`: which devices a cgroup may use. Version 2 does it with a program in the kernel (`device_filter`).
 //!
 //! Upstream: `cgroups::devices` in `src/linux/cgroups.cpp`. Kernel: `Documentation/admin-guide/cgroup-v1/devices.rst`.
 
@@ -95,6 +95,11 @@ impl FromStr for Rule {
 }
 
 impl Devices<'_> {
+    /// Version 2: denies all other devices, for good.
+    pub fn allow_only(self, rules: &[Rule]) -> Result<(), CgroupError> {
+        super::device_filter::attach(self.0.path(), rules).map_err(|error| self.0.failed("attach the eBPF device filter to", "", error))
+    }
+
     /// Adds to what is allowed.
     pub fn allow(self, rule: &Rule) -> Result<(), CgroupError> {
         self.0.write("devices.allow", &rule.to_string())

@@ -3,13 +3,15 @@
 //! Version 1 counts them in event file descriptors that are registered with `cgroup.event_control`. In version 2
 //! `memory.events` changes. Version 2 has no levels of pressure.
 
+use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::os::unix::fs::FileExt;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use nix::errno::Errno;
+use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::eventfd::{EfdFlags, EventFd};
-use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 
 use super::cgroup::{Cgroup, CgroupError, Version};
 
@@ -39,7 +41,8 @@ pub struct OomEvents {
 #[derive(Debug)]
 enum Source {
     Event(EventFd),
-    Watch(Inotify),
+    /// Not inotify: a user has 128 of those.
+    Watch(Epoll, File),
 }
 
 impl OomEvents {
@@ -49,9 +52,10 @@ impl OomEvents {
             Version::V1 => Source::Event(register(cgroup, "memory.oom_control", "")?),
             Version::V2 => {
                 let failed = |errno: Errno| cgroup.failed("watch", "memory.events", errno.into());
-                let watch = Inotify::init(InitFlags::IN_CLOEXEC | InitFlags::IN_NONBLOCK).map_err(failed)?;
-                watch.add_watch(&cgroup.path().join("memory.events"), AddWatchFlags::IN_MODIFY).map_err(failed)?;
-                Source::Watch(watch)
+                let file = File::open(cgroup.path().join("memory.events")).map_err(|e| cgroup.failed("open", "memory.events", e))?;
+                let watch = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC).map_err(failed)?;
+                watch.add(&file, EpollEvent::new(EpollFlags::EPOLLPRI, 0)).map_err(failed)?;
+                Source::Watch(watch, file)
             }
         };
         Ok(OomEvents { cgroup: cgroup.clone(), source })
@@ -65,7 +69,7 @@ impl OomEvents {
     fn fd(&self) -> BorrowedFd<'_> {
         match &self.source {
             Source::Event(event) => event.as_fd(),
-            Source::Watch(watch) => watch.as_fd(),
+            Source::Watch(watch, _) => watch.0.as_fd(),
         }
     }
 
@@ -73,13 +77,21 @@ impl OomEvents {
     pub fn happened(&self) -> bool {
         match &self.source {
             Source::Event(event) => take(event) > 0,
-            Source::Watch(watch) => {
-                // Only that the file changed matters.
-                let _ = watch.read_events();
-                self.cgroup.read_table("memory.events").is_ok_and(|table| table.get("oom_kill").unwrap_or(0) > 0)
+            Source::Watch(_, file) => {
+                // Reading acknowledges the change.
+                let _ = file.read_at(&mut [0], 0);
+                killed_at_own_limit(&self.cgroup)
             }
         }
     }
+}
+
+/// Version 2 also counts kills for the limit of a cgroup below, and for the whole machine's lack of memory.
+pub(super) fn killed_at_own_limit(cgroup: &Cgroup) -> bool {
+    let counted = |file, name| cgroup.read_table(file).is_ok_and(|table| table.get(name).unwrap_or(0) > 0);
+    // Before Linux 5.2 there is one file, without the events of cgroups below.
+    let own = if cgroup.has("memory.events.local") { "memory.events.local" } else { "memory.events" };
+    counted(own, "oom") && counted("memory.events", "oom_kill")
 }
 
 /// How short memory is.

@@ -125,9 +125,9 @@ impl Hierarchies {
         }
         let path = self.unified.as_ref()?;
         let controllers = std::fs::read_to_string(path.join("cgroup.controllers")).unwrap_or_default();
-        // The last three are parts of every cgroup of version 2. Where version 1 has other controllers, they are
+        // These four are parts of every cgroup of version 2. Where version 1 has other controllers, they are
         // looked for there, too.
-        let core = self.mounted.is_empty() && matches!(controller, "freezer" | "cpuacct" | "perf_event");
+        let core = self.mounted.is_empty() && matches!(controller, "freezer" | "cpuacct" | "perf_event" | "devices");
         let name = if controller == "blkio" { "io" } else { controller };
         let has = core || controllers.split_ascii_whitespace().any(|one| one == name);
         has.then(|| Hierarchy { path: path.clone(), version: Version::V2 })
@@ -166,7 +166,7 @@ fn mount_controller(path: &Path, controller: &str) -> Result<Hierarchy, PrepareE
 /// Version 2: children of a cgroup have a controller when all cgroups above them hand it down.
 fn enable(hierarchy: &Path, root: &Path, controller: &str) -> Result<(), CgroupError> {
     let name = match controller {
-        "freezer" | "cpuacct" | "perf_event" => return Ok(()),
+        "freezer" | "cpuacct" | "perf_event" | "devices" => return Ok(()),
         "blkio" => "io",
         other => other,
     };

@@ -41,6 +41,21 @@ impl Memory<'_> {
         self.0.write(self.file("memory.soft_limit_in_bytes", "memory.low"), &limit.to_string())
     }
 
+    /// In version 2 a soft limit counts only as far as those above it reach. This cgroup gets `sum`, that of its children's,
+    /// and the cgroups above it at least as much.
+    pub fn cover_soft_limits(self, sum: u64) -> Result<(), CgroupError> {
+        if self.0.version() == Version::V1 {
+            return Ok(());
+        }
+        let upwards = self.0.path().ancestors().map(|path| Cgroup::new(path.to_owned(), Version::V2));
+        for cgroup in upwards.take_while(|cgroup| cgroup.has("memory.low")) {
+            if cgroup == *self.0 || Memory(&cgroup).soft_limit()? < sum {
+                Memory(&cgroup).set_soft_limit(sum)?;
+            }
+        }
+        Ok(())
+    }
+
     /// See [`Memory::set_soft_limit`].
     pub fn soft_limit(self) -> Result<u64, CgroupError> {
         self.0.read_number(self.file("memory.soft_limit_in_bytes", "memory.low"))

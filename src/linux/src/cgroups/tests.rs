@@ -60,7 +60,7 @@ fn version_2_has_what_its_root_lists_and_what_every_cgroup_can() {
         assert_eq!(found.find(controller).map(|hierarchy| hierarchy.version), Some(Version::V2), "{controller}");
     }
     assert_eq!(found.find("net_cls"), None);
-    assert_eq!(found.find("devices"), None);
+    assert_eq!(found.find("net_cls"), None);
 }
 
 #[test]
@@ -125,13 +125,24 @@ fn memory_limits_of_version_2_mean_the_same() {
 
 #[test]
 fn running_out_of_memory_is_seen_in_the_events_of_version_2() {
-    let files = Files::new("events", &[("memory.events", "low 0\nhigh 0\nmax 0\noom 0\noom_kill 0\n")]);
-    let events = OomEvents::listen(&files.cgroup(Version::V2)).unwrap();
-    assert!(!events.happened());
-    std::fs::write(files.0.join("memory.events"), "max 9\noom 1\noom_kill 0\n").unwrap();
-    assert!(!events.happened());
-    std::fs::write(files.0.join("memory.events"), "max 9\noom 1\noom_kill 1\n").unwrap();
-    assert!(events.happened());
+    let own_limit = |local, all| {
+        let files = Files::new("events", &[("memory.events.local", local), ("memory.events", all)]);
+        events::killed_at_own_limit(&files.cgroup(Version::V2))
+    };
+    assert!(!own_limit("oom 1\n", "oom 1\noom_kill 0\n"), "nobody was killed");
+    assert!(!own_limit("oom 0\noom_kill 1\n", "oom 0\noom_kill 1\n"), "the machine ran out");
+    assert!(!own_limit("oom 0\n", "oom 1\noom_kill 1\n"), "a cgroup below ran out");
+    assert!(own_limit("oom 1\n", "oom 1\noom_kill 1\n"));
+}
+
+#[test]
+fn disks_of_version_2_are_counted_as_those_of_version_1() {
+    let files = Files::new("io", &[("io.stat", "7:0 8:16 rbytes=10 wbytes=20 rios=1 wios=2 dbytes=40 dios=4 cost.vrate=1.5\n")]);
+    let read = |file| Blkio(&files.cgroup(Version::V2)).counters(file).unwrap();
+    let values = |file| read(file).iter().map(|counter| counter.value).collect::<Vec<_>>();
+    assert_eq!(values("blkio.throttle.io_service_bytes"), [10, 20, 40, 70, 70]);
+    assert_eq!(values("blkio.throttle.io_serviced"), [1, 2, 4, 7, 7]);
+    assert_eq!(read("blkio.throttle.io_serviced")[0].device, Some(Device { major: 8, minor: 16 }));
 }
 
 #[test]

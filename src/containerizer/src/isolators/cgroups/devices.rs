@@ -71,6 +71,9 @@ impl Subsystem for Devices {
 
     fn prepare(&self, _: &ContainerId, cgroup: &Cgroup, _: &ContainerConfig) -> Result<(), String> {
         let devices = cgroups::Devices(cgroup);
+        if cgroup.version() == cgroups::Version::V2 {
+            return devices.allow_only(&self.allowed).map_err(|error| error.to_string());
+        }
         devices.deny(&Rule::ALL).map_err(|error| format!("Failed to deny all devices: {error}"))?;
         self.allowed.iter().try_for_each(|rule| {
             devices.allow(rule).map_err(|error| format!("Failed to whitelist device '{rule}': {error}"))

@@ -35,6 +35,7 @@ struct Container {
     /// Whether the hard limit is what somebody asked for, and not that of a new cgroup.
     limited: bool,
     command_task: bool,
+    soft_limit: u64,
     cgroup: Cgroup,
 }
 
@@ -42,6 +43,7 @@ struct Container {
 #[derive(Debug)]
 pub struct Memory {
     limit_swap: bool,
+    root: Cgroup,
     containers: Mutex<HashMap<ContainerId, Container>>,
 }
 
@@ -57,11 +59,23 @@ impl Memory {
         if settings.limit_swap && !memory.counts_swap() {
             return Err("'memory.memsw.limit_in_bytes' is not available".to_owned());
         }
-        Ok(Memory { limit_swap: settings.limit_swap, containers: Mutex::default() })
+        Ok(Memory { limit_swap: settings.limit_swap, root: root.clone(), containers: Mutex::default() })
     }
 
     fn containers(&self) -> MutexGuard<'_, HashMap<ContainerId, Container>> {
         self.containers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Keeps the cgroup of all containers in step with a container's new soft limit.
+    fn cover(&self, id: &ContainerId, soft_limit: u64) {
+        let mut containers = self.containers();
+        if let Some(container) = containers.get_mut(id) {
+            container.soft_limit = soft_limit;
+        }
+        let sum = containers.values().map(|container| container.soft_limit).fold(0, u64::saturating_add);
+        if let Err(error) = cgroups::Memory(&self.root).cover_soft_limits(sum) {
+            tracing::warn!("The memory that containers asked for is not protected: {error}");
+        }
     }
 
     fn begin(&self, id: &ContainerId, cgroup: &Cgroup, limited: bool, command_task: bool) -> Result<(), String> {
@@ -79,7 +93,7 @@ impl Memory {
             }
         }
         let container =
-            Container { events: Arc::new(events), pressure, limited, command_task, cgroup: cgroup.clone() };
+            Container { events: Arc::new(events), pressure, limited, command_task, soft_limit: 0, cgroup: cgroup.clone() };
         self.containers().insert(id.clone(), container);
         Ok(())
     }
@@ -144,7 +158,9 @@ impl Subsystem for Memory {
     }
 
     fn recover(&self, id: &ContainerId, cgroup: &Cgroup) -> Result<(), String> {
-        self.begin(id, cgroup, true, false)
+        self.begin(id, cgroup, true, false)?;
+        self.cover(id, cgroups::Memory(cgroup).soft_limit().unwrap_or(0));
+        Ok(())
     }
 
     fn prepare(&self, id: &ContainerId, cgroup: &Cgroup, config: &ContainerConfig) -> Result<(), String> {
@@ -181,6 +197,7 @@ impl Subsystem for Memory {
         memory
             .set_soft_limit(requested.bytes())
             .map_err(|error| format!("Failed to set 'memory.soft_limit_in_bytes': {error}"))?;
+        self.cover(id, requested.bytes());
         tracing::info!("Updated 'memory.soft_limit_in_bytes' to {requested} for container {}", id);
         let current = memory.limit().map_err(|error| format!("Failed to read 'memory.limit_in_bytes': {error}"))?;
         let limit = hard_limit(requested, limits).map(Bytes::bytes);
@@ -236,6 +253,7 @@ impl Subsystem for Memory {
     }
 
     fn cleanup(&self, id: &ContainerId) {
+        self.cover(id, 0);
         self.containers().remove(id);
     }
 }

@@ -3,7 +3,8 @@
 //! ```text
 //! <root>/<container>/ns                              its network namespace, mounted
 //! <root>/<container>/hosts, hostname, resolv.conf    its files in /etc
-//! <root>/<container>/<network>/network.conf          what the plugin was given
+//! <root>/<container>/<network>/network.conf          what the (first) plugin was given
+//! <root>/<container>/<network>/network.conflist      what all were given, if there are several
 //! <root>/<container>/<network>/<interface>/network.info    what it answered
 //! ```
 //!
@@ -14,15 +15,16 @@ use std::path::{Path, PathBuf};
 
 use launch::cni::{self, Action, Call};
 use linux::mounts;
-use proto::json::{Json, Value};
+use proto::json::Value;
 use proto::mesos::NetworkInfo;
 use proto::mesos::internal::slave::cni::spec;
 
 use super::networks::{self, Configuration, Networks};
-use super::Network;
+use super::{Network, chain};
 use crate::{ContainerId, checkpoint};
 
 const CONFIGURATION: &str = "network.conf";
+const LIST: &str = "network.conflist";
 const RESULT: &str = "network.info";
 
 /// The directory of one container with networks of its own.
@@ -62,11 +64,17 @@ impl Attachment<'_> {
         held.is_some() && held == device(Path::new("/proc/self/ns/net"))
     }
 
-    /// The configuration for the plugin, with what it is to know about the container.
-    fn configuration(&self, name: &str, asked: &NetworkInfo) -> Result<Configuration, String> {
-        let mut configuration = self.networks.configuration(name).map_err(|error| {
+    /// The configurations of the network's plugins, as its file is now.
+    fn configurations(&self, Network { name, asked, .. }: &Network) -> Result<Vec<Configuration>, String> {
+        let plugins = self.networks.configuration(name).and_then(|network| chain::plugins(&network)).map_err(|error| {
             format!("Could not get valid CNI configuration for network '{name}': {error}")
         })?;
+        plugins.into_iter().map(|plugin| Self::configuration(plugin, name, asked)).collect()
+    }
+
+    /// The configuration for the plugin, with what it is to know about the container.
+    fn configuration(mut configuration: Configuration, name: &str, asked: &NetworkInfo) -> Result<Configuration, String> {
+        chain::add_port_mappings(&mut configuration, &asked.port_mappings);
         let arguments = cni::object(&configuration, "args");
         let arguments = arguments.map_err(|e| format!("Invalid 'args' found in the configuration of CNI network '{name}': {e}"))?;
         let mut arguments = arguments.cloned().unwrap_or_default();
@@ -114,25 +122,34 @@ impl Attachment<'_> {
     /// Gives the container an interface in a network.
     pub fn attach(&self, network: &Network) -> Result<spec::NetworkInfo, String> {
         let name = &network.name;
-        let configuration = self.configuration(name, &network.asked)?;
+        let configurations = self.configurations(network)?;
         let directory = self.directory.join(name);
         let interface = directory.join(&network.interface);
         std::fs::create_dir_all(&interface).map_err(with(format!(
             "Failed to create interface directory for the interface '{}' of the network '{name}'",
             network.interface
         )))?;
-        let plugin = self.plugin(&configuration, name, &format!("attach {} to", self.id))?;
-        let mut text = String::new();
-        Value::Object(configuration).write(&mut text);
-        // From here on the container must be detached again.
-        checkpoint::write(&directory.join(CONFIGURATION), text.as_bytes())
-            .map_err(with(format!("Failed to checkpoint the CNI network configuration '{text}'")))?;
-        tracing::info!("Invoking CNI plugin '{}' to attach container {} to network '{name}'", plugin.display(), self.id);
-        let output = self.run(&plugin, Action::Add, network, &text)?;
-        let result = cni::parse_result(&output)
-            .map_err(|error| format!("Failed to parse the output of the CNI plugin '{}': {error}", plugin.display()))?;
-        checkpoint::write(&interface.join(RESULT), output.as_bytes())
-            .map_err(with(format!("Failed to checkpoint the output of CNI plugin '{output}'")))?;
+        let plugins = configurations.iter().map(|one| self.plugin(one, name, &format!("attach {} to", self.id)));
+        let plugins = plugins.collect::<Result<Vec<_>, _>>()?;
+        // From here on the container must be detached again. An agent of Apache Mesos would call the first plugin alone.
+        let list = (configurations.len() > 1).then(|| chain::list(name, &configurations));
+        for (file, configuration) in [(LIST, list.as_ref()), (CONFIGURATION, configurations.first())] {
+            let Some(configuration) = configuration else { continue };
+            checkpoint::write(&directory.join(file), chain::input(configuration, "").as_bytes())
+                .map_err(with(format!("Failed to checkpoint the CNI network configuration '{name}'")))?;
+        }
+        let (mut output, mut result) = (String::new(), spec::NetworkInfo::default());
+        for (plugin, configuration) in plugins.iter().zip(&configurations) {
+            tracing::info!("Invoking CNI plugin '{}' to attach container {} to network '{name}'", plugin.display(), self.id);
+            output = self.run(plugin, Action::Add, network, &chain::input(configuration, &output))?;
+            result = cni::parse_result(&output)
+                .map_err(|error| format!("Failed to parse the output of the CNI plugin '{}': {error}", plugin.display()))?;
+            checkpoint::write(&interface.join(RESULT), output.as_bytes())
+                .map_err(with(format!("Failed to checkpoint the output of CNI plugin '{output}'")))?;
+        }
+        if result.ip4.is_none() && result.ip6.is_none() {
+            tracing::warn!("CNI network '{name}' gave container {} no address", self.id);
+        }
         Ok(result)
     }
 
@@ -144,12 +161,24 @@ impl Attachment<'_> {
         if !path.exists() {
             return Ok(());
         }
-        let configuration = networks::read(&path, name)?;
-        let plugin = self.plugin(&configuration, name, &format!("detach {} from", self.id))?;
-        let text = std::fs::read_to_string(&path).map_err(with(format!("Failed to read '{}'", path.display())))?;
-        tracing::info!("Invoking CNI plugin '{}' to detach container {} from network '{name}'", plugin.display(), self.id);
-        self.run(&plugin, Action::Del, network, &text)?;
+        let path = Some(directory.join(LIST)).filter(|list| list.exists()).unwrap_or(path);
+        let configurations = networks::read(&path, name).and_then(|given| chain::plugins(&given)).or_else(|error| {
+            checkpoint::report_damage(&path, &error, "the container is detached by the network's present configuration");
+            self.configurations(network)
+        })?;
         let interface = directory.join(&network.interface);
+        let result = std::fs::read_to_string(interface.join(RESULT)).unwrap_or_default();
+        let detach = |configuration: &Configuration| {
+            let plugin = self.plugin(configuration, name, &format!("detach {} from", self.id))?;
+            tracing::info!("Invoking CNI plugin '{}' to detach container {} from network '{name}'", plugin.display(), self.id);
+            let previous = if cni::result::is_at_least(configuration, [0, 4]) { result.as_str() } else { "" };
+            self.run(&plugin, Action::Del, network, &chain::input(configuration, previous))
+        };
+        // All are called: the first one frees the address.
+        let errors: Vec<String> = configurations.iter().rev().filter_map(|configuration| detach(configuration).err()).collect();
+        if !errors.is_empty() {
+            return Err(errors.join("\n"));
+        }
         match std::fs::remove_dir_all(&interface) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                 Err(with(format!("Failed to remove interface directory '{}'", interface.display()))(error))

@@ -18,6 +18,8 @@ pub fn hosts(hostname: &str, networks: &[Network]) -> Result<String, String> {
         let address = cni::address(&own.ip)
             .map_err(|error| format!("Unable to parse the IP address {} for the container: {error}", own.ip))?;
         hosts.push_str(&format!("{address} {hostname}\n"));
+    } else if let Some(own) = networks.iter().find_map(|network| network.result.as_ref()?.ip6.as_ref()) {
+        hosts.push_str(&format!("{} {hostname}\n", own.ip.split('/').next().unwrap_or_default()));
     }
     Ok(hosts)
 }

@@ -9,6 +9,8 @@ use launch::cni;
 use proto::json::Value;
 use proto::mesos::internal::slave::cni::spec::NetworkConfig;
 
+use super::chain;
+
 /// The fields of a network's configuration.
 pub type Configuration = BTreeMap<String, Value>;
 
@@ -52,14 +54,18 @@ pub fn unknown(name: &str) -> String {
     format!("Unknown CNI network '{name}'")
 }
 
-/// Reads the configuration of the network `name`.
-pub fn read(path: &Path, name: &str) -> Result<Configuration, String> {
+fn parse(path: &Path) -> Result<Configuration, String> {
     let failed = |what: &str, error: String| format!("Failed to {what} CNI network configuration file: '{}': {error}", path.display());
     let text = std::fs::read(path).map_err(|error| failed("read", stout::strerror(&error)))?;
-    let fields = match proto::json::parse_value(&text).map_err(|error| failed("parse", error))? {
-        Value::Object(fields) => fields,
-        _ => return Err(failed("parse", "Unexpected JSON type parsed".to_owned())),
-    };
+    match stout::flags::json::parse_secret(&stout::text::decode(&text)).map_err(|error| failed("parse", error))? {
+        Value::Object(fields) => Ok(fields),
+        _ => Err(failed("parse", "Unexpected JSON type parsed".to_owned())),
+    }
+}
+
+/// Reads the configuration of the network `name`.
+pub fn read(path: &Path, name: &str) -> Result<Configuration, String> {
+    let fields = parse(path)?;
     match cni::text(&fields, "name") {
         Ok(Some(found)) if found == name => Ok(fields),
         Ok(Some(found)) => {
@@ -96,8 +102,13 @@ fn load(directory: &Path, plugins: &str) -> Result<BTreeMap<String, PathBuf>, St
 
 /// The name of the network, if its configuration is complete and its plugins are there.
 fn check(path: &Path, plugins: &str) -> Result<String, String> {
-    let text = std::fs::read(path).map_err(|error| stout::strerror(&error))?;
-    let configuration: NetworkConfig = cni::parse(&text)?;
+    chain::plugins(&parse(path)?)?.into_iter().try_fold(String::new(), |_, plugin| check_plugin(plugin, plugins))
+}
+
+fn check_plugin(mut plugin: Configuration, plugins: &str) -> Result<String, String> {
+    // `"ipam": {}` is the way to say that a network has no addresses.
+    plugin.retain(|_, value| !matches!(value, Value::Object(members) if members.is_empty()));
+    let configuration: NetworkConfig = cni::parse(chain::input(&plugin, "").as_bytes())?;
     let addresses = configuration.ipam.as_ref().map(|ipam| ("IPAM", &ipam.r#type));
     for (kind, plugin) in [("CNI", &configuration.r#type)].into_iter().chain(addresses) {
         cni::find(plugin, plugins).ok_or_else(|| format!("failed to find {kind} plugin '{plugin}' used by this network"))?;

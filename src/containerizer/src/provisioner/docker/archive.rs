@@ -8,6 +8,7 @@
 
 use std::path::PathBuf;
 
+use guards::Held;
 use proto::docker::spec::ImageReference;
 use proto::json::Value;
 use proto::mesos::internal::slave::docker::Image;
@@ -37,7 +38,10 @@ pub async fn fetch(place: &Place, name: &str, reference: &ImageReference) -> Res
     }
     let mut image = Image { reference: reference.clone(), layer_ids: chain(&contents, top)?, config_digest: None };
     image.layer_ids.reverse();
-    for id in image.layer_ids.iter().filter(|id| !place.has(id)) {
+    for id in &image.layer_ids {
+        if place.has(id).await {
+            continue;
+        }
         place.unpack(&contents.find(&format!("{id}/layer.tar"))?, id).await?;
         for file in ["json", "VERSION"] {
             if let Ok(source) = contents.find(&format!("{id}/{file}")) {
@@ -56,8 +60,9 @@ impl Contents {
     /// A file in it. What links lead to must be in it, too.
     fn find(&self, path: &str) -> Result<PathBuf, String> {
         let failed = |why: &str| format!("Failed to read '{path}': {why}");
-        let real = self.0.join(path).canonicalize().map_err(|error| failed(&stout::strerror(&error)))?;
-        if real.starts_with(&self.0) && real.is_file() { Ok(real) } else { Err(failed("it is no file of the archive")) }
+        let real = Held::trusted(&self.0).and_then(|archive| archive.follow(path)?.location());
+        let real = real.map_err(|error| failed(&stout::strerror(&error)))?;
+        if real.is_file() { Ok(real) } else { Err(failed("it is no file of the archive")) }
     }
 
     fn json(&self, path: &str) -> Result<Value, String> {
@@ -130,7 +135,7 @@ async fn by_manifest(place: &Place, contents: &Contents, reference: &ImageRefere
     let mut layer_ids = Vec::new();
     for layer in layers {
         let (path, id) = digest_of(Some(layer))?;
-        if !layer_ids.contains(&id) && !place.has(&id) {
+        if !layer_ids.contains(&id) && !place.has(&id).await {
             let file = contents.find(&path)?;
             let (checked, expected) = (file.clone(), id.clone());
             let verified = tokio::task::spawn_blocking(move || digest::verify(&checked, &expected)).await;

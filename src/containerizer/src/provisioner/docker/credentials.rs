@@ -5,37 +5,116 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use base64::Engine as _;
 use proto::json::Value;
 use proto::mesos::{Secret, secret};
 
+use super::super::program;
+
+/// Under this name docker keeps the login to Docker Hub.
+const HUB: &str = "https://index.docker.io/v1/";
+/// How long a credential helper may take.
+const HELPER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
+
+/// What proves to one registry who asks.
+#[derive(Clone, PartialEq, Eq)]
+pub enum Login {
+    /// `user:password` in base64.
+    Basic(String),
+    /// An OAuth2 refresh token.
+    IdentityToken(String),
+}
+
 /// By registry.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Credentials(BTreeMap<String, String>);
+pub struct Credentials {
+    logins: BTreeMap<String, Login>,
+    /// `credHelpers`; an empty name stands for none.
+    helpers: BTreeMap<String, String>,
+    /// `credsStore`: the helper for all other registries.
+    store: Option<String>,
+}
 
 impl fmt::Debug for Credentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set().entries(self.0.keys()).finish()
+        f.debug_set().entries(self.logins.keys()).finish()
+    }
+}
+
+/// Whether it is a `.dockercfg`, which holds nothing but what is now in `auths`.
+pub fn is_old_format(config: &BTreeMap<String, Value>) -> bool {
+    !["auths", "credsStore", "credHelpers"].iter().any(|name| config.contains_key(*name))
+}
+
+/// Whether `host` or `host:443` is one of Docker Hub.
+pub fn is_hub(host: &str) -> bool {
+    let host = host.strip_suffix(":443").unwrap_or(host);
+    let plain = host.bytes().all(|letter| letter.is_ascii_alphanumeric() || b".-".contains(&letter));
+    plain && (host == "docker.io" || host.ends_with(".docker.io"))
+}
+
+/// The same for all ways to name a registry.
+fn key(url: &str) -> String {
+    let host = url.split_once("://").map_or(url, |(_, rest)| rest).split('/').next().unwrap_or_default();
+    if is_hub(host) { HUB } else { host }.to_owned()
+}
+
+fn text<'a>(members: &'a BTreeMap<String, Value>, name: &str) -> Option<&'a str> {
+    match members.get(name) {
+        Some(Value::String(text)) if !text.is_empty() => Some(text),
+        _ => None,
+    }
+}
+
+impl Login {
+    fn new(user: &str, secret: &str) -> Login {
+        match user {
+            "<token>" => Login::IdentityToken(secret.to_owned()),
+            _ => Login::Basic(base64::engine::general_purpose::STANDARD.encode(format!("{user}:{secret}"))),
+        }
+    }
+
+    fn of(entry: &BTreeMap<String, Value>) -> Option<Login> {
+        let token = text(entry, "identitytoken").map(|token| Login::IdentityToken(token.to_owned()));
+        let basic = text(entry, "auth").map(|auth| Login::Basic(auth.to_owned()));
+        token.or(basic).or_else(|| Some(Login::new(text(entry, "username")?, text(entry, "password")?)))
+    }
+
+    /// Asks a credential helper. What it prints on its standard output is never shown.
+    async fn from_helper(helper: &str, registry: &str) -> Result<Option<Login>, String> {
+        let arguments = ["get".to_owned()];
+        let output = tokio::time::timeout(HELPER_TIMEOUT, program::run(helper, &arguments, registry)).await;
+        let output = output.map_err(|_| "it timed out")??;
+        match proto::json::parse_value(&output.stdout) {
+            Ok(Value::Object(found)) => Ok(text(&found, "Username").zip(text(&found, "Secret")).map(|(user, secret)| Login::new(user, secret))),
+            _ if output.stdout.starts_with(b"credentials not found") => Ok(None),
+            _ => Err(format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr).trim())),
+        }
     }
 }
 
 impl Credentials {
     /// From the members of the JSON object.
     pub fn parse(config: &BTreeMap<String, Value>) -> Result<Credentials, String> {
-        let auths = match config.get("auths") {
-            None => config,
-            Some(Value::Object(auths)) => auths,
-            Some(_) => return Err("Failed to parse docker config: 'auths' is no object".to_owned()),
+        let section = |name: &str| match config.get(name) {
+            None | Some(Value::Null) => Ok(None),
+            Some(Value::Object(members)) => Ok(Some(members)),
+            Some(_) => Err(format!("Failed to parse docker config: '{name}' is no object")),
         };
-        let mut credentials = BTreeMap::new();
-        for (registry, value) in auths {
+        let auths = if is_old_format(config) { Some(config) } else { section("auths")? };
+        let mut credentials = Credentials { store: text(config, "credsStore").map(str::to_owned), ..Credentials::default() };
+        for (registry, value) in auths.into_iter().flatten() {
             let Value::Object(value) = value else {
                 return Err(format!("Failed to parse docker config: '{registry}' is no object"));
             };
-            if let Some(Value::String(auth)) = value.get("auth") {
-                credentials.insert(registry.clone(), auth.clone());
+            if let Some(login) = Login::of(value) {
+                credentials.logins.entry(key(registry)).or_insert(login);
             }
         }
-        Ok(Credentials(credentials))
+        if let Some(helpers) = section("credHelpers")? {
+            credentials.helpers = helpers.keys().map(|name| (key(name), text(helpers, name).unwrap_or_default().to_owned())).collect();
+        }
+        Ok(credentials)
     }
 
     /// From what the user of an image sent.
@@ -46,27 +125,37 @@ impl Credentials {
             (secret::Type::Reference, _) => return Err("Default secret resolver cannot resolve references".to_owned()),
             (secret::Type::Unknown, _) => return Err("Secret has unknown type".to_owned()),
         };
-        match proto::json::parse_value(&value.data) {
+        match stout::flags::json::parse_secret(&stout::text::decode(&value.data)) {
             Ok(Value::Object(config)) => Credentials::parse(&config),
             Ok(_) => Err("Failed to parse docker config: it is no object".to_owned()),
             Err(error) => Err(format!("Failed to parse docker config: {error}")),
         }
     }
 
-    /// Those of `other` count more.
-    pub fn extend(&mut self, other: Credentials) {
-        self.0.extend(other.0);
+    /// The logins of a framework count more. Its helpers are not run: they would hand out what is root's.
+    pub fn extend(&mut self, framework: Credentials) {
+        if framework.store.is_some() || !framework.helpers.is_empty() {
+            tracing::warn!("Ignoring 'credsStore' and 'credHelpers' in the secret of an image: only --docker_config may name helpers");
+        }
+        self.helpers.extend(framework.logins.keys().map(|registry| (registry.clone(), String::new())));
+        self.logins.extend(framework.logins);
     }
 
-    /// What to tell a registry, `host` or `host:port`.
-    pub fn of(&self, registry: &str) -> Option<&str> {
-        let host = |url: &str| -> String {
-            let url = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://")).unwrap_or(url);
-            url.split('/').next().unwrap_or_default().to_owned()
-        };
-        let docker = |name: &str| name.contains("docker.io");
-        let found = self.0.iter().find(|(key, _)| (docker(registry) && docker(key)) || host(key) == registry);
-        found.map(|(_, auth)| auth.as_str())
+    /// What to tell the server at `origin`, `https://host` or `http://host:port`.
+    pub async fn of(&self, origin: &str) -> Option<Login> {
+        let registry = key(origin);
+        if registry == HUB && !origin.starts_with("https://") {
+            return None;
+        }
+        if let Some(name) = self.helpers.get(&registry).or(self.store.as_ref()).filter(|name| !name.is_empty()) {
+            let helper = format!("docker-credential-{name}");
+            match Login::from_helper(&helper, &registry).await {
+                Ok(Some(login)) => return Some(login),
+                Ok(None) => {}
+                Err(error) => tracing::warn!("'{helper}' of --docker_config gave no credentials for '{registry}': {error}"),
+            }
+        }
+        self.logins.get(&registry).cloned()
     }
 }
 
@@ -75,13 +164,18 @@ mod tests {
     use super::*;
 
     // upstream: DockerSpecTest.ParseDockerConfig
-    #[test]
-    fn a_registry_is_found_by_its_host_and_that_of_docker_by_any_of_its_names() {
+    #[tokio::test]
+    async fn a_registry_is_found_by_its_host_and_that_of_docker_by_any_of_its_names() {
         let text = br#"{"auths": {"https://index.docker.io/v1/": {"auth": "a"}, "https://quay.io/v2": {"auth": "b"}, "localhost:5000": {"auth": "c"}}}"#;
         let Ok(Value::Object(config)) = proto::json::parse_value(text) else { panic!() };
         let credentials = Credentials::parse(&config).unwrap();
-        let of = |registry: &str| credentials.of(registry).unwrap_or("none").to_owned();
-        assert_eq!([of("registry-1.docker.io"), of("quay.io"), of("localhost:5000"), of("localhost")], ["a", "b", "c", "none"]);
+        for (origin, auth) in [("https://registry-1.docker.io", "a"), ("https://docker.io:443", "a"), ("https://quay.io", "b"), ("http://localhost:5000", "c")] {
+            assert!(credentials.of(origin).await == Some(Login::Basic(auth.to_owned())), "{origin}");
+        }
+        let others = ["https://docker.io.test", "https://mydocker.io", "https://a.test#.docker.io", "http://docker.io", "http://docker.io:80", "https://localhost"];
+        for origin in others {
+            assert!(credentials.of(origin).await.is_none(), "{origin}");
+        }
         assert!(!format!("{credentials:?}").contains("\"b\""));
     }
 }

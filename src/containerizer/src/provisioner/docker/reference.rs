@@ -38,6 +38,16 @@ pub fn text(reference: &ImageReference) -> String {
     format!("{registry}{}{version}", reference.repository)
 }
 
+/// Under this the store keeps an image that was pulled with a secret. Nobody can ask for it: [`parse`] refuses `//`.
+pub fn for_secret(reference: &ImageReference, secret: &[u8]) -> ImageReference {
+    ImageReference { repository: format!("{}//{}", reference.repository, super::digest::of(secret)), ..reference.clone() }
+}
+
+/// Undoes [`for_secret`].
+pub fn without_secret(reference: &ImageReference) -> ImageReference {
+    ImageReference { repository: reference.repository.split("//").next().unwrap_or_default().to_owned(), ..reference.clone() }
+}
+
 /// Which version of a repository is meant.
 pub fn version(reference: &ImageReference) -> &str {
     reference.digest.as_deref().or(reference.tag.as_deref()).unwrap_or("latest")

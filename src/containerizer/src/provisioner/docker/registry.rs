@@ -4,8 +4,7 @@
 //!
 //! Upstream: `src/slave/containerizer/mesos/provisioner/docker/registry_puller.cpp`, `src/uri/fetchers/docker.cpp`.
 
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use proto::docker::spec::ImageReference;
 use proto::docker::spec::v1::ImageManifest as LayerManifest;
@@ -14,8 +13,11 @@ use proto::json::Value;
 use proto::mesos::internal::slave::docker::Image;
 use tokio::task::JoinSet;
 
-use super::request::{self, Answer, read_short};
+use super::client::Client;
+use super::credentials::is_hub;
+use super::request::read_short;
 use super::{Credentials, Place, digest, is_plain, reference};
+use crate::lanes::Lanes;
 
 const ACCEPT: &str = "application/vnd.docker.distribution.manifest.v2+json,application/vnd.oci.image.manifest.v1+json,\
                       application/vnd.docker.distribution.manifest.list.v2+json,application/vnd.oci.image.index.v1+json,\
@@ -23,6 +25,9 @@ const ACCEPT: &str = "application/vnd.docker.distribution.manifest.v2+json,appli
 
 /// How many blobs are fetched at once.
 const AT_ONCE: usize = 4;
+
+/// Images that are pulled from one registry at a time.
+static PULLING: Lanes = Lanes::new(8);
 
 /// Refuses a `--docker_registry` that nothing can be fetched from.
 pub fn check(registry: &str) -> Result<(), String> {
@@ -39,11 +44,7 @@ struct Repository {
     place: Place,
     /// `https://registry-1.docker.io/v2/library/busybox`
     url: String,
-    name: String,
-    /// What is told to the registry before it asks for more.
-    authorization: Option<String>,
-    /// What is told to who gives tokens.
-    basic: Option<String>,
+    client: Client,
 }
 
 /// Where a registry is, `https://host:port`.
@@ -57,25 +58,29 @@ fn address(default: &str, registry: Option<&str>) -> String {
     format!("{}://{registry}", if plain { "http" } else { "https" })
 }
 
+/// The registry's address and the repository's name there. Docker Hub has short names for both.
+fn locate(default: &str, reference: &ImageReference) -> (String, String) {
+    let (mut address, name) = (address(default, reference.registry.as_deref()), &reference.repository);
+    if matches!(address.trim_end_matches(":443"), "https://docker.io" | "https://index.docker.io") {
+        address = "https://registry-1.docker.io".to_owned();
+    }
+    let official = address.split_once("://").is_some_and(|(_, host)| is_hub(host)) && !name.contains('/');
+    (address, if official { format!("library/{name}") } else { name.clone() })
+}
+
 /// Fetches an image.
 pub async fn fetch(place: &Place, reference: &ImageReference, credentials: &Credentials) -> Result<Image, String> {
-    let address = address(&place.settings.registry, reference.registry.as_deref());
-    let host = address.split_once("://").map(|(_, host)| host).unwrap_or_default();
-    let mut name = reference.repository.clone();
-    if host.contains("docker.io") && !name.contains('/') {
-        name = format!("library/{name}");
-    }
-    let basic = credentials.of(host).map(|auth| format!("Basic {auth}"));
+    let (address, name) = locate(&place.settings.registry, reference);
+    let _turn = PULLING.turn(&address).await;
     let url = format!("{address}/v2/{name}");
-    let mut repository = Repository { place: place.clone(), url, name, authorization: basic.clone(), basic };
+    let client = Client::new(name, credentials.clone(), place.settings.stall_timeout);
+    let mut repository = Repository { place: place.clone(), url, client };
     let mut version = reference::version(reference).to_owned();
-    // A list names the manifests for each kind of machine.
-    for _ in 0..2 {
+    // A list names the manifests for each kind of machine, or further lists.
+    for _ in 0..4 {
         let path = place.staging.join("manifest");
-        let answer = repository.get(&format!("manifests/{version}"), Some(ACCEPT), &path).await?;
-        if answer.status != 200 {
-            return Err(format!("Unexpected HTTP response '{}' when trying to get the manifest", answer.status));
-        }
+        let url = format!("{}/manifests/{version}", repository.url);
+        let answer = repository.client.get(&url, ACCEPT, &path, "get the manifest").await?;
         let text = read_short(&path)?;
         let parse = || proto::json::parse_value(&text).map_err(|error| format!("Failed to parse the manifest JSON: {error}"));
         match answer.content_type.as_str() {
@@ -97,10 +102,10 @@ pub async fn fetch(place: &Place, reference: &ImageReference, credentials: &Cred
             other => return Err(format!("Unsupported manifest MIME type: {other}")),
         }
     }
-    Err("A list of manifests has a list".to_owned())
+    Err("Lists of manifests are nested too deeply".to_owned())
 }
 
-fn member<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
+pub(super) fn member<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
     if let Value::Object(members) = value { members.get(name) } else { None }
 }
 
@@ -122,59 +127,15 @@ fn for_this_machine(list: &Value) -> Option<String> {
     let is = |value: &Value, name: &str, text: &str| matches!(member(value, name), Some(Value::String(found)) if found == text);
     let fits = |platform: &Value| is(platform, "os", "linux") && is(platform, "architecture", architecture);
     let Some(Value::Array(manifests)) = member(list, "manifests") else { return None };
-    digest_in(manifests.iter().find(|one| member(one, "platform").is_some_and(fits)))
+    let for_any = |one: &&Value| matches!(member(one, "platform"), None | Some(Value::Null)) && member(one, "artifactType").is_none();
+    digest_in(manifests.iter().find(|one| member(one, "platform").is_some_and(fits)).or_else(|| manifests.iter().find(for_any)))
 }
 
 impl Repository {
-    /// Asks, and once more with a token if the registry wants one.
-    async fn get(&mut self, what: &str, accept: Option<&str>, to: &Path) -> Result<Answer, String> {
-        let url = format!("{}/{what}", self.url);
-        let timeout = self.place.settings.stall_timeout;
-        let mut asked_for_token = false;
-        loop {
-            let mut headers = Vec::new();
-            headers.extend(accept.map(|accept| ("Accept", accept)));
-            headers.extend(self.authorization.as_deref().map(|value| ("Authorization", value)));
-            let answer = request::get(&url, &headers, to, timeout).await?;
-            if answer.status != 401 || asked_for_token {
-                return Ok(answer);
-            }
-            asked_for_token = true;
-            let token = self.token(answer.authenticate.as_deref().unwrap_or_default(), &to.with_extension("token")).await?;
-            self.authorization = Some(format!("Bearer {token}"));
-        }
-    }
-
-    async fn token(&self, challenge: &str, to: &Path) -> Result<String, String> {
-        let (scheme, parameters) = challenge.split_once(' ').unwrap_or((challenge, ""));
-        if !scheme.eq_ignore_ascii_case("bearer") {
-            return Err(format!("The registry refuses access to '{}' (it asks for '{scheme}')", self.name));
-        }
-        let parameters = parameters_of(parameters);
-        let realm = parameters.get("realm").ok_or("Missing 'realm' in header WWW-Authenticate")?;
-        let scope = parameters.get("scope").cloned().unwrap_or_else(|| format!("repository:{}:pull", self.name));
-        let service = parameters.get("service").map(|service| format!("service={service}&")).unwrap_or_default();
-        let url = format!("{realm}?{service}scope={scope}").replace(' ', "%20");
-        let headers: Vec<(&str, &str)> = self.basic.as_deref().map(|value| ("Authorization", value)).into_iter().collect();
-        let answer = request::get(&url, &headers, to, self.place.settings.stall_timeout).await?;
-        if answer.status != 200 {
-            return Err(format!("Unexpected HTTP response '{}' when trying to GET '{url}'", answer.status));
-        }
-        let text = read_short(to)?;
-        let value = proto::json::parse_value(&text).map_err(|_| "Parsing the JSON object failed".to_owned())?;
-        match member(&value, "token").or_else(|| member(&value, "access_token")) {
-            Some(Value::String(token)) => Ok(token.clone()),
-            _ => Err("Failed to find token in JSON object".to_owned()),
-        }
-    }
-
     /// Fetches a blob, and gives its file.
     async fn blob(&mut self, digest: &str) -> Result<PathBuf, String> {
         let path = self.place.staging.join(format!("{digest}-archive"));
-        let answer = self.get(&format!("blobs/{digest}"), None, &path).await?;
-        if answer.status != 200 {
-            return Err(format!("Unexpected HTTP response '{}' when trying to download the blob '{digest}'", answer.status));
-        }
+        self.client.get(&format!("{}/blobs/{digest}", self.url), "*/*", &path, &format!("download the blob '{digest}'")).await?;
         let (checked, expected) = (path.clone(), digest.to_owned());
         let verified = tokio::task::spawn_blocking(move || digest::verify(&checked, &expected)).await;
         verified.map_err(|error| format!("internal failure: {error}"))??;
@@ -188,7 +149,10 @@ impl Repository {
             Some(result) => result.unwrap_or_else(|error: tokio::task::JoinError| Err(format!("internal failure: {error}"))),
             None => Ok(()),
         };
-        for (id, digest) in layers.into_iter().filter(|(id, _)| !self.place.has(id)) {
+        for (id, digest) in layers {
+            if self.place.has(&id).await {
+                continue;
+            }
             if tasks.len() >= AT_ONCE {
                 done(tasks.join_next().await)?;
             }
@@ -226,6 +190,8 @@ impl Repository {
             return Err(invalid("'layers' field size must be at least one"));
         }
         let file = self.blob(&config).await?;
+        // A layer's archive, passed off as a configuration, would take that layer's name in the store.
+        proto::json::parse_value(&read_short(&file)?).map_err(|_| invalid("'config' is no JSON"))?;
         std::fs::rename(file, self.place.staging.join(&config))
             .map_err(|error| format!("Failed to store '{config}': {}", stout::strerror(&error)))?;
         self.layers(layer_ids.iter().map(|id| (id.clone(), id.clone())).collect()).await?;
@@ -239,23 +205,24 @@ impl Repository {
             return Err(invalid("The size of 'fsLayers' should be equal to the size of 'history'"));
         }
         let mut layers: Vec<(String, String)> = Vec::new();
-        let mut manifests: Vec<LayerManifest> = Vec::new();
+        let mut manifests: Vec<(LayerManifest, String)> = Vec::new();
         // The topmost layer is the first.
         for (layer, history) in manifest.fs_layers.iter().zip(&manifest.history) {
             let about: LayerManifest = proto::json::from_str(history.v1_compatibility.as_bytes())
                 .map_err(|error| invalid(&format!("Parsing v1Compatibility JSON failed: {error}")))?;
-            let id = about.id().to_owned();
-            if !is_plain(&id) || !is_plain(&layer.blob_sum) {
+            // Not the id that the manifest gives, which may be that of another image's layer.
+            let id = digest::of(format!("{} {}", layer.blob_sum, history.v1_compatibility).as_bytes());
+            if !is_plain(&layer.blob_sum) {
                 return Err(invalid(&format!("Incorrect 'blobSum' format: {}", layer.blob_sum)));
             }
             if layers.iter().all(|(known, _)| *known != id) {
-                layers.push((id, layer.blob_sum.clone()));
-                manifests.push(about);
+                layers.push((id.clone(), layer.blob_sum.clone()));
+                manifests.push((about, id));
             }
         }
         layers.reverse();
         self.layers(layers.clone()).await?;
-        for (about, id) in manifests.iter().map(|about| (about, about.id())) {
+        for (about, id) in &manifests {
             let directory = self.place.staging.join(id);
             if directory.exists() {
                 std::fs::write(directory.join("json"), proto::json::to_string(about))
@@ -267,30 +234,17 @@ impl Repository {
     }
 }
 
-/// `a="b",c="d,e"`
-fn parameters_of(text: &str) -> BTreeMap<String, String> {
-    let mut parameters = BTreeMap::new();
-    let mut rest = text;
-    while let Some((name, after)) = rest.split_once('=') {
-        let (value, more) = match after.strip_prefix('"') {
-            Some(quoted) => quoted.split_once('"').unwrap_or((quoted, "")),
-            None => after.split_once(',').unwrap_or((after, "")),
-        };
-        parameters.insert(name.trim_matches([' ', ',']).to_ascii_lowercase(), value.to_owned());
-        rest = more;
-    }
-    parameters
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn what_a_registry_asks_for_is_taken_apart() {
-        let found = parameters_of(r#"realm="https://a/token?x=y", Service=registry,scope="repository:a:pull,push""#);
-        let found: Vec<(&str, &str)> = found.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
-        assert_eq!(found, [("realm", "https://a/token?x=y"), ("scope", "repository:a:pull,push"), ("service", "registry")]);
+    fn docker_hub_is_found_by_its_short_names() {
+        let found = |name| locate("https://docker.io", &reference::parse(name).unwrap());
+        for name in ["busybox", "docker.io/busybox", "docker.io/library/busybox", "index.docker.io/busybox:1"] {
+            assert_eq!(found(name), ("https://registry-1.docker.io".to_owned(), "library/busybox".to_owned()));
+        }
+        assert_eq!(found("docker.io.test/busybox"), ("https://docker.io.test".to_owned(), "busybox".to_owned()));
     }
 
     // upstream: DockerSpecTest.GetRegistrySpec

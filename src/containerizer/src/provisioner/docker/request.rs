@@ -3,10 +3,12 @@
 //! Upstream: `curl` and `download` in `src/uri/fetchers/docker.cpp`.
 
 use std::path::Path;
+use std::time::SystemTime;
 
 use stout::Duration;
 
 use super::super::program;
+use super::challenge::{self, Challenge};
 
 /// What came back; the body is in a file.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -16,12 +18,22 @@ pub struct Answer {
     /// Without parameters.
     pub content_type: String,
     /// What the registry wants to know first.
-    pub authenticate: Option<String>,
+    pub challenges: Vec<Challenge>,
+    /// Where a redirection leads, as a whole URL.
+    pub location: Option<String>,
+    /// How long a busy server wants to be left alone.
+    pub retry_after: Option<std::time::Duration>,
 }
 
-/// Gets `url` into the file `to`. Headers do not appear in the list of processes.
-pub async fn get(url: &str, headers: &[(&str, &str)], to: &Path, stall_timeout: Duration) -> Result<Answer, String> {
-    let mut config = String::new();
+/// Gets `url` into the file `to`, or posts a percent-encoded `form` to it. Neither they nor headers appear in the list of processes.
+pub async fn send(url: &str, headers: &[(&str, &str)], form: Option<&str>, to: &Path, stall_timeout: Duration) -> Result<Answer, String> {
+    if url.contains(|letter: char| letter.is_control() || "\"\\".contains(letter)) {
+        return Err(format!("Invalid URL {url:?}"));
+    }
+    let mut config = format!("url = \"{url}\"\n");
+    config.extend(form.map(|form| format!("data = \"{form}\"\n")));
+    // The query of a redirection is often a signature.
+    let url = url.split('?').next().unwrap_or(url);
     for (name, value) in headers {
         if value.contains(|letter: char| letter.is_control()) {
             return Err(format!("Invalid value of header '{name}'"));
@@ -32,8 +44,8 @@ pub async fn get(url: &str, headers: &[(&str, &str)], to: &Path, stall_timeout: 
     let seconds = (stall_timeout.as_nanos() / 1_000_000_000).to_string();
     let text = |path: &Path| path.to_string_lossy().into_owned();
     let arguments = [
-        "-q", "-s", "-S", "-L", "-g", "--proto", "=http,https", "--proto-redir", "=http,https", "-y", &seconds, "-K", "-",
-        "-D", &text(&heads), "-o", &text(to), "--", url,
+        "-q", "-s", "-S", "-g", "--proto", "=http,https", "-w", "%{redirect_url}", "-y", &seconds, "-K", "-",
+        "-D", &text(&heads), "-o", &text(to),
     ];
     let output = program::run("curl", &arguments.map(str::to_owned), &config).await?;
     if !output.status.success() {
@@ -41,7 +53,8 @@ pub async fn get(url: &str, headers: &[(&str, &str)], to: &Path, stall_timeout: 
     }
     let answer = parse(&read_short(&heads)?);
     let _ = std::fs::remove_file(heads);
-    answer.ok_or_else(|| format!("Unexpected answer for '{url}'"))
+    let location = String::from_utf8(output.stdout).ok().filter(|location| !location.is_empty());
+    answer.map(|answer| Answer { location, ..answer }).ok_or_else(|| format!("Unexpected answer for '{url}'"))
 }
 
 /// Reads a file that nobody has reason to make long.
@@ -54,7 +67,13 @@ pub fn read_short(path: &Path) -> Result<Vec<u8>, String> {
     }
 }
 
-/// The last of several heads counts: others are of redirections and proxies.
+/// Seconds, or a date.
+fn delay(value: &str) -> Option<std::time::Duration> {
+    let until = || Some(httpdate::parse_http_date(value).ok()?.duration_since(SystemTime::now()).unwrap_or_default());
+    value.parse().ok().map(std::time::Duration::from_secs).or_else(until)
+}
+
+/// The last of several heads counts: others are of proxies.
 fn parse(heads: &[u8]) -> Option<Answer> {
     let text = String::from_utf8_lossy(heads);
     let mut answer = None;
@@ -66,7 +85,8 @@ fn parse(heads: &[u8]) -> Option<Answer> {
             let value = value.trim();
             match name.to_ascii_lowercase().as_str() {
                 "content-type" => answer.content_type = value.split(';').next().unwrap_or_default().trim().to_owned(),
-                "www-authenticate" => answer.authenticate = Some(value.to_owned()),
+                "www-authenticate" => answer.challenges.extend(challenge::parse(value)),
+                "retry-after" => answer.retry_after = delay(value),
                 _ => {}
             }
         }
@@ -82,15 +102,15 @@ mod tests {
     fn the_last_head_is_that_of_the_answer() {
         let heads = b"HTTP/1.1 307 Temporary Redirect\r\nContent-Type: text/html\r\n\r\nHTTP/2 401 \r\n\
                       www-authenticate: Bearer realm=\"x\"\r\nContent-Type: application/json; charset=utf-8\r\n\r\n";
-        let authenticate = Some("Bearer realm=\"x\"".to_owned());
-        let answer = Answer { status: 401, content_type: "application/json".to_owned(), authenticate };
+        let challenges = challenge::parse("Bearer realm=x");
+        let answer = Answer { status: 401, content_type: "application/json".to_owned(), challenges, ..Answer::default() };
         assert_eq!(parse(heads), Some(answer));
         assert_eq!(parse(b""), None);
     }
 
     #[tokio::test]
     async fn a_header_cannot_smuggle_options() {
-        let answer = get("http://127.0.0.1:1/", &[("A", "b\"\noutput = \"/x")], Path::new("/tmp/x"), Duration::ZERO).await;
+        let answer = send("http://127.0.0.1:1/", &[("A", "b\"\noutput = \"/x")], None, Path::new("/tmp/x"), Duration::ZERO).await;
         assert_eq!(answer, Err("Invalid value of header 'A'".to_owned()));
     }
 }

@@ -47,7 +47,8 @@ fn is_harmless(kind: FileType, device: u64) -> bool {
 pub fn tidy(layer: &Path, overlay: bool) -> io::Result<()> {
     let mut queue = vec![layer.to_owned()];
     while let Some(directory) = queue.pop() {
-        for entry in std::fs::read_dir(&directory)? {
+        // Listed first: the marks that are made here are devices, too.
+        for entry in std::fs::read_dir(&directory)?.collect::<Vec<_>>() {
             let entry = entry?;
             let (path, kind) = (entry.path(), entry.file_type()?);
             if kind.is_dir() {

@@ -1,0 +1,115 @@
+"""A master and an agent of ours with the Linux launcher, and a framework that runs one task after the other."""
+
+import base64
+import contextlib
+import itertools
+import os
+import pathlib
+import subprocess
+from collections.abc import Iterator
+from typing import Any
+
+from . import cluster as clusters
+from .batch import Batch, Json
+from .living_agent import ENDED
+from .tasks import command_task
+from .waiting import eventually
+
+NUMBERS = itertools.count()
+
+
+def secret(text: str) -> Json:
+    return {"type": "VALUE", "value": {"data": base64.b64encode(text.encode()).decode()}}
+
+
+def mounts_below(directory: pathlib.Path) -> list[str]:
+    targets = (line.split()[4] for line in pathlib.Path("/proc/self/mountinfo").read_text().splitlines())
+    return [target for target in targets if target.startswith(f"{directory}/")]
+
+
+class LinuxAgent:
+    def __init__(self, agent: Any) -> None:
+        self.agent, self.batch = agent, Batch(agent.master, "linux")
+
+    def launch(self, command: str, container: Json | None = None, resources: tuple[Json, ...] = (), **info: object) -> str:
+        """Returns the task's name. `info` goes into its CommandInfo."""
+        name = f"t{next(NUMBERS)}"
+
+        def operations(offer: Json) -> list[Json]:
+            task = command_task(name, offer, {"value": f"({command}) > $MESOS_SANDBOX/out"} | info, container=container)
+            task["resources"] += resources
+            return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
+
+        self.batch.accept(operations)
+        return name
+
+    def reaches(self, name: str, state: str) -> Json:
+        (status,) = self.batch.wait([name], [state, *ENDED])
+        assert status["state"] == state, status
+        return status
+
+    def output(self, name: str) -> str:
+        return "".join(path.read_text() for path in self.agent.work_dir.glob(f"slaves/*/frameworks/*/executors/{name}/runs/latest/out"))
+
+    def run(self, command: str, container: Json | None = None, **more: Any) -> str:
+        """The output of a task that ends well."""
+        name = self.launch(command, container, **more)
+        self.reaches(name, "TASK_FINISHED")
+        return self.output(name)
+
+    def refusal(self, container: Json) -> str:
+        """The message of a task that cannot be launched."""
+        return str(self.reaches(self.launch("true", container), "TASK_FAILED")["message"])
+
+    def kill(self, name: str) -> None:
+        self.batch.scheduler.kill(name, self.agent.registered_with_master())
+        self.reaches(name, "TASK_KILLED")
+
+    def until_idle(self) -> None:
+        def idle() -> bool:
+            self.batch.pump()
+            return not self.agent.state()["frameworks"]
+
+        self.agent.until(idle, 30, "all containers have ended")
+
+    def logs(self, text: str) -> None:
+        self.agent.until(lambda: text in self.agent.log(), 30, f"logs {text!r}")
+
+    def restart(self, **flags: object) -> None:
+        self.agent.kill()
+        self.agent.flags.update(flags)
+        self.agent.start(wait=False)
+        self.logs("Re-registered with master")
+
+
+def remove_cgroup(group: pathlib.Path) -> None:
+    def removed() -> bool:
+        group.rmdir()
+        return True
+
+    eventually(removed, 10, f"{group} can be removed")
+
+
+@contextlib.contextmanager
+def linux_agent(environment: dict[str, str] | None = None, **flags: object) -> Iterator[LinuxAgent]:
+    """Leaves no process, mount or cgroup behind."""
+    root = f"compat-linux-{os.getpid()}-{next(NUMBERS)}"
+    usual = {"launcher": "linux", "isolation": "filesystem/linux", "cgroups_root": root, "registration_backoff_factor": "10ms"}
+    master = clusters.OurMaster({"allocation_interval": "50ms"}).start()
+    agent = clusters.OurAgent(master.address, usual | flags, environment=environment)
+    agent.flags.setdefault("fetcher_cache_dir", agent.directory / "cache")
+    agent.directory.chmod(0o755)
+    try:
+        made = LinuxAgent(agent.start())
+        with contextlib.closing(made.batch.scheduler):
+            yield made
+    finally:
+        agent.kill()
+        agent.reap()
+        for mount in reversed(mounts_below(agent.directory)):
+            subprocess.run(["umount", "--lazy", mount], check=False, capture_output=True)
+        agent.remove()
+        master.remove()
+        for group in sorted(pathlib.Path("/sys/fs/cgroup").glob(f"*/{root}/**/"), reverse=True):
+            if group.exists():
+                remove_cgroup(group)

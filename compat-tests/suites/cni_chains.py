@@ -1,0 +1,102 @@
+"""Networks by CNI 1.0.0 with Debian's plugins: results with `ips`, and lists of plugins. All in a network namespace of its own."""
+
+import ctypes
+import json
+import pathlib
+import subprocess
+import sys
+from collections.abc import Iterator
+
+import pytest
+
+from harness import http
+from harness.batch import Json
+from harness.cluster import BIN_DIR
+from harness.linux_agent import LinuxAgent, linux_agent
+from harness.waiting import eventually
+from suites.networks import PLUGINS, addresses, container, ip, nat, why_not
+
+pytestmark = [pytest.mark.skipif(bool(why_not()), reason=str(why_not())), pytest.mark.ours_only("1.11.0 reads results of CNI 0.2 only")]
+CLONE_NEWNET = 0x40000000
+HOST = "10.77.0.1"
+
+
+@pytest.fixture(scope="module")
+def files(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
+    directory = tmp_path_factory.mktemp("cni")
+
+    def bridge(number: int) -> Json:
+        ipam = {"type": "host-local", "subnet": f"10.77.{number}.0/24", "dataDir": str(directory), "routes": [{"dst": "0.0.0.0/0"}]}
+        return {"type": "bridge", "bridge": f"cni{number}", "isGateway": True, "ipam": ipam}
+
+    tuning = {"type": "tuning", "sysctl": {"net.core.somaxconn": "77"}, "dataDir": str(directory / "tuning")}
+    portmap = {"type": "portmap", "capabilities": {"portMappings": True}, "snat": False}
+    networks: dict[str, Json] = {
+        "single.conf": bridge(1),
+        "chained.conflist": {"plugins": [bridge(2), tuning, portmap]},
+        "mapper.conflist": {"plugins": [{"type": "mesos-cni-port-mapper", "chain": "MAPPED", "delegate": bridge(3)}, tuning]},
+        "broken.conflist": {"plugins": [bridge(4), tuning | {"sysctl": {"net.no.such": "1"}}]},
+    }
+    for file, network in networks.items():
+        text = json.dumps({"cniVersion": "1.0.0", "name": file.partition(".")[0]} | network, indent=1)
+        (directory / file).write_text(text, encoding="utf-8-sig", newline="\r\n")
+    return directory
+
+
+@pytest.fixture(scope="module")
+def site(files: pathlib.Path) -> Iterator[LinuxAgent]:
+    """This thread moves into the namespace, and with it all that it starts."""
+    libc = ctypes.CDLL(None)
+    flags = {"network_cni_plugins_dir": f"{PLUGINS}:{BIN_DIR}", "network_cni_config_dir": files, "ip": "0.0.0.0", "advertise_ip": HOST}
+    with pathlib.Path("/proc/thread-self/ns/net").open() as outside:
+        assert libc.unshare(CLONE_NEWNET) == 0
+        try:
+            ip("link", "set", "lo", "up")
+            ip("address", "add", f"{HOST}/32", "dev", "lo")
+            with linux_agent(None, **flags) as made:
+                yield made
+        finally:
+            assert libc.setns(outside.fileno(), CLONE_NEWNET) == 0
+
+
+def mapped(network: str, port: int) -> Json:
+    return dict(container({"name": network, "port_mappings": [{"host_port": port, "container_port": 8080}]}))
+
+
+def test_the_address_of_a_result_is_in_the_status_and_in_etc_hosts(site: LinuxAgent) -> None:
+    task = site.launch("cat /etc/hosts; ip -o -4 address show eth0", container("single", hostname="web"))
+    [[address]] = addresses(site.reaches(task, "TASK_FINISHED"))
+    assert f"\n{address} web\n" in site.output(task) and f"inet {address}/24" in site.output(task)
+
+
+@pytest.mark.parametrize("network", ["chained", "mapper"])
+def test_every_plugin_of_a_list_attaches_and_after_a_restart_detaches(site: LinuxAgent, files: pathlib.Path, network: str) -> None:
+    task = site.launch(f"cat /proc/sys/net/core/somaxconn; exec {sys.executable} -m http.server 8080 >&2", mapped(network, 31007))
+    [[address]] = addresses(site.reaches(task, "TASK_RUNNING"))
+    assert eventually(lambda: http.get(f"{HOST}:31007", "/out").text) == "77\n"
+    assert (files / network / address).exists()
+    site.restart()
+    assert address in http.get(site.agent.address, "/containers").text
+    site.kill(task)
+    site.until_idle()
+    assert "31007" not in nat() and not (files / network / address).exists()
+
+
+def test_a_list_that_fails_halfway_gives_its_address_back(site: LinuxAgent, files: pathlib.Path) -> None:
+    assert "tuning' failed to attach" in site.refusal(container("broken"))
+    assert (files / "broken").is_dir() and not list(files.glob("broken/10.*"))
+
+
+def test_a_container_without_name_servers_gets_a_copy_of_the_hosts(site: LinuxAgent) -> None:
+    look = "stat -L -c %d:%i /etc/resolv.conf; cat /etc/resolv.conf"
+    outside, inside = subprocess.check_output(["sh", "-c", look], text=True).splitlines(), site.run(look, container("single")).splitlines()
+    assert inside[0] != outside[0] and inside[1:] == outside[1:]
+
+
+def test_only_ports_that_the_agent_offers_are_mapped(site: LinuxAgent) -> None:
+    for network in ("mapper", "chained"):
+        message = site.refusal(mapped(network, 80))
+        assert "Host port 80 is not among the agent's ports" in message and "--disabled_guards=host_ports" in message
+    site.until_idle()
+    site.restart(disabled_guards="host_ports")
+    site.run("true", mapped("mapper", 80))

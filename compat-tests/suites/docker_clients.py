@@ -1,0 +1,79 @@
+"""What docker's clients of today expect, with each client on the PATH; and what a task cannot get from docker."""
+
+import json
+import os
+import pathlib
+import shutil
+from collections.abc import Iterator
+
+import pytest
+
+from harness import dockerd
+from harness.images import AUTH
+from harness.linux_agent import LinuxAgent, linux_agent
+from harness.scripted_registry import Registry
+from suites.cgroups import why_not
+from suites.docker import container, daemon, text_of  # noqa: F401
+from suites.networks import addresses
+
+REASON = why_not() or dockerd.why_not()
+pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("1.11.0 fails at each of these")]
+CLIENTS = sorted({os.path.realpath(found) for directory in os.get_exec_path() if (found := shutil.which("docker", path=directory))})
+DOCKER = {"containerizers": "docker", "docker_socket": dockerd.SOCKET}
+
+
+@pytest.fixture(scope="module")
+def registry() -> Iterator[Registry]:
+    with Registry() as made:
+        made.demand(AUTH)
+        yield made
+
+
+@pytest.fixture(scope="module", params=CLIENTS or ["docker"])
+def site(request: pytest.FixtureRequest, registry: Registry) -> Iterator[LinuxAgent]:
+    with linux_agent(None, docker=request.param, docker_config=json.dumps({registry.address: {"auth": AUTH}}), **DOCKER) as made:
+        yield made
+
+
+def test_a_parameter_names_the_network_and_the_address_is_found(site: LinuxAgent) -> None:
+    task = site.launch("ip -o -4 address show eth0; sleep 1000", container(parameters=[{"key": "net", "value": "bridge"}]))
+    [[address]] = addresses(site.reaches(task, "TASK_RUNNING"))
+    assert f"inet {address}/" in site.agent.until(lambda: site.output(task), 20, "the task has looked")
+    dockerd.docker("kill", *dockerd.docker("ps", "-q").split())
+
+
+def test_credentials_in_the_old_format_are_used(site: LinuxAgent, registry: Registry, tmp_path: pathlib.Path) -> None:
+    assert site.run("echo agent", container(image=registry.publish("old"), force_pull_image=True)) == "agent\n"
+    with Registry() as other:
+        other.demand("YTpi")
+        (tmp_path / ".dockercfg").write_text(json.dumps({other.address: {"auth": "YTpi"}}))
+        assert site.run("echo task", container(image=other.publish("old")), uris=[{"value": str(tmp_path / ".dockercfg")}]) == "task\n"
+
+
+def test_variables_arrive_unchanged_and_are_in_no_list_of_arguments(site: LinuxAgent) -> None:
+    values = {"PLAIN": ' "hush" #=\\ é ', "EMPTY": "", "TLS_KEY": "hush\nhush\r", "LINES_OF_TEXT": "a\nb"}
+    variables = [{"name": name, "value": value} for name, value in values.items()]
+    task = site.launch("sleep 1000", container(), environment={"variables": variables})
+    name = f"mesos-{site.reaches(task, 'TASK_RUNNING')['container_status']['container_id']['value']}"
+    (arguments,) = (text for text in map(text_of, pathlib.Path("/proc").glob("[0-9]*/cmdline")) if f"--name\0{name}".encode() in text)
+    dockerd.docker("kill", name)
+    assert b"hush" not in arguments
+    assert {f"{key}={value}" for key, value in values.items()} < set(json.loads(dockerd.docker("inspect", name))[0]["Config"]["Env"])
+
+
+def test_with_docker_unprivileged_a_container_is_no_more_than_its_user(tmp_path: pathlib.Path) -> None:
+    place = {"container_path": "/there", "mode": "RO"}
+    refused = {
+        "a privileged container": container(privileged=True),
+        "the docker parameter 'user'": container(parameters=[{"key": "user", "value": "0"}]),
+        "the host path 'link'": container([place | {"host_path": "link"}]),
+        f"the host path '{tmp_path}'": container([{**place, "source": {"type": "DOCKER_VOLUME", "docker_volume": {"name": str(tmp_path)}}}]),
+        "the option '--help' as an image": container(image="--help"),
+    }
+    with linux_agent(None, docker_unprivileged="true", docker_kill_orphans="false", **DOCKER) as site:
+        for what, asked in refused.items():
+            status = site.reaches(site.launch("true", asked, user="nobody"), "TASK_FAILED")
+            assert f"may not use {what}: the agent runs with --docker_unprivileged" in status["message"]
+        look, labelled = "id -u; grep NoNewPrivs /proc/self/status", container(parameters=[{"key": "label", "value": "a=b"}])
+        assert site.run(look, labelled, user="nobody").split() == ["65534", "NoNewPrivs:", "1"]
+        assert site.run(look, refused["the docker parameter 'user'"], user="root").split() == ["0", "NoNewPrivs:", "0"]

@@ -1,0 +1,89 @@
+//! Closes parts of the work directory to other users of the machine: root file systems hold setuid programs, and
+//! volumes hold the data of tasks. Containers reach both through mounts.
+
+use std::ffi::CStr;
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use guards::{Guard, Held};
+use linux::attributes;
+use proto::mesos::slave::ContainerConfig;
+
+use crate::{Config, checkpoint, paths};
+
+/// The mode of a directory before it was closed.
+const OPEN_MODE: &CStr = c"trusted.mesos.mode";
+const CLOSED: u32 = 0o700;
+
+/// At the agent's start. What cannot be changed is logged.
+pub fn close_directories(config: &Config) {
+    // `filesystem/posix` gives volumes as links, which tasks must be able to follow.
+    let mounts = !config.has_mesos()
+        || config
+            .isolation
+            .iter()
+            .any(|name| name == "filesystem/linux");
+    for (name, possible) in [("provisioner", true), ("volumes", mounts), ("csi", mounts)] {
+        let directory = config.work_dir.join(name);
+        let changed = if possible && Guard::PrivateDirectories.is_on() {
+            close(&directory, config)
+        } else {
+            reopen(&directory)
+        };
+        if let Err(error) = changed {
+            tracing::warn!(
+                "The mode of '{}' stays as it is until the next start: {error}",
+                directory.display()
+            );
+        }
+    }
+}
+
+fn close(directory: &Path, config: &Config) -> io::Result<()> {
+    std::fs::create_dir_all(directory)?;
+    let held = Held::trusted(directory)?;
+    let mode = held.metadata()?.mode() & 0o7777;
+    if mode == CLOSED {
+        return Ok(());
+    }
+    let linked = |id: &String| {
+        !directory.ends_with("provisioner")
+            && has_link(&config.runtime_dir, id, directory) == Some(true)
+    };
+    if let Some(id) = paths::list(&config.runtime_dir).into_iter().find(linked) {
+        return Err(io::Error::other(format!(
+            "container {id} reaches a volume there by a link"
+        )));
+    }
+    // Without such attributes the operator has to reopen it.
+    let _ = attributes::write(directory, OPEN_MODE, mode.into());
+    held.chmod(CLOSED)
+}
+
+fn reopen(directory: &Path) -> io::Result<()> {
+    let Some(mode) =
+        attributes::read(directory, OPEN_MODE).and_then(|mode| u32::try_from(mode).ok())
+    else {
+        return Ok(());
+    };
+    let held = Held::trusted(directory)?;
+    if held.metadata()?.mode() & 0o7777 == CLOSED {
+        held.chmod(mode)
+    } else {
+        Ok(())
+    }
+}
+
+/// Whether a container, launched under other flags, has a link into `directory` in its sandbox.
+fn has_link(runtime_dir: &Path, id: &str, directory: &Path) -> Option<bool> {
+    let config: ContainerConfig =
+        checkpoint::read_message(&paths::container(runtime_dir, id).join(paths::CONFIG)).ok()??;
+    let sandbox = Held::trusted(&config.directory).ok()?;
+    let mut targets = sandbox
+        .list()
+        .ok()?
+        .flatten()
+        .filter_map(|entry| entry.path().read_link().ok());
+    Some(targets.any(|target| target.starts_with(directory)))
+}

@@ -1,0 +1,84 @@
+//! How variables reach `docker run`, whose arguments every user of the machine can read while the container runs.
+//!
+//! | variable | way |
+//! |---|---|
+//! | what Mesos says about the container | argument |
+//! | fits a line of an `--env-file` | that file |
+//! | does not, and is named like a secret | docker's own environment |
+//! | any other | argument: under any name, it could steer docker, which runs as root |
+
+use super::Run;
+
+/// Docker reads no longer line.
+const LONGEST_LINE: usize = 65_000;
+/// Last words of names that mean nothing to a loader, a shell or docker.
+const SECRETS: [&str; 9] = [
+    "CERT",
+    "CERTIFICATE",
+    "CREDENTIALS",
+    "JSON",
+    "KEY",
+    "PASSWORD",
+    "PEM",
+    "SECRET",
+    "TOKEN",
+];
+
+/// The variables of a container, by their way.
+#[derive(Default)]
+pub struct Variables {
+    /// Values of `-e`.
+    pub arguments: Vec<String>,
+    /// For `--env-file`.
+    pub file: String,
+    /// For docker's environment.
+    pub inherited: Vec<(String, String)>,
+}
+
+fn fits_line(name: &str, value: &str) -> bool {
+    let plain = !name.is_empty()
+        && !name.starts_with('#')
+        && name.bytes().all(|letter| letter.is_ascii_graphic());
+    plain
+        && !value.contains(['\n', '\0'])
+        && !value.ends_with('\r')
+        && name.len() + value.len() < LONGEST_LINE
+}
+
+fn is_named_like_secret(name: &str) -> bool {
+    let plain = name
+        .bytes()
+        .all(|letter| letter.is_ascii_alphanumeric() || letter == b'_');
+    let last = name.rsplit('_').next().unwrap_or(name).to_ascii_uppercase();
+    plain
+        && SECRETS.contains(&last.as_str())
+        && !["DOCKER_", "OTEL_"].iter().any(|own| name.starts_with(own))
+}
+
+impl Variables {
+    /// Each takes the most private way that keeps its value.
+    pub fn of(run: &Run<'_>) -> Variables {
+        let own = || {
+            run.command
+                .environment
+                .iter()
+                .flat_map(|environment| &environment.variables)
+        };
+        let mut all = Variables::default();
+        for (name, value) in run.variables() {
+            let of_mesos = name.starts_with("MESOS_")
+                && !is_named_like_secret(name)
+                && own().all(|one| one.name != name);
+            let hidden = run.hide_variables && !of_mesos;
+            if hidden && fits_line(name, value) {
+                all.file += &format!("{name}={value}\n");
+            } else if hidden && is_named_like_secret(name) {
+                all.arguments.push(name.to_owned());
+                all.inherited.push((name.to_owned(), value.to_owned()));
+            } else {
+                all.arguments.push(format!("{name}={value}"));
+            }
+        }
+        all
+    }
+}
