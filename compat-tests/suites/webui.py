@@ -142,7 +142,7 @@ def test_a_failed_task_shows_its_life_and_its_last_words(busy, window):
     window.see("stderr")
     window.picture("sandbox")
     download = urllib.parse.urlsplit(window.run("return [...document.links].find(link => link.text === 'Download').href"))
-    assert "out of luck" in http.get(download.netloc, f"{download.path}?{download.query}").text
+    assert download.netloc == busy.master.address and "out of luck" in http.get(download.netloc, f"{download.path}?{download.query}").text
 
 
 @ours
@@ -334,6 +334,9 @@ def guarded(own_master, agents, tmp_path, monkeypatch):
 @ours
 def test_the_password_in_the_address_decides_what_may_be_done(guarded, window):
     agent, page = guarded(authenticate_http_readonly="true")
+    window.open(f"http://reader:wrong@{page}")
+    window.see("refuses the name or password")
+    window.new_tab()
     window.open(f"http://reader:secret@{page}")
     window.press("Drain")
     window.press("Drain")

@@ -23,8 +23,21 @@ if (session.base.username) {
 
 const REFUSALS = { 401: 'The master asks for a name and a password', 403: 'The access control lists do not allow you this', 404: 'Not found' }
 
+let passwordCheck
+
+// With a wrong password in the address the browser would ask for another one, and go on sending the wrong one. Without
+// `credentials` it does not ask. One endpoint of each realm is tried.
+async function checkPassword(headers) {
+  const refuses = (path) => fetch(new URL(path, session.base), { headers, credentials: 'omit', redirect: 'manual' })
+    .then((response) => response.headers.get('WWW-Authenticate')?.includes('mesos-master'), () => false)
+  if (!(await Promise.all(['flags', 'weights'].map(refuses))).includes(true)) return
+  passwordCheck = undefined
+  throw new Error('The master refuses the name or password in the address')
+}
+
 async function request(address, { headers = {}, signal = AbortSignal.timeout(MASTER_PATIENCE), ...more } = {}) {
   if (session.authorization) headers.Authorization = session.authorization
+  if (session.user) await (passwordCheck ??= checkPassword(headers))
   let response
   try {
     response = await fetch(new URL(address, session.base), { redirect: 'manual', cache: 'no-store', headers, signal, ...more })
