@@ -83,6 +83,9 @@ fn run(arguments: &[OsString]) -> Result<u8, Failure> {
         Ok(parsed) => parsed,
         Err(usage) => {
             usage.print()?;
+            if usage.kind() == ErrorKind::DisplayVersion {
+                logging::version::name_build();
+            }
             if usage.kind() == ErrorKind::DisplayHelp && words.len() == 1 {
                 programs::list(&Arguments::command())?;
             }

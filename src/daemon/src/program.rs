@@ -56,6 +56,9 @@ where
     let (flags, warnings) = match flags {
         Ok(Outcome::Print(text)) => {
             let _ = std::io::stdout().write_all(text.as_bytes());
+            if text.trim_end().ends_with(stout::MESOS_VERSION) {
+                logging::version::name_build();
+            }
             return ExitCode::SUCCESS;
         }
         Ok(Outcome::Run { flags, warnings }) => (flags, warnings),

@@ -12,6 +12,7 @@ mod files;
 mod glog;
 mod line;
 mod log;
+pub mod version;
 mod vmodule;
 mod writer;
 

@@ -168,7 +168,7 @@ async fn run(mut process: Process) {
         match Session::run(&mut process, master).await {
             Ended::Dropped => return,
             Ended::Interrupted(failure) => {
-                tracing::debug!("disconnected from master: {failure}");
+                info!("No connection to the master: {failure}");
                 info!("Re-detecting master");
                 latest = None;
             }

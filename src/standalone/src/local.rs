@@ -160,6 +160,8 @@ impl Cluster {
                 }
             });
         }
+        logging::flush();
+        logging::outln!("Web UI: http://{address}/\nRun a task: mesos-execute --master={address} --name=hello --command='echo hello'");
         Ok(Cluster { members })
     }
 

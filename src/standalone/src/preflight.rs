@@ -5,7 +5,7 @@
 //!
 //! [`flags`] asks the daemon what is wrong with them, all of it and not only the first; [`master`] and [`agent`] look at
 //! what each needs; [`peers`] asks who serves an address; [`libraries`] finds who needs what else Apache
-//! Mesos installed. What it prints has no [`secrets`] in it.
+//! Mesos installed, [`way_back`] what it would not take. What it prints has no [`secrets`] in it.
 
 mod agent;
 mod flags;
@@ -13,6 +13,7 @@ mod libraries;
 mod master;
 mod peers;
 mod secrets;
+mod way_back;
 
 use std::io::Write as _;
 use std::os::unix::process::CommandExt as _;
@@ -87,6 +88,7 @@ pub fn main() -> ExitCode {
     let mut argv = vec![format!("mesos-{what}")];
     argv.extend(arguments.into_iter().skip(2));
     let mut report = Report { secrets: secrets::values(&argv, &flags::environment()), ..Report::default() };
+    way_back::check(&argv, &flags::environment(), &report);
     match argv[0].as_str() {
         "mesos-master" => runtime.block_on(master::check(argv, &mut report)),
         "mesos-agent" => runtime.block_on(agent::check(argv, &mut report)),

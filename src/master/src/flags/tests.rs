@@ -161,7 +161,7 @@ fn every_flag_of_upstream_exists_with_its_alias_type_and_default() {
         names.push(*name);
     }
     let own: Vec<&&str> = specs.keys().filter(|name| !names.contains(name)).collect();
-    assert_eq!(own, [&"audit_log", &"audit_reads", &"disabled_guards", &"log_format", &"on_lost_leadership"]);
+    assert!(own.iter().all(|name| daemon::OWN_FLAGS.contains(name)), "{own:?}");
     assert_eq!(names.len(), 78);
 }
 

@@ -1,0 +1,12 @@
+//! The flags that Apache Mesos 1.11.0 does not have. It exits at one on its command line and ignores one in its environment.
+
+/// Of masters and agents.
+pub const OWN_FLAGS: &[&str] = &[
+    "audit_log",
+    "audit_reads",
+    "cleanup_log_files",
+    "disabled_guards",
+    "log_format",
+    "max_concurrent_launches",
+    "on_lost_leadership",
+];

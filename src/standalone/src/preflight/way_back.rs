@@ -1,0 +1,80 @@
+//! What works here and would stand in the way back to Apache Mesos 1.11.0.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use super::Report;
+
+/// Flags whose value may be a plain path to a file with text.
+const PATHS: [&str; 5] = [
+    "acls",
+    "credential",
+    "credentials",
+    "http_credentials",
+    "rate_limits",
+];
+
+/// Warns of each such flag and value.
+pub fn check(argv: &[String], environment: &BTreeMap<String, String>, report: &Report) {
+    let variables = environment.iter().filter_map(|(name, value)| {
+        Some((name.strip_prefix("MESOS_")?.to_lowercase(), value.as_str()))
+    });
+    let mut given: BTreeMap<String, &str> = variables.collect();
+    for flag in argv
+        .iter()
+        .filter_map(|argument| argument.strip_prefix("--"))
+    {
+        let (name, value) = flag.split_once('=').unwrap_or((flag, ""));
+        let name = name.strip_prefix("no-").unwrap_or(name).to_lowercase();
+        if daemon::OWN_FLAGS.contains(&name.as_str()) {
+            report.warn(format!("way back: Apache Mesos exits at --{name}; set MESOS_{} in /etc/default instead, which it ignores", name.to_uppercase()));
+        }
+        given.insert(name, value);
+    }
+    for (name, value) in &given {
+        if let Some(why) = of_file(name, value).or_else(|| of_value(name, value)) {
+            report.warn(format!("way back: --{name}: Apache Mesos {why}"));
+        }
+    }
+}
+
+fn of_file(name: &str, value: &str) -> Option<&'static str> {
+    let path = value
+        .strip_prefix("file://")
+        .or(PATHS.contains(&name).then_some(value));
+    // A key is not text.
+    let path = path.filter(|path| !name.ends_with("_key") && Path::new(path).is_file())?;
+    let bytes = std::fs::read(path).ok()?;
+    let text = stout::text::decode(&bytes);
+    if text != String::from_utf8_lossy(&bytes) {
+        return Some("cannot read this file; save it as UTF-8 without a byte-order mark");
+    }
+    let is_plain = matches!(name, "resources" | "attributes" | "hostname")
+        && !text.trim_start().starts_with('[');
+    (is_plain && text != text.trim())
+        .then_some("takes the line end or blanks of this file for a part of the value")
+}
+
+fn of_value(name: &str, value: &str) -> Option<&'static str> {
+    let unified = Path::new("/sys/fs/cgroup/cgroup.controllers").exists();
+    let is_list = |entry: std::fs::DirEntry| {
+        entry
+            .path()
+            .extension()
+            .is_some_and(|extension| extension == "conflist")
+    };
+    Some(match name {
+        "isolation" | "launcher" if unified && (value == "linux" || value.contains("cgroups/")) => {
+            "needs control groups of version 1"
+        }
+        "isolation" if value.contains("linux/capabilities") => {
+            "does not start with linux/capabilities on Linux 5.8 and later"
+        }
+        "network_cni_config_dir" if std::fs::read_dir(value).ok()?.flatten().any(is_list) => {
+            "does not know the networks of *.conflist"
+        }
+        "hostname" if value.trim().is_empty() => "takes an empty value for the name",
+        "launcher_dir" if Path::new(value).is_relative() => "needs an absolute path",
+        _ => return None,
+    })
+}
