@@ -34,9 +34,9 @@ pytestmark = [pytest.mark.ours_only("the package is ours"), pytest.mark.needs(*P
               pytest.mark.skipif(not can_copy(), reason="needs root, overlayfs and dpkg")]
 
 
-def make(directory, programs):
+def make(directory, programs, formats="deb"):
     made = subprocess.run([REPOSITORY / "scripts/package", directory], capture_output=True, text=True,
-                          env=dict(os.environ, MESOS_BIN_DIR=str(programs), PACKAGE_COMPRESSION="none"))
+                          env=dict(os.environ, MESOS_BIN_DIR=str(programs), PACKAGE_COMPRESSION="none", PACKAGE_FORMATS=formats))
     assert made.returncode == 0, made
     return made.stdout.split()[-1]
 
@@ -125,9 +125,9 @@ dpkg-deb -Znone --build tree theirs.deb
 
 @pytest.mark.skipif(not shutil.which("gcc"), reason="needs gcc")
 def test_programs_that_need_files_of_apache_mesos_keep_them(tmp_path):
-    # The smallest program stands for all: only where files are matters here.
+    # The smallest program stands for all but the one that writes man pages: only where files are matters here.
     for name in PROGRAMS:
-        shutil.copy(BIN_DIR / "mesos-tcp-connect", tmp_path / name)
+        shutil.copy(BIN_DIR / (name if name == "mesos" else "mesos-tcp-connect"), tmp_path / name)
     package = make(tmp_path, tmp_path)
     with socket.create_server(("127.0.0.1", 0)) as healthy:
         # ldconfig makes a link in /usr/local/lib, too, for which libmesos.so stands.

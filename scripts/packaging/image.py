@@ -1,0 +1,81 @@
+#!/usr/bin/env python3
+"""Makes an OCI image of the Debian package, as an archive that `docker load` takes. Needs root, and no docker daemon.
+
+    image.py PACKAGE ARCHIVE
+"""
+
+import datetime
+import hashlib
+import json
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+
+NAME, TAG = "mesos", "1.11.0"
+TYPE = "application/vnd.oci.image"
+PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+
+def run(*command: str | pathlib.Path) -> str:
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+
+
+def install(package: str, root: pathlib.Path) -> None:
+    run("cp", "-a", run(pathlib.Path(__file__).with_name("base-system")), root)
+    run("dpkg", f"--root={root}", "--log=/dev/null", "--force-unsafe-io", "--install", package)
+    if docker := shutil.which("docker"):
+        shutil.copy(docker, root / "usr/bin")
+    else:
+        print("no docker client here, so the image has none: its agent cannot have --containerizers=docker", file=sys.stderr)
+
+
+def blob(file: pathlib.Path, kind: str) -> dict[str, object]:
+    """Names a file by its digest; its descriptor."""
+    with open(file, "rb") as content:
+        digest = hashlib.file_digest(content, "sha256").hexdigest()
+    return {"mediaType": f"{TYPE}.{kind}", "digest": f"sha256:{digest}", "size": file.rename(file.with_name(digest)).stat().st_size}
+
+
+def write(file: pathlib.Path, value: object) -> pathlib.Path:
+    file.write_text(json.dumps(value))
+    return file
+
+
+def lay_out(root: pathlib.Path, architecture: str, layout: pathlib.Path) -> None:
+    new = layout / "blobs/sha256/new"
+    new.parent.mkdir(parents=True)
+    run("tar", "--numeric-owner", "--exclude=./dev/*", "-C", root, "-cf", new, ".")
+    layer = blob(new, "layer.v1.tar")
+    settings = {
+        "created": datetime.datetime.now(datetime.UTC).isoformat(),
+        "architecture": architecture,
+        "os": "linux",
+        "config": {"Env": [f"PATH={PATH}"], "Cmd": ["mesos", "--help"]},
+        "rootfs": {"type": "layers", "diff_ids": [layer["digest"]]},
+    }
+    config = blob(write(new, settings), "config.v1+json")
+    parts = {"schemaVersion": 2, "mediaType": f"{TYPE}.manifest.v1+json", "config": config, "layers": [layer]}
+    manifest = blob(write(new, parts), "manifest.v1+json")
+    manifest["annotations"] = {"io.containerd.image.name": f"docker.io/library/{NAME}:{TAG}", "org.opencontainers.image.ref.name": TAG}
+    write(layout / "index.json", {"schemaVersion": 2, "manifests": [manifest]})
+    write(layout / "oci-layout", {"imageLayoutVersion": "1.0.0"})
+    # What engines before 25 read.
+    config_path, layer_path = (f"blobs/{part['digest']}".replace(":", "/") for part in (config, layer))
+    write(layout / "manifest.json", [{"Config": config_path, "RepoTags": [f"{NAME}:{TAG}"], "Layers": [layer_path]}])
+
+
+def main() -> None:
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    package, archive = sys.argv[1:]
+    with tempfile.TemporaryDirectory() as scratch:
+        root, layout = pathlib.Path(scratch, "root"), pathlib.Path(scratch, "layout")
+        install(package, root)
+        lay_out(root, run("dpkg-deb", "--field", package, "Architecture"), layout)
+        run("tar", "-C", layout, "-cf", archive, *sorted(path.name for path in layout.iterdir()))
+
+
+if __name__ == "__main__":
+    main()
