@@ -30,9 +30,13 @@ class Batch:
         self.scheduler.call("SUPPRESS")
         self.scheduler.accept(offers, operations(offers[0]), filters=NO_FILTER)
 
-    def launch(self, names: Iterable[str], command: str | Json) -> None:
+    def launch(self, names: Iterable[str], command: str | Json, **more: Json) -> None:
         """All in one ACCEPT."""
-        self.accept(lambda offer: [{"type": "LAUNCH", "launch": {"task_infos": [command_task(n, offer, command, 0.001, 1) for n in names]}}])
+
+        def operations(offer: Json) -> list[Json]:
+            return [{"type": "LAUNCH", "launch": {"task_infos": [command_task(name, offer, command, 0.001, 1) | more for name in names]}}]
+
+        self.accept(operations)
 
     def pump(self) -> None:
         events = self.scheduler.events[self.seen :]
@@ -64,7 +68,7 @@ class Batch:
         failed = [status for status in self.wait(names, meanwhile=meanwhile) if status["state"] != "TASK_FINISHED"]
         assert not failed, (len(failed), failed[0])
 
-    def start(self, name: str, command: str) -> None:
-        self.launch([name], command)
+    def start(self, name: str, command: str, **more: Json) -> None:
+        self.launch([name], command, **more)
         (status,) = self.wait([name], ["TASK_RUNNING", *ENDED])
         assert status["state"] == "TASK_RUNNING", status
