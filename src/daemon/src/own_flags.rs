@@ -6,6 +6,7 @@ pub const OWN_FLAGS: &[&str] = &[
     "audit_reads",
     "cleanup_log_files",
     "disabled_guards",
+    "docker_unprivileged",
     "log_format",
     "max_concurrent_launches",
     "on_lost_leadership",
