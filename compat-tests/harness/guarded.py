@@ -68,7 +68,6 @@ class Guarded:
         self.directory, self.launcher = self.agent.directory, launcher
         self.directory.chmod(0o755)
         self.private, self.names = self.directory / "private", (f"n{number}" for number in itertools.count())
-        self.private.mkdir(0o700)
         self.restore()
         self.agent.flags = {"isolation": "posix/cpu,volume/sandbox_path", "registration_backoff_factor": "10ms"}
         self.agent.flags |= {"resources": "cpus:64;mem:65536;disk:1000;disk(dev):100", "launcher_dir": self.helpers()}
@@ -89,7 +88,7 @@ class Guarded:
         return self.directory
 
     def restore(self) -> None:
-        shutil.rmtree(self.private)
+        shutil.rmtree(self.private, ignore_errors=True)
         self.private.mkdir(0o700)
         (self.private / "file").write_text(PRIVATE)
 

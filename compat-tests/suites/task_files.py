@@ -136,9 +136,10 @@ def test_a_file_that_is_exchanged_for_a_link_while_it_is_read_stays_the_tasks(si
     try:
         eventually(lambda: os.path.lexists(sandbox / "f"))
         texts = {http.get(site.agent.address, f"/files/{how}path={sandbox}/f").text for how in ["download?", "read?offset=0&"] * 150}
+        eventually(lambda: http.get(site.agent.address, f"/files/download?path={sandbox}/f").text == "own\n")
     finally:
         (sandbox / "stop").touch()
-    assert "own\n" in texts and PRIVATE not in "".join(texts)
+    assert PRIVATE not in "".join(texts)
 
 
 def test_a_file_is_a_download_whatever_its_name(site):

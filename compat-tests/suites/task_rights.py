@@ -96,7 +96,7 @@ def test_the_image_of_default_container_info_leaves_the_task_its_user():
         assert site.output("id -u") == str(NOBODY)
 
 
-def test_a_group_runs_nothing_as_a_user_that_its_tasks_may_not_have(site, unguarded):
+def test_a_group_runs_nothing_as_a_user_that_its_tasks_may_not_have(site):
     as_root = {"value": "true", "user": "root"}
     checking = {"health_check": {"type": "COMMAND", "command": as_root}}
     for task, executor in [
@@ -107,7 +107,6 @@ def test_a_group_runs_nothing_as_a_user_that_its_tasks_may_not_have(site, unguar
         status = site.end(site.launch_group(site.task("true", **task), **executor))
         assert status.get("reason") == "REASON_TASK_GROUP_UNAUTHORIZED" and "--disabled_guards=executor_user" in status["message"]
     assert site.end(site.launch_group(site.task("true")))["state"] == "TASK_FINISHED"
-    assert unguarded.end(unguarded.launch_group(unguarded.task("true", **checking)))["state"] == "TASK_FINISHED"
 
 
 def test_the_token_of_an_executor_launches_nothing_as_another_user(tmp_path):
@@ -155,6 +154,8 @@ def test_guards_that_are_switched_off_allow_what_apache_mesos_allows(unguarded):
     assert site.output(NO_SETUID, container=with_volumes(sandbox_path("SELF", "v", "/mnt"))) == "0"
     helper, executor = site.processes(site.running(command=VARIABLES, container=image()))
     assert "memfd" not in os.readlink(helper / "exe") and "PLAIN=plain" in (executor / "environ").read_text()
+    check = {"type": "COMMAND", "command": {"value": "true", "user": "root"}}
+    assert site.end(site.launch_group(site.task("true", health_check=check)))["state"] == "TASK_FINISHED"
     sandbox = site.running("mkdir elsewhere && ln -s elsewhere containers")
     assert site.call("LAUNCH_CONTAINER", sandbox, "a", command={"value": "echo text"}).status == 200
     assert eventually((sandbox / "elsewhere/a/stdout").read_text) == "text\n"
