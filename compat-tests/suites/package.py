@@ -76,6 +76,7 @@ daemons=$!
 mesos-init-wrapper slave &
 daemons="$daemons $!"
 read finished
+if ! getent ahostsv4 "$(uname -n)" | grep -q '^127.0.[1-9]'; then grep -qz ^LIBPROCESS_REQUIRE_PEER_ADDRESS_IP_MATCH=true /proc/$!/environ; fi
 kill $daemons
 wait || true
 dpkg --force-depends -r mesos

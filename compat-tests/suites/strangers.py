@@ -84,6 +84,13 @@ def test_a_master_that_sends_from_another_address_is_obeyed_with_a_warning(daemo
     logs(agent, f"{leader.pid} sends from {SECOND}")
 
 
+def test_an_agent_that_demands_matching_addresses_says_whom_it_refuses(daemons, leader):
+    agent = daemons(clusters.OurAgent(leader.address, environment={"LIBPROCESS_REQUIRE_PEER_ADDRESS_IP_MATCH": "true"})).start(wait=False)
+    to = leader.peer.wait("RegisterSlaveMessage").sender
+    assert send(to, leader.pid, internal("SlaveRegisteredMessage", slave_id={"value": "S0"}), SECOND) == 400
+    logs(agent, "(LIBPROCESS_REQUIRE_PEER_ADDRESS_IP_MATCH is set)")
+
+
 def test_a_stranger_is_no_framework_and_no_agent_at_the_master(master, agents, peer):
     agent = agents()
     with contextlib.closing(PidScheduler(master.address).subscribe()) as scheduler:

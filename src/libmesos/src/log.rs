@@ -47,6 +47,7 @@ impl Log {
     pub fn open(path: String, quorum: i64, others: Others) -> Result<Log, Failure> {
         let quorum = usize::try_from(quorum).ok().filter(|quorum| *quorum > 0);
         let quorum = quorum.ok_or_else(|| Failure::argument("The quorum must be greater than zero"))?;
+        guards::inherit();
         let config = LogConfig { path: PathBuf::from(path), quorum, auto_initialize: false };
         let program = program().map_err(Failure::state)?;
         let node = program.node.clone();

@@ -304,6 +304,7 @@ pub(crate) async fn prepare(
     if node.config.require_peer_address_ip_match && IpAddr::V4(from.address.ip) != peer.ip() {
         let text =
             format!("UPID IP address validation failed: Message from {from} was sent from IP {peer}");
+        node.warn_of_refusal(from.address, peer.ip(), format_args!("{text} (LIBPROCESS_REQUIRE_PEER_ADDRESS_IP_MATCH is set)"));
         return Err(Answer::Text("400 Bad Request", text.into()));
     }
     if node.config.delegate.is_some() && crate::message::is_too_heavy(&incoming.name, &incoming.body) {

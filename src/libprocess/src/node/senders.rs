@@ -100,6 +100,19 @@ impl Senders {
 }
 
 impl NodeInner {
+    /// The sender of a message does not read the response, so the log has to tell.
+    pub(crate) fn warn_of_refusal(
+        &self,
+        named: Address,
+        source: IpAddr,
+        text: impl std::fmt::Display,
+    ) {
+        let refused = &mut lock(&self.senders).refused;
+        if refused.len() < WARNINGS && refused.insert((named, source)) {
+            tracing::warn!("{text}");
+        }
+    }
+
     /// The text of a refusal. Only daemons, which have a delegate, refuse: a driver has no flag for it.
     pub(crate) fn check_sender(&self, from: &Upid, source: IpAddr) -> Result<(), String> {
         if self.config.delegate.is_none() || !Guard::MessageSenders.is_on() {
@@ -125,9 +138,8 @@ impl NodeInner {
                 let text = Guard::MessageSenders.refusal(format_args!(
                     "Message from {from} was sent from IP {source}"
                 ));
-                if senders.refused.len() < WARNINGS && senders.refused.insert((named, source)) {
-                    tracing::warn!("{text}");
-                }
+                drop(senders);
+                self.warn_of_refusal(named, source, &text);
                 return Err(text);
             }
         }
