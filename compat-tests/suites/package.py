@@ -209,6 +209,12 @@ def arguments(tmp_path, role, files):
     return sorted(ran.stdout.decode().split("\0")[:-1]), ran.stderr.decode().replace(f"{tmp_path}/etc/", "").splitlines()
 
 
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_the_address_of_zookeeper_is_read_however_it_was_saved(tmp_path, encoding):
+    files = {"mesos/zk": "zk://h:1/m \r\n".encode(encoding), "default/mesos-master": f"ZK=$(cat {tmp_path}/etc/mesos/zk)"}
+    assert arguments(tmp_path, "master", files)[0] == ["--zk=zk://h:1/m"]
+
+
 def test_an_agent_keeps_the_name_of_its_log_files(tmp_path):
     program(tmp_path / "usr/sbin/mesos-slave", "printf 'as slave\\0'")
     settings = {"mesos-slave/log_dir": str(tmp_path)}

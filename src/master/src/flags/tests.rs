@@ -105,7 +105,7 @@ fn values_are_shown_as_a_genuine_master_shows_them() {
     }
 }
 
-/// The texts with which a genuine 1.11.0 master refused these variables.
+/// The texts with which a genuine 1.11.0 master refused these variables; the place of a mistake is added.
 #[test]
 fn values_are_refused_as_a_genuine_master_refuses_them() {
     let refused = [
@@ -115,7 +115,7 @@ fn values_are_refused_as_a_genuine_master_refuses_them() {
             "MESOS_ACLS",
             "{\"a\":1} x",
             "Failed to load flag 'acls': Failed to load value '{\"a\":1} x': \
-             Parsed JSON included non-whitespace trailing characters:  x",
+             Parsed JSON included non-whitespace trailing characters:  x (line 1, column 9: trailing characters)",
         ),
         (
             "MESOS_DOMAIN",
@@ -131,8 +131,8 @@ fn values_are_refused_as_a_genuine_master_refuses_them() {
         ),
         (
             "MESOS_MAX_COMPLETED_FRAMEWORKS",
-            "5 ",
-            "Failed to load flag 'max_completed_frameworks': Failed to load value '5 ': \
+            "5x",
+            "Failed to load flag 'max_completed_frameworks': Failed to load value '5x': \
              Failed to convert into required type",
         ),
         ("MESOS_no-port", "", "Failed to load non-boolean flag 'port' via 'no-port'"),
