@@ -221,7 +221,12 @@ impl Switchboard {
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        tokio::net::UnixStream::connect(&socket).await.map_err(|error| stout::strerror(&error))
+        let stream = tokio::net::UnixStream::connect(&socket).await.map_err(|error| stout::strerror(&error))?;
+        // Every user of the machine can read the name in the list of processes, and may have taken it first.
+        if !stream.peer_cred().is_ok_and(|peer| peer.uid() == nix::unistd::geteuid().as_raw()) {
+            return Err(format!("Another user than the agent's listens on '{}'", socket.display()));
+        }
+        Ok(stream)
     }
 }
 
