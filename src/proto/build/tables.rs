@@ -69,10 +69,24 @@ pub fn generate(set: &FileDescriptorSet) -> Result<String, Box<dyn Error>> {
     let mut names = Names::default();
     let (mut messages, mut fields, mut enums, mut values) = (String::new(), String::new(), String::new(), String::new());
     let (mut message_count, mut field_count, mut enum_count, mut value_count) = (0, 0, 0, 0);
+    let mut ordinals = Vec::new();
     for (name, message) in &collected.messages {
+        if message.field.len() > u64::BITS as usize {
+            return Err(format!("{name} has more fields than a mask has bits").into());
+        }
+        let required = mask(message, |field| field.label() == Label::Required);
+        let defaults = mask(message, |field| !field.default_value().is_empty());
+        let (numbers, highest) = (ordinals.len(), message.field.iter().map(|field| field.number()).max().unwrap_or(0));
+        let ordinal = |number| message.field.iter().position(|field| field.number() == number).map_or(u8::MAX, |at| at as u8);
+        ordinals.extend((0..=highest).map(ordinal));
         let (at, len) = names.add(name);
         let map = message.options.as_ref().is_some_and(|o| o.map_entry());
-        writeln!(messages, "RawMessage {{ name: {at}, name_len: {len}, first: {field_count}, count: {}, map_entry: {map} }},", message.field.len())?;
+        writeln!(
+            messages,
+            "RawMessage {{ name: {at}, name_len: {len}, first: {field_count}, count: {}, map_entry: {map}, \
+             required: {required}, defaults: {defaults}, numbers: {numbers}, highest: {highest} }},",
+            message.field.len()
+        )?;
         message_count += 1;
         for field in &message.field {
             write_field(&mut fields, &mut names, field, &message_index, &enum_index)?;
@@ -81,23 +95,30 @@ pub fn generate(set: &FileDescriptorSet) -> Result<String, Box<dyn Error>> {
     }
     for (name, e) in &collected.enums {
         let (at, len) = names.add(name);
-        let slave = e.value.iter().any(|value| value.name().contains("SLAVE"));
-        writeln!(enums, "RawEnum {{ name: {at}, name_len: {len}, first: {value_count}, count: {}, slave: {slave} }},", e.value.len())?;
+        writeln!(enums, "RawEnum {{ name: {at}, name_len: {len}, first: {value_count}, count: {} }},", e.value.len())?;
         enum_count += 1;
         for value in &e.value {
             let (at, len) = names.add(value.name());
-            writeln!(values, "RawValue {{ name: {at}, name_len: {len}, number: {} }},", value.number())?;
+            let (v1, _) = names.add(&value.name().replace("SLAVE", "AGENT"));
+            writeln!(values, "RawValue {{ name: {at}, v1_name: {v1}, name_len: {len}, number: {} }},", value.number())?;
             value_count += 1;
         }
     }
     Ok(format!(
         "pub(super) static NAMES: &str = {:?};\n\
+         pub(super) static ORDINALS: [u8; {}] = {ordinals:?};\n\
          pub(super) static MESSAGES: [RawMessage; {message_count}] = [\n{messages}];\n\
          pub(super) static FIELDS: [RawField; {field_count}] = [\n{fields}];\n\
          pub(super) static ENUMS: [RawEnum; {enum_count}] = [\n{enums}];\n\
          pub(super) static VALUES: [RawValue; {value_count}] = [\n{values}];\n",
-        names.text
+        names.text,
+        ordinals.len()
     ))
+}
+
+/// One bit for each field, by its place in the declaration.
+fn mask(message: &DescriptorProto, is_set: impl Fn(&FieldDescriptorProto) -> bool) -> u64 {
+    message.field.iter().enumerate().map(|(ordinal, field)| u64::from(is_set(field)) << ordinal).sum()
 }
 
 fn write_field(
@@ -128,10 +149,10 @@ fn write_field(
     writeln!(
         out,
         "RawField {{ name: {at}, name_len: {len}, number: {}, label: Label::{label}, kind: Kind::{:?}, target: {target}, \
-         default: {default_at}, default_len: {default_len}, deprecated: {deprecated}, slave: {} }},",
+         default: {default_at}, default_len: {default_len}, deprecated: {deprecated}, v1_name: {} }},",
         field.number(),
         field.r#type(),
-        field.name().contains("slave"),
+        names.add(&field.name().replace("slave", "agent")).0,
     )?;
     Ok(())
 }

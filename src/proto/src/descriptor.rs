@@ -39,6 +39,11 @@ struct RawMessage {
     first: u32,
     count: u16,
     map_entry: bool,
+    required: u64,
+    defaults: u64,
+    /// Where the field numbers from 0 to `highest` begin in `ORDINALS`.
+    numbers: u32,
+    highest: u32,
 }
 
 struct RawField {
@@ -51,8 +56,8 @@ struct RawField {
     default: u32,
     default_len: u16,
     deprecated: bool,
-    /// Whether the v1 API has another name for it.
-    slave: bool,
+    /// As long as `name`.
+    v1_name: u32,
 }
 
 struct RawEnum {
@@ -60,12 +65,11 @@ struct RawEnum {
     name_len: u16,
     first: u32,
     count: u16,
-    /// Whether the v1 API has other names for some of the values.
-    slave: bool,
 }
 
 struct RawValue {
     name: u32,
+    v1_name: u32,
     name_len: u16,
     number: i32,
 }
@@ -75,8 +79,9 @@ mod tables {
     use super::{Kind, Label, RawEnum, RawField, RawMessage, RawValue};
     include!(concat!(env!("OUT_DIR"), "/tables.rs"));
 }
-use tables::{ENUMS, FIELDS, MESSAGES, NAMES, VALUES};
+use tables::{ENUMS, FIELDS, MESSAGES, NAMES, ORDINALS, VALUES};
 
+#[inline]
 fn text(at: u32, len: u16) -> &'static str {
     &NAMES[at as usize..at as usize + len as usize]
 }
@@ -136,15 +141,21 @@ impl MessageDescriptor {
     }
 
     /// The place in declaration order of the field with this number.
+    #[inline]
     pub(crate) fn ordinal_of(self, number: u32) -> Option<usize> {
         let raw = self.raw();
-        let fields = &FIELDS[raw.first as usize..raw.first as usize + raw.count as usize];
-        // Most messages number their fields 1, 2, 3 in order.
-        let guess = (number as usize).wrapping_sub(1);
-        if fields.get(guess).is_some_and(|f| f.number == number) {
-            return Some(guess);
-        }
-        fields.iter().position(|f| f.number == number)
+        let ordinal = (number <= raw.highest).then(|| ORDINALS[(raw.numbers + number) as usize])?;
+        (ordinal != u8::MAX).then_some(usize::from(ordinal))
+    }
+
+    /// A bit for each required field, by its place in declaration order.
+    pub(crate) fn required(self) -> u64 {
+        self.raw().required
+    }
+
+    /// A bit for each field that has an explicit default.
+    pub(crate) fn defaults(self) -> u64 {
+        self.raw().defaults
     }
 
     /// The field with this name.
@@ -178,9 +189,9 @@ impl FieldDescriptor {
         self.raw().deprecated
     }
 
-    /// Whether the name has `slave` in it, which is `agent` in the v1 API.
-    pub(crate) fn names_slave(self) -> bool {
-        self.raw().slave
+    /// The name with `agent` for `slave`.
+    pub(crate) fn v1_name(self) -> &'static str {
+        text(self.raw().v1_name, self.raw().name_len)
     }
 
     /// The explicit default of the schema, as text.
@@ -216,9 +227,14 @@ impl EnumDescriptor {
         text(raw.name, raw.name_len)
     }
 
-    /// Whether some of the values have `SLAVE` in their names, which is `AGENT` in the v1 API.
-    pub(crate) fn names_slave(self) -> bool {
-        ENUMS[self.0 as usize].slave
+    /// The name of a number, with `AGENT` for `SLAVE`.
+    pub(crate) fn v1_name_of(self, number: i32) -> Option<&'static str> {
+        self.raw_values().iter().find(|v| v.number == number).map(|v| text(v.v1_name, v.name_len))
+    }
+
+    /// Whether the number has a name.
+    pub(crate) fn has(self, number: i32) -> bool {
+        self.raw_values().iter().any(|v| v.number == number)
     }
 
     fn raw_values(self) -> &'static [RawValue] {
@@ -233,7 +249,7 @@ impl EnumDescriptor {
 
     /// The name of a number; the first declared one where several share it.
     pub fn name_of(self, number: i32) -> Option<&'static str> {
-        self.values().find(|(_, n)| *n == number).map(|(name, _)| name)
+        self.raw_values().iter().find(|v| v.number == number).map(|v| text(v.name, v.name_len))
     }
 
     /// The number of a name.

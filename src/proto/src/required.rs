@@ -80,7 +80,7 @@ impl Check {
         if depth > MAX_DEPTH {
             return Err(Malformed);
         }
-        let mut seen = 0u128;
+        let mut seen = 0u64;
         let mut reader = Reader::new(bytes);
         let mut nested = false;
         while let Some((number, payload)) = reader.field()? {
@@ -93,20 +93,15 @@ impl Check {
                         self.message(child, inner, depth + 1)?;
                     }
                 }
-                (Kind::String, Payload::Bytes(text)) => self.invalid_utf8 |= std::str::from_utf8(text).is_err(),
+                (Kind::String, Payload::Bytes(text)) => self.invalid_utf8 |= !text.is_ascii() && std::str::from_utf8(text).is_err(),
                 (Kind::Enum, Payload::Varint(value)) if !known(field, value) => continue,
                 _ => {}
             }
-            seen |= 1u128.checked_shl(ordinal as u32).unwrap_or(0);
+            seen |= 1 << ordinal;
         }
-        for (ordinal, field) in descriptor.fields().enumerate() {
-            let present = seen & 1u128.checked_shl(ordinal as u32).unwrap_or(0) != 0;
-            if field.label() == Label::Required && !present {
-                self.incomplete = true;
-                if self.names && self.missing.len() < MOST_MISSING {
-                    self.missing.push(format!("{}{}", self.path, field.name()));
-                }
-            }
+        let missing = descriptor.required() & !seen;
+        if missing != 0 {
+            self.lacks(descriptor, missing);
         }
         if !nested {
             // Protobuf reads an entry of a map without a value as one with an empty value.
@@ -119,7 +114,18 @@ impl Check {
         if self.names { self.children(descriptor, bytes, depth) } else { Ok(()) }
     }
 
+    #[cold]
+    fn lacks(&mut self, descriptor: MessageDescriptor, missing: u64) {
+        self.incomplete = true;
+        for (ordinal, field) in descriptor.fields().enumerate() {
+            if missing & (1 << ordinal) != 0 && self.names && self.missing.len() < MOST_MISSING {
+                self.missing.push(format!("{}{}", self.path, field.name()));
+            }
+        }
+    }
+
     /// What is missing in the messages within, in order.
+    #[cold]
     fn children(&mut self, descriptor: MessageDescriptor, bytes: &[u8], depth: u32) -> Result<(), Malformed> {
         let mut reader = Reader::new(bytes);
         let mut counts: Vec<(u32, usize)> = Vec::new();
@@ -161,7 +167,7 @@ impl Check {
 
 /// Whether an enum field's number is one that the schema names; others count as not present, as in C++ proto2.
 fn known(field: FieldDescriptor, value: u64) -> bool {
-    field.enumeration().is_none_or(|e| e.name_of(value as i32).is_some())
+    field.enumeration().is_none_or(|e| e.has(value as i32))
 }
 
 /// Copies a message, replacing invalid UTF-8 in strings.

@@ -64,10 +64,25 @@ impl<'a> Reader<'a> {
     }
 
     /// The next field's number and payload, or `None` at the end.
+    #[inline(always)]
     pub(crate) fn field(&mut self) -> Result<Option<(u32, Payload<'a>)>, Malformed> {
-        if self.rest.is_empty() {
-            return Ok(None);
+        // Most fields have a key of one byte, and a length or a value of one byte.
+        match *self.rest {
+            [] => Ok(None),
+            [key @ 8..0x80, length @ ..0x80, ref rest @ ..] if key & 7 == 2 => {
+                let (bytes, rest) = rest.split_at_checked(usize::from(length)).ok_or(Malformed)?;
+                self.rest = rest;
+                Ok(Some((u32::from(key >> 3), Payload::Bytes(bytes))))
+            }
+            [key @ 8..0x80, value @ ..0x80, ref rest @ ..] if key & 7 == 0 => {
+                self.rest = rest;
+                Ok(Some((u32::from(key >> 3), Payload::Varint(u64::from(value)))))
+            }
+            _ => self.any_field(),
         }
+    }
+
+    fn any_field(&mut self) -> Result<Option<(u32, Payload<'a>)>, Malformed> {
         let (number, wire_type) = self.key()?;
         Ok(Some((number, self.payload(number, wire_type, 0)?)))
     }
@@ -108,6 +123,7 @@ impl<'a> Reader<'a> {
     }
 }
 
+#[inline]
 pub(crate) fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
@@ -116,6 +132,7 @@ pub(crate) fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     out.push(value as u8);
 }
 
+#[inline]
 pub(crate) fn put_key(out: &mut Vec<u8>, number: u32, wire_type: u8) {
     put_varint(out, u64::from(number) << 3 | u64::from(wire_type));
 }
@@ -128,4 +145,20 @@ pub(crate) fn put_bytes(out: &mut Vec<u8>, number: u32, bytes: &[u8]) {
 
 pub(crate) fn zigzag(value: u64) -> i64 {
     (value >> 1) as i64 ^ -((value & 1) as i64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Reader;
+
+    #[test]
+    fn short_fields_are_read_as_any_other() {
+        for start in 0..=u16::MAX {
+            let bytes = [&start.to_be_bytes()[..], &[1; 9]].concat();
+            let (mut short, mut any) = (Reader::new(&bytes), Reader::new(&bytes));
+            let read = (short.field(), any.any_field());
+            assert_eq!(format!("{:?}", read.0), format!("{:?}", read.1));
+            assert!(read.0.is_err() || short.rest == any.rest);
+        }
+    }
 }

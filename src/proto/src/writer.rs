@@ -11,6 +11,13 @@ pub struct Writer {
     out: Vec<u8>,
 }
 
+/// Goes on behind these bytes, in their memory.
+impl From<Vec<u8>> for Writer {
+    fn from(out: Vec<u8>) -> Self {
+        Self { out }
+    }
+}
+
 impl Writer {
     /// One that has room for so many bytes.
     pub fn with_capacity(bytes: usize) -> Self {
@@ -40,6 +47,11 @@ impl Writer {
     /// A field of type `bytes`, or a message that is encoded already.
     pub fn bytes(&mut self, number: u32, bytes: &[u8]) {
         put_bytes(&mut self.out, number, bytes);
+    }
+
+    /// Fields that are encoded already, with their keys.
+    pub fn fields(&mut self, fields: &[u8]) {
+        self.out.extend_from_slice(fields);
     }
 
     /// A field of type `double`.
@@ -81,10 +93,15 @@ impl Writer {
             *place = short;
             return;
         }
-        // The length takes more than the byte that was left for it.
-        let mut prefix = Vec::with_capacity(10);
-        put_varint(&mut prefix, length as u64);
-        self.out.splice(begin..=begin, prefix);
+        self.widen(begin, length);
+    }
+
+    /// Writes a length that takes more than the byte that was left for it at `begin`.
+    fn widen(&mut self, begin: usize, length: usize) {
+        let (end, width) = (self.out.len(), prost::length_delimiter_len(length));
+        self.out.resize(end + width - 1, 0);
+        self.out.copy_within(begin + 1..end, begin + width);
+        prost::encoding::encode_varint(length as u64, &mut &mut self.out[begin..]);
     }
 }
 

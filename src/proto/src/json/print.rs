@@ -4,8 +4,6 @@
 //! Works on the wire bytes and the descriptor tables, so that the same bytes can be printed under v0 or v1
 //! names.
 
-use std::borrow::Cow;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use prost::{Message, Name};
@@ -83,9 +81,8 @@ struct Printer {
 type Occurrence<'a> = (usize, Payload<'a>);
 
 impl Printer {
-    fn name(&self, field: FieldDescriptor) -> Cow<'static, str> {
-        let name = field.name();
-        if self.v1_names && field.names_slave() { name.replace("slave", "agent").into() } else { name.into() }
+    fn name(&self, field: FieldDescriptor) -> &'static str {
+        if self.v1_names { field.v1_name() } else { field.name() }
     }
 
     fn message(&self, out: &mut String, descriptor: MessageDescriptor, bytes: &[u8], depth: u32) {
@@ -97,11 +94,13 @@ impl Printer {
     }
 
     fn fields(&self, object: &mut Object<'_>, descriptor: MessageDescriptor, bytes: &[u8], depth: u32) {
+        let mut shown = descriptor.defaults();
         let mut found: SmallVec<[Occurrence<'_>; 12]> = SmallVec::new();
         let mut reader = Reader::new(bytes);
         while let Ok(Some((number, payload))) = reader.field() {
             if let Some(ordinal) = descriptor.ordinal_of(number) {
                 found.push((ordinal, payload));
+                shown |= 1 << ordinal;
             }
         }
         // Stable: the occurrences of one field stay in their order.
@@ -117,7 +116,9 @@ impl Printer {
             return;
         }
         let mut from = 0;
-        for ordinal in 0..count {
+        while shown != 0 {
+            let ordinal = shown.trailing_zeros() as usize;
+            shown &= shown - 1;
             let occurrences = of(ordinal, found.get(from..));
             from += occurrences.len();
             self.field(object, descriptor.field_at(ordinal), occurrences, depth);
@@ -139,12 +140,12 @@ impl Printer {
             match (field.message(), occurrences.len()) {
                 (Some(message), 2..) => {
                     let merged = merge(occurrences);
-                    self.message(object.slot(&self.name(field)), message, &merged, depth + 1);
+                    self.message(object.declared(self.name(field)), message, &merged, depth + 1);
                 }
-                _ => self.value(object.slot(&self.name(field)), field, payload, depth),
+                _ => self.value(object.declared(self.name(field)), field, payload, depth),
             }
         } else if let (Some(default), false) = (field.default_text(), field.is_deprecated()) {
-            print_default(object.slot(&self.name(field)), field, default);
+            print_default(object.declared(self.name(field)), field, default);
         }
     }
 
@@ -156,7 +157,7 @@ impl Printer {
                 out.push(',');
                 out
             } else {
-                let out = object.slot(&printer.name(field));
+                let out = object.declared(printer.name(field));
                 out.push('[');
                 out
             };
@@ -186,7 +187,7 @@ impl Printer {
     fn map(&self, object: &mut Object<'_>, field: FieldDescriptor, occurrences: &[Occurrence<'_>], depth: u32) {
         let Some(entry) = field.message() else { return };
         let (key_field, value_field) = (entry.field_at(0), entry.field_at(1));
-        let mut map = Object::begin(object.slot(&self.name(field)));
+        let mut map = Object::begin(object.declared(self.name(field)));
         for (_, payload) in occurrences {
             let Payload::Bytes(bytes) = payload else { continue };
             let (mut key, mut value) = (None, None);
@@ -223,16 +224,15 @@ impl Printer {
                 Some(message) => self.message(out, message, bytes, depth + 1),
                 None => out.push_str("{}"),
             },
-            (Kind::String, Payload::Bytes(text)) => write_string(out, &String::from_utf8_lossy(text)),
+            (Kind::String, Payload::Bytes(text)) => match std::str::from_utf8(text) {
+                Ok(text) => write_string(out, text),
+                Err(_) => write_string(out, &String::from_utf8_lossy(text)),
+            },
             (Kind::Bytes, Payload::Bytes(bytes)) => write_string(out, &STANDARD.encode(bytes)),
             (Kind::Enum, Payload::Varint(number)) => {
-                let enumeration = field.enumeration();
-                let name = enumeration.and_then(|e| e.name_of(*number as i32)).unwrap_or_default();
-                if self.v1_names && enumeration.is_some_and(|e| e.names_slave()) {
-                    write_string(out, &name.replace("SLAVE", "AGENT"));
-                } else {
-                    write_string(out, name);
-                }
+                let number = *number as i32;
+                let name = field.enumeration().and_then(|e| if self.v1_names { e.v1_name_of(number) } else { e.name_of(number) });
+                write_string(out, name.unwrap_or_default());
             }
             (Kind::Bool, Payload::Varint(value)) => (*value != 0).write(out),
             (Kind::Double, Payload::Fixed64(bits)) => write_double(out, f64::from_bits(*bits)),
@@ -259,9 +259,10 @@ fn of<'a, 'b>(ordinal: usize, found: Option<&'b [Occurrence<'a>]>) -> &'b [Occur
 }
 
 /// Whether the payload has the wire type of its field, and an enum's number has a name (others count as unset).
+#[inline]
 fn printable(field: FieldDescriptor, payload: &Payload<'_>) -> bool {
     match (field.kind(), payload) {
-        (Kind::Enum, Payload::Varint(number)) => field.enumeration().is_some_and(|e| e.name_of(*number as i32).is_some()),
+        (Kind::Enum, Payload::Varint(number)) => field.enumeration().is_some_and(|e| e.has(*number as i32)),
         (Kind::Message | Kind::String | Kind::Bytes, Payload::Bytes(_)) => true,
         (Kind::Double | Kind::Fixed64 | Kind::Sfixed64, Payload::Fixed64(_)) => true,
         (Kind::Float | Kind::Fixed32 | Kind::Sfixed32, Payload::Fixed32(_)) => true,

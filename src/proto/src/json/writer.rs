@@ -62,15 +62,32 @@ impl<T: Json> Json for Vec<T> {
     }
 }
 
+/// Whether no byte needs an escape. Looks at eight at a time.
+#[inline]
+fn is_plain(text: &[u8]) -> bool {
+    const ONES: u64 = u64::MAX / 0xff;
+    let below = |word: u64, limit: u8| word.wrapping_sub(ONES * u64::from(limit)) & !word & (ONES << 7);
+    let equal = |word: u64, byte: u8| below(word ^ (ONES * u64::from(byte)), 1);
+    let plain = |bytes: &[u8; 8]| {
+        let word = u64::from_ne_bytes(*bytes);
+        (below(word, b' ') | equal(word, b'"') | equal(word, b'\\')) == 0
+    };
+    match text.last_chunk() {
+        Some(last) => plain(last) && text.as_chunks().0.iter().all(plain),
+        None => text.iter().all(|&byte| byte >= b' ' && byte != b'"' && byte != b'\\'),
+    }
+}
+
 /// Appends a quoted string with rapidjson's escapes: `/` stays, control characters become `\u00XX` in upper
 /// case hex unless they have a short form.
 pub fn write_string(out: &mut String, text: &str) {
     out.push('"');
-    if !text.bytes().any(|byte| byte < b' ' || byte == b'"' || byte == b'\\') {
-        out.push_str(text);
-        out.push('"');
-        return;
-    }
+    if is_plain(text.as_bytes()) { out.push_str(text) } else { write_escaped(out, text) }
+    out.push('"');
+}
+
+#[cold]
+fn write_escaped(out: &mut String, text: &str) {
     let mut plain = 0;
     for (at, byte) in text.bytes().enumerate() {
         let escape = match byte {
@@ -93,7 +110,6 @@ pub fn write_string(out: &mut String, text: &str) {
         plain = at + 1;
     }
     out.push_str(&text[plain..]);
-    out.push('"');
 }
 
 /// An object under construction; see [`object`].
@@ -171,6 +187,12 @@ impl Array<'_> {
         write_array(self.out, build);
     }
 
+    /// Appends the element whose JSON text `write` appends.
+    pub fn written(&mut self, write: impl FnOnce(&mut String)) {
+        self.next();
+        write(self.out);
+    }
+
     /// Appends an element that is JSON text already (a cached piece).
     pub fn raw(&mut self, json: &str) {
         self.next();
@@ -217,6 +239,15 @@ impl<'a> Object<'a> {
         self.out
     }
 
+    /// The same for a name of the schema, which needs no escapes.
+    #[inline]
+    pub(super) fn declared(&mut self, name: &str) -> &mut String {
+        if std::mem::take(&mut self.first) { self.out.push('"') } else { self.out.push_str(",\"") }
+        self.out.push_str(name);
+        self.out.push_str("\":");
+        self.out
+    }
+
     /// The output, to go on with the value of the last field.
     pub(super) fn out(&mut self) -> &mut String {
         self.out
@@ -243,6 +274,17 @@ mod tests {
             });
         });
         assert_eq!(text, r#"{"z":"1","a":2,"l":[1.0,{}]}"#);
+    }
+
+    #[test]
+    fn every_byte_that_needs_an_escape_is_found_at_every_place() {
+        for (length, filler) in (1..26).flat_map(|length| [(length, b' '), (length, 0xff)]) {
+            for (at, byte) in (0..length).flat_map(|at| (0..=u8::MAX).map(move |byte| (at, byte))) {
+                let mut text = vec![filler; length];
+                text[at] = byte;
+                assert_eq!(super::is_plain(&text), !matches!(byte, ..b' ' | b'"' | b'\\'), "{text:?}");
+            }
+        }
     }
 
     #[test]
