@@ -25,6 +25,7 @@ pub mod operation;
 mod operation_input;
 mod operators;
 mod parse;
+mod pool;
 mod quantities;
 mod ranges;
 mod resource;
@@ -46,6 +47,7 @@ pub use operation::{
     ResourceConversion, apply_checkpointed_resources, consumed_resources, is_final, needs_checkpointing,
     resource_conversions, resource_provider,
 };
+pub use pool::Pool;
 pub use quantities::ResourceQuantities;
 pub use ranges::{Range, Ranges};
 pub use resource::Resource;

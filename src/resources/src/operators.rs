@@ -8,6 +8,9 @@ use crate::{Resource, Resources};
 
 impl AddAssign<&Self> for Resources {
     fn add_assign(&mut self, right: &Self) {
+        if self.is_empty() {
+            return self.clone_from(right);
+        }
         for (resource, copies) in right.iter_copies() {
             self.add_copies(resource, copies);
         }

@@ -142,6 +142,9 @@ impl Resources {
 
     /// Those of which `keep` says so.
     pub fn filter(&self, keep: impl Fn(&Resource) -> bool) -> Self {
+        if self.iter().all(&keep) {
+            return self.clone();
+        }
         Self { entries: self.entries.iter().filter(|entry| keep(&entry.resource)).cloned().collect() }
     }
 
@@ -155,6 +158,11 @@ impl Resources {
     }
 
     fn group_by<'a>(&'a self, key: impl Fn(&'a Resource) -> Option<&'a str>) -> BTreeMap<Arc<str>, Self> {
+        if let Some(role) = self.iter().next().and_then(&key)
+            && self.iter().all(|resource| key(resource) == Some(role))
+        {
+            return BTreeMap::from([(role.into(), self.clone())]);
+        }
         let mut groups: BTreeMap<Arc<str>, Self> = BTreeMap::new();
         for entry in self.entries.iter() {
             let Some(role) = key(&entry.resource) else { continue };
