@@ -140,7 +140,7 @@ def offers():
         fleet.close()
     print(f"\n{AGENTS:,} agents come free at once and are offered anew to {frameworks} frameworks in {roles} roles")
     for name, took in results:
-        print(f"  {name:22}" + "".join(f"{seconds:8.2f} s {processor:6.2f} s CPU;" for seconds, processor in took))
+        print(f"  {name:22}" + "".join(f"{seconds:8.2f} s {processor:6.3f} s CPU;" for seconds, processor in took))
     upstream, ours = (min(took) for _, took in results)
     print(f"  upstream/ours          {upstream[0] / ours[0]:8.1f}   {upstream[1] / ours[1]:6.1f}")
     return 0

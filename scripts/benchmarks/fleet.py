@@ -46,11 +46,11 @@ class Fleet:
             status = dict(task_id=task_id, slave_id=agent_id, state="TASK_RUNNING", source="SOURCE_EXECUTOR", timestamp=1.6e9, uuid=bytes(16))
             running.append(dict(name=f"task-{number}-{task}", task_id=task_id, framework_id=FRAMEWORK["id"], slave_id=agent_id,
                                 state="TASK_RUNNING", status_update_state="TASK_RUNNING", status_update_uuid=bytes(16), statuses=[status],
-                                resources=wire.resources(0.1, 32, role="*"), labels={"labels": [{"key": "k", "value": f"v{task}"}]}))
+                                resources=_old_form(wire.resources(0.1, 32, role="*")), labels={"labels": [{"key": "k", "value": f"v{task}"}]}))
         return wire.encode(wire.internal(
             "ReregisterSlaveMessage", version="1.11.0", tasks=running, frameworks=[FRAMEWORK],
             slave=dict(id=agent_id, hostname=f"agent-{number}", port=self.port, checkpoint=True,
-                       resources=wire.resources(16, 65536, 100000, ((31000, 32000),))),
+                       resources=_old_form(wire.resources(16, 65536, 100000, ((31000, 32000),)))),
             agent_capabilities=[{"type": c} for c in CAPABILITIES], resource_version_uuid={"value": number.encode() * 2}))
 
     def upid(self, number):
@@ -67,7 +67,8 @@ class Fleet:
         self.disconnect()
         host, _, port = address.partition(":")
         self.heard = {}
-        for _ in range(self.connections):
+        # The last one is for pongs, which must not land within a registration that is half written.
+        for _ in range(self.connections + 1):
             connection = socket.create_connection((host, int(port)))
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self.to_master.append(connection)
@@ -83,7 +84,7 @@ class Fleet:
         requests = self.reregistrations[first:last]
         before, started = self.heard.get("SlaveReregisteredMessage", 0), time.perf_counter()
         senders = [threading.Thread(target=lambda c, n: c.sendall(b"".join(requests[n::self.connections])), args=(c, n), daemon=True)
-                   for n, c in enumerate(self.to_master)]
+                   for n, c in enumerate(self.to_master[:-1])]
         for sender in senders:
             sender.start()
         self.wait("SlaveReregisteredMessage", before + len(requests), seconds)
@@ -137,8 +138,7 @@ class Fleet:
     def _pong(self, agent, observer):
         number = int(agent[len(b"slave("):-1])
         sender, to = self.upid(number), observer.partition(b"@")[0]
-        if self.to_master:
-            connection = self.to_master[number % self.connections]
+        for connection in self.to_master[self.connections:]:
             try:
                 connection.sendall(b"POST /%s/mesos.internal.PongSlaveMessage HTTP/1.1\r\nUser-Agent: libprocess/%s\r\nLibprocess-From: %s\r\n"
                                    b"Connection: Keep-Alive\r\nHost: \r\n\r\n" % (to, sender, sender))
@@ -148,6 +148,11 @@ class Fleet:
     def close(self):
         self.closed = True
         self.disconnect()
+
+
+def _old_form(resources):
+    """As every real agent sends them."""
+    return [dict(resource, role="*") for resource in resources]
 
 
 def _drain(connection):

@@ -1,20 +1,17 @@
 """The two masters that are compared, and what is measured of them."""
 import os
-import pathlib
 import time
 
 from harness.cluster import OracleMaster, OurMaster
 
 MASTERS = [("Apache Mesos 1.11.0", OracleMaster), ("ours", OurMaster)]
-TICKS = os.sysconf("SC_CLK_TCK")
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "3"))
 AGENTS, TASKS = int(os.environ.get("BENCH_AGENTS", "2000")), int(os.environ.get("BENCH_TASKS", "10"))
 
 
 def cpu(daemon):
     """Seconds of processor time that the process has used."""
-    fields = pathlib.Path(f"/proc/{daemon.process.pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / TICKS
+    return time.clock_gettime(~daemon.process.pid << 3 | 2)  # the clock that clock_getcpuclockid(3) names
 
 
 def settled(master, seconds=30):

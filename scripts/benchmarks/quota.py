@@ -8,7 +8,7 @@ from harness.cluster import Daemon
 
 from .agents import Offers
 from .fleet import Fleet
-from .masters import AGENTS, MASTERS, TICKS, cpu
+from .masters import AGENTS, MASTERS, cpu
 
 CPUS = 16  # of each agent
 
@@ -29,7 +29,7 @@ def quota() -> int:
                     fleet.disconnect()
                     master.remove()
                 print(f"  {name:22} {took:8.2f} s {used:8.2f} s CPU", flush=True)
-                processor.append(max(used, 1 / TICKS))
+                processor.append(used)
             upstream, ours = processor
             is_slower |= ours > upstream
             print(f"  upstream/ours          {upstream / ours:21.1f}")

@@ -12,7 +12,7 @@ from harness.peer import Peer
 from harness.pid_scheduler import PidScheduler
 
 from .fleet import Fleet
-from .masters import AGENTS, MASTERS, ROUNDS, TASKS, TICKS, all_back, cpu
+from .masters import AGENTS, MASTERS, ROUNDS, TASKS, all_back, cpu
 
 
 VIEWS = [("GET /state", "GET", "/master/state", None, None),
@@ -38,9 +38,11 @@ def state():
     for what, results in times.items():
         print(f"\n{what}, {AGENTS:,} agents with {TASKS} tasks")
         for name, took, processor, size in results:
-            print(f"  {name:22} {min(took):9.1f} ms   {min(processor):9.1f} ms CPU   {size[0]:13,} bytes")
+            print(f"  {name:22} {min(took):9.1f} ms   {min(processor):9.1f} ms CPU   {size[0]:13,} bytes"
+                  f"   the first: {processor[0]:6.1f} ms CPU")
         upstream, ours = results
-        print(f"  upstream/ours          {min(upstream[1]) / min(ours[1]):9.1f}      {min(upstream[2]) / max(min(ours[2]), 1000 / TICKS):9.1f}")
+        print(f"  upstream/ours          {min(upstream[1]) / min(ours[1]):9.1f}      {min(upstream[2]) / min(ours[2]):9.1f}"
+              f"{upstream[2][0] / ours[2][0]:49.1f}")
     return 0
 
 
@@ -140,8 +142,8 @@ def events():
     print(f"\nan event (an agent is added) until all {subscribers:,} subscribers have it")
     for name, took, processor in results:
         print(f"  {name:22} " + "".join(f"{figure:9.1f} ms" for figure in took) + f"   {processor:7.1f} ms CPU each")
-    (_, upstream, _), (_, ours, _) = results
-    print(f"  upstream/ours          {min(upstream) / min(ours):9.1f}")
+    (_, upstream, theirs), (_, ours, used) = results
+    print(f"  upstream/ours          {min(upstream) / min(ours):9.1f}   by CPU {theirs / used:.1f}")
     return 0
 
 

@@ -1,0 +1,80 @@
+"""Small differences: instructions, which are the same on every machine, and what logging adds."""
+import re
+import shutil
+import statistics
+import subprocess
+from collections.abc import Callable
+from typing import Any
+
+from harness.cluster import Daemon, OurMaster
+
+from .fleet import Fleet
+from .masters import AGENTS, ROUNDS, TASKS, all_back, cpu
+from .readers import VIEWS, read
+
+LEVELS = ("INFO", "ERROR")
+
+
+class CountedMaster(OurMaster):
+    """Our master under callgrind."""
+    dumps, total = 0, 0
+
+    def spawn(self, command: list[Any], environment: dict[str, str], **popen: Any) -> Any:
+        assert shutil.which("valgrind"), "valgrind is not installed"
+        return super().spawn(["valgrind", "--tool=callgrind", "--callgrind-out-file=counts", *command], environment, **popen)
+
+    def instructions(self) -> float:
+        """Since its start, without those of the kernel."""
+        assert self.process
+        subprocess.run(["vgdb", f"--pid={self.process.pid}", "dump"], check=True, capture_output=True)
+        self.dumps += 1
+        self.total += int(re.findall(r"^totals: (\d+)", (self.directory / f"counts.{self.dumps}").read_text(), re.MULTILINE)[0])
+        return self.total
+
+
+def registration(master: Daemon, fleet: Fleet, meter: Callable[[Any], float]) -> float:
+    """What one agent adds to the meter."""
+    before = meter(master)
+    all_back(master, fleet)
+    return (meter(master) - before) / AGENTS
+
+
+def instructions() -> int:
+    fleet, master = Fleet(AGENTS, TASKS), CountedMaster().start()
+    print(f"\ninstructions per agent with {TASKS} tasks ({AGENTS:,} agents)")
+    try:
+        print(f"  {'it registers':34}{registration(master, fleet, CountedMaster.instructions):12,.0f}")
+        for what, *view in VIEWS:
+            for when in ("the first", "the next"):
+                before = master.total
+                read(master, *view)
+                print(f"  {what + ', ' + when:34}{(master.instructions() - before) / AGENTS:12,.0f}")
+    finally:
+        fleet.close()
+        master.remove()
+    return 0
+
+
+def logging() -> int:
+    """Agents register, at each level in turn."""
+    fleet = Fleet(AGENTS, TASKS)
+    meters: list[tuple[str, type[OurMaster], Callable[[Any], float], int]] = [
+        ("us CPU", OurMaster, lambda master: cpu(master) * 1e6, ROUNDS),
+        ("instructions", CountedMaster, CountedMaster.instructions, 1),
+    ]
+    print(f"\nan agent with {TASKS} tasks registers ({AGENTS:,} agents, medians)")
+    try:
+        for unit, kind, meter, rounds in meters:
+            costs: dict[str, list[float]] = {level: [] for level in LEVELS}
+            for level in LEVELS * rounds:
+                master = kind(flags={"logging_level": level}).start()
+                try:
+                    costs[level].append(registration(master, fleet, meter))
+                finally:
+                    fleet.disconnect()
+                    master.remove()
+            info, error = (statistics.median(costs[level]) for level in LEVELS)
+            print(f"  {unit:14} INFO {info:12,.1f}   ERROR {error:12,.1f}   {info / error - 1:+.1%}", flush=True)
+    finally:
+        fleet.close()
+    return 0
