@@ -14,8 +14,10 @@ impl fmt::Display for Resources {
             return f.write_str("{}");
         }
         for (at, (resource, copies)) in self.iter_copies().enumerate() {
-            let separator = if at == 0 { "" } else { "; " };
-            write!(f, "{separator}{resource}")?;
+            if at > 0 {
+                f.write_str("; ")?;
+            }
+            resource.fmt(f)?;
             if resource.is_shared() {
                 write!(f, "<{copies}>")?;
             }
@@ -26,7 +28,7 @@ impl fmt::Display for Resources {
 
 impl fmt::Display for Resource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.name())?;
+        f.write_str(self.name().as_str())?;
         if let Some(role) = self.allocation_role() {
             write!(f, "(allocated: {role})")?;
         }

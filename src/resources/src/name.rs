@@ -60,8 +60,11 @@ impl PartialOrd for Name {
 }
 
 impl Ord for Name {
+    #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        self.as_str().cmp(other.as_str())
+        // The usual names differ in their first letters.
+        let initial = |name: &Self| name.as_str().as_bytes().first().copied();
+        initial(self).cmp(&initial(other)).then_with(|| if self == other { Ordering::Equal } else { self.as_str().cmp(other.as_str()) })
     }
 }
 
