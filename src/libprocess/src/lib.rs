@@ -101,7 +101,7 @@ mod upid;
 
 pub use bind::BindError;
 pub use config::{Config, ConfigError};
-pub use mailbox::{DEFAULT_CAPACITY, Event, Mailbox};
+pub use mailbox::{DEFAULT_CAPACITY, Event, Mailbox, SharedMailbox};
 pub use message::{BODY_END, Message, encode, encode_head};
 pub use node::{LinkMode, Node, SpawnError};
 pub use upid::{Address, ParseAddressError, ParseUpidError, Upid};

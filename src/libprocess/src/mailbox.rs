@@ -120,6 +120,17 @@ pub(crate) struct MailboxSender {
     capacity: usize,
 }
 
+/// One mailbox for many processes, which [`Message::to`] tells apart: see [`crate::Node::spawn_process_in`].
+pub struct SharedMailbox(pub(crate) MailboxSender);
+
+impl SharedMailbox {
+    /// The mailbox ends when this is dropped and all its processes are terminated.
+    pub fn open() -> (Self, Mailbox) {
+        let (sender, receiver) = mailbox(DEFAULT_CAPACITY);
+        (Self(sender), receiver)
+    }
+}
+
 pub(crate) fn mailbox(capacity: usize) -> (MailboxSender, Mailbox) {
     let (sender, receiver) = mpsc::unbounded_channel();
     let capacity = capacity.clamp(OVERHEAD, u32::MAX as usize);

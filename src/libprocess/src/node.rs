@@ -18,7 +18,7 @@ use crate::config::Config;
 use crate::http::{EndpointHelp, HttpHandler};
 use crate::http::authentication::{AuthorizationCallback, Authenticator};
 use crate::http::observe::Observer;
-use crate::mailbox::{DEFAULT_CAPACITY, Event, Mailbox, MailboxSender, Together, mailbox};
+use crate::mailbox::{DEFAULT_CAPACITY, Event, Mailbox, MailboxSender, SharedMailbox, Together, mailbox};
 use crate::message::Message;
 use crate::outbound::Outbound;
 use crate::tls::Tls;
@@ -171,14 +171,19 @@ impl Node {
 
     /// Like [`Node::spawn_process`], with the bytes of network messages that may wait.
     pub fn spawn_process_with(&self, id: &str, capacity: usize) -> Result<Mailbox, SpawnError> {
+        let (sender, receiver) = mailbox(capacity);
+        self.spawn_process_in(id, &SharedMailbox(sender)).map(|()| receiver)
+    }
+
+    /// Starts a process that has no mailbox of its own.
+    pub fn spawn_process_in(&self, id: &str, mailbox: &SharedMailbox) -> Result<(), SpawnError> {
         let mut processes = write(&self.inner.processes);
         let process = processes.entry(id.into()).or_default();
         if process.mailbox.is_some() {
             return Err(SpawnError(id.to_owned()));
         }
-        let (sender, receiver) = mailbox(capacity);
-        process.mailbox = Some(sender);
-        Ok(receiver)
+        process.mailbox = Some(mailbox.0.clone());
+        Ok(())
     }
 
     /// Answers the HTTP requests to `id` with this handler, instead of any earlier one. The process

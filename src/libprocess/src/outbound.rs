@@ -36,6 +36,8 @@ const SLICES: usize = 64;
 pub(crate) struct Outbound {
     max_queue: usize,
     peers: Mutex<HashMap<Address, Peer>>,
+    /// The processes that have ever linked: the end of any other needs no look at the peers.
+    linkers: Mutex<BTreeSet<String>>,
     idle: Notify,
 }
 
@@ -44,7 +46,7 @@ struct Peer {
     persistent: Option<Arc<Socket>>,
     temporary: Option<Arc<Socket>>,
     /// Who linked what at this address.
-    links: HashMap<Upid, BTreeSet<String>>,
+    links: HashMap<Upid, Vec<String>>,
 }
 
 impl Peer {
@@ -113,7 +115,7 @@ impl Socket {
 
 impl Outbound {
     pub(crate) fn new(max_queue: usize) -> Outbound {
-        Outbound { max_queue, peers: Mutex::default(), idle: Notify::new() }
+        Outbound { max_queue, peers: Mutex::default(), linkers: Mutex::default(), idle: Notify::new() }
     }
 
     /// Queues a message on the persistent socket, or else on the temporary one.
@@ -146,7 +148,11 @@ impl Outbound {
     pub(crate) fn link(&self, node: &Arc<NodeInner>, linker: &str, to: &Upid, mode: LinkMode) {
         let mut peers = lock(&self.peers);
         let peer = peers.entry(to.address).or_default();
-        peer.links.entry(to.clone()).or_default().insert(linker.to_owned());
+        lock(&self.linkers).insert(linker.to_owned());
+        let linkers = peer.links.entry(to.clone()).or_insert_with(|| Vec::with_capacity(1));
+        if !linkers.iter().any(|known| known == linker) {
+            linkers.push(linker.to_owned());
+        }
         if peer.persistent.is_some() && mode == LinkMode::Reuse {
             return;
         }
@@ -172,9 +178,12 @@ impl Outbound {
 
     /// Forgets the links of a process that has ended.
     pub(crate) fn forget(&self, linker: &str) {
+        if !lock(&self.linkers).remove(linker) {
+            return;
+        }
         for peer in lock(&self.peers).values_mut() {
             peer.links.retain(|_, linkers| {
-                linkers.remove(linker);
+                linkers.retain(|known| known != linker);
                 !linkers.is_empty()
             });
         }

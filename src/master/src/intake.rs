@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use libprocess::{Event as Arrival, Mailbox, Message, Upid};
-use master_core::ids::{Pid, Principal};
+use master_core::ids::{ObserverId, Pid, Principal};
 use master_core::{Event, IncomingMessage, Recipient};
 use security::Authenticator;
 use tokio::sync::mpsc;
@@ -32,6 +32,16 @@ pub fn upid_of(pid: &Pid) -> Option<Upid> {
     }
 }
 
+/// The id of an observer's process.
+pub fn observer_id(observer: ObserverId) -> String {
+    format!("slave-observer({})", observer.0)
+}
+
+fn recipient(process: &str) -> Recipient {
+    let number = process.strip_prefix("slave-observer(").and_then(|rest| rest.strip_suffix(')')?.parse().ok());
+    number.map_or(Recipient::Master, |number| Recipient::Observer(ObserverId(number)))
+}
+
 fn decode(from: &Upid, to: Recipient, name: &str, body: &Bytes, principal: Option<Principal>) -> Option<Input> {
     match IncomingMessage::decode(name, body) {
         Some(Ok(message)) => Some(Input::Event(Event::Message { from: pid_of(from), to, message, principal })),
@@ -51,9 +61,9 @@ enum Decoding {
     Elsewhere(JoinHandle<Option<Input>>),
 }
 
-/// Forwards what arrives in `mailbox` for `to` until the process is terminated or the loop has ended. The authenticator
+/// Forwards what arrives in `mailbox` until the process is terminated or the loop has ended. The authenticator
 /// says as whom a peer has authenticated; a peer whose link breaks has to do so again.
-pub fn forward(mut mailbox: Mailbox, to: Recipient, inputs: Inputs, authenticator: Option<Authenticator>) {
+pub fn forward(mut mailbox: Mailbox, inputs: Inputs, authenticator: Option<Authenticator>) {
     let (ordered, mut waiting) = mpsc::channel::<Decoding>(AHEAD);
     tokio::spawn(async move {
         while let Some(arrival) = mailbox.recv().await {
@@ -68,12 +78,12 @@ pub fn forward(mut mailbox: Mailbox, to: Recipient, inputs: Inputs, authenticato
                     }
                     Decoding::Done(Some(Input::Event(Event::Exited { pid: pid_of(&upid) })))
                 }
-                Arrival::Message(Message { from, name, body, .. }) if body.len() >= LARGE => {
+                Arrival::Message(Message { from, to, name, body, .. }) if body.len() >= LARGE => {
                     let principal = principal(&from);
-                    Decoding::Elsewhere(tokio::spawn(async move { decode(&from, to, &name, &body, principal) }))
+                    Decoding::Elsewhere(tokio::spawn(async move { decode(&from, recipient(&to), &name, &body, principal) }))
                 }
-                Arrival::Message(Message { from, name, body, .. }) => {
-                    Decoding::Done(decode(&from, to, &name, &body, principal(&from)))
+                Arrival::Message(Message { from, to, name, body, .. }) => {
+                    Decoding::Done(decode(&from, recipient(&to), &name, &body, principal(&from)))
                 }
             };
             if ordered.send(decoding).await.is_err() {

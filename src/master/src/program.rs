@@ -12,7 +12,7 @@ use libprocess::metrics::Metrics;
 use nix::sys::stat::{Mode, umask};
 use libprocess::Node;
 use libprocess::processes::{self, SnapshotRateLimit, Standard};
-use master_core::{Event, Recipient};
+use master_core::{Event};
 use security::Authenticator;
 use state_store::{Log, LogConfig};
 use stout::flags::Loaded;
@@ -144,7 +144,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     if let Some(authenticator) = &authenticator {
         shell.set_authenticator(authenticator.clone());
     }
-    intake::forward(mailbox, Recipient::Master, handle.inputs().clone(), authenticator);
+    intake::forward(mailbox, handle.inputs().clone(), authenticator);
     let version = daemon::build_version();
     let all_metrics = Metrics::new();
     daemon::requests::measure(&all_metrics);

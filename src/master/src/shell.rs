@@ -8,16 +8,16 @@ use std::time::{Instant as Clock, SystemTime, UNIX_EPOCH};
 
 use libprocess::http::{Response, StatusCode};
 use libprocess::metrics::Timer;
-use libprocess::{LinkMode, Node};
+use libprocess::{LinkMode, Node, SharedMailbox};
 use logging::Log;
 use master_core::ids::{ConnectionId, ObserverId, RequestId};
 use master_core::state::Leadership;
-use master_core::{Effect, Event, Instant, Master, Now, Recipient, Sender, State, WallTime};
+use master_core::{Effect, Event, Instant, Master, Now, Sender, State, WallTime};
 use record::Sink as _;
 use security::Authenticator;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::intake;
+use crate::intake::{self, observer_id};
 use crate::registrar::Registrar;
 use crate::streams::Streams;
 use crate::subscribers::Subscribers;
@@ -149,6 +149,8 @@ pub struct Shell {
     subscribers: Subscribers,
     answers: HashMap<RequestId, oneshot::Sender<Response>>,
     observers: HashSet<ObserverId>,
+    /// Of all observers. Not the master's: no pong waits behind thousands of registrations.
+    pongs: SharedMailbox,
     allocation_timers: Option<AllocationTimers>,
     origin: Clock,
 }
@@ -170,10 +172,6 @@ fn wall_time() -> WallTime {
 /// Observers that may be there for nobody.
 const OBSERVERS_LEFT_OVER: usize = 100;
 
-fn observer_id(observer: ObserverId) -> String {
-    format!("slave-observer({})", observer.0)
-}
-
 impl Shell {
     /// A loop for a master that has not been elected, and the handle for its HTTP side.
     pub fn new(config: master_core::Config, node: Node, subscribers: Subscribers) -> (Self, Handle) {
@@ -181,6 +179,8 @@ impl Shell {
         let master = Master::new(config, wall_time());
         let (published, state) = watch::channel(Arc::new(master.snapshot()));
         let handle = Handle { inputs: inputs.clone(), state, ids: Arc::new(AtomicU64::new(1)), bodies: Bodies::default() };
+        let (pongs, mailbox) = SharedMailbox::open();
+        intake::forward(mailbox, inputs.clone(), None);
         let shell = Self {
             master,
             node,
@@ -194,6 +194,7 @@ impl Shell {
             subscribers,
             answers: HashMap::new(),
             observers: HashSet::new(),
+            pongs,
             allocation_timers: None,
             origin: Clock::now(),
         };
@@ -415,9 +416,7 @@ impl Shell {
             Sender::Observer(observer) => {
                 let id = observer_id(observer);
                 if self.observers.insert(observer) {
-                    if let Ok(mailbox) = self.node.spawn_process(&id) {
-                        intake::forward(mailbox, Recipient::Observer(observer), self.inputs.clone(), None);
-                    }
+                    let _ = self.node.spawn_process_in(&id, &self.pongs);
                     self.end_observers_of_nobody();
                 }
                 id
@@ -427,7 +426,7 @@ impl Shell {
 
     /// Ends the processes of agents that are gone, once there are more of them than of others.
     fn end_observers_of_nobody(&mut self) {
-        let state = self.master.snapshot();
+        let state = self.master.state();
         if self.observers.len() <= 2 * state.agents.len() + OBSERVERS_LEFT_OVER {
             return;
         }
