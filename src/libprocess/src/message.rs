@@ -37,16 +37,27 @@ pub fn encode_head(from: &Upid, to: &str, name: &str, body_length: usize, out: &
         out.put_u8(b'/');
         out.put_slice(to.as_bytes());
     }
-    // Writing to a BytesMut fails only when memory ends.
-    let _ = write!(
-        out,
-        "/{name} HTTP/1.1\r\nUser-Agent: libprocess/{from}\r\nLibprocess-From: {from}\r\n\
-         Connection: Keep-Alive\r\nHost: \r\n"
-    );
+    out.put_u8(b'/');
+    out.put_slice(name.as_bytes());
+    out.put_slice(b" HTTP/1.1\r\nUser-Agent: libprocess/");
+    put_upid(from, out);
+    out.put_slice(b"\r\nLibprocess-From: ");
+    put_upid(from, out);
+    out.put_slice(b"\r\nConnection: Keep-Alive\r\nHost: \r\n");
     if body_length > 0 {
         let _ = write!(out, "Transfer-Encoding: chunked\r\n\r\n{body_length:x}\r\n");
     } else {
         out.put_slice(b"\r\n");
+    }
+}
+
+/// As it is displayed, which takes several times as long.
+fn put_upid(upid: &Upid, out: &mut BytesMut) {
+    let [a, b, c, d] = upid.address.ip.octets().map(u16::from);
+    out.extend_from_slice(upid.id.as_bytes());
+    for (before, number) in [(b'@', a), (b'.', b), (b'.', c), (b'.', d), (b':', upid.address.port)] {
+        out.extend_from_slice(&[before]);
+        out.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
     }
 }
 

@@ -61,10 +61,10 @@ impl Read for Rewind {
             self.prefix.advance(count);
             return Poll::Ready(Ok(()));
         }
-        let mut bytes = [0; READ];
+        let mut bytes = [const { std::mem::MaybeUninit::uninit() }; READ];
         let room = cursor.remaining().min(READ);
         let Some(bytes) = bytes.get_mut(..room) else { return Poll::Ready(Ok(())) };
-        let mut buffer = ReadBuf::new(bytes);
+        let mut buffer = ReadBuf::uninit(bytes);
         ready!(Pin::new(&mut self.stream).poll_read(cx, &mut buffer))?;
         cursor.put_slice(buffer.filled());
         Poll::Ready(Ok(()))
