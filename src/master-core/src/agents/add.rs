@@ -30,7 +30,8 @@ pub(super) struct NewAgent {
 
 impl Master {
     /// An agent without tasks, as it enters the books.
-    pub(super) fn new_agent(&mut self, new: NewAgent) -> Agent {
+    pub(super) fn new_agent(&mut self, mut new: NewAgent) -> Agent {
+        self.pool.share(&mut new.total);
         let observer = ObserverId(self.next_observer);
         self.next_observer += 1;
         let decision = self.decisions.get(&new.id).cloned().unwrap_or_default();

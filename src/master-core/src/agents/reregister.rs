@@ -126,7 +126,7 @@ impl Master {
     }
 
     /// Takes the tasks out of a message that has to wait, as they will be kept: thousands of them may wait at a time.
-    fn take_tasks(&self, message: &mut m::ReregisterSlaveMessage, id: &AgentId) -> Vec<Task> {
+    fn take_tasks(&mut self, message: &mut m::ReregisterSlaveMessage, id: &AgentId) -> Vec<Task> {
         let mut frameworks: BTreeSet<FrameworkId> = BTreeSet::new();
         let tasks = std::mem::take(&mut message.tasks).into_iter().map(|task| {
             let framework = frameworks.get(task.framework_id.value.as_str()).cloned().unwrap_or_else(|| {
@@ -135,7 +135,9 @@ impl Master {
                 frameworks.insert(framework.clone());
                 framework
             });
-            Task::from_proto(task, framework, id.clone())
+            let mut task = Task::from_proto(task, framework, id.clone());
+            self.pool.share(&mut task.resources);
+            task
         });
         tasks.collect::<Box<[_]>>().into()
     }

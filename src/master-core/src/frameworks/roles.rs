@@ -14,8 +14,10 @@ impl Master {
 
     /// Tracks the framework under each role that the resources are allocated to.
     pub(crate) fn track_allocation(&mut self, id: &FrameworkId, resources: &Resources) {
-        for role in resources.allocations().into_keys() {
-            self.track_under_role(id, &role);
+        for role in resources.iter().filter_map(|resource| resource.allocation_role()) {
+            if !self.state.roles.get(role).is_some_and(|frameworks| frameworks.contains(id)) {
+                self.track_under_role(id, role);
+            }
         }
     }
 

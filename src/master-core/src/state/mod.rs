@@ -9,6 +9,7 @@ mod counters;
 mod framework;
 mod offer;
 mod operation;
+mod statuses;
 mod task;
 
 use std::collections::BTreeMap;
@@ -26,6 +27,7 @@ pub use framework::{Connection, Framework, FrameworkCapabilities, FrameworkState
 pub use offer::{InverseOffer, Offer};
 pub use operation::{Hold, Operation};
 pub use resources::is_final;
+pub use statuses::Statuses;
 pub use task::{Task, TaskDetails, is_terminal};
 
 use crate::Resources;

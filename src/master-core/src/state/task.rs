@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use prost::Message as _;
 use proto::Writer;
-use proto::mesos::{self, TaskState, TaskStatus};
+use proto::mesos::{self, TaskState};
 use proto::numbers::mesos::{task as number, value};
 use resources::Form;
 use validation::secrets::Redact;
 
+use super::Statuses;
 use crate::Resources;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
 
@@ -47,9 +49,11 @@ pub struct TaskDetails {
 }
 
 impl TaskDetails {
-    /// Nothing for a task that has none of them.
-    pub fn kept(self) -> Option<Arc<Self>> {
-        (self != Self::default()).then(|| Arc::new(self))
+    /// As the last fields of a `mesos.Task`; nothing for a task that has none of them.
+    pub fn kept(&self) -> Option<Arc<[u8]>> {
+        let mut writer = Writer::with_capacity(256);
+        self.encode(&mut writer);
+        (!writer.as_slice().is_empty()).then(|| writer.as_slice().into())
     }
 
     fn encode(&self, writer: &mut Writer) {
@@ -86,18 +90,26 @@ pub struct Task {
     /// With allocation info set.
     pub resources: Resources,
     /// One per state, in order, without `data`.
-    pub statuses: Vec<Arc<TaskStatus>>,
+    pub statuses: Statuses,
     /// The state of the last update forwarded to the framework; may trail `state`.
     pub status_update_state: Option<TaskState>,
     /// The uuid of that update.
     pub status_update_uuid: Option<Bytes>,
-    pub details: Option<Arc<TaskDetails>>,
+    /// Also among the details, which are not decoded to decide who may see the task.
+    pub(crate) user: Option<Arc<str>>,
+    /// See [`TaskDetails::kept`].
+    pub(crate) details: Option<Arc<[u8]>>,
 }
 
 impl Task {
     /// Whom its command runs as, if that is said.
     pub fn user(&self) -> Option<&str> {
-        self.details.as_ref()?.user.as_deref()
+        self.user.as_deref()
+    }
+
+    /// A message of which only the fields of [`TaskDetails`] are set, if it has any.
+    pub fn details(&self) -> Option<mesos::Task> {
+        mesos::Task::decode(self.details.as_deref()?).ok()
     }
 
     /// The role that its resources are allocated to.
@@ -109,10 +121,7 @@ impl Task {
     pub fn from_proto(task: mesos::Task, framework_id: FrameworkId, agent_id: AgentId) -> Self {
         let state = task.state();
         let details = TaskDetails {
-            labels: task.labels.map(|mut labels| {
-                labels.labels.shrink_to_fit();
-                labels
-            }),
+            labels: task.labels,
             discovery: task.discovery,
             container: task.container.redacted(),
             health_check: task.health_check.redacted(),
@@ -128,11 +137,11 @@ impl Task {
             executor_id: task.executor_id.as_ref().map(Into::into),
             state,
             resources: Resources::from_proto(&task.resources),
-            // By way of a slice, which has no room to spare.
-            statuses: task.statuses.into_iter().map(Arc::new).collect::<Box<[_]>>().into(),
+            statuses: Statuses::new(&task.statuses),
             status_update_state: task.status_update_state.and_then(|state| TaskState::try_from(state).ok()),
             status_update_uuid: task.status_update_uuid,
             details: details.kept(),
+            user: details.user,
         }
     }
 
@@ -147,22 +156,21 @@ impl Task {
         self.agent_id.encode(writer, number::SLAVE_ID);
         writer.enumeration(number::STATE, self.state as i32);
         self.resources.encode(writer, number::RESOURCES, Form::Refined);
-        self.statuses.iter().for_each(|status| writer.made(number::STATUSES, &**status));
+        writer.fields(self.statuses.encoded());
         if let Some(state) = self.status_update_state {
             writer.enumeration(number::STATUS_UPDATE_STATE, state as i32);
         }
         if let Some(uuid) = &self.status_update_uuid {
             writer.bytes(number::STATUS_UPDATE_UUID, uuid);
         }
-        self.details.iter().for_each(|details| details.encode(writer));
+        self.details.iter().for_each(|details| writer.fields(details));
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use prost::Message as _;
     use proto::mesos::resource::AllocationInfo;
-    use proto::mesos::{ContainerInfo, DiscoveryInfo, HealthCheck, KillPolicy, Label, Labels, value};
+    use proto::mesos::{ContainerInfo, DiscoveryInfo, HealthCheck, KillPolicy, Label, Labels, TaskStatus, value};
 
     use super::*;
 

@@ -2,7 +2,7 @@
 //! `createStatusUpdate`). They carry no uuid, so nobody acknowledges them.
 
 use proto::mesos::internal as m;
-use proto::mesos::{CheckStatusInfo, ContainerStatus, TaskState, TaskStatus, TimeInfo, task_status};
+use proto::mesos::{ContainerStatus, TaskState, TaskStatus, TimeInfo, task_status};
 use record::{info, words};
 
 use crate::frameworks::FrameworkMessage;
@@ -65,9 +65,10 @@ impl Master {
     /// An update that repeats what is known of a task: state, health, check and container.
     pub(crate) fn latest_update(&self, task: &Task, update: &MasterUpdate) -> m::StatusUpdate {
         let mut result = self.update_for_task(task, update);
-        result.status.healthy = task.statuses.last().and_then(|status| status.healthy);
-        result.status.check_status = check_status(task);
-        result.status.container_status = container_status(task);
+        let last = task.statuses.last().unwrap_or_default();
+        result.status.healthy = last.healthy;
+        result.status.check_status = last.check_status;
+        result.status.container_status = last.container_status.or_else(|| container_status(task));
         result
     }
 
@@ -100,11 +101,7 @@ impl Master {
     }
 }
 
-fn check_status(task: &Task) -> Option<CheckStatusInfo> {
-    task.statuses.last().and_then(|status| status.check_status)
-}
-
 /// The newest status that has one.
 fn container_status(task: &Task) -> Option<ContainerStatus> {
-    task.statuses.iter().rev().find_map(|status| status.container_status.clone())
+    task.statuses.iter().filter_map(|status| status.container_status).last()
 }

@@ -11,7 +11,7 @@ use crate::Resources;
 use crate::effect::OperatorEvent;
 use crate::ids::{AgentId, FrameworkId, TaskId};
 use crate::master::Master;
-use crate::state::{Task, TaskDetails, add_to, is_terminal, subtract_from};
+use crate::state::{Statuses, Task, TaskDetails, add_to, is_terminal, subtract_from};
 
 /// Whether a task in this state uses no resources any more.
 pub(crate) fn is_over(state: TaskState) -> bool {
@@ -42,16 +42,18 @@ pub(crate) fn staging_task(info: &TaskInfo, framework: &FrameworkId, resources: 
         executor_id: info.executor.as_ref().map(|executor| (&executor.executor_id).into()),
         state: TaskState::TaskStaging,
         resources,
-        statuses: Vec::new(),
+        statuses: Statuses::default(),
         status_update_state: None,
         status_update_uuid: None,
         details: details.kept(),
+        user: details.user,
     }
 }
 
 impl Master {
     /// Enters a task with its framework and its agent.
-    pub(crate) fn add_task(&mut self, task: Task) {
+    pub(crate) fn add_task(&mut self, mut task: Task) {
+        self.pool.share(&mut task.resources);
         let (framework, agent) = (task.framework_id.clone(), task.agent_id.clone());
         info!(
             self,
@@ -174,21 +176,6 @@ fn record(task: &mut Task, update: &m::StatusUpdate, unreachable: bool) -> bool 
         task.state = state;
     }
     let checked = [Reason::TaskCheckStatusUpdated as i32, Reason::TaskHealthCheckStatusUpdated as i32];
-    let mut news = update.status.reason.is_some_and(|reason| checked.contains(&reason));
-    if task.statuses.last().is_some_and(|last| last.state == update.status.state) {
-        task.statuses.pop();
-    } else {
-        news = true;
-    }
-    let mut status = update.status.clone();
-    status.data = None;
-    task.statuses.push(Arc::new(status));
-    // A hostile agent could alternate states for ever.
-    if task.statuses.len() > MAX_STATUSES {
-        task.statuses.remove(0);
-    }
-    news
+    let is_new_state = task.statuses.push(&TaskStatus { data: None, ..update.status.clone() });
+    is_new_state || update.status.reason.is_some_and(|reason| checked.contains(&reason))
 }
-
-/// How many statuses are kept per task: far more than there are states.
-const MAX_STATUSES: usize = 64;

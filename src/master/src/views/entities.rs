@@ -168,12 +168,12 @@ pub fn task(o: &mut Object<'_>, task: &Task) {
     o.field("slave_id", task.agent_id.as_str());
     o.field("state", task.state.as_str_name());
     o.field("resources", &task.resources);
-    let details = task.details.as_deref();
-    if let Some(details) = details.filter(|d| !d.limits.is_empty()) {
+    let details = task.details();
+    if let Some(details) = details.as_ref().filter(|d| !d.limits.is_empty()) {
         o.field("limits", &Limits(&details.limits));
     }
     o.field("role", task.role().unwrap_or_default());
-    o.array("statuses", |a| task.statuses.iter().for_each(|s| a.object(|o| status(o, s))));
+    o.array("statuses", |a| task.statuses.iter().for_each(|s| a.object(|o| status(o, &s))));
     let Some(details) = details else { return };
     if let Some(user) = &details.user {
         o.field("user", &**user);

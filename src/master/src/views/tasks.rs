@@ -44,7 +44,7 @@ impl TasksQuery {
 
 /// The time of a task's first status; a task without any sorts first in ascending order.
 fn first_status(task: &Task) -> f64 {
-    task.statuses.first().map_or(f64::NEG_INFINITY, |status| status.timestamp())
+    task.statuses.first_timestamp().unwrap_or(f64::NEG_INFINITY)
 }
 
 /// The body of `/tasks`.
