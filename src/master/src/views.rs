@@ -9,9 +9,11 @@
 //! * [`maintenance`]: the maintenance schedule and quota.
 //! * [`viewer`]: what of it one reader may see.
 //! * [`building`]: where they are built.
+//! * [`cache`]: what is kept of one for the next.
 
 pub mod answer;
 pub mod building;
+pub mod cache;
 pub mod endpoints;
 pub mod entities;
 pub mod maintenance;

@@ -139,7 +139,7 @@ async fn read(context: &Context, state: Arc<State>, read: Read, accepted: Conten
         let state = handle.state_of_leader(state);
         match accepted {
             ContentType::Protobuf => operator::to_protobuf(read, &state, &viewer),
-            ContentType::Json | ContentType::RecordIo => operator::to_json(read, &state, &viewer).into(),
+            ContentType::Json | ContentType::RecordIo => operator::to_json(read, &state, &viewer),
         }
     });
     match body.await {

@@ -11,7 +11,7 @@ use proto::json;
 
 use super::{Context, READONLY, base_of, leader_elsewhere, leading};
 use crate::views::viewer::Viewer;
-use crate::views::{building, endpoints, offer_constraints, roles, summary, tasks};
+use crate::views::{building, cache, endpoints, offer_constraints, roles, summary, tasks};
 
 /// What builds a body from a snapshot and the request.
 type View = fn(&Arc<State>, &Viewer, &Context, &Request) -> String;
@@ -67,7 +67,7 @@ async fn show(context: Arc<Context>, request: Request, view: View) -> Response {
     let viewer = context.asker(&request).viewer();
     let what = format!("{} {:?} {:?}", request.path, request.query, request.principal);
     let bodies = context.handle.bodies.clone();
-    let work = move || view(&context.handle.state_of_leader(state), &viewer, &context, &request).into();
+    let work = move || cache::body(view(&context.handle.state_of_leader(state), &viewer, &context, &request));
     built(bodies.body(what, work).await, jsonp.as_deref())
 }
 

@@ -3,10 +3,14 @@
 //! Each element of a list is written, printed and forgotten before the next: a large state is never there as messages.
 //! JSON shows lists also when they are empty, as upstream does in these answers and the general mapping does not.
 
+use std::sync::Arc;
+
 use prost::{Message, Name};
 use proto::Writer;
 use proto::descriptor::MessageDescriptor;
-use proto::json::{Object, V1, V1Encoded};
+use proto::json::{Json as _, Object, V1, V1Encoded};
+
+use super::cache::Pieces;
 
 /// A message that is being written.
 pub enum Answer<'a, 'b> {
@@ -45,6 +49,26 @@ impl Answer<'_, '_> {
                 }
             }),
         }
+    }
+
+    /// The same for entities whose JSON is kept in `pieces`.
+    pub fn cached<'t, M: Name, T: 't>(
+        &mut self,
+        field: (u32, &str),
+        pieces: &Pieces<T>,
+        items: impl Iterator<Item = &'t Arc<T>>,
+        write: impl Fn(&mut Writer, &T),
+    ) {
+        let (Self::Json(object), Some(descriptor)) = (&mut *self, MessageDescriptor::of::<M>()) else {
+            return self.list::<M, _>(field, items, |writer, item| write(writer, item));
+        };
+        let mut element = Writer::default();
+        let mut print = |out: &mut String, item: &T| {
+            element.clear();
+            write(&mut element, item);
+            V1Encoded(descriptor, element.as_slice()).write(out);
+        };
+        object.array(field.1, |array| items.for_each(|item| array.written(|out| pieces.write(out, item, |out| print(out, item)))));
     }
 
     /// A list of messages that are made one by one.

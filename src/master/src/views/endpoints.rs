@@ -8,8 +8,8 @@ use proto::json::{self, Array, Object};
 use proto::mesos::internal::registry;
 
 use super::building::room;
-use super::entities;
 use super::viewer::Viewer;
+use super::{cache, entities};
 
 /// What the build and the flags say of this master, beside its state.
 #[derive(Clone, Debug)]
@@ -40,7 +40,7 @@ fn build(o: &mut Object<'_>, version: &Version) {
 /// The body of `/state`.
 pub fn state(state: &State, viewer: &Viewer, identity: &Identity) -> String {
     let info = &state.info;
-    let mut text = String::with_capacity(room(state));
+    let mut text = cache::buffer(room(state));
     json::write_object(&mut text, |o| {
         build(o, &identity.version);
         o.field("start_time", &state.start_time.as_secs_f64());
@@ -69,13 +69,23 @@ pub fn state(state: &State, viewer: &Viewer, identity: &Identity) -> String {
         if viewer.flags {
             o.object("flags", |o| daemon::reload::in_force(&identity.flags).iter().for_each(|(name, value)| o.field(name, value)));
         }
-        o.array("slaves", |a| state.agents.values().for_each(|agent| a.object(|o| entities::agent(o, agent, viewer))));
+        o.array("slaves", |a| agents(a, state, viewer));
         o.array("recovered_slaves", |a| recovered(a, state, None));
         frameworks_of(o, state, None);
         o.array("orphan_tasks", |_| {});
         o.array("unregistered_frameworks", |_| {});
     });
     text
+}
+
+fn agents(a: &mut Array<'_>, state: &State, viewer: &Viewer) {
+    for agent in state.agents.values() {
+        if viewer.sees_all_roles() {
+            cache::AGENTS.object(a, agent, |o, agent| entities::agent(o, agent, viewer));
+        } else {
+            a.object(|o| entities::agent(o, agent, viewer));
+        }
+    }
 }
 
 fn recovered(a: &mut Array<'_>, state: &State, only: Option<&str>) {

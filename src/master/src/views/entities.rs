@@ -10,6 +10,7 @@ use proto::json::{Array, Json, Object, Protobuf, write_object};
 use proto::mesos::{CommandInfo, DomainInfo, ExecutorInfo, SlaveInfo, TaskState};
 use resources::{Attributes, to_endpoint_format};
 
+use super::cache;
 use super::viewer::Viewer;
 
 /// The keys of an agent's info that every list of agents begins with.
@@ -123,9 +124,9 @@ pub fn framework(o: &mut Object<'_>, framework: &Framework, state: &State) {
         #[allow(deprecated)]
         o.field("role", info.role());
     }
-    o.array("tasks", |a| framework.tasks.values().for_each(|t| a.object(|o| task(o, t))));
-    o.array("unreachable_tasks", |a| framework.unreachable_tasks.iter().for_each(|(_, t)| a.object(|o| task(o, t))));
-    o.array("completed_tasks", |a| framework.completed_tasks.iter().for_each(|t| a.object(|o| task(o, t))));
+    o.array("tasks", |a| framework.tasks.values().for_each(|t| cache::TASKS.object(a, t, task)));
+    o.array("unreachable_tasks", |a| framework.unreachable_tasks.iter().for_each(|(_, t)| cache::TASKS.object(a, t, task)));
+    o.array("completed_tasks", |a| framework.completed_tasks.iter().for_each(|t| cache::TASKS.object(a, t, task)));
     o.array("offers", |a| {
         for offer in framework.offers.iter().filter_map(|id| state.offers.get(id)) {
             a.object(|o| self::offer(o, offer));

@@ -14,7 +14,7 @@ use validation::secrets::Redact;
 
 use super::answer::Answer;
 use super::viewer::Viewer;
-use super::{building, model, roles};
+use super::{building, cache, model, roles};
 
 /// A part of the state that an operator may ask for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,17 +40,17 @@ fn shown(read: Read, state: &Arc<State>, viewer: &Viewer) -> Arc<State> {
 }
 
 /// The answer as JSON.
-pub fn to_json(read: Read, state: &Arc<State>, viewer: &Viewer) -> String {
-    let mut text = String::with_capacity(building::room(state));
+pub fn to_json(read: Read, state: &Arc<State>, viewer: &Viewer) -> Bytes {
+    let mut text = cache::buffer(building::room(state));
     json::write_object(&mut text, |object| answer(&mut Answer::Json(object), read, state, viewer));
-    text
+    cache::body(text)
 }
 
 /// The answer as protobuf. v0 and v1 have the same field numbers here, so no conversion is needed.
 pub fn to_protobuf(read: Read, state: &Arc<State>, viewer: &Viewer) -> Bytes {
-    let mut writer = Writer::with_capacity(building::room(state));
+    let mut writer = Writer::from(cache::buffer(building::room(state)).into_bytes());
     answer(&mut Answer::Protobuf(&mut writer), read, state, viewer);
-    writer.finish().into()
+    cache::body(writer.finish())
 }
 
 fn answer(answer: &mut Answer<'_, '_>, read: Read, state: &Arc<State>, viewer: &Viewer) {
@@ -114,7 +114,7 @@ pub fn get_state(answer: &mut Answer<'_, '_>, state: &State) {
 fn get_agents(answer: &mut Answer<'_, '_>, state: &State) {
     use number::get_agents as number;
     let agents = state.agents.values();
-    answer.list::<get_agents::Agent, _>((number::AGENTS, "agents"), agents, |writer, agent| model::agent(writer, agent));
+    answer.cached::<get_agents::Agent, _>((number::AGENTS, "agents"), &cache::API_AGENTS, agents, model::agent);
     let recovered = state.recovered_agents.values().map(|recovered| recovered.info.clone());
     answer.made((number::RECOVERED_AGENTS, "recovered_agents"), recovered);
 }
@@ -140,7 +140,7 @@ fn get_tasks(answer: &mut Answer<'_, '_>, state: &State) {
     use number::get_tasks as number;
     let all = || model::all_frameworks(state);
     let mut list = |field, tasks: &mut dyn Iterator<Item = &Arc<Task>>| {
-        answer.list::<mesos::Task, _>(field, tasks, |writer, task| task.encode(writer));
+        answer.cached::<mesos::Task, _>(field, &cache::API_TASKS, tasks, |writer, task| task.encode(writer));
     };
     list((number::TASKS, "tasks"), &mut all().flat_map(|framework| framework.tasks.values()));
     let unreachable = all().flat_map(|framework| framework.unreachable_tasks.iter());
