@@ -2,7 +2,7 @@
 //! subscriber that does not read is disconnected (upstream: src/master/master.cpp `Master::Subscribers`).
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,11 +14,11 @@ use proto::descriptor::MessageDescriptor;
 use proto::mesos::master::{event, response};
 use proto::numbers::mesos::master::event as number;
 use proto::{Writer, json};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Interval, interval};
 
-use crate::backlog::{Backlog, MAX_RECORDS};
+use crate::backlog::Backlog;
 use crate::views::answer::Answer;
 use crate::views::viewer::Viewer;
 use crate::views::{building, model, operator};
@@ -77,8 +77,35 @@ impl Subscribers {
     }
 }
 
+/// The hub's way to a connection, without a task in between.
+struct Outlet {
+    sender: BodySender,
+    /// What is published while the first record is being built.
+    held: Mutex<Option<Vec<Bytes>>>,
+}
+
+impl Outlet {
+    fn send(&self, record: Bytes) -> bool {
+        match &mut *self.held.lock().unwrap_or_else(PoisonError::into_inner) {
+            Some(held) => held.push(record),
+            None => return self.sender.try_send(record).is_ok(),
+        }
+        true
+    }
+
+    /// Sends `first`, then what was held. If that fails nothing more is sent: a stream has no gaps.
+    fn open(&self, first: [Bytes; 2]) -> bool {
+        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let sent = first.into_iter().chain(held.take().unwrap_or_default()).all(|record| self.sender.try_send(record).is_ok());
+        *held = (!sent).then(Vec::new);
+        sent
+    }
+}
+
 struct Subscriber {
-    records: mpsc::Sender<Bytes>,
+    outlet: Arc<Outlet>,
+    /// Closed when [`serve`] has ended, which it does when this is dropped.
+    served: oneshot::Sender<()>,
     backlog: Backlog,
     content_type: ContentType,
     viewer: Viewer,
@@ -102,24 +129,25 @@ impl Hub {
                     None => return self.streams.detach_all(),
                 },
                 // Who has left frees a place at once, also where nothing is published.
-                Some(_) = self.streams.join_next() => self.subscribers.retain(|subscriber| !subscriber.records.is_closed()),
+                Some(_) = self.streams.join_next() => self.subscribers.retain(|subscriber| !subscriber.served.is_closed()),
             }
             self.count.store(self.subscribers.len(), std::sync::atomic::Ordering::Relaxed);
         }
     }
 
     fn add(&mut self, new: NewSubscriber, state: Arc<State>) {
-        let (records, waiting) = mpsc::channel(MAX_RECORDS);
+        let (served, dropped) = oneshot::channel();
+        let outlet = Arc::new(Outlet { sender: new.sender.clone(), held: Mutex::new(Some(Vec::new())) });
         let (content_type, viewer) = (new.content_type, new.viewer.clone());
-        self.streams.spawn(serve(new, state, waiting));
-        self.subscribers.push_back(Subscriber { records, backlog: Backlog::default(), content_type, viewer });
+        self.streams.spawn(serve(new, state, outlet.clone(), dropped));
+        self.subscribers.push_back(Subscriber { outlet, served, backlog: Backlog::default(), content_type, viewer });
         while self.subscribers.len() > self.most {
             self.subscribers.pop_front();
         }
     }
 
     fn publish(&mut self, event: &OperatorEvent) {
-        self.subscribers.retain(|subscriber| !subscriber.records.is_closed());
+        self.subscribers.retain(|subscriber| !subscriber.served.is_closed());
         if self.subscribers.is_empty() {
             return;
         }
@@ -137,36 +165,29 @@ impl Hub {
                 _ => records.entry(*content_type).or_insert_with(|| record(&message, *content_type)),
             };
             // Full: it does not read, and is let go.
-            subscriber.backlog.count(record.clone()).is_some_and(|record| subscriber.records.try_send(record).is_ok())
+            subscriber.backlog.count(record.clone()).is_some_and(|record| subscriber.outlet.send(record))
         });
     }
 }
 
-/// Writes one subscriber's stream: the state, what follows it, and heartbeats in between.
-async fn serve(subscriber: NewSubscriber, state: Arc<State>, mut records: mpsc::Receiver<Bytes>) {
+/// Writes the state that one subscriber's stream begins with, and its heartbeats.
+async fn serve(subscriber: NewSubscriber, state: Arc<State>, outlet: Arc<Outlet>, mut dropped: oneshot::Receiver<()>) {
     let NewSubscriber { sender, content_type, viewer } = subscriber;
     let first = building::build(move || subscribed(&viewer.agents(viewer.frameworks(&state)), content_type)).await;
     let Ok(first) = first else { return };
-    if sender.send(first).await.is_err() {
-        return;
-    }
     let mut heartbeat = Writer::default();
     heartbeat.enumeration(number::TYPE, event::Type::Heartbeat as i32);
     let heartbeat = record(heartbeat.as_slice(), content_type);
     let mut ticks = ticks();
-    loop {
-        let record = tokio::select! {
+    ticks.tick().await;
+    let mut open = outlet.open([first, heartbeat.clone()]);
+    while open {
+        open = tokio::select! {
             biased;
-            _ = ticks.tick() => heartbeat.clone(),
-            record = records.recv() => match record {
-                Some(record) => record,
-                None => return,
-            },
-            () = sender.closed() => return,
+            _ = &mut dropped => false,
+            () = sender.closed() => false,
+            _ = ticks.tick() => outlet.send(heartbeat.clone()),
         };
-        if sender.send(record).await.is_err() {
-            return;
-        }
     }
 }
 

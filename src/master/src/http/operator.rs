@@ -23,9 +23,6 @@ use crate::views::operator::{self, Read};
 use crate::views::viewer::Viewer;
 use crate::views::maintenance;
 
-/// Records of an event stream that may wait for the connection.
-const STREAM_CAPACITY: usize = 256;
-
 /// Answers one call.
 pub async fn api(context: Arc<Context>, request: Request) -> Response {
     if let Err(response) = recovered(&context, &request).and_then(|_| posted(&request)) {
@@ -197,7 +194,7 @@ fn master(state: &State) -> Answer {
 }
 
 async fn subscribe(handle: &Handle, accepted: ContentType, viewer: Viewer) -> Response {
-    let (sender, response) = Response::stream(accepted.as_str(), STREAM_CAPACITY);
+    let (sender, response) = Response::stream(accepted.as_str(), crate::backlog::MAX_RECORDS);
     if handle.subscribe(NewSubscriber { sender, content_type: accepted, viewer }).await {
         response
     } else {
