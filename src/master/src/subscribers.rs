@@ -2,7 +2,7 @@
 //! subscriber that does not read is disconnected (upstream: src/master/master.cpp `Master::Subscribers`).
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -35,7 +35,7 @@ pub struct NewSubscriber {
 }
 
 enum Command {
-    Add(NewSubscriber, Arc<State>),
+    Add(NewSubscriber, Arc<State>, Weak<()>),
     Publish(OperatorEvent),
     Disconnect,
 }
@@ -44,6 +44,8 @@ enum Command {
 #[derive(Clone)]
 pub struct Subscribers {
     commands: mpsc::UnboundedSender<Command>,
+    /// Has a weak reference for each subscriber, also for those on their way to the hub.
+    audience: Arc<()>,
     count: Arc<std::sync::atomic::AtomicUsize>,
 }
 
@@ -53,17 +55,19 @@ impl Subscribers {
         let (commands, inbox) = mpsc::unbounded_channel();
         let count = Arc::new(std::sync::atomic::AtomicUsize::new(0));
         tokio::spawn(Hub { most, subscribers: VecDeque::new(), streams: JoinSet::new(), count: count.clone() }.run(inbox));
-        Self { commands, count }
+        Self { commands, audience: Arc::default(), count }
     }
 
     /// Adds a subscriber, whose first record shows `state`; events published from now on follow it.
     pub fn add(&self, subscriber: NewSubscriber, state: Arc<State>) {
-        let _ = self.commands.send(Command::Add(subscriber, state));
+        let _ = self.commands.send(Command::Add(subscriber, state, Arc::downgrade(&self.audience)));
     }
 
     /// Tells all subscribers. Costs nothing when there is none.
     pub fn publish(&self, event: OperatorEvent) {
-        let _ = self.commands.send(Command::Publish(event));
+        if Arc::weak_count(&self.audience) > 0 {
+            let _ = self.commands.send(Command::Publish(event));
+        }
     }
 
     /// Ends all streams.
@@ -106,6 +110,7 @@ struct Subscriber {
     outlet: Arc<Outlet>,
     /// Closed when [`serve`] has ended, which it does when this is dropped.
     served: oneshot::Sender<()>,
+    _counted: Weak<()>,
     backlog: Backlog,
     content_type: ContentType,
     viewer: Viewer,
@@ -123,7 +128,7 @@ impl Hub {
         loop {
             tokio::select! {
                 command = inbox.recv() => match command {
-                    Some(Command::Add(subscriber, state)) => self.add(subscriber, state),
+                    Some(Command::Add(subscriber, state, counted)) => self.add(subscriber, state, counted),
                     Some(Command::Publish(event)) => self.publish(&event),
                     Some(Command::Disconnect) => self.subscribers.clear(),
                     None => return self.streams.detach_all(),
@@ -135,12 +140,12 @@ impl Hub {
         }
     }
 
-    fn add(&mut self, new: NewSubscriber, state: Arc<State>) {
+    fn add(&mut self, new: NewSubscriber, state: Arc<State>, counted: Weak<()>) {
         let (served, dropped) = oneshot::channel();
         let outlet = Arc::new(Outlet { sender: new.sender.clone(), held: Mutex::new(Some(Vec::new())) });
         let (content_type, viewer) = (new.content_type, new.viewer.clone());
         self.streams.spawn(serve(new, state, outlet.clone(), dropped));
-        self.subscribers.push_back(Subscriber { outlet, served, backlog: Backlog::default(), content_type, viewer });
+        self.subscribers.push_back(Subscriber { outlet, served, _counted: counted, backlog: Backlog::default(), content_type, viewer });
         while self.subscribers.len() > self.most {
             self.subscribers.pop_front();
         }
