@@ -10,7 +10,7 @@ use proto::Writer;
 use proto::descriptor::MessageDescriptor;
 use proto::json::{Json as _, Object, V1, V1Encoded};
 
-use super::cache::Pieces;
+use super::cache::Forms;
 
 /// A message that is being written.
 pub enum Answer<'a, 'b> {
@@ -51,24 +51,26 @@ impl Answer<'_, '_> {
         }
     }
 
-    /// The same for entities whose JSON is kept in `pieces`.
+    /// The same for entities that are kept in `forms`.
     pub fn cached<'t, M: Name, T: 't>(
         &mut self,
         field: (u32, &str),
-        pieces: &Pieces<T>,
+        forms: &Forms<T>,
         items: impl Iterator<Item = &'t Arc<T>>,
         write: impl Fn(&mut Writer, &T),
     ) {
-        let (Self::Json(object), Some(descriptor)) = (&mut *self, MessageDescriptor::of::<M>()) else {
-            return self.list::<M, _>(field, items, |writer, item| write(writer, item));
+        let object = match self {
+            Self::Protobuf(writer) => return items.for_each(|item| forms.protobuf.message(writer, field.0, item, &write)),
+            Self::Json(object) => object,
         };
+        let Some(descriptor) = MessageDescriptor::of::<M>() else { return };
         let mut element = Writer::default();
         let mut print = |out: &mut String, item: &T| {
             element.clear();
             write(&mut element, item);
             V1Encoded(descriptor, element.as_slice()).write(out);
         };
-        object.array(field.1, |array| items.for_each(|item| array.written(|out| pieces.write(out, item, |out| print(out, item)))));
+        object.array(field.1, |array| items.for_each(|item| array.written(|out| forms.json.write(out, item, |out| print(out, item)))));
     }
 
     /// A list of messages that are made one by one.

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use master_core::state::{Agent, Task};
+use proto::Writer;
 use proto::json::{Array, Object, write_object};
 
 /// What nobody has asked for during a whole period is freed at its end.
@@ -20,10 +21,10 @@ const PERIOD: Duration = Duration::from_secs(60);
 pub static TASKS: Pieces<Task> = Pieces::new();
 /// Agents as `/state` prints them for who sees all roles.
 pub static AGENTS: Pieces<Agent> = Pieces::new();
-/// Tasks in the JSON of the operator API.
-pub static API_TASKS: Pieces<Task> = Pieces::new();
-/// Agents in the JSON of the operator API.
-pub static API_AGENTS: Pieces<Agent> = Pieces::new();
+/// Tasks in the operator API.
+pub static API_TASKS: Forms<Task> = Forms::new();
+/// Agents in the operator API.
+pub static API_AGENTS: Forms<Agent> = Forms::new();
 
 /// The memory of a body that has been sent. New pages cost more than what is written to them.
 static SPARE: Mutex<Vec<u8>> = Mutex::new(Vec::new());
@@ -101,45 +102,42 @@ impl Hasher for AddressHasher {
     }
 }
 
-type Table<T> = HashMap<usize, (Weak<T>, Box<str>), BuildHasherDefault<AddressHasher>>;
+type Table<T, P> = HashMap<usize, (Weak<T>, Box<P>), BuildHasherDefault<AddressHasher>>;
 
-/// The texts of entities in one form.
-pub struct Pieces<T> {
-    table: RwLock<Table<T>>,
+/// Entities in both media types of the operator API.
+pub struct Forms<T> {
+    pub json: Pieces<T>,
+    pub protobuf: Pieces<T, [u8]>,
+}
+
+impl<T> Forms<T> {
+    const fn new() -> Self {
+        Self {
+            json: Pieces::new(),
+            protobuf: Pieces::new(),
+        }
+    }
+
+    fn expire(&self) {
+        self.json.expire();
+        self.protobuf.expire();
+    }
+}
+
+/// Entities in one form, which must depend on the entity alone.
+pub struct Pieces<T, P: ?Sized = str> {
+    table: RwLock<Table<T, P>>,
     used: AtomicBool,
 }
 
 impl<T> Pieces<T> {
-    const fn new() -> Self {
-        Self {
-            table: RwLock::new(HashMap::with_hasher(BuildHasherDefault::new())),
-            used: AtomicBool::new(false),
-        }
-    }
-
-    /// Appends what `print` appends, which must depend on the entity alone.
+    /// Appends what `print` appends.
     pub fn write(&self, out: &mut String, entity: &Arc<T>, print: impl FnOnce(&mut String)) {
-        self.used.store(true, Ordering::Relaxed);
-        let address = Arc::as_ptr(entity).addr();
-        if let Some((_, text)) = self
-            .table
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(&address)
-        {
-            return out.push_str(text);
+        if !self.find(entity, |text| out.push_str(text)) {
+            let start = out.len();
+            print(out);
+            self.insert(entity, out[start..].into());
         }
-        let start = out.len();
-        print(out);
-        let piece = (Arc::downgrade(entity), out[start..].into());
-        let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
-        if table.len() == table.capacity() {
-            // It grows with the entities that live, however many come and go.
-            table.retain(|_, (entity, _)| entity.strong_count() > 0);
-            let living = table.len();
-            table.reserve(living / 2);
-        }
-        table.insert(address, piece);
     }
 
     /// The same for an object in an array.
@@ -154,6 +152,54 @@ impl<T> Pieces<T> {
                 write_object(out, |object| fields(object, entity))
             })
         });
+    }
+}
+
+impl<T> Pieces<T, [u8]> {
+    /// Writes the message that has these `fields` as the field `number`.
+    pub fn message(
+        &self,
+        writer: &mut Writer,
+        number: u32,
+        entity: &Arc<T>,
+        fields: impl FnOnce(&mut Writer, &T),
+    ) {
+        if !self.find(entity, |bytes| writer.bytes(number, bytes)) {
+            writer.message(number, |writer| {
+                let start = writer.as_slice().len();
+                fields(writer, entity);
+                self.insert(entity, writer.as_slice()[start..].into());
+            });
+        }
+    }
+}
+
+impl<T, P: ?Sized> Pieces<T, P> {
+    const fn new() -> Self {
+        Self {
+            table: RwLock::new(HashMap::with_hasher(BuildHasherDefault::new())),
+            used: AtomicBool::new(false),
+        }
+    }
+
+    fn find(&self, entity: &Arc<T>, copy: impl FnOnce(&P)) -> bool {
+        self.used.store(true, Ordering::Relaxed);
+        let table = self.table.read().unwrap_or_else(PoisonError::into_inner);
+        table
+            .get(&Arc::as_ptr(entity).addr())
+            .inspect(|(_, piece)| copy(piece))
+            .is_some()
+    }
+
+    fn insert(&self, entity: &Arc<T>, piece: Box<P>) {
+        let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
+        if table.len() == table.capacity() {
+            // It grows with the entities that live, however many come and go.
+            table.retain(|_, (entity, _)| entity.strong_count() > 0);
+            let living = table.len();
+            table.reserve(living / 2);
+        }
+        table.insert(Arc::as_ptr(entity).addr(), (Arc::downgrade(entity), piece));
     }
 
     fn expire(&self) {
@@ -201,6 +247,20 @@ mod tests {
         pieces.expire();
         pieces.expire();
         assert!(read(&pieces, &entity));
+    }
+
+    #[test]
+    fn a_kept_message_may_stand_in_another_field() {
+        let (pieces, entity) = (Pieces::<_, [u8]>::new(), Arc::new("long".repeat(100)));
+        let (mut writer, mut expected) = (Writer::default(), Writer::default());
+        pieces.message(&mut writer, 1, &entity, |writer, text| {
+            writer.string(1, text)
+        });
+        pieces.message(&mut writer, 2, &entity, |_, _| panic!("encoded again"));
+        for number in [1, 2] {
+            expected.message(number, |writer| writer.string(1, &entity));
+        }
+        assert_eq!(writer.finish(), expected.finish());
     }
 
     #[test]
