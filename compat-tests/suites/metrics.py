@@ -136,3 +136,9 @@ def test_a_busy_life_is_counted_as_upstream_counts_it(own_master, agents, schedu
         old.call("TEARDOWN")
         old.close()
         gone.close()
+
+
+def test_odd_characters_in_the_name_of_a_framework_are_spelled_as_upstream_does(master, schedulers):
+    scheduler = schedulers(name="a(1)~!'* b").subscribe()
+    keys = eventually(lambda: [key for key in http.get_json(master.address, "/metrics/snapshot") if scheduler.framework_id in key])
+    assert {key.split("/")[2] for key in keys} == {"a(1)%7E!'*%20b"}
