@@ -20,7 +20,7 @@ stout::flags! {
         /// Whether docker containers of users other than root run as these users,
         /// and are refused `privileged`, host paths and most `parameters`. Without
         /// it whoever may launch such a container can be root on this machine.
-        docker_unprivileged: bool = false, Implemented;
+        docker_unprivileged: bool = false, Implemented, shown_when_given true;
         /// Deprecated: how long docker waits before it kills a container that was
         /// asked to stop.
         docker_stop_timeout: Duration = Duration::ZERO, Implemented;

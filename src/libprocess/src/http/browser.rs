@@ -19,9 +19,9 @@ fn is_own(origin: &str, host: &str) -> bool {
         return false;
     };
     let usual_port = if scheme == "https" { ":443" } else { ":80" };
-    let without_port = authority
-        .rsplit_once(':')
-        .filter(|(_, port)| port.parse::<u16>().is_ok());
+    let without_port = authority.rsplit_once(':').filter(|(name, port)| {
+        port.parse::<u16>().is_ok() && (name.ends_with(']') || !name.contains(':'))
+    });
     authority.eq_ignore_ascii_case(host.strip_suffix(usual_port).unwrap_or(host))
         || without_port.is_some_and(|(name, _)| name.eq_ignore_ascii_case(host))
 }
