@@ -134,8 +134,11 @@ class Site:
         return connection
 
     def shown(self, response):
-        headers = {n: self.essence(v) for n, v in response.headers if n not in ("Date", "Content-Length")}
-        return {"status": f"{response.status} {response.reason}", "headers": headers, "body": self.essence(response.text)}
+        """But for what differs on purpose, which task_files.py and task_rights.py hold: two headers of downloads, the values of secrets."""
+        ignored = ("Date", "Content-Length", "Content-Security-Policy", "X-Content-Type-Options")
+        headers = {n: self.essence(v) for n, v in response.headers if n not in ignored}
+        text = re.sub(r'("value":\{"data":")[^"]*', r"\1", response.text)
+        return {"status": f"{response.status} {response.reason}", "headers": headers, "body": self.essence(text)}
 
     def metrics(self):
         """What the agent counts, but for times and how far its machine is used."""

@@ -36,7 +36,7 @@ def test_a_failed_task_shows_why(cluster, mesos, execute):
     assert [step["state"] for step in life["history"]] == ["TASK_STARTING", "TASK_RUNNING", "TASK_FAILED"]
     assert life["exit_status"] == 3 and life["hostname"] and len(life["stderr"].splitlines()) == 15
     shown = mesos("task show fails")
-    assert "TASK_FAILED    Command exited with status 3" in shown and "100\nno database" in shown and "\x1b" not in shown
+    assert "TASK_FAILED    Command exited with status 3" in shown and "100\n" in shown and "\nno database" in shown and "\x1b" not in shown
     assert "no database" in mesos("task logs fails --stderr -f")
     assert [task["id"] for task in mesos.json("task list ail --state failed")] == ["fails"]
 

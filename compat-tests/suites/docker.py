@@ -63,6 +63,13 @@ def run(scheduler, command, *states, **more):
     return follow(scheduler, "t", *states, seconds=30)
 
 
+def run_and_leave(scheduler, command, *states, **more):
+    """A framework that stayed would hold the offers that the next one waits for."""
+    status = run(scheduler, command, *states, **more)
+    scheduler.call("TEARDOWN")
+    return status
+
+
 def inspected(scheduler):
     """What the status says that docker says about the task's container."""
     status = next(e["update"]["status"] for e in scheduler.of_type("UPDATE") if e["update"]["status"]["state"] == "TASK_RUNNING")
@@ -137,7 +144,7 @@ def test_a_container_that_docker_refuses_says_why(cluster, v1):
         port = busy.getsockname()[1]
         # Past Mesos, which would give a port that is free.
         taken = container(network="BRIDGE", parameters=[{"key": "publish", "value": f"{port}:80"}])
-        status = run(start(v1), "true", "TASK_STARTING", "TASK_FAILED", container=taken)
+        status = run_and_leave(start(v1), "true", "TASK_STARTING", "TASK_FAILED", container=taken)
     assert re.match("Container exited with status 125: .*(in use|allocated)", status["message"]), status
     status = run(start(v1), "true", "TASK_STARTING", "TASK_FAILED", container=container(parameters=[{"key": "no-such-option", "value": "x"}]))
     assert re.match("Container exited with status 125: unknown flag: --no-such-option", status["message"]), status
@@ -148,7 +155,7 @@ def test_an_image_or_a_file_that_cannot_be_had_fails_the_task_with_upstreams_wor
     for what, more in {"image": dict(container=container(image="127.0.0.1:1/no/such:image")),
                        "file": dict(command={"value": "true", "uris": [{"value": "/no/such/file"}]})}.items():
         command = more.pop("command", "true")
-        status = run(start(v1), command, "TASK_FAILED", **more)
+        status = run_and_leave(start(v1), command, "TASK_FAILED", **more)
         message = re.sub(r"(stderr=').*", r"\1...", steady(status["message"], socket=str(dockerd.SOCKET), docker=str(dockerd.COMMAND)), flags=re.S)
         golden.check(f"no {what}", dict(essence(status), message=message))
 

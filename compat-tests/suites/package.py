@@ -89,6 +89,7 @@ echo all is well
     try:
         def attributes():
             return [slave["attributes"] for slave in http.get_json(f"127.0.0.1:{master}", "/slaves")["slaves"]]
+        eventually(lambda: http.get(f"127.0.0.1:{master}", "/slaves").status == 200, 60, "the master serves")
         eventually(lambda: attributes() == [{"rack": "r7"}], 60, "the agent is registered")
         # The task's parent is its executor.
         told = "grep -qz '^MESOS_NATIVE_JAVA_LIBRARY=/usr/lib/libmesos-1.11.0.so$' /proc/$PPID/environ"

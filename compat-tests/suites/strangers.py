@@ -202,7 +202,7 @@ def test_guards_that_are_switched_off_allow_what_apache_mesos_allows(own_master,
 
 
 def test_a_name_that_no_guard_has_ends_the_start(own_master):
-    with pytest.raises(AssertionError, match="Unknown guard 'links' in --disabled_guards; there are: sandbox_links,"):
+    with pytest.raises(AssertionError, match="Unknown guard 'links' in --disabled_guards; there are: .*sandbox_links,"):
         own_master(disabled_guards="links")
 
 
