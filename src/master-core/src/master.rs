@@ -65,6 +65,8 @@ pub struct Master {
     pub(crate) decisions: BTreeMap<AgentId, crate::agents::Decision>,
     pub(crate) removals: Limiter<RemovalRequest>,
     pub(crate) throttle: Throttle,
+    /// By framework and topic.
+    pub(crate) hints: crate::Allowance<(FrameworkId, &'static str)>,
     /// How many agents the registry held at recovery.
     pub(crate) recovered_count: usize,
 }
@@ -100,6 +102,7 @@ impl Master {
             connections: BTreeMap::new(),
             unreachable_tasks: BTreeMap::new(),
             decisions: BTreeMap::new(),
+            hints: crate::Allowance::default(),
             recovered_count: 0,
         }
     }

@@ -8,6 +8,7 @@ mod check;
 mod operator;
 mod reads;
 mod scheduler;
+mod spelling;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -51,6 +52,7 @@ pub struct Context {
     pub authorizer: Authorizer,
     /// Of schedulers' calls, by stream.
     pub turns: Turns,
+    pub spelling: spelling::Spelling,
 }
 
 impl Context {

@@ -184,6 +184,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
         registrar: registrar.clone(),
         authorizer: config.authorizer.clone(),
         turns: Turns::default(),
+        spelling: Default::default(),
     };
     http::install(&node, Arc::new(context), flags.operation.webui_dir.as_ref());
     let shell = tokio::spawn(shell.run());

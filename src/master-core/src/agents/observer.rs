@@ -80,6 +80,7 @@ impl Master {
                 self.framework_name(&offer.framework_id),
                 crate::validation::text::duration(interval)
             );
+            self.hint_on_held_offer(&offer);
         }
     }
 

@@ -174,6 +174,7 @@ impl Master {
     /// Tells the end of tasks that never began.
     pub(super) fn refuse_tasks(&mut self, id: &FrameworkId, tasks: &[TaskInfo], update: &MasterUpdate) {
         for task in tasks {
+            self.hint_on_refused_task(id, task, update);
             let agent = AgentId::from(&task.slave_id);
             let update = self.make_update(id, Some(&agent), &TaskId::from(&task.task_id), None, update);
             self.count_end(&update.status);

@@ -31,6 +31,9 @@ impl Master {
         // One that is disconnected already does not get more time.
         if framework.failover_deadline.is_none() {
             info!(self, [id, timeout], "Giving framework {framework} {} to failover", validation::text::duration(timeout));
+            if timeout.is_zero() {
+                self.hint_on_no_failover(&framework);
+            }
             let deadline = self.now.instant + timeout;
             if let Some(framework) = self.framework_mut(id) {
                 framework.failover_deadline = Some(deadline);

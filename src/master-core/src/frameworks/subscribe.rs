@@ -109,6 +109,7 @@ impl Master {
         self.add_framework(framework);
         self.connect(&id, connection);
         self.record_subscription("Adding", &id);
+        self.hint_on_capabilities(&id);
         self.send_registered(&id);
         if let Some(framework) = self.framework(&id).cloned() {
             self.publish(OperatorEvent::FrameworkAdded(framework));

@@ -59,7 +59,8 @@ impl Master {
         if !is_final(operation.latest.state()) {
             operation.latest = status.clone();
         }
-        if operation.statuses.last() != Some(status) {
+        let repeated = operation.statuses.last() == Some(status);
+        if !repeated {
             operation.statuses.push(status.clone());
             // A hostile agent could alternate states for ever.
             if operation.statuses.len() > MAX_STATUSES {
@@ -77,6 +78,9 @@ impl Master {
             operation.latest.state().as_str_name(),
             message.status.state().as_str_name()
         );
+        if repeated && message.status.uuid.is_some() {
+            self.hint_on_repeated_status(&operation);
+        }
         if ended {
             self.count_operation(&operation, operation.latest.state());
             self.release(&operation, super::hold::made_of(&operation.latest));

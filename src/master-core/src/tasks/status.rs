@@ -86,8 +86,12 @@ impl Master {
             let state = update.status.state();
             let uuid = update.status.uuid.clone();
             if let Some(task) = self.task_mut(framework, &id) {
+                let repeated = task.status_update_uuid == uuid;
                 task.status_update_state = Some(state);
                 task.status_update_uuid = uuid;
+                if repeated {
+                    self.hint_on_repeated_update(framework, &update);
+                }
             }
         }
         let message = m::StatusUpdateMessage { update, pid: Some(acknowledgee) };

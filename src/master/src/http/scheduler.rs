@@ -51,6 +51,9 @@ pub async fn api(context: Arc<Context>, request: Request) -> Response {
     let principal = request.principal.as_ref().map(|principal| Principal { value: principal.value.clone() });
     let call = Box::new(devolve_scheduler_call(&call));
     request.describe(Purpose::HandedOn, &[&(Field::Call, call.r#type().as_str_name()), &call.framework_id]);
+    if content_type == ContentType::Json {
+        context.spelling.check(&request, &call, stream.as_ref().map(|stream| &stream.stream_id).or(stream_id.as_ref()));
+    }
     let client = request.client;
     context.handle.request_in_turn(turn, move |request| Event::SchedulerCall { client, request, call, stream_id, stream, principal }).await
 }
