@@ -1,5 +1,6 @@
 """The store of images: what cleaners, other users, other frameworks and slow servers can do to it and to launches."""
 
+import base64
 import json
 import os
 import pathlib
@@ -11,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import http
+from harness import guarded, http
 from harness.images import AUTH
 from harness.linux_agent import LinuxAgent, linux_agent, secret
 from harness.scripted_registry import Registry, container, digest, layer, programs
@@ -101,6 +102,39 @@ def test_an_image_pulled_with_a_secret_is_not_given_to_others(site: LinuxAgent, 
     registry.requests.clear()
     site.run("true", container(name, config=right))
     assert not registry.requests
+
+
+def test_a_private_layer_is_given_only_to_whose_registry_has_it(site: LinuxAgent, registry: Registry) -> None:
+    registry.demand(AUTH)
+    private, login = layer({"private": b"text"}), secret(json.dumps({"auths": {registry.address: {"auth": AUTH}}}))
+    for name in ("one", "two"):
+        site.run("true", container(registry.publish(name, registry.manifest(private)), config=login))
+    assert sum(digest(private) in request.path for request in registry.requests) == 1
+    with Registry() as other:
+        image = container(other.publish("named", other.manifest(private)))
+        del other.content[digest(private)]
+        assert "--disabled_guards=image_secrets" in site.refusal(image)
+        other.put(private)
+        assert site.run("cat /private", image) == "text"
+
+
+def test_a_manifest_of_schema_1_must_have_the_digest_that_was_asked_for(site: LinuxAgent, registry: Registry) -> None:
+    layers = {"fsLayers": [{"blobSum": registry.put(layer(programs("bin/sh")))["digest"]}], "history": [{"v1Compatibility": '{"id": "a"}'}]}
+    text = json.dumps({"schemaVersion": 1, "name": "signed", "tag": "latest", "architecture": "amd64", **layers})
+    protected = base64.urlsafe_b64encode(json.dumps({"formatLength": len(text) - 1, "formatTail": "fQ"}).encode()).decode().rstrip("=")
+    signed = f'{text[:-1]}, "signatures": [{{"header": {{"alg": "ES256"}}, "signature": "", "protected": "{protected}"}}]}}'
+    right, wrong = digest(text.encode()), digest(b"another")
+    registry.content[right] = registry.content[wrong] = "application/vnd.docker.distribution.manifest.v1+prettyjws", signed.encode()
+    site.run("true", container(f"{registry.address}/signed@{right}"))
+    assert "has another digest" in site.refusal(container(f"{registry.address}/signed@{wrong}"))
+
+
+def test_a_whiteout_is_not_copied_through_a_link_of_its_name(registry: Registry, tmp_path: pathlib.Path) -> None:
+    (tmp_path / "file").write_text("of the host")
+    manifest = registry.manifest(guarded.archive({".wh.a": tmp_path / "file"}), layer({".wh.a": b"of the image"}))
+    with linux_agent(None, docker_store_dir=tmp_path / "store", image_provisioner_backend="copy", **IMAGES) as site:
+        site.run("true", container(registry.publish("marks", manifest)))
+    assert (tmp_path / "file").read_text() == "of the host"
 
 
 def test_other_users_cannot_reach_the_programs_of_an_image(site: LinuxAgent, registry: Registry) -> None:

@@ -4,6 +4,7 @@
 
 mod copy;
 
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use linux::{mounts, overlay};
@@ -112,7 +113,9 @@ fn lay_over(layers: &[PathBuf], rootfs: &Path, scratch: &Path) -> std::io::Resul
 pub fn remove_links(container: &Path) {
     let scratch = container.join("backends/overlay/scratch");
     for link in std::fs::read_dir(scratch).into_iter().flatten().flatten().map(|entry| entry.path().join("links")) {
+        // After a reboot another user may have taken the name.
         if let Ok(links) = std::fs::read_link(&link)
+            && links.symlink_metadata().is_ok_and(|found| found.uid() == nix::unistd::geteuid().as_raw())
             && let Err(error) = std::fs::remove_dir_all(&links)
         {
             tracing::warn!("Failed to remove temporary directory '{}': {}", links.display(), stout::strerror(&error));

@@ -19,9 +19,10 @@ mod client;
 pub(crate) mod credentials;
 mod digest;
 mod layer;
-mod reference;
+pub mod reference;
 mod registry;
-mod request;
+pub mod request;
+pub mod signed;
 pub(super) mod whiteout;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -281,7 +282,8 @@ async fn fetch(
     let staging = settings.store_dir.join("staging").join("XXXXXX");
     let staging = nix::unistd::mkdtemp(&staging).map_err(|errno| format!("Failed to create a staging directory: {}", errno.desc()))?;
     let staging = Staging(staging);
-    let place = Place { settings: Arc::clone(settings), staging: staging.0.clone(), backend };
+    let granted = Arc::new(granted_layers(&lock(images), &reference));
+    let place = Place { settings: Arc::clone(settings), staging: staging.0.clone(), backend, granted };
     let asked = reference::without_secret(&reference);
     let image = if settings.registry.starts_with('/') {
         archive::fetch(&place, &name, &asked).await?
@@ -301,12 +303,21 @@ async fn fetch(
     Ok(image)
 }
 
+/// The layers of the images that are cached for everybody, or for the secret that `asked` is pulled with.
+fn granted_layers(images: &BTreeMap<String, Image>, asked: &ImageReference) -> BTreeSet<String> {
+    let own = reference::secret(asked);
+    let granted = images.values().filter(|image| reference::secret(&image.reference).is_none_or(|secret| Some(secret) == own));
+    granted.flat_map(|image| image.layer_ids.clone()).collect()
+}
+
 /// Where an image is put together.
 #[derive(Clone)]
 struct Place {
     settings: Arc<Settings>,
     staging: PathBuf,
     backend: Backend,
+    /// Layers that the store may supply. Any manifest can name the others, so its registry has to show that it has them.
+    granted: Arc<BTreeSet<String>>,
 }
 
 impl Place {

@@ -1,8 +1,9 @@
 //! `copy`: one layer after the other is copied over what is there.
 
-use std::fs::{Metadata, symlink_metadata};
 use std::io;
 use std::path::{Path, PathBuf};
+
+use guards::Held;
 
 use super::super::docker::whiteout::{self, Whiteout};
 use super::super::program;
@@ -22,7 +23,7 @@ pub async fn copy(layers: &[PathBuf], rootfs: &Path) -> Result<(), String> {
         };
         let arguments = ["-aT".to_owned(), layer.to_string_lossy().into_owned(), rootfs.to_string_lossy().into_owned()];
         program::succeed("cp", &arguments).await.map_err(|error| format!("Failed to copy layer: {error}"))?;
-        whiteouts.iter().try_for_each(std::fs::remove_file).map_err(failed)?;
+        Held::trusted(rootfs).and_then(|rootfs| whiteouts.iter().try_for_each(|mark| rootfs.remove(mark))).map_err(failed)?;
     }
     Ok(())
 }
@@ -30,58 +31,36 @@ pub async fn copy(layers: &[PathBuf], rootfs: &Path) -> Result<(), String> {
 /// Removes from `rootfs` what a layer hides or replaces by something of another kind, so that nothing is copied through
 /// a link. Gives where the marks for hiding will be.
 fn clear(layer: &Path, rootfs: &Path) -> io::Result<Vec<PathBuf>> {
+    let (layer, rootfs) = (Held::trusted(layer)?, Held::trusted(rootfs)?);
     let mut marks = Vec::new();
     let mut queue = vec![PathBuf::new()];
     while let Some(below) = queue.pop() {
-        for entry in std::fs::read_dir(layer.join(&below))? {
+        let lower = match rootfs.find(&below) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            found => Some(found?),
+        };
+        for entry in layer.find(&below)?.list()? {
             let entry = entry?;
             let (name, kind) = (entry.file_name(), entry.file_type()?);
-            let target = rootfs.join(&below).join(&name);
-            match whiteout::parse(&name, kind)? {
-                Some(hidden) => {
-                    marks.push(target);
-                    match hidden {
-                        Whiteout::Entry(hidden) => remove(&rootfs.join(&below).join(hidden))?,
-                        Whiteout::AllBelow => remove_below(&rootfs.join(&below))?,
-                        Whiteout::Nothing => {}
-                    }
-                }
-                None => {
-                    let there = there(&target)?;
-                    if there.is_some_and(|there| !there.is_dir() || !kind.is_dir()) {
-                        remove(&target)?;
-                    }
-                    if kind.is_dir() {
-                        queue.push(below.join(&name));
-                    }
-                }
+            let hidden = whiteout::parse(&name, kind)?;
+            if hidden.is_some() {
+                marks.push(below.join(&name));
+            } else if kind.is_dir() {
+                queue.push(below.join(&name));
+            }
+            let Some(lower) = &lower else { continue };
+            // In the place of a mark, too: it is copied like any file.
+            if !kind.is_dir() || !lower.path().join(&name).symlink_metadata().is_ok_and(|there| there.is_dir()) {
+                lower.remove_all(&name)?;
+            }
+            match hidden {
+                Some(Whiteout::Entry(hidden)) => lower.remove_all(hidden)?,
+                Some(Whiteout::AllBelow) => lower.list()?.try_for_each(|entry| lower.remove_all(entry?.file_name()))?,
+                Some(Whiteout::Nothing) | None => {}
             }
         }
     }
     Ok(marks)
-}
-
-fn there(path: &Path) -> io::Result<Option<Metadata>> {
-    match symlink_metadata(path) {
-        Ok(metadata) => Ok(Some(metadata)),
-        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => Ok(None),
-        Err(error) => Err(error),
-    }
-}
-
-fn remove(path: &Path) -> io::Result<()> {
-    match there(path)? {
-        None => Ok(()),
-        Some(there) if there.is_dir() => std::fs::remove_dir_all(path),
-        Some(_) => std::fs::remove_file(path),
-    }
-}
-
-fn remove_below(directory: &Path) -> io::Result<()> {
-    match there(directory)? {
-        Some(there) if there.is_dir() => std::fs::read_dir(directory)?.try_for_each(|entry| remove(&entry?.path())),
-        _ => Ok(()),
-    }
 }
 
 #[cfg(test)]
@@ -104,6 +83,7 @@ mod tests {
         write(&lower, &["gone", "kept", "all/a", "all/b/c", "was-directory/x"]);
         write(&outside, &["victim"]);
         std::os::unix::fs::symlink(&outside, lower.join("link")).unwrap();
+        std::os::unix::fs::symlink(outside.join("victim"), lower.join(".wh.gone")).unwrap();
         write(&upper, &[".wh.gone", "all/.wh..wh..opq", "all/new", "was-directory", "link/victim"]);
         std::fs::create_dir_all(&rootfs).unwrap();
         copy(&[lower.clone(), upper.clone()], &rootfs).await.unwrap();

@@ -24,6 +24,9 @@ pub fn parse(name: &str) -> Result<ImageReference, String> {
     if repository.is_empty() || repository.split('/').any(|part| matches!(part, "" | "." | "..")) {
         return Err(format!("Invalid repository '{repository}'"));
     }
+    if name.split('/').any(|part| part == "..") {
+        return Err("'..' is no part of an image's name".to_owned());
+    }
     Ok(ImageReference { registry, repository: repository.to_owned(), tag: tag.map(|(_, tag)| tag.to_owned()), digest })
 }
 
@@ -41,6 +44,11 @@ pub fn text(reference: &ImageReference) -> String {
 /// Under this the store keeps an image that was pulled with a secret. Nobody can ask for it: [`parse`] refuses `//`.
 pub fn for_secret(reference: &ImageReference, secret: &[u8]) -> ImageReference {
     ImageReference { repository: format!("{}//{}", reference.repository, super::digest::of(secret)), ..reference.clone() }
+}
+
+/// The hash that [`for_secret`] has added.
+pub fn secret(reference: &ImageReference) -> Option<&str> {
+    reference.repository.split_once("//").map(|(_, hash)| hash)
 }
 
 /// Undoes [`for_secret`].
@@ -77,7 +85,7 @@ mod tests {
 
     #[test]
     fn a_name_that_leads_elsewhere_is_refused() {
-        for name in ["../../etc/x", "localhost/../x", "/etc/x", "", "a//b"] {
+        for name in ["../../etc/x", "localhost/../x", "/etc/x", "", "a//b", "../tmp/x", "a@b/../../x"] {
             assert!(parse(name).is_err(), "{name}");
         }
     }

@@ -6,6 +6,7 @@
 
 use std::path::PathBuf;
 
+use guards::Guard;
 use proto::docker::spec::ImageReference;
 use proto::docker::spec::v1::ImageManifest as LayerManifest;
 use proto::docker::spec::v2::ImageManifest as FirstSchema;
@@ -16,7 +17,7 @@ use tokio::task::JoinSet;
 use super::client::Client;
 use super::credentials::is_hub;
 use super::request::read_short;
-use super::{Credentials, Place, digest, is_plain, reference};
+use super::{Credentials, Place, digest, is_plain, reference, signed};
 use crate::lanes::Lanes;
 
 const ACCEPT: &str = "application/vnd.docker.distribution.manifest.v2+json,application/vnd.oci.image.manifest.v1+json,\
@@ -85,6 +86,7 @@ pub async fn fetch(place: &Place, reference: &ImageReference, credentials: &Cred
         let parse = || proto::json::parse_value(&text).map_err(|error| format!("Failed to parse the manifest JSON: {error}"));
         match answer.content_type.as_str() {
             kind if kind.contains("manifest.v1") && kind.contains("docker") || kind == "application/json" => {
+                let text = if version.contains(':') { signed::verified(&text, &version)? } else { text };
                 return repository.first_schema(reference, &text).await;
             }
             "application/vnd.docker.distribution.manifest.v2+json" | "application/vnd.oci.image.manifest.v1+json" => {
@@ -150,7 +152,8 @@ impl Repository {
             None => Ok(()),
         };
         for (id, digest) in layers {
-            if self.place.has(&id).await {
+            let stored = self.place.has(&id).await;
+            if stored && (self.place.granted.contains(&id) || !Guard::ImageSecrets.is_on()) {
                 continue;
             }
             if tasks.len() >= AT_ONCE {
@@ -162,9 +165,11 @@ impl Repository {
                 this.place.staging = this.place.staging.join(format!("{id}-blob"));
                 let made = std::fs::create_dir(&this.place.staging);
                 made.map_err(|error| format!("Failed to create a staging directory: {}", stout::strerror(&error)))?;
-                let archive = this.blob(&digest).await?;
+                let archive = this.blob(&digest).await.map_err(|error| if stored { Guard::ImageSecrets.refusal(error) } else { error })?;
                 this.place.staging.pop();
-                this.place.unpack(&archive, &id).await?;
+                if !stored {
+                    this.place.unpack(&archive, &id).await?;
+                }
                 let _ = std::fs::remove_file(archive);
                 Ok(())
             });

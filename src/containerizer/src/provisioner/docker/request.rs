@@ -74,7 +74,7 @@ fn delay(value: &str) -> Option<std::time::Duration> {
 }
 
 /// The last of several heads counts: others are of proxies.
-fn parse(heads: &[u8]) -> Option<Answer> {
+pub fn parse(heads: &[u8]) -> Option<Answer> {
     let text = String::from_utf8_lossy(heads);
     let mut answer = None;
     for line in text.lines() {

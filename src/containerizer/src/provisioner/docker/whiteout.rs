@@ -7,8 +7,9 @@ use std::fs::FileType;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use guards::Held;
 use linux::overlay;
 
 /// What a mark hides.
@@ -45,25 +46,27 @@ fn is_harmless(kind: FileType, device: u64) -> bool {
 /// Goes through what was unpacked from a layer: removes devices of the machine, which other users of an image would get
 /// hold of, and with `overlay` makes the marks those of overlay file systems. Links are not followed. Blocks.
 pub fn tidy(layer: &Path, overlay: bool) -> io::Result<()> {
-    let mut queue = vec![layer.to_owned()];
-    while let Some(directory) = queue.pop() {
+    let layer = Held::trusted(layer)?;
+    let mut queue = vec![PathBuf::new()];
+    while let Some(below) = queue.pop() {
+        let directory = layer.find(&below)?;
         // Listed first: the marks that are made here are devices, too.
-        for entry in std::fs::read_dir(&directory)?.collect::<Vec<_>>() {
+        for entry in directory.list()?.collect::<Vec<_>>() {
             let entry = entry?;
-            let (path, kind) = (entry.path(), entry.file_type()?);
+            let (name, kind) = (entry.file_name(), entry.file_type()?);
             if kind.is_dir() {
-                queue.push(path);
+                queue.push(below.join(name));
             } else if kind.is_block_device() || kind.is_char_device() {
                 if !is_harmless(kind, entry.metadata()?.rdev()) {
-                    std::fs::remove_file(path)?;
+                    directory.remove(name)?;
                 }
-            } else if let (Some(whiteout), true) = (parse(&entry.file_name(), kind)?, overlay) {
+            } else if let (Some(whiteout), true) = (parse(&name, kind)?, overlay) {
                 match whiteout {
-                    Whiteout::AllBelow => overlay::hide_below(&directory)?,
-                    Whiteout::Entry(name) => hide(&directory.join(name))?,
+                    Whiteout::AllBelow => overlay::hide_below(&directory.path().join("."))?,
+                    Whiteout::Entry(hidden) => hide(&directory.path().join(hidden))?,
                     Whiteout::Nothing => {}
                 }
-                std::fs::remove_file(path)?;
+                directory.remove(name)?;
             }
         }
     }
