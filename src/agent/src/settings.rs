@@ -119,7 +119,7 @@ fn check_disks(resources: &[mesos::Resource]) -> Result<(), SettingsError> {
                 let real = Path::new(root).canonicalize().map_err(|_| {
                     refuse(format!("Failed to determine `realpath` for DiskInfo mount with path '{root}': no such path"))
                 })?;
-                let mounts = std::fs::read_to_string("/proc/mounts").unwrap_or_default();
+                let mounts = String::from_utf8_lossy(&std::fs::read("/proc/mounts").unwrap_or_default()).into_owned();
                 if !mounts.lines().any(|line| line.split(' ').nth(1).is_some_and(|dir| Path::new(dir) == real)) {
                     return Err(refuse(format!("Failed to find mount '{}' in /proc/mounts", real.display())));
                 }

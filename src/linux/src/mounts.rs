@@ -18,41 +18,32 @@ pub struct Mount {
 }
 
 /// Blanks and the like are written as a backslash and three octal digits.
-fn unescape(text: &str) -> PathBuf {
+fn unescape(mut rest: &[u8]) -> PathBuf {
     use std::os::unix::ffi::OsStringExt;
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text;
-    while let Some((before, after)) = rest.split_once('\\') {
-        bytes.extend_from_slice(before.as_bytes());
-        let code = after.get(..3).and_then(|digits| u8::from_str_radix(digits, 8).ok());
-        match code {
-            Some(byte) => {
-                bytes.push(byte);
-                rest = after.get(3..).unwrap_or_default();
-            }
-            None => {
-                bytes.push(b'\\');
-                rest = after;
-            }
-        }
+    let mut bytes = Vec::with_capacity(rest.len());
+    while let Some((&first, after)) = rest.split_first() {
+        let digits = after.get(..3).filter(|_| first == b'\\');
+        let code = digits.and_then(|digits| u8::from_str_radix(str::from_utf8(digits).ok()?, 8).ok());
+        bytes.push(code.unwrap_or(first));
+        rest = if code.is_some() { &after[3..] } else { after };
     }
-    bytes.extend_from_slice(rest.as_bytes());
     std::ffi::OsString::from_vec(bytes).into()
 }
 
-fn parse(table: &str) -> Vec<Mount> {
-    let mounts = table.lines().filter_map(|line| {
-        let (head, _) = line.split_once(" - ")?;
-        let fields: Vec<&str> = head.split(' ').collect();
-        let shared = fields.get(6..)?.iter().any(|field| field.starts_with("shared:"));
-        Some(Mount { target: unescape(fields.get(4)?), shared })
+/// Reads a `mountinfo`. Tasks name directories above mount points, so it need not be UTF-8.
+pub fn parse(table: impl AsRef<[u8]>) -> Vec<Mount> {
+    let mounts = table.as_ref().split(|byte| *byte == b'\n').filter_map(|line| {
+        let mut fields = line.split(|byte| *byte == b' ');
+        let target = unescape(fields.nth(4)?);
+        let shared = fields.find(|field| *field == b"-" || field.starts_with(b"shared:"))? != b"-";
+        Some(Mount { target, shared })
     });
     mounts.collect()
 }
 
 /// All mounts, in the order in which they were made.
 pub fn table() -> io::Result<Vec<Mount>> {
-    Ok(parse(&std::fs::read_to_string("/proc/self/mountinfo")?))
+    Ok(parse(std::fs::read("/proc/self/mountinfo")?))
 }
 
 /// The mount that a path is in; `path` has no symbolic links.

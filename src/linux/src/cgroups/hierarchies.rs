@@ -78,7 +78,7 @@ fn unescape(path: &str) -> PathBuf {
 impl Hierarchies {
     /// Those of this machine.
     pub fn read() -> Hierarchies {
-        let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
+        let read = |path: &str| String::from_utf8_lossy(&std::fs::read(path).unwrap_or_default()).into_owned();
         Hierarchies::parse(&read("/proc/self/mounts"), &read("/proc/cgroups"))
     }
 
