@@ -8,6 +8,7 @@ import os
 import pathlib
 import resource
 import signal
+import socket
 import threading
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -17,7 +18,7 @@ import pytest
 from harness import browser, http
 from harness import cluster as clusters
 from harness.election import zookeeper  # noqa: F401
-from harness.messages import decode, encode, internal, make
+from harness.messages import decode, encode, internal, make, resources
 from harness.peer import Peer
 from harness.pid_scheduler import PidScheduler
 from harness.sim_master import SimMaster
@@ -57,6 +58,10 @@ def follow(daemons, leader, **flags):
     return daemons(clusters.OurAgent(leader.address, {"registration_backoff_factor": "10ms"} | flags)).start(wait=False)
 
 
+def task(leader, **fields):
+    return {"name": "t", "task_id": {"value": "t"}, "slave_id": {"value": leader.agent_id}, "resources": resources(0.1, 32, role="dev")} | fields
+
+
 def test_an_agent_obeys_its_master_and_its_executors_alone(daemons, leader, peer):
     agent, framework = follow(daemons, leader), leader.framework()
     leader.admit()
@@ -74,6 +79,53 @@ def test_an_agent_obeys_its_master_and_its_executors_alone(daemons, leader, peer
     assert [task["state"] for task in agent.state()["frameworks"][0]["executors"][0]["tasks"]] == ["TASK_RUNNING"]
     assert send(leader.agent, leader.pid, kill) == 202
     leader.update("TASK_KILLING")
+
+
+def test_nobody_registers_for_an_executor_that_subscribes_by_http(daemons, leader, peer):
+    agent, framework = follow(daemons, leader, http_command_executor="true"), leader.framework()
+    leader.admit()
+    # The executor does not start as long as this server is silent.
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(60)
+        leader.run(framework, task=task(leader, command={"value": "true", "uris": [{"value": f"http://127.0.0.1:{server.getsockname()[1]}/a"}]}))
+        with server.accept()[0] as fetching:
+            registration = internal("RegisterExecutorMessage", framework_id=framework["id"], executor_id={"value": "t"})
+            send(leader.agent, peer.upid("executor(1)"), registration)
+            logs(agent, "which is not executor")
+            fetching.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+            leader.update("TASK_STARTING")
+    assert peer.inbox == []
+
+
+def test_after_a_restart_an_executor_comes_back_from_where_it_was(daemons, leader, peer):
+    agent, framework = follow(daemons, leader, executor_reregistration_timeout="15secs"), leader.framework(checkpoint=True)
+    leader.admit()
+    ids = {"framework_id": framework["id"], "executor_id": {"value": "e"}}
+    leader.run(framework, task=task(leader, executor=ids | {"command": {"value": "touch started; sleep 1000"}}))
+    eventually(lambda: list(agent.work_dir.rglob("started")))
+    send(leader.agent, peer.upid("executor(1)"), internal("RegisterExecutorMessage", **ids))
+    peer.wait("RunTaskMessage")
+    agent.kill()
+    agent.start(wait=False)
+    peer.wait("ReconnectExecutorMessage")
+    for sender in (leader.peer, peer):
+        send(leader.agent, sender.upid("executor(1)"), internal("ReregisterExecutorMessage", **ids))
+    peer.wait("ExecutorReregisteredMessage")
+    assert leader.received("ExecutorReregisteredMessage") == []
+
+
+def test_an_agent_forgets_the_secrets_of_tasks_that_have_ended(daemons, leader):
+    agent = follow(daemons, leader)
+    leader.admit()
+    secret = {"type": "VALUE", "value": {"data": b"hush"}}
+    command = {"value": "true", "environment": {"variables": [{"name": "PASSWORD", "type": "SECRET", "secret": secret}]}}
+    leader.run(leader.framework(), task=task(leader, command=command, health_check={"type": "COMMAND", "command": command}))
+    for state in ("TASK_STARTING", "TASK_RUNNING", "TASK_FINISHED"):
+        leader.acknowledge(leader.update(state))
+    eventually(lambda: agent.state()["completed_frameworks"])
+    leader.send("PingSlaveMessage", connected=False)
+    history = leader.peer.wait("ReregisterSlaveMessage").body
+    assert b"PASSWORD" in history and b"hush" not in history
 
 
 def test_a_master_that_sends_from_another_address_is_obeyed_with_a_warning(daemons, leader):

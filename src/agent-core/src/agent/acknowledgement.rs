@@ -101,7 +101,7 @@ impl Agent {
     fn complete_task(&mut self, framework: &FrameworkId, id: &ExecutorId, task: &TaskId) {
         let Some(executor) = self.executor_mut(framework, id) else { return };
         let Some(completed) = executor.terminated_tasks.remove(task) else { return };
-        executor.completed_tasks.push_back(completed);
+        executor.complete(completed);
         while executor.completed_tasks.len() > MAX_COMPLETED_TASKS {
             executor.completed_tasks.pop_front();
         }

@@ -137,9 +137,9 @@ impl Agent {
     fn recover_completed(&mut self, mut executor: Executor) {
         self.metrics.executors_terminated += 1;
         executor.state = ExecutorState::Terminated;
-        executor.connection = Connection::Unknown;
         let launched = std::mem::take(&mut executor.launched_tasks);
         executor.terminated_tasks = launched.union(std::mem::take(&mut executor.terminated_tasks));
+        executor.retire();
         let run = &executor.run;
         let latest = paths::latest_run(&self.config.work_dir, run);
         let names = vec![latest, paths::virtual_sandbox(&run.framework, &run.executor)];
@@ -192,7 +192,7 @@ fn complete_if_acknowledged(
     if uuid.is_some_and(|uuid| acknowledged.contains(&uuid))
         && let Some(task) = executor.terminated_tasks.remove(id)
     {
-        executor.completed_tasks.push_back(task);
+        executor.complete(task);
         while executor.completed_tasks.len() > MAX_COMPLETED_TASKS {
             executor.completed_tasks.pop_front();
         }

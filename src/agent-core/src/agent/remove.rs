@@ -43,7 +43,7 @@ impl Agent {
         let most = self.config.max_completed_executors_per_framework;
         let Some(framework) = self.framework_mut(framework_id) else { return };
         if let Some(mut executor) = framework.executors.remove(id) {
-            std::sync::Arc::make_mut(&mut executor).connection = Connection::Unknown;
+            std::sync::Arc::make_mut(&mut executor).retire();
             framework.completed_executors.push_back(executor);
             while framework.completed_executors.len() > most {
                 framework.completed_executors.pop_front();
