@@ -8,12 +8,14 @@ import json
 import os
 import pathlib
 import shutil
+import socket
 import tarfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from . import cluster as clusters
 from . import http, messages
+from .ports import free_port
 from .site import under
 from .tasks import command_task
 from .v1_scheduler import V1Scheduler
@@ -162,6 +164,20 @@ class Guarded:
         """`/proc/PID` of the container's helper, and of its executor."""
         helper = (self.directory / "run/containers" / sandbox.name / "pid").read_text()
         return [pathlib.Path("/proc", helper), next(path.parent for path in pathlib.Path("/proc").glob("[0-9]*/status") if is_child(path, helper))]
+
+
+def user_of_check(kind: str, launch: Callable[[Json], object]) -> int:
+    """Whose socket an HTTP or TCP health check connects from. `launch` starts a task with that check."""
+    port = free_port()
+
+    def connecting() -> list[int]:
+        rows = (line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines())
+        return [int(row[7]) for row in rows if row[2].endswith(f":{port:04X}") and row[3] == "02"]
+
+    # With a full backlog the check stays in SYN_SENT.
+    with socket.create_server(("127.0.0.1", port), backlog=0), socket.create_connection(("127.0.0.1", port)):
+        launch({"type": kind, kind.lower(): {"port": port}, "delay_seconds": 0, "grace_period_seconds": 1000})
+        return int(eventually(connecting, 60, "the check connects")[0])
 
 
 def is_child(status: pathlib.Path, parent: str) -> bool:

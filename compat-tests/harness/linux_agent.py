@@ -31,12 +31,12 @@ class LinuxAgent:
     def __init__(self, agent: Any) -> None:
         self.agent, self.batch = agent, Batch(agent.master, "linux")
 
-    def launch(self, command: str, container: Json | None = None, resources: tuple[Json, ...] = (), **info: object) -> str:
+    def launch(self, command: str, container: Json | None = None, resources: tuple[Json, ...] = (), check: Json | None = None, **info: object) -> str:
         """Returns the task's name. `info` goes into its CommandInfo."""
         name = f"t{next(NUMBERS)}"
 
         def operations(offer: Json) -> list[Json]:
-            task = command_task(name, offer, {"value": f"({command}) > $MESOS_SANDBOX/out"} | info, container=container)
+            task = command_task(name, offer, {"value": f"({command}) > $MESOS_SANDBOX/out"} | info, container=container, health_check=check)
             task["resources"] += resources
             return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
 

@@ -504,3 +504,18 @@ def test_who_may_plan_no_maintenance_cannot_erase_the_plan(master):
 def test_get_metrics_is_for_who_may_read_the_snapshot(master, own_agent):
     for daemon in (master, own_agent[1]):
         assert [call(daemon, who, "GET_METRICS", get_metrics={}).status for who in ("boss", "guest")] == [200, 403]
+
+
+@pytest.mark.ours_only("1.11.0 has no guards")
+def test_refusals_beyond_those_of_apache_mesos_name_the_guards_that_switch_them_off(master, own_master):
+    def answers(master):
+        windows = [{"machine_ids": [MACHINE], "unavailability": WINDOW}]
+        assert http.post_json(master.address, "/maintenance/schedule", {"windows": windows}, basic("boss")).status == 200
+        erased = http.post_json(master.address, "/maintenance/schedule", {}, basic("guest"))
+        http.post_json(master.address, "/maintenance/schedule", {}, basic("boss"))
+        return {"maintenance_acl": erased, "metrics_acl": call(master, "guest", "GET_METRICS", get_metrics={}),
+                "registry_acl": http.get(master.address, "/registrar(1)/registry", basic("guest"))}
+    refused = answers(master)
+    assert all(answer.status == 403 and f"--disabled_guards={guard} " in answer.text for guard, answer in refused.items())
+    same = {name: master.flags[name] for name in ("credentials", "acls", "authenticate_http_readwrite", "authenticate_http_readonly")}
+    assert [answer.status for answer in answers(own_master(disabled_guards=",".join(refused), **same)).values()] == [200] * 3

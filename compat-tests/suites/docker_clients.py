@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness import dockerd
+from harness import dockerd, guarded
 from harness.images import AUTH
 from harness.linux_agent import LinuxAgent, linux_agent
 from harness.scripted_registry import Registry
@@ -51,14 +51,24 @@ def test_credentials_in_the_old_format_are_used(site: LinuxAgent, registry: Regi
 
 
 def test_variables_arrive_unchanged_and_are_in_no_list_of_arguments(site: LinuxAgent) -> None:
-    values = {"PLAIN": ' "hush" #=\\ é ', "EMPTY": "", "TLS_KEY": "hush\nhush\r", "LINES_OF_TEXT": "a\nb"}
+    values = {"PLAIN": ' "hush" #=\\ é ', "EMPTY": "", "TLS_KEY": "hush\nhush\r", "APP_YAML": "hush:\n", "LINES_OF_TEXT": "a\nb"}
     variables = [{"name": name, "value": value} for name, value in values.items()]
     task = site.launch("sleep 1000", container(), environment={"variables": variables})
     name = f"mesos-{site.reaches(task, 'TASK_RUNNING')['container_status']['container_id']['value']}"
     (arguments,) = (text for text in map(text_of, pathlib.Path("/proc").glob("[0-9]*/cmdline")) if f"--name\0{name}".encode() in text)
     dockerd.docker("kill", name)
     assert b"hush" not in arguments
+    (log,) = site.agent.work_dir.glob(f"slaves/*/frameworks/*/executors/{task}/runs/latest/stderr")
+    assert [key for key in values if f'can read the variable "{key}"' in log.read_text()] == ["LINES_OF_TEXT"]
     assert {f"{key}={value}" for key, value in values.items()} < set(json.loads(dockerd.docker("inspect", name))[0]["Config"]["Env"])
+
+
+@pytest.mark.parametrize("site", CLIENTS[:1], indirect=True)
+@pytest.mark.parametrize("kind", ["HTTP", "TCP"])
+def test_a_check_connects_as_the_user_of_its_task(site: LinuxAgent, kind: str) -> None:
+    user = guarded.user_of_check(kind, lambda check: site.launch("sleep 1000", container(), check=check, user="nobody"))
+    dockerd.docker("kill", *dockerd.docker("ps", "-q").split())
+    assert user == guarded.NOBODY
 
 
 def test_with_docker_unprivileged_a_container_is_no_more_than_its_user(tmp_path: pathlib.Path) -> None:

@@ -1,7 +1,10 @@
 """Root makes, mounts, removes and sends nothing through a link of a task or an image. After each case root's files are as before."""
 
+import json
 import os
 import pathlib
+import socket
+import subprocess
 import urllib.parse
 
 import pytest
@@ -42,10 +45,10 @@ def refused(response):
     return response.status >= 400 and REFUSAL in response.text
 
 
-def volume(site, **more):
+def volume(site, place=None, **more):
     """A new persistent volume at `data`, and where it lies."""
     name = next(site.names)
-    disk = {"persistence": {"id": name}, "volume": {"mode": "RW", "container_path": "data"}}
+    disk = {"persistence": {"id": name}, "volume": {"mode": "RW", "container_path": "data"}} | (place or {})
     made = scalar("disk", 1.0, reservations=[{"type": "STATIC", "role": "dev"}], allocation_info={"role": "dev"}, disk=disk, **more)
     site.accept({"type": "CREATE", "create": {"volumes": [made]}})
     return made, site.agent.work_dir / "volumes/roles/dev" / name
@@ -96,15 +99,38 @@ def test_a_link_that_is_fetched_after_the_agent_has_looked_is_not_mounted(site, 
     (site.directory / "link.tar").write_bytes(guarded.archive({"v": site.private}))
     command = {"value": "true", "uris": [{"value": str(site.directory / "link.tar")}]}
     name = site.launch(command, container=container | {"volumes": [sandbox_path("SELF", "v", "/mnt")]})
-    assert site.end(name)["state"] == "TASK_FAILED"
+    assert site.end(name)["state"] == "TASK_FAILED" and REFUSAL in site.end(name)["message"]
     assert REFUSAL in (site.sandbox(name) / "stderr").read_text()
+
+
+@linux
+def test_a_task_in_a_group_is_told_of_the_helpers_refusal(site):
+    (site.directory / "link.tar").write_bytes(guarded.archive({"v": site.private}))
+    command = {"value": "true", "uris": [{"value": str(site.directory / "link.tar")}]}
+    status = site.end(site.launch_group(site.task(command, container=with_volumes(sandbox_path("SELF", "v", "/mnt")))))
+    assert status["state"] == "TASK_FAILED" and REFUSAL in status["message"]
+
+
+def test_the_executor_of_a_task_with_an_image_tells_of_its_helpers_refusal():
+    with guarded.started("linux", isolation=f"{guarded.ISOLATORS},cgroups/cpu") as site:
+        (site.directory / "link.tar").write_bytes(guarded.archive({"v/cgroup": site.private}))
+        command = {"value": "true", "uris": [{"value": str(site.directory / "link.tar")}]}
+        status = site.end(site.launch(command, container=image(volumes=[sandbox_path("SELF", "v", "/sys/fs")])))
+        assert status["source"] == "SOURCE_EXECUTOR" and REFUSAL in status["message"]
+
+
+@linux
+def test_a_task_cannot_answer_for_its_helper(site):
+    name = site.launch(f'ls /proc/$$/fd; echo "{REFUSAL}" >&2; exit 1', container=image())
+    assert site.end(name)["message"] == "Command exited with status 1"
+    assert (site.sandbox(name) / "stdout").read_text().split() == ["0", "1", "2"]
 
 
 @linux
 def test_a_link_in_one_volume_does_not_lead_the_next_out_of_the_image(site):
     volumes = [{"mode": "RW", "container_path": at} | image()["mesos"] for at in ("/v", "/v/out/new")]
     name = site.launch("true", container=image(volumes=volumes))
-    assert site.end(name)["state"] == "TASK_FAILED"
+    assert site.end(name)["state"] == "TASK_FAILED" and REFUSAL in site.end(name)["message"]
     assert REFUSAL in (site.sandbox(name) / "stderr").read_text()
 
 
@@ -180,3 +206,46 @@ def test_a_shared_volume_keeps_its_owner_while_it_is_used(site):
         site.end(one.parents[1].name)
     eventually(lambda: not any((site.directory / "run/containers" / one.name).exists() for one in (sandbox, other)), what="both have ended")
     site.output(": > data/other", user="daemon", disks=(shared,))
+
+
+@linux
+def test_a_mount_point_whose_name_is_no_text_stops_no_launch(site):
+    point, inside = bytes(site.directory) + b"/\xff", ["nsenter", "--mount", f"--target={site.agent.process.pid}"]
+    os.mkdir(point)
+    subprocess.run([*inside, "mount", "-t", "tmpfs", "none", point], check=True)
+    try:
+        assert site.output("echo text > data/file; cat data/file", disks=(volume(site)[0],)) == "text"
+    finally:
+        subprocess.run([*inside, "umount", point], check=True)
+
+
+@linux
+def test_the_name_of_an_image_does_not_leave_the_directory_of_images(site):
+    assert "'..' is no part" in site.end(site.launch("true", container=image(f"../{site.directory.name}/plain")))["message"]
+
+
+@pytest.mark.parametrize("site", ["posix"], indirect=True)
+def test_a_client_is_not_attached_to_the_socket_of_another_user(site):
+    sandbox = site.running()
+    assert nested(site, sandbox, "a", "sleep 1000", container={"type": "MESOS", "tty_info": {}}).status == 200
+    path = pathlib.Path(next((site.directory / "run/containers" / sandbox.name).rglob("socket")).read_text())
+    eventually(path.exists)
+    path.unlink()
+    with socket.socket(socket.AF_UNIX) as other:
+        other.bind(str(path))
+        # The peer is who has called `listen`.
+        subprocess.run(["perl", "-e", "listen STDIN, 1 or die"], stdin=other.fileno(), user=NOBODY, check=True)
+        assert "Another user than the agent's listens" in site.call("ATTACH_CONTAINER_OUTPUT", sandbox, "a").text
+        with other.accept()[0] as connection:
+            assert connection.recv(1) == b""
+
+
+def test_volumes_on_a_path_disk_are_closed_to_users_while_tasks_get_them_by_mounts(tmp_path):
+    source = {"type": "PATH", "path": {"root": str(tmp_path)}}
+    disk = scalar("disk", 1.0, reservations=[{"type": "STATIC", "role": "dev"}], disk={"source": source})
+    resources = json.dumps([scalar("cpus", 64.0), scalar("mem", 65536.0), disk])
+    with guarded.started("linux", resources=resources) as site:
+        site.output(": > data/file", disks=(volume(site, {"source": source})[0],))
+    assert list(tmp_path.glob("volumes/roles/dev/*/file")) and (tmp_path / "volumes/roles").stat().st_mode & 0o777 == 0o700
+    with guarded.started("posix", resources=resources):
+        assert (tmp_path / "volumes/roles").stat().st_mode & 0o777 == 0o755

@@ -9,6 +9,7 @@ import pytest
 from harness import guarded, http
 from harness.guarded import NOBODY, image, sandbox_path, secret, with_volumes
 from harness.ports import free_port
+from harness.v1_scheduler import V1Scheduler
 from harness.waiting import eventually
 from suites.task_files import pytestmark  # noqa: F401
 
@@ -29,8 +30,8 @@ def site():
 
 @pytest.fixture(scope="module")
 def unguarded():
-    master = {"acls": json.dumps(ONLY_NOBODY), "disabled_guards": "executor_user"}
-    names = "sandbox_links,executor_environment,check_user,volume_setuid,image_setuid,sealed_launcher"
+    master = {"acls": json.dumps(ONLY_NOBODY), "disabled_guards": "executor_user,hidden_secrets,log_escapes"}
+    names = "sandbox_links,executor_environment,check_user,volume_setuid,image_setuid,sealed_launcher,hidden_secrets"
     with guarded.started("linux", master, disabled_guards=names) as site:
         yield site
 
@@ -67,6 +68,11 @@ def test_an_http_check_reaches_a_task_with_an_image(site):
     name = site.launch(f"httpd -f -p 127.0.0.1:{port}", container=image(), health_check=check)
     assert any(status.get("healthy") for status in site.scheduler.acknowledged(name))
     site.scheduler.kill(name)
+
+
+@pytest.mark.parametrize("kind", ["HTTP", "TCP"])
+def test_a_check_of_a_task_with_an_image_connects_as_its_user(site, kind):
+    assert guarded.user_of_check(kind, lambda check: site.launch("sleep 1000", container=image(), health_check=check)) == NOBODY
 
 
 def test_the_user_is_looked_up_before_the_tasks_volumes_are_mounted(site):
@@ -159,3 +165,10 @@ def test_guards_that_are_switched_off_allow_what_apache_mesos_allows(unguarded):
     sandbox = site.running("mkdir elsewhere && ln -s elsewhere containers")
     assert site.call("LAUNCH_CONTAINER", sandbox, "a", command={"value": "echo text"}).status == 200
     assert eventually((sandbox / "elsewhere/a/stdout").read_text) == "text\n"
+
+
+def test_secrets_and_line_ends_are_shown_where_their_guards_are_off(unguarded):
+    unguarded.running(health_check={"type": "COMMAND", "command": {"value": "true"} | VARIABLES})
+    assert all(SPELLINGS[1] in http.get(daemon.address, "/state").text for daemon in (unguarded.master, unguarded.agent))
+    V1Scheduler(unguarded.master.address, name="first\nsecond").subscribe().close()
+    eventually(lambda: "first\nsecond" in unguarded.master.log())

@@ -165,6 +165,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
         ("containerizer/docker/image_pull", containers.docker.as_ref().map(|docker| docker.pulls.subscribe())),
         ("containerizer/mesos/provisioner/docker_store/image_pull", containers.images.docker.as_ref().map(|docker| docker.pulls.subscribe())),
     ];
+    containerizer::close_disks(&containers, &config.info.resources);
     let (containerizer, notices) = Containerizer::new(containers)
         .map_err(StartError::Containerizer)?;
     let files = daemon::files(&node, http::READONLY, log.file.as_deref().map(|path| (path, "/slave/log")), &authorizer);

@@ -175,6 +175,7 @@ fn surroundings(config: &Config) -> BTreeMap<String, String> {
 fn environment(config: &Config, info: &FetcherInfo) -> BTreeMap<String, String> {
     let mut environment = surroundings(config);
     environment.insert("MESOS_FETCHER_INFO".to_owned(), sorted_json(info));
+    environment.insert(guards::VARIABLE.to_owned(), guards::disabled());
     environment
 }
 

@@ -40,6 +40,7 @@ mod private;
 pub mod process;
 pub mod provisioner;
 mod recovery;
+mod release;
 mod sandbox;
 pub mod spawn;
 mod statistics;
@@ -52,6 +53,7 @@ pub use containerizer::{Containerizer, Counters, LaunchRequest, Notice, Pending}
 pub use id::ContainerId;
 pub use logger::Logger;
 pub use nested::Launched;
+pub use private::close_disks;
 pub use recovery::{Kind, Recoverable};
 pub use isolators::check;
 pub use isolators::filesystem_posix::{csi_target, volume_path};

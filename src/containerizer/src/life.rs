@@ -9,7 +9,6 @@
 //! `______destroy` of `MesosContainerizerProcess`.
 
 use std::collections::BTreeMap;
-use std::io::{PipeWriter, Write};
 use std::os::fd::AsRawFd;
 use std::path::Path;
 use std::sync::Arc;
@@ -26,6 +25,7 @@ use crate::ContainerId;
 use crate::containerizer::{Container, LaunchRequest, Owner, Shared, State};
 use crate::launch_info::Around;
 use crate::process::{self, Handle};
+use crate::release::{Refusal, Release};
 use crate::spawn::Command;
 use crate::switchboard::{self, ContainerIo, Switchboard};
 use crate::{checkpoint, fetcher, launch_info, paths};
@@ -37,7 +37,7 @@ static ENDING: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(128);
 struct Forked {
     handle: Handle,
     /// One byte lets it go on; closing without it ends it.
-    release: PipeWriter,
+    release: Release,
 }
 
 pub(crate) async fn launch(shared: Arc<Shared>, container: Arc<Container>, mut request: LaunchRequest) {
@@ -63,16 +63,13 @@ pub(crate) async fn launch(shared: Arc<Shared>, container: Arc<Container>, mut r
         if container.is_doomed() {
             return Err("Container is being destroyed during fetching".to_owned());
         }
-        let mut release = release;
-        release
-            .write_all(&[0])
-            .map_err(|error| format!("Failed to synchronize child process: {}", stout::strerror(&error)))
+        release.send().map_err(|error| format!("Failed to synchronize child process: {}", stout::strerror(&error)))
     };
     match released.await {
-        Ok(()) => {
+        Ok(refusal) => {
             container.facts().state = State::Running;
             shared.was_launched(&container, Ok(()));
-            watch(shared, container, handle).await;
+            watch(shared, container, handle, refusal).await;
         }
         Err(error) => give_up(&shared, &container, Some(handle), error).await,
     }
@@ -209,7 +206,7 @@ fn fork(
     in_task: bool,
 ) -> Result<Forked, String> {
     let failed = |error: std::io::Error| format!("Failed to fork: {}", stout::strerror(&error));
-    let (reader, writer) = std::io::pipe().map_err(failed)?;
+    let (reader, writer) = Release::new(container.name(), info).map_err(failed)?;
     let program = shared.config.launcher_dir.join("mesos-containerizer");
     let name = container.name();
     let parent = name.parent.as_ref().and_then(|parent| shared.containers().get(&parent.to_string()).cloned());
@@ -335,7 +332,7 @@ async fn finish_fetch(container: &Arc<Container>, fetch: &fetcher::Fetch) -> Res
 }
 
 /// From the release, or the recovery, to the end.
-pub(crate) async fn watch(shared: Arc<Shared>, container: Arc<Container>, handle: Handle) {
+pub(crate) async fn watch(shared: Arc<Shared>, container: Arc<Container>, handle: Handle, refusal: Refusal) {
     let mut termination = ContainerTermination::default();
     let switchboard = container.switchboard();
     let switchboard_failed = async {
@@ -357,6 +354,7 @@ pub(crate) async fn watch(shared: Arc<Shared>, container: Arc<Container>, handle
     }
     tracing::info!(container = %container.id, "Destroying container {} in RUNNING state", container.id);
     termination.status = end(&shared, &container, &handle).await;
+    termination.message = termination.message.or(refusal.message(termination.status).await);
     clean_up(&shared, &container, &termination).await;
     shared.has_ended(&container, termination);
 }

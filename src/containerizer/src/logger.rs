@@ -132,7 +132,8 @@ impl LogrotateFlags {
             let name = variable.name.strip_prefix(&self.programs.environment_variable_prefix)?;
             Some((name.to_lowercase(), variable.value.clone().unwrap_or_default()))
         });
-        load(self.sizes.clone(), own, stout::flags::no_files).map_err(|error| format!("Failed to load container logger settings: {error}"))
+        let read_file = if guards::Guard::LoggerFiles.is_on() { stout::flags::no_files } else { launch::environment::read_file };
+        load(self.sizes.clone(), own, read_file).map_err(|error| format!("Failed to load container logger settings: {error}"))
     }
 }
 

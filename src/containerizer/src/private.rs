@@ -1,4 +1,4 @@
-//! Closes parts of the work directory to other users of the machine: root file systems hold setuid programs, and
+//! Closes parts of the work directory and of disks to other users of the machine: root file systems hold setuid programs, and
 //! volumes hold the data of tasks. Containers reach both through mounts.
 
 use std::ffi::CStr;
@@ -8,6 +8,7 @@ use std::path::Path;
 
 use guards::{Guard, Held};
 use linux::attributes;
+use proto::mesos::Resource;
 use proto::mesos::slave::ContainerConfig;
 
 use crate::{Config, checkpoint, paths};
@@ -18,25 +19,53 @@ const CLOSED: u32 = 0o700;
 
 /// At the agent's start. What cannot be changed is logged.
 pub fn close_directories(config: &Config) {
-    // `filesystem/posix` gives volumes as links, which tasks must be able to follow.
-    let mounts = !config.has_mesos()
+    let mounts = mounts_volumes(config);
+    for (name, possible) in [("provisioner", true), ("volumes", mounts), ("csi", mounts)] {
+        set_mode(&config.work_dir.join(name), possible, config);
+    }
+}
+
+/// The same for the volumes on the PATH disks among the agent's resources. `volumes` there may have the operator's files, too.
+pub fn close_disks(config: &Config, resources: &[Resource]) {
+    let roots = resources.iter().filter_map(|resource| {
+        resource
+            .disk
+            .as_ref()?
+            .source
+            .as_ref()?
+            .path
+            .as_ref()?
+            .root
+            .as_ref()
+    });
+    for root in roots
+        .map(|root| config.work_dir.join(root))
+        .filter(|root| root.is_dir())
+    {
+        set_mode(&root.join("volumes/roles"), mounts_volumes(config), config);
+    }
+}
+
+/// `filesystem/posix` gives volumes as links, which tasks must be able to follow.
+fn mounts_volumes(config: &Config) -> bool {
+    !config.has_mesos()
         || config
             .isolation
             .iter()
-            .any(|name| name == "filesystem/linux");
-    for (name, possible) in [("provisioner", true), ("volumes", mounts), ("csi", mounts)] {
-        let directory = config.work_dir.join(name);
-        let changed = if possible && Guard::PrivateDirectories.is_on() {
-            close(&directory, config)
-        } else {
-            reopen(&directory)
-        };
-        if let Err(error) = changed {
-            tracing::warn!(
-                "The mode of '{}' stays as it is until the next start: {error}",
-                directory.display()
-            );
-        }
+            .any(|name| name == "filesystem/linux")
+}
+
+fn set_mode(directory: &Path, can_be_closed: bool, config: &Config) {
+    let changed = if can_be_closed && Guard::PrivateDirectories.is_on() {
+        close(directory, config)
+    } else {
+        reopen(directory)
+    };
+    if let Err(error) = changed {
+        tracing::warn!(
+            "The mode of '{}' stays as it is until the next start: {error}",
+            directory.display()
+        );
     }
 }
 

@@ -61,7 +61,7 @@ impl Stat {
 }
 
 /// The name may hold blanks and parentheses: it ends at the last closing one.
-fn parse(text: &str) -> Option<Stat> {
+pub fn parse(text: &str) -> Option<Stat> {
     let (pid, rest) = text.split_once(" (")?;
     let (_, rest) = rest.rsplit_once(") ")?;
     let fields: Vec<&str> = rest.split_ascii_whitespace().collect();

@@ -126,7 +126,7 @@ impl Containerizer {
                 container.has_switchboard(switchboard);
             }
             self.shared.containers().insert(container.id.clone(), Arc::clone(&container));
-            tokio::spawn(life::watch(Arc::clone(&self.shared), container, handle));
+            tokio::spawn(life::watch(Arc::clone(&self.shared), container, handle, crate::release::Refusal::default()));
         }
         let shared = Arc::clone(&self.shared);
         tokio::spawn(async move {

@@ -4,6 +4,7 @@ use std::fmt::Display;
 
 use guards::Guard;
 use libprocess::Node;
+use libprocess::http::{Response, StatusCode};
 
 /// Refuses names that no guard has.
 pub fn known_guards(names: &Option<String>) -> Result<(), String> {
@@ -19,7 +20,16 @@ pub fn disable_guards(names: Option<&str>) {
         );
         guard.disable();
     }
+    if !Guard::HiddenSecrets.is_on() {
+        validation::secrets::show();
+    }
     guards::leave_no_core_file();
+}
+
+/// The response to GET_METRICS from a principal that may not read the endpoint.
+pub fn metrics_refusal() -> Response {
+    let cause = "'get_endpoints' in --acls does not allow '/metrics/snapshot'";
+    Response::text(StatusCode::FORBIDDEN, Guard::MetricsAcl.refusal(cause))
 }
 
 /// Whether a message is dropped because it speaks for another than its sender.

@@ -23,6 +23,8 @@ pub struct Invocation {
     pub input: String,
     /// Additions to its environment.
     pub environment: Vec<(String, String)>,
+    /// For the log.
+    pub warnings: Vec<String>,
 }
 
 impl Docker {
@@ -37,7 +39,7 @@ impl Docker {
         let mut command = self.command(["run"]);
         command.extend(run.arguments()?);
         let variables = Variables::of(run);
-        Ok(Invocation { words: command, input: variables.file, environment: variables.inherited })
+        Ok(Invocation { words: command, input: variables.file, environment: variables.inherited, warnings: variables.warnings })
     }
 
     /// Asks a container to end, and kills it after `patience`.

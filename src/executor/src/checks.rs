@@ -56,10 +56,22 @@ pub enum Place {
         environment: BTreeMap<String, String>,
         /// The container's network namespace.
         network: Option<Arc<File>>,
+        /// The numbers of the task's user and group.
+        user: (u32, u32),
     },
 }
 
 impl Place {
+    /// The user and the group that connections are made as, if this process is root and the task is not.
+    fn user(&self) -> Option<(u32, u32)> {
+        let user = match self {
+            Place::Docker { user, .. } => *user,
+            Place::Image(task) => task.user,
+            Place::Here { .. } | Place::Nested { .. } => return None,
+        };
+        (user.0 != 0 && nix::unistd::geteuid().is_root() && guards::Guard::CheckUser.is_on()).then_some(user)
+    }
+
     /// Where connections are made from, if that is not this process's network.
     fn network(&self) -> Option<&Arc<File>> {
         match self {

@@ -1,12 +1,18 @@
 //! Running commands through `mesos-containerizer launch`: a task's, and those of its checks.
 
 use std::fs::File;
+use std::io::{self, PipeWriter, Write};
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
-use nix::fcntl::{FcntlArg, fcntl};
+use launch::container::refusal;
+use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use proto::mesos::CommandInfo;
 use proto::mesos::slave::ContainerLaunchInfo;
+
+const NOBODY: u32 = 65534;
 
 /// The helper for a task with an image: the sealed copy that started this executor, if there is one.
 pub fn sealed() -> Option<String> {
@@ -31,6 +37,37 @@ pub fn command(program: &str, info: &ContainerLaunchInfo) -> Command {
     command
 }
 
+/// Gives the helper a control pipe that does not hold it up; the result is for [`refusal::read`].
+pub fn listen(command: &mut Command) -> io::Result<PipeWriter> {
+    let (reader, mut writer) = refusal::pipe()?;
+    writer.write_all(&[0])?;
+    let kept = writer.try_clone()?;
+    command.arg(format!("--pipe_read={}", reader.as_raw_fd()));
+    command.arg(format!("--pipe_write={}", writer.as_raw_fd()));
+    let inherit = move || {
+        fcntl(&reader, FcntlArg::F_SETFD(FdFlag::empty()))?;
+        fcntl(&writer, FcntlArg::F_SETFD(FdFlag::empty()))?;
+        Ok(())
+    };
+    // SAFETY: two system calls between fork and exec, on descriptors that the closure owns.
+    unsafe { command.pre_exec(inherit) };
+    Ok(kept)
+}
+
+/// Takes away the executor's variables, which have its token, but for those that find programs and libraries.
+pub fn keep_paths_only(command: &mut Command) {
+    for (name, _) in
+        std::env::vars_os().filter(|(name, _)| name != "PATH" && name != "LD_LIBRARY_PATH")
+    {
+        command.env_remove(name);
+    }
+}
+
+/// The user and the group that a sandbox was given to. To be asked before its task runs.
+pub fn owner(sandbox: &str) -> (u32, u32) {
+    std::fs::metadata(sandbox).map_or((NOBODY, NOBODY), |found| (found.uid(), found.gid()))
+}
+
 /// A running task whose executor has other files, and is root.
 #[derive(Debug, Clone)]
 pub struct ImageTask {
@@ -40,6 +77,8 @@ pub struct ImageTask {
     pub info: ContainerLaunchInfo,
     /// Its process.
     pub pid: i32,
+    /// The numbers of its user and group.
+    pub user: (u32, u32),
 }
 
 impl ImageTask {
@@ -94,11 +133,7 @@ impl ImageTask {
             ..CommandInfo::default()
         };
         let mut command = command(&self.program, &self.with_its_rights(check));
-        for (name, _) in
-            std::env::vars_os().filter(|(name, _)| name != "PATH" && name != "LD_LIBRARY_PATH")
-        {
-            command.env_remove(name);
-        }
+        keep_paths_only(&mut command);
         command
     }
 }

@@ -113,7 +113,10 @@ impl Held {
             file,
             shown: self.shown.join(path),
         };
-        let outside = || refuse(&found.shown, "leads out of its directory");
+        let outside = || {
+            let cause = format!("'{}' leads out of its directory", found.shown.display());
+            io::Error::new(ErrorKind::PermissionDenied, cause)
+        };
         let location = found.location()?;
         let inside = location
             .strip_prefix(self.location()?)

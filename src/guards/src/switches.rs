@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// Tells helper programs which guards are off: see [`disabled`] and [`inherit`].
 pub const VARIABLE: &str = "MESOS_DISABLED_GUARDS";
 
+const REFUSED_BY: &str = "refused by the guard";
+
 static DISABLED: AtomicU64 = AtomicU64::new(0);
 
 macro_rules! guards {
@@ -48,7 +50,7 @@ guards! {
     SandboxLinks = "sandbox_links",
     /// An executor that runs as root for a task gets none of the task's variables.
     ExecutorEnvironment = "executor_environment",
-    /// The checks of a task with an image run as the task's user.
+    /// The checks of a task with an image, or of a Docker task, run as the task's user.
     CheckUser = "check_user",
     /// Executors and nested containers run as users that `run_tasks` was asked about.
     ExecutorUser = "executor_user",
@@ -66,6 +68,18 @@ guards! {
     BrowserOrigin = "browser_origin",
     /// Daemons, which hold secrets, leave no core file.
     CoreFiles = "core_files",
+    /// State endpoints and events do not show the values of secrets, and an agent forgets those of what has ended.
+    HiddenSecrets = "hidden_secrets",
+    /// Control characters in log lines are escaped.
+    LogEscapes = "log_escapes",
+    /// No file is read for a `file://` among a task's settings of the container logger.
+    LoggerFiles = "logger_files",
+    /// Erasing the maintenance schedule needs the permission to update it.
+    MaintenanceAcl = "maintenance_acl",
+    /// GET_METRICS needs the permission to read `/metrics/snapshot`.
+    MetricsAcl = "metrics_acl",
+    /// Reading the registry needs the permissions to see what is in it.
+    RegistryAcl = "registry_acl",
 }
 
 impl Guard {
@@ -86,8 +100,13 @@ impl Guard {
     /// The message of a refusal: its cause, the guard, and the flag that switches the guard off.
     pub fn refusal(self, cause: impl Display) -> String {
         let name = self.name();
-        format!("{cause} (refused by the guard '{name}'; --disabled_guards={name} switches it off)")
+        format!("{cause} ({REFUSED_BY} '{name}'; --disabled_guards={name} switches it off)")
     }
+}
+
+/// Whether a message has a [`Guard::refusal`] in it.
+pub fn names_a_guard(message: &str) -> bool {
+    message.contains(REFUSED_BY)
 }
 
 /// Reads names with commas or white space between them.

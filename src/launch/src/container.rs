@@ -13,6 +13,7 @@ mod identity;
 mod launch;
 mod limits;
 mod network;
+pub mod refusal;
 mod root;
 mod supervise;
 mod untrusted;

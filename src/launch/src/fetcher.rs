@@ -45,6 +45,7 @@ impl AsRef<StandardFlags> for FetcherFlags {
 
 /// Runs the program; gives its exit status.
 pub fn main(arguments: &[String]) -> i32 {
+    guards::inherit();
     let environment = environment::current();
     let read_file = &environment::read_file;
     let source = Source { argv: arguments, environment: &environment, prefix: Some("MESOS_"), read_file };
@@ -112,7 +113,7 @@ fn create_cache_directory(info: &mut FetcherInfo) -> Result<(), String> {
         return Ok(());
     }
     match cache::make(directory.as_ref(), info.user.as_deref().map(user).transpose()?.as_ref()) {
-        Err(foreign @ cache::CacheError::Foreign(_)) => {
+        Err(foreign @ (cache::CacheError::Foreign(_) | cache::CacheError::Link(_))) => {
             warning!("Fetching past the cache: {foreign}");
             info.items.iter_mut().for_each(|item| item.set_action(Action::BypassCache));
             Ok(())

@@ -14,7 +14,7 @@
 
 mod client;
 mod flags;
-mod protocol;
+pub mod protocol;
 mod server;
 mod stdin;
 

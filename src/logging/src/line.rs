@@ -168,7 +168,7 @@ fn escape(line: &mut String, text: &str, multiline: bool) {
     for &byte in text.as_bytes() {
         odd |= !matches!(byte, b' '..=b'~');
     }
-    if !odd {
+    if !odd || !guards::Guard::LogEscapes.is_on() {
         return line.push_str(text);
     }
     for letter in text.chars() {

@@ -58,6 +58,8 @@ pub struct Config {
     pub root_submissions: bool,
     /// If `run_tasks` is also asked about the executors and checks of task groups: what the text of a refusal ends in.
     pub executor_user_guard: Option<String>,
+    /// If erasing the maintenance schedule needs a permission: the text of a refusal.
+    pub maintenance_guard: Option<String>,
     /// `--roles`: the only roles that frameworks may use, beside `*`.
     pub roles: Option<BTreeSet<String>>,
     /// `--weights`, used when the registry holds none.
@@ -109,6 +111,7 @@ impl Config {
             require_agent_domain: false,
             root_submissions: true,
             executor_user_guard: None,
+            maintenance_guard: None,
             roles: None,
             weights: BTreeMap::new(),
             has_authenticator: false,

@@ -140,8 +140,10 @@ pub fn install(node: &Node, context: Arc<Context>, webui: &Path) {
         let needed = [Action::ViewRole, Action::GetQuota, Action::GetMaintenanceSchedule];
         let allowed = needed.into_iter().all(|action| of_registry.asker(&request).may(action));
         async move {
-            if !allowed {
-                return Response::forbidden();
+            let guard = guards::Guard::RegistryAcl;
+            if !allowed && guard.is_on() {
+                let cause = "The registry is for principals that may see all roles, quota and the maintenance schedule";
+                return Response::text(libprocess::http::StatusCode::FORBIDDEN, guard.refusal(cause));
             }
             let body = match registry {
                 Some(registry) => {

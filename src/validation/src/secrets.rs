@@ -1,8 +1,17 @@
 //! Tasks and executors as endpoints show them: a secret keeps its type and its reference, and its value is empty.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use proto::mesos::{
     CommandInfo, ContainerInfo, Environment, ExecutorInfo, HealthCheck, Image, Secret, Task,
 };
+
+static SHOWN: AtomicBool = AtomicBool::new(false);
+
+/// Makes [`Redact::redacted`] a plain copy for the rest of this process's life. For start-up; no decision depends on it.
+pub fn show() {
+    SHOWN.store(true, Ordering::Relaxed);
+}
 
 /// A message that can have secrets in it.
 pub trait Redact: Clone {
@@ -12,7 +21,9 @@ pub trait Redact: Clone {
     /// A copy with empty values.
     fn redacted(&self) -> Self {
         let mut copy = self.clone();
-        copy.redact();
+        if !SHOWN.load(Ordering::Relaxed) {
+            copy.redact();
+        }
         copy
     }
 }

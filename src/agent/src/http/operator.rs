@@ -133,7 +133,9 @@ async fn answer(context: &Arc<Context>, call: AgentCall, types: MediaTypes, requ
         AgentCall::GetFlags if !context.may(request, Action::ViewFlags, None) => Response::forbidden(),
         AgentCall::GetFlags => message(accept, flags(context)),
         AgentCall::GetVersion => message(accept, version(context)),
-        AgentCall::GetMetrics(_) if !context.may(request, Action::GetEndpoint, Some("/metrics/snapshot")) => Response::forbidden(),
+        AgentCall::GetMetrics(_) if guards::Guard::MetricsAcl.is_on() && !context.may(request, Action::GetEndpoint, Some("/metrics/snapshot")) => {
+            daemon::hardening::metrics_refusal()
+        }
         AgentCall::GetMetrics(call) => message(accept, metrics(context, &call).await),
         AgentCall::GetLoggingLevel => message(accept, Answer {
             r#type: Some(Answered::GetLoggingLevel as i32),

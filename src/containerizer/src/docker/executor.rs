@@ -128,7 +128,10 @@ pub async fn start_container(
     let config = &request.config;
     let Some(facts) = &container.docker else { return Err("No docker info found in container info".to_owned()) };
     let name = executor_name(settings, facts);
-    let Invocation { words, input, environment } = command_line(shared, settings, &container.id, facts, request)?;
+    let Invocation { words, input, environment, warnings } = command_line(shared, settings, &container.id, facts, request)?;
+    for text in warnings {
+        tracing::warn!("Container {}: {text}", container.id);
+    }
     let output = shared.config.logger.open(&shared.config.launcher_dir, config)?;
     let mut command = cli::command(&words);
     let input = Capture::holding(&input).map_err(|error| format!("Failed to create subprocess: {}", stout::strerror(&error)))?;
@@ -178,6 +181,9 @@ fn command_line(
         Some((container, command)) => (container, command),
         None => (config.container_info.as_ref().ok_or("No container info found")?, &config.command_info),
     };
+    let mut environment = request.environment.clone();
+    let disabled = Some(guards::disabled()).filter(|names| program.is_some() && !names.is_empty());
+    environment.extend(disabled.map(|names| (guards::VARIABLE.to_owned(), names)));
     settings.docker.run(&Run {
         container,
         command,
@@ -187,7 +193,7 @@ fn command_line(
         resources: &config.resources,
         limits: &config.limits,
         hard_cpus: shared.config.cgroups.enable_cfs,
-        environment: &request.environment,
+        environment: &environment,
         dns: settings.default_dns.as_ref().filter(|_| program.is_none()),
         user: unprivileged::user(settings, config)?.as_deref().filter(|_| program.is_none()),
         hide_variables: Guard::DockerEnvironment.is_on(),

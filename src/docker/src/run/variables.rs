@@ -12,16 +12,25 @@ use super::Run;
 /// Docker reads no longer line.
 const LONGEST_LINE: usize = 65_000;
 /// Last words of names that mean nothing to a loader, a shell or docker.
-const SECRETS: [&str; 9] = [
+const SECRETS: &[&str] = &[
+    "BASE64",
     "CERT",
     "CERTIFICATE",
+    "CRT",
     "CREDENTIALS",
     "JSON",
     "KEY",
+    "KEYS",
+    "PASSPHRASE",
     "PASSWORD",
     "PEM",
+    "PROPERTIES",
     "SECRET",
+    "SECRETS",
     "TOKEN",
+    "XML",
+    "YAML",
+    "YML",
 ];
 
 /// The variables of a container, by their way.
@@ -33,6 +42,8 @@ pub struct Variables {
     pub file: String,
     /// For docker's environment.
     pub inherited: Vec<(String, String)>,
+    /// One for each variable that could not be hidden.
+    pub warnings: Vec<String>,
 }
 
 fn fits_line(name: &str, value: &str) -> bool {
@@ -53,6 +64,12 @@ fn is_named_like_secret(name: &str) -> bool {
     plain
         && SECRETS.contains(&last.as_str())
         && !["DOCKER_", "OTEL_"].iter().any(|own| name.starts_with(own))
+}
+
+fn exposed(name: &str) -> String {
+    format!(
+        "Every user of this machine can read the variable {name:?} in the list of processes: it fits no line of an --env-file. A name that ends in _SECRET hides it"
+    )
 }
 
 impl Variables {
@@ -77,6 +94,7 @@ impl Variables {
                 all.inherited.push((name.to_owned(), value.to_owned()));
             } else {
                 all.arguments.push(format!("{name}={value}"));
+                all.warnings.extend(hidden.then(|| exposed(name)));
             }
         }
         all

@@ -1,17 +1,16 @@
 //! One probe: a command, a `curl`, a connection or a session that is under way. Dropping it ends it.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::io::Read;
 use std::net::SocketAddr;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
-use std::sync::Arc;
 
 use launch::wait_status;
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns};
+use nix::unistd::{Gid, Uid, setfsgid, setfsuid, setgid, setgroups, setuid};
 use proto::mesos::{CheckStatusInfo, CommandInfo, ContainerId, check_info, check_status_info};
 
 use super::Place;
@@ -62,7 +61,7 @@ impl Probe {
                 }
             },
             Target::Http { url } => start_curl(url, place).map(Probe::Http).map_err(failed),
-            Target::Tcp { address } => connect_from(place.network(), *address).map(Probe::Tcp).map_err(failed),
+            Target::Tcp { address } => connect_from(place, *address).map(Probe::Tcp).map_err(failed),
         }
     }
 
@@ -176,6 +175,18 @@ fn start_curl(url: &str, place: &Place) -> Result<Process, String> {
         // SAFETY: one system call, on a descriptor that is open, between fork and exec.
         unsafe { command.pre_exec(move || setns(&*network, CloneFlags::CLONE_NEWNET).map_err(Into::into)) };
     }
+    if let (Place::Docker { .. }, Some((uid, gid))) = (place, place.user()) {
+        crate::helper::keep_paths_only(&mut command);
+        // Not `Command::uid`, which would come before the network is entered.
+        let assume = move || {
+            setgroups(&[])?;
+            setgid(Gid::from_raw(gid))?;
+            setuid(Uid::from_raw(uid))?;
+            Ok(nix::sys::prctl::set_no_new_privs()?)
+        };
+        // SAFETY: system calls only, between fork and exec.
+        unsafe { command.pre_exec(assume) };
+    }
     Process::spawn(&mut command, "Failed to create the curl subprocess")
 }
 
@@ -206,12 +217,19 @@ fn curl_outcome(child: &mut Child, status: i32) -> Outcome {
     Ok(CheckStatusInfo { r#type: Some(check_info::Type::Http as i32), http: Some(http), ..CheckStatusInfo::default() })
 }
 
-/// A socket stays in the network where it was made. Entering one changes a thread for good: that thread must end.
-fn connect_from(network: Option<&Arc<File>>, address: SocketAddr) -> Result<OwnedFd, String> {
-    let Some(network) = network else { return connect(address) };
+/// A socket keeps the network and the user of the thread that made it. That thread is changed for good, and must end.
+fn connect_from(place: &Place, address: SocketAddr) -> Result<OwnedFd, String> {
+    let (network, user) = (place.network(), place.user());
+    if network.is_none() && user.is_none() {
+        return connect(address);
+    }
     let there = || {
-        let entered = setns(&**network, CloneFlags::CLONE_NEWNET);
+        let entered = network.map_or(Ok(()), |network| setns(&**network, CloneFlags::CLONE_NEWNET));
         entered.map_err(|errno| format!("Failed to enter the net namespace of the task: {}", errno.desc()))?;
+        if let Some((uid, gid)) = user {
+            setfsgid(Gid::from_raw(gid));
+            setfsuid(Uid::from_raw(uid));
+        }
         connect(address)
     };
     std::thread::scope(|scope| scope.spawn(there).join()).unwrap_or_else(|_| Err("the thread failed".to_owned()))

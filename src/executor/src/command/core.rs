@@ -36,6 +36,8 @@ pub enum Input {
     Terminating,
     /// The task's process ended with this wait status.
     Reaped(i32),
+    /// The same before the command started, with the message of the guard that stopped it.
+    Refused(i32, String),
     /// The task's check has a new result.
     Check(Box<CheckStatusInfo>),
     /// The task's health changed or is still bad.
@@ -147,7 +149,8 @@ impl CommandExecutor {
             Input::Launched(Ok(pid)) => self.launched(now, pid),
             Input::Launched(Err(error)) => self.launch_failed(now, &error),
             Input::Terminating => self.terminating(now),
-            Input::Reaped(wait_status) => self.reaped(now, wait_status),
+            Input::Reaped(wait_status) => self.reaped(now, wait_status, None),
+            Input::Refused(wait_status, why) => self.reaped(now, wait_status, Some(why)),
             Input::Check(check) => self.check_updated(now, *check),
             Input::Health { healthy, kill } => self.health_updated(now, healthy, kill),
             Input::Timeout => self.timed_out(now),

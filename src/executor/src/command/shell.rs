@@ -1,8 +1,10 @@
 //! The program `mesos-executor`: the loop around [`super::core`].
 
 use std::collections::{BTreeMap, VecDeque};
+use std::io::PipeWriter;
 use std::time::Instant;
 
+use launch::container::refusal;
 use launch::{error, info, log, process_tree};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -13,7 +15,7 @@ use super::flags::{ExecutorFlags, TaskFlags};
 use super::plan::{self, TaskSettings};
 use super::spawn;
 use crate::checks::{Checks, Place, Report};
-use crate::helper::ImageTask;
+use crate::helper::{self, ImageTask};
 use crate::net;
 use crate::program::{self, ChildSignals};
 use crate::{Environment, Failed, Notice, Transport, v0, v1};
@@ -41,7 +43,7 @@ fn run(flags: &TaskFlags, mut variables: BTreeMap<String, String>) -> Result<i32
         Box::new(v0::Driver::start(environment, now)?)
     };
     let mut shell =
-        Shell { flags, settings, variables, transport, executor, checks: Checks::default(), task: None, in_image: None, exit: None };
+        Shell { flags, settings, variables, transport, executor, checks: Checks::default(), task: None, control: None, in_image: None, exit: None };
     Ok(shell.run(&children))
 }
 
@@ -63,6 +65,8 @@ struct Shell<'a> {
     checks: Checks,
     /// The task's process.
     task: Option<i32>,
+    /// Where its helper tells of a refusal.
+    control: Option<PipeWriter>,
     /// Until its checks start.
     in_image: Option<Box<ImageTask>>,
     exit: Option<i32>,
@@ -114,7 +118,8 @@ impl Shell<'_> {
     fn reaped(&mut self, now: Instant, pid: i32, status: i32) {
         if self.task == Some(pid) {
             self.task = None;
-            self.decide(now, Input::Reaped(status));
+            let refusal = self.control.take().and_then(|control| refusal::read(&control));
+            self.decide(now, refusal.map_or(Input::Reaped(status), |why| Input::Refused(status, why)));
         } else {
             let reports = self.checks.reaped(now, pid, status);
             reports.into_iter().for_each(|report| self.decide(now, report.into()));
@@ -162,10 +167,11 @@ impl Shell<'_> {
         if let (Some(user), true) = (&self.flags.user, self.flags.rootfs.is_some()) {
             spawn::give_sandbox_to(user)?;
         }
-        let pid = spawn::spawn(self.flags, &plan.launch_info)?;
-        self.task = Some(pid);
-        if self.flags.rootfs.is_some() {
-            self.in_image = Some(Box::new(ImageTask { program: spawn::program(self.flags), info: plan.launch_info, pid }));
+        let user = self.flags.rootfs.as_ref().map(|_| helper::owner("."));
+        let (pid, control) = spawn::spawn(self.flags, &plan.launch_info)?;
+        (self.task, self.control) = (Some(pid), control);
+        if let Some(user) = user {
+            self.in_image = Some(Box::new(ImageTask { program: spawn::program(self.flags), info: plan.launch_info, pid, user }));
         }
         Ok(pid)
     }

@@ -1,5 +1,6 @@
 //! Starting a task's process through `mesos-containerizer launch`.
 
+use std::io::PipeWriter;
 use std::os::unix::process::CommandExt;
 use std::process::Stdio;
 
@@ -24,7 +25,8 @@ pub fn program(flags: &TaskFlags) -> String {
 }
 
 /// Starts it and gives its process id. The process leads a session of its own, unless it has a terminal.
-pub fn spawn(flags: &TaskFlags, launch_info: &ContainerLaunchInfo) -> Result<i32, String> {
+/// With an image a guard may stop it, and says so on the pipe.
+pub fn spawn(flags: &TaskFlags, launch_info: &ContainerLaunchInfo) -> Result<(i32, Option<PipeWriter>), String> {
     let path = program(flags);
     let mut command = helper::command(&path, launch_info);
     if flags.rootfs.is_some() {
@@ -35,7 +37,9 @@ pub fn spawn(flags: &TaskFlags, launch_info: &ContainerLaunchInfo) -> Result<i32
         // SAFETY: `setsid` may be called between fork and exec.
         unsafe { command.pre_exec(|| nix::unistd::setsid().map(drop).map_err(Into::into)) };
     }
-    let child = command.spawn().map_err(|error| format!("Failed to execute '{path}': {}", stout::strerror(&error)))?;
+    let failed = |error| format!("Failed to execute '{path}': {}", stout::strerror(&error));
+    let control = flags.rootfs.as_ref().map(|_| helper::listen(&mut command)).transpose().map_err(failed)?;
+    let child = command.spawn().map_err(failed)?;
     // The child is reaped by the shell, not through its handle.
-    i32::try_from(child.id()).map_err(|_| "no process id".to_owned())
+    i32::try_from(child.id()).map(|pid| (pid, control)).map_err(|_| "no process id".to_owned())
 }

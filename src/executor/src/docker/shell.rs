@@ -36,6 +36,8 @@ struct Settings {
     /// The container's name.
     name: String,
     sandbox: String,
+    /// Whose the sandbox is.
+    user: (u32, u32),
     mapped: String,
     environment: BTreeMap<String, String>,
 }
@@ -59,6 +61,7 @@ impl Settings {
             },
             name: needed(&flags.container, "container")?,
             sandbox: needed(&flags.sandbox_directory, "sandbox_directory")?,
+            user: crate::helper::owner(flags.sandbox_directory.as_deref().unwrap_or_default()),
             mapped: needed(&flags.mapped_directory, "mapped_directory")?,
             environment,
         })
@@ -284,7 +287,10 @@ impl Shell<'_> {
             hide_variables: self.flags.hide_variables,
             machine_memory: machine::memory().unwrap_or(u64::MAX),
         });
-        let Invocation { words, input, environment } = invocation.map_err(refused)?;
+        let Invocation { words, input, environment, warnings } = invocation.map_err(refused)?;
+        for text in warnings {
+            warning!("{text}");
+        }
         let input = Capture::holding(&input).map_err(|error| refused(stout::strerror(&error)))?;
         let mut command = command(&words);
         command.env_clear().envs(&self.variables).envs(environment).stdin(input);
@@ -302,6 +308,7 @@ impl Shell<'_> {
             container: self.settings.name.clone(),
             environment: self.variables.clone(),
             network: network.map(Arc::new),
+            user: self.settings.user,
         }
     }
 

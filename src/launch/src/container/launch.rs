@@ -7,12 +7,14 @@
 //!
 //! Upstream: `src/slave/containerizer/mesos/launch.cpp`.
 
+use std::os::fd::{FromRawFd, OwnedFd};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::Command;
 
 use guards::Held;
 use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::unistd::ForkResult;
 use proto::mesos::CommandInfo;
@@ -23,7 +25,7 @@ use super::capabilities::Capabilities;
 use super::command::{self, Executable};
 use super::flags::LaunchFlags;
 use super::untrusted::Untrusted;
-use super::{Failure, files, identity, limits, root, supervise};
+use super::{Failure, files, identity, limits, refusal, root, supervise};
 use crate::seccomp::Filter;
 use crate::wait_status;
 
@@ -33,14 +35,18 @@ pub fn execute(flags: &LaunchFlags) -> i32 {
     guards::inherit();
     // Started from a sealed copy, it is named after a descriptor.
     let _ = nix::sys::prctl::set_name(c"mesos-containerizer");
-    let Err(Failure(text)) = try_execute(flags);
+    let mut control = None;
+    let Err(Failure(text)) = try_execute(flags, &mut control);
+    if let Some(control) = &control {
+        refusal::answer(control, &text);
+    }
     if !text.is_empty() {
         eprintln!("{text}");
     }
     supervise::exit(1)
 }
 
-fn try_execute(flags: &LaunchFlags) -> Result<std::convert::Infallible, Failure> {
+fn try_execute(flags: &LaunchFlags, control: &mut Option<OwnedFd>) -> Result<std::convert::Infallible, Failure> {
     if let Some(directory) = &flags.runtime_directory {
         supervise::open_status_file(&format!("{directory}/status"))?;
         // A parent that did not give the container a session of its own is helped out. Fails if it did.
@@ -48,7 +54,7 @@ fn try_execute(flags: &LaunchFlags) -> Result<std::convert::Infallible, Failure>
     }
     supervise::install_signal_handlers()?;
     // First, for a parent takes it for a failure of its own when this process ends before it is told to go on.
-    synchronize(flags.pipe_read, flags.pipe_write)?;
+    *control = synchronize(flags.pipe_read, flags.pipe_write)?;
     let info = launch_info(flags)?;
     if info.tty_slave_path.is_some() {
         take_terminal()?;
@@ -80,6 +86,8 @@ fn try_execute(flags: &LaunchFlags) -> Result<std::convert::Infallible, Failure>
     if let Some(directory) = &info.working_directory {
         enter_directory(directory, info.rootfs.is_some())?;
     }
+    // No guard refuses anything from here on.
+    *control = None;
     if let Some(filter) = &filter {
         filter.load().map_err(|error| Failure(error.to_string()))?;
     }
@@ -112,10 +120,10 @@ fn launch_info(flags: &LaunchFlags) -> Result<ContainerLaunchInfo, Failure> {
     Ok(info)
 }
 
-/// Waits until the parent sends a byte.
-fn synchronize(read: Option<i32>, write: Option<i32>) -> Result<(), Failure> {
+/// Waits until the parent sends a byte; gives the pipe.
+fn synchronize(read: Option<i32>, write: Option<i32>) -> Result<Option<OwnedFd>, Failure> {
     let (read, write) = match (read, write) {
-        (None, None) => return Ok(()),
+        (None, None) => return Ok(None),
         (Some(read), Some(write)) => (read, write),
         _ => {
             let text = "Flag --pipe_read and --pipe_write should either be both set or both not set";
@@ -134,7 +142,10 @@ fn synchronize(read: Option<i32>, write: Option<i32>) -> Result<(), Failure> {
     if length != 1 {
         return Err(Failure::new("Failed to synchronize with agent (it's probably exited)"));
     }
-    nix::unistd::close(read).map_err(|errno| Failure::errno("Failed to close pipe[0]", errno))
+    // SAFETY: it has just been read from, and the parent has left it to this process.
+    let control = unsafe { OwnedFd::from_raw_fd(read) };
+    fcntl(&control, FcntlArg::F_SETFD(FdFlag::FD_CLOEXEC)).map_err(|errno| Failure::errno("Failed to close pipe[0]", errno))?;
+    Ok(Some(control))
 }
 
 /// Makes the terminal on standard input the controlling one.

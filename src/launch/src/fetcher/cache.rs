@@ -5,6 +5,7 @@ use std::io;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::Path;
 
+use guards::Guard;
 use nix::errno::Errno;
 use nix::fcntl::{OFlag, openat};
 use nix::sys::stat::{Mode, mkdirat};
@@ -14,10 +15,10 @@ use nix::unistd::{User, geteuid};
 #[derive(Debug, thiserror::Error)]
 pub enum CacheError {
     /// Somebody else decides what is in it, or where it leads.
-    #[error(
-        "'{0}' belongs to another user, or is a link; remove it, or choose another --fetcher_cache_dir"
-    )]
+    #[error("{}", Guard::StoreOwner.refusal(format_args!("'{}' belongs to another user", .0)))]
     Foreign(String),
+    #[error("'{0}' is a link or a file; remove it, or choose another --fetcher_cache_dir")]
+    Link(String),
     #[error("{}", stout::strerror(.0))]
     Failed(#[from] io::Error),
 }
@@ -25,7 +26,7 @@ pub enum CacheError {
 /// Makes `directory`: the cache itself, or with a user that user's directory in it.
 pub fn make(directory: &Path, user: Option<&User>) -> Result<(), CacheError> {
     let foreign = |path: &Path| CacheError::Foreign(path.display().to_string());
-    let trusted = |uid| uid == 0 || uid == geteuid().as_raw();
+    let trusted = |uid| uid == 0 || uid == geteuid().as_raw() || !Guard::StoreOwner.is_on();
     let cache = user.and(directory.parent()).unwrap_or(directory);
     let is_foreign_link = |path: &&Path| {
         path.symlink_metadata()
@@ -60,7 +61,9 @@ pub fn make(directory: &Path, user: Option<&User>) -> Result<(), CacheError> {
             Some(user.uid.as_raw()),
             Some(user.gid.as_raw()),
         )?),
-        Err(Errno::ELOOP | Errno::ENOTDIR) => Err(foreign(directory)),
+        Err(Errno::ELOOP | Errno::ENOTDIR) => {
+            Err(CacheError::Link(directory.display().to_string()))
+        }
         Err(errno) => Err(io::Error::from(errno).into()),
     }
 }

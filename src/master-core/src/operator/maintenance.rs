@@ -67,7 +67,8 @@ impl Master {
                 return Err(bad(text));
             }
         }
-        permit.check()?;
+        let erasing = self.config.maintenance_guard.as_ref().filter(|_| schedule.windows.is_empty());
+        permit.check().map_err(|(status, text)| (status, erasing.cloned().unwrap_or(text)))?;
         Ok(Some((RegistryOperation::UpdateMaintenanceSchedule(schedule.clone()), Change::Schedule(schedule))))
     }
 

@@ -33,7 +33,8 @@ impl Master {
             OperatorCall::UpdateSchedule(schedule) => {
                 let stored = |waiting: &Continuation| matches!(waiting, Continuation::Changed { change, .. } if matches!(**change, Change::Schedule(_)));
                 let unplanned = self.state.machines.is_empty() && !self.tickets.values().any(stored);
-                (unplanned && schedule.windows.iter().all(|window| window.machine_ids.is_empty())) || may(Action::UpdateMaintenanceSchedule, None)
+                let unguarded = unplanned || self.config.maintenance_guard.is_none();
+                (unguarded && schedule.windows.iter().all(|window| window.machine_ids.is_empty())) || may(Action::UpdateMaintenanceSchedule, None)
             }
             OperatorCall::StartMaintenance(_) => may(Action::StartMaintenance, None),
             OperatorCall::StopMaintenance(_) => may(Action::StopMaintenance, None),

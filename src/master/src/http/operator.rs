@@ -73,7 +73,9 @@ async fn answer(context: &Arc<Context>, call: MasterCall, accepted: ContentType,
         MasterCall::GetFlags if !asker.may(Action::ViewFlags) => Response::forbidden(),
         MasterCall::GetFlags => message(accepted, flags(context)),
         MasterCall::GetVersion => message(accepted, version(context)),
-        MasterCall::GetMetrics(_) if !asker.approves(Action::GetEndpoint, Some("/metrics/snapshot")) => Response::forbidden(),
+        MasterCall::GetMetrics(_) if guards::Guard::MetricsAcl.is_on() && !asker.approves(Action::GetEndpoint, Some("/metrics/snapshot")) => {
+            daemon::hardening::metrics_refusal()
+        }
         MasterCall::GetMetrics(call) => message(accepted, metrics(context, &call).await),
         MasterCall::GetLoggingLevel => message(accepted, Answer {
             r#type: Some(Answered::GetLoggingLevel as i32),

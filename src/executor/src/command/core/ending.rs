@@ -79,7 +79,7 @@ impl CommandExecutor {
         self.info(format!("Scheduling escalation to SIGKILL in {grace} from now"));
     }
 
-    pub(super) fn reaped(&mut self, now: Now, wait_status: i32) {
+    pub(super) fn reaped(&mut self, now: Now, wait_status: i32, refusal: Option<String>) {
         let Phase::Running { pid } = self.phase else { return };
         let (state, reason) = match &self.kill {
             Some((_, Cause::TooLong)) => (TaskState::TaskFailed, Some(Reason::MaxCompletionTimeReached)),
@@ -87,7 +87,8 @@ impl CommandExecutor {
             None if wait_status::succeeded(wait_status) => (TaskState::TaskFinished, None),
             None => (TaskState::TaskFailed, None),
         };
-        let message = format!("Command {}", wait_status::describe(wait_status));
+        let mut message = format!("Command {}", wait_status::describe(wait_status));
+        message.extend(refusal.map(|why| format!(": {why}")));
         self.info(format!("{message} (pid: {pid})"));
         self.terminated(now, state, reason, message);
     }

@@ -1,0 +1,60 @@
+//! How a guard's refusal gets from `mesos-containerizer launch` into a task's status.
+//!
+//! A parent that wants to know makes the control pipe a pair of sockets. The helper answers on it if a guard stops the
+//! launch, and closes it before the command starts, so no task can write there. The programs of Apache Mesos work at either end.
+
+use std::io::{self, PipeReader, PipeWriter};
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::net::UnixStream;
+
+use nix::sys::socket::{MsgFlags, recv, send};
+
+/// Bytes of an answer. Its end names the guard.
+const LONGEST: usize = 4096;
+
+/// A control pipe on which the helper can answer: its end, and the parent's.
+pub fn pipe() -> io::Result<(PipeReader, PipeWriter)> {
+    let (helper, parent) = UnixStream::pair()?;
+    Ok((OwnedFd::from(helper).into(), OwnedFd::from(parent).into()))
+}
+
+/// Tells the parent of a failure, if it is a refusal.
+pub(super) fn answer(control: &impl AsRawFd, failure: &str) {
+    if guards::names_a_guard(failure) {
+        let end = &failure.as_bytes()[failure.len().saturating_sub(LONGEST)..];
+        // It fails on a plain pipe, and when the parent is gone; standard error has the text, too.
+        let _ = send(
+            control.as_raw_fd(),
+            end,
+            MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL,
+        );
+    }
+}
+
+/// What the helper has answered. Does not wait.
+pub fn read(control: &impl AsRawFd) -> Option<String> {
+    let mut text = [0; LONGEST];
+    let length = recv(control.as_raw_fd(), &mut text, MsgFlags::MSG_DONTWAIT).ok()?;
+    (length > 0).then(|| String::from_utf8_lossy(&text[..length]).into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_refusal_is_passed_on_and_a_long_one_keeps_its_guard() {
+        let (helper, parent) = pipe().unwrap();
+        answer(&helper, "Failed to mount");
+        assert_eq!(read(&parent), None);
+        answer(
+            &helper,
+            &guards::Guard::SandboxLinks.refusal("ü".repeat(1 << 20)),
+        );
+        assert!(
+            read(&parent)
+                .unwrap()
+                .contains("--disabled_guards=sandbox_links")
+        );
+    }
+}
