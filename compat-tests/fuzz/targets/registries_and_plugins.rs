@@ -1,12 +1,20 @@
-//! What registries and CNI plugins send: challenges have a scheme, and a result keeps its addresses in another version.
+//! What registries and CNI plugins send: challenges have a scheme, a digest means one manifest, and a result keeps
+//! its addresses in another version.
 #![no_main]
 
-use containerizer::provisioner::docker::challenge;
+use containerizer::provisioner::docker::{challenge, request, signed};
 use launch::cni::result;
 use libfuzzer_sys::fuzz_target;
 use proto::json::Value;
 
+const DIGEST_OF_BRACES: &str =
+    "sha256:44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a";
+
 fuzz_target!(|text: &str| {
+    let _ = request::parse(text.as_bytes());
+    if let Ok(manifest) = signed::verified(text.as_bytes(), DIGEST_OF_BRACES) {
+        assert_eq!(manifest, b"{}");
+    }
     assert!(
         challenge::parse(text)
             .iter()

@@ -32,6 +32,7 @@ targets! {
     agent_messages "../../../compat-tests/fuzz/targets/agent_messages.rs"
     checkpoints "../../../compat-tests/fuzz/targets/checkpoints.rs"
     flag_values "../../../compat-tests/fuzz/targets/flag_values.rs"
+    guards "../../../compat-tests/fuzz/targets/guards.rs"
     http_parts "../../../compat-tests/fuzz/targets/http_parts.rs"
     json "../../../compat-tests/fuzz/targets/json.rs"
     master_messages "../../../compat-tests/fuzz/targets/master_messages.rs"
@@ -39,7 +40,9 @@ targets! {
     protobuf "../../../compat-tests/fuzz/targets/protobuf.rs"
     query "../../../compat-tests/fuzz/targets/query.rs"
     record_io "../../../compat-tests/fuzz/targets/record_io.rs"
+    registries_and_plugins "../../../compat-tests/fuzz/targets/registries_and_plugins.rs"
     resource_text "../../../compat-tests/fuzz/targets/resource_text.rs"
+    task_text "../../../compat-tests/fuzz/targets/task_text.rs"
     upid "../../../compat-tests/fuzz/targets/upid.rs"
 }
 
