@@ -36,6 +36,7 @@ pub mod v1;
 
 pub use environment::Environment;
 pub use launch::net;
+pub use program::now;
 pub use session::Session;
 pub use transport::{Failed, Notice, Transport};
 pub use uuid::UuidSource;

@@ -13,7 +13,6 @@ mod capabilities;
 mod content_type;
 pub mod negotiate;
 pub mod parts;
-pub mod recordio;
 mod rejection;
 pub mod streaming;
 
@@ -21,4 +20,5 @@ pub use body::parse_value;
 pub use call::{deserialize, parse_answer, parse_call, serialize};
 pub use content_type::ContentType;
 pub use negotiate::negotiate;
+pub use proto::recordio;
 pub use rejection::Rejection;

@@ -7,14 +7,18 @@
 //! * [`evolve`]: conversion between v0 and v1 types (upstream: src/internal/{evolve,devolve}.cpp).
 //! * [`message_set!`]: the messages that a process understands, or sends, as one type.
 //! * [`descriptor`]: the schema as tables, which the above read.
+//! * [`recordio`]: the framing of streams of messages. [`number`]: numbers in text, as it and flags read them.
 //! * [`Writer`]: messages written field by field.
 //!
 //! Not here: transport, validation beyond required fields, compact in-memory types.
 
 pub mod descriptor;
+#[cfg(feature = "whole-schema")]
 pub mod evolve;
 pub mod json;
 mod message_set;
+pub mod number;
+pub mod recordio;
 mod required;
 mod wire;
 mod writer;
@@ -32,7 +36,7 @@ pub mod numbers {
 mod generated {
     include!(concat!(env!("OUT_DIR"), "/schema.rs"));
 }
-pub use generated::{appc, csi, docker, mesos, oci};
+pub use generated::*;
 
 /// The protobuf full name of a message type, as it stands in a libprocess message name
 /// (`mesos.internal.RegisterSlaveMessage`).

@@ -6,6 +6,8 @@
 //! * [`program`]: what all drivers of one program share.
 //! * [`detector`]: from what a user writes as `--master` to the leading master.
 //!
+//! Authors of new frameworks start with the crate `mesos-sdk` (docs/frameworks/rust.md).
+//!
 //! Does not answer for: policy (which offers to take).
 //!
 //! Upstream: `src/scheduler/scheduler.cpp`, `src/sched/sched.cpp`.

@@ -13,7 +13,6 @@ pub mod bytes;
 pub mod duration;
 pub mod flags;
 pub mod names;
-pub mod number;
 pub mod rate_limit;
 pub mod room;
 pub mod secrets;
@@ -23,6 +22,7 @@ pub mod version;
 
 pub use bytes::Bytes;
 pub use duration::Duration;
+pub use proto::number;
 pub use rate_limit::RateLimit;
 pub use version::{MESOS_VERSION, Version};
 

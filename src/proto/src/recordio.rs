@@ -102,7 +102,7 @@ impl Decoder {
         let head = self.buffer.split_to(end);
         self.buffer.advance(1);
         let text = String::from_utf8_lossy(&head);
-        let length: u64 = stout::number::numify(&text).map_err(|_| RecordIoError::Length(text.clone().into_owned()))?;
+        let length: u64 = crate::number::numify(&text).map_err(|_| RecordIoError::Length(text.clone().into_owned()))?;
         match usize::try_from(length) {
             Ok(length) if length <= self.limit => Ok(Some(length)),
             Ok(_) | Err(_) => Err(RecordIoError::TooLarge(length)),
