@@ -19,6 +19,7 @@ from .driver import Driver, LineProcess
 from .waiting import Timeout
 
 SOURCES = REPOSITORY / "compat-tests/java"
+PROGRAMS = sorted(SOURCES.glob("*.java"))
 SHIPPED = next((CACHE / "pyspark-venv").glob("lib/python*/site-packages/pyspark/jars/mesos-*.jar"), None)
 #: Where the classes of Mesos are, and whatever they need.
 CLASS_PATH = os.environ.get("COMPAT_MESOS_JAR") or str(SHIPPED)
@@ -29,9 +30,9 @@ OPTIONS = ["-Xcheck:jni", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel
 COMPLAINTS = ("WARNING in native method", "WARNING: JNI", "FATAL ERROR", "SIGSEGV", "SIGABRT")
 
 
-def missing():
+def missing(jar=JAR):
     """Why no Java framework can run here."""
-    if not pathlib.Path(JAR).exists():
+    if jar and not pathlib.Path(jar).exists():
         return "PySpark is not installed: compat-tests/clients.py says why"
     if not shutil.which("javac"):
         return "no javac found: install default-jdk-headless"
@@ -39,16 +40,18 @@ def missing():
 
 
 installed = pytest.mark.skipif(bool(missing()), reason=str(missing()))
+#: For frameworks that bring their own classes of Mesos.
+usable = pytest.mark.skipif(bool(missing(None)), reason=str(missing(None)))
 
 
-def classes():
+def classes(sources=None, class_path=None):
     """Where the compiled programs are; compiled anew when a source changed."""
-    sources = sorted(SOURCES.glob("*.java"))
-    digest = hashlib.sha256(CLASS_PATH.encode() + b"".join(s.read_bytes() for s in sources)).hexdigest()[:16]
+    sources, class_path = sources or PROGRAMS, class_path or CLASS_PATH
+    digest = hashlib.sha256(class_path.encode() + b"".join(s.read_bytes() for s in sources)).hexdigest()[:16]
     target = CACHE / f"java-{digest}"
     if not target.exists():
         temporary = pathlib.Path(f"{target}.{os.getpid()}")
-        subprocess.run(["javac", "-d", temporary, "-cp", CLASS_PATH, *sources], check=True)
+        subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "--release", "11", "-proc:none", "-d", temporary, "-cp", class_path, *sources], check=True)
         temporary.rename(target)
     return target
 

@@ -51,12 +51,12 @@ def maven(*artifacts: str) -> pathlib.Path:
     return cached("-".join(artifacts[0].split(":")[1:]), "mvn", install)
 
 
-def maven_jar(artifact: str, classifier: str) -> pathlib.Path:
+def maven_jar(artifact: str, classifier: str = "") -> pathlib.Path:
     """One jar that has its dependencies inside."""
     def install(target: pathlib.Path) -> None:
         target.mkdir()
-        mvn(target, "dependency:copy", f"-Dartifact={artifact}:jar:{classifier}")
-    name = "-".join([*artifact.split(":")[1:], classifier])
+        mvn(target, "dependency:copy", f"-Dartifact={artifact}:jar:{classifier}".rstrip(":"))
+    name = "-".join([*artifact.split(":")[1:], classifier]).rstrip("-")
     return cached(name, "mvn", install) / f"{name}.jar"
 
 

@@ -20,11 +20,11 @@ def environment():
 class Program:
     """A program of Spark's; `output` is what it printed so far, `log` what it logged."""
 
-    def __init__(self, name, *arguments):
+    def __init__(self, name, *arguments, venv=VENV, **variables):
         self.directory = scratch("spark")
         with open(self.directory / "output", "w") as out, open(self.directory / "log", "w") as log:
-            self.process = subprocess.Popen([str(c) for c in (VENV / "bin" / name, *arguments)], stdout=out, stderr=log, env=environment(),
-                                            start_new_session=True)
+            self.process = subprocess.Popen([str(c) for c in (venv / "bin" / name, *arguments)], stdout=out, stderr=log,
+                                            env=environment() | variables, start_new_session=True)
 
     @property
     def output(self):
@@ -50,7 +50,10 @@ class Program:
         shutil.rmtree(self.directory)
 
 
+def options(settings):
+    return [word for name, value in dict(SETTINGS, **settings).items() for word in ("--conf", f"{name}={value}")]
+
+
 def application(master, program, *arguments, **settings):
     """A program given to spark-submit."""
-    options = [word for name, value in dict(SETTINGS, **settings).items() for word in ("--conf", f"{name}={value}")]
-    return Program("spark-submit", "--master", f"mesos://{master}", *options, program, *arguments)
+    return Program("spark-submit", "--master", f"mesos://{master}", *options(settings), program, *arguments)

@@ -1,6 +1,5 @@
 """A real ZooKeeper server (Debian's packages, or another release from Maven Central, run by hand), and masters that elect their leader
 in it."""
-import os
 import pathlib
 import shutil
 import socket
@@ -8,12 +7,12 @@ import subprocess
 import threading
 import time
 
-import pytest
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoNodeError
 
 from . import http
-from .cluster import CACHE, Daemon, OracleAgent, OracleMaster, OurAgent, OurMaster, plain_environment
+from .cluster import Daemon, OracleAgent, OracleMaster, OurAgent, OurMaster, plain_environment
+from .jvm_packages import maven
 from .ports import free_port
 from .waiting import eventually
 
@@ -29,37 +28,12 @@ def missing():
     return None
 
 
-POM = """<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>
-<groupId>compat</groupId><artifactId>zookeeper</artifactId><version>1</version>
-<dependencies>
-<dependency><groupId>org.apache.zookeeper</groupId><artifactId>zookeeper</artifactId><version>{release}</version></dependency>
-<dependency><groupId>io.dropwizard.metrics</groupId><artifactId>metrics-core</artifactId><version>4.1.12.1</version></dependency>
-<dependency><groupId>org.xerial.snappy</groupId><artifactId>snappy-java</artifactId><version>1.1.10.5</version></dependency>
-</dependencies></project>
-"""
-
-
 def class_path(release=None):
     """Where a release is (None: Debian's); from Maven Central the first time."""
     if release is None:
         return JAR
-    target = CACHE / f"zookeeper-{release}"
-    if not target.exists():
-        if not shutil.which("mvn"):
-            pytest.skip(f"SKIPPED: no mvn here, which gets ZooKeeper {release}: install the package maven")
-        temporary = pathlib.Path(f"{target}.{os.getpid()}")
-        temporary.mkdir(parents=True)
-        (temporary / "pom.xml").write_text(POM.format(release=release))
-        got = subprocess.run(["mvn", "-q", "-B", "-f", temporary / "pom.xml", "dependency:copy-dependencies", "-DincludeScope=runtime",
-                              f"-DoutputDirectory={temporary}"], capture_output=True, text=True)
-        if got.returncode:
-            shutil.rmtree(temporary)
-            pytest.skip(f"SKIPPED: ZooKeeper {release} cannot be had here: {(got.stdout + got.stderr).strip()[-300:]}")
-        try:
-            temporary.rename(target)
-        except OSError:  # Another run was faster.
-            shutil.rmtree(temporary)
-    return f"{target}/*"
+    jars = maven(f"org.apache.zookeeper:zookeeper:{release}", "io.dropwizard.metrics:metrics-core:4.1.12.1", "org.xerial.snappy:snappy-java:1.1.10.5")
+    return f"{jars}/*"
 
 
 class ZooKeeper(Daemon):

@@ -109,14 +109,27 @@ public final class SteeredScheduler implements Scheduler {
     throw new NoSuchMethodException(name);
   }
 
+  /** By reflection where jars before 0.22 have no such constructor. */
+  private MesosSchedulerDriver driver(FrameworkInfo framework, String master, boolean implicit, Credential credential)
+      throws ReflectiveOperationException {
+    if (implicit) {
+      return credential == null
+          ? new MesosSchedulerDriver(this, framework, master) : new MesosSchedulerDriver(this, framework, master, credential);
+    }
+    Class<MesosSchedulerDriver> type = MesosSchedulerDriver.class;
+    return credential == null
+        ? type.getConstructor(Scheduler.class, FrameworkInfo.class, String.class, boolean.class)
+            .newInstance(this, framework, master, false)
+        : type.getConstructor(Scheduler.class, FrameworkInfo.class, String.class, boolean.class, Credential.class)
+            .newInstance(this, framework, master, false, credential);
+  }
+
   public static void main(String[] given) throws Exception {
     SteeredScheduler scheduler = new SteeredScheduler();
     FrameworkInfo framework = FrameworkInfo.parseFrom(Base64.getDecoder().decode(given[1]));
     boolean implicit = given[2].equals("1");
-    MesosSchedulerDriver driver = given.length < 4
-        ? new MesosSchedulerDriver(scheduler, framework, given[0], implicit)
-        : new MesosSchedulerDriver(scheduler, framework, given[0], implicit,
-            Credential.parseFrom(Base64.getDecoder().decode(given[3])));
+    Credential credential = given.length < 4 ? null : Credential.parseFrom(Base64.getDecoder().decode(given[3]));
+    MesosSchedulerDriver driver = scheduler.driver(framework, given[0], implicit, credential);
     BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, "UTF-8"));
     for (String line = lines.readLine(); line != null; line = lines.readLine()) {
       String[] words = line.split(" ");

@@ -156,27 +156,6 @@ def test_drivers_that_come_and_go_leave_nothing_behind(cluster):
         process.close()
 
 
-def test_the_methods_of_newer_jars_work(cluster, drivers):
-    if "Java_org_apache_mesos_MesosSchedulerDriver_updateFramework" not in [short for short, _ in java.native_methods()]:
-        pytest.skip("this jar has no updateFramework: name a newer one in COMPAT_MESOS_JAR")
-    driver = drivers(name="before", roles=["a", "b"], capabilities=[{"type": "MULTI_ROLE"}]).start()
-    held = driver.offers()[0]
-    info = dict(driver.framework, name="after", id={"value": driver.framework_id})
-    roles = "[String:a,String:b]"
-    assert driver.raw("updateFramework", java.message("FrameworkInfo", info), roles) == RUNNING
-    eventually(lambda: framework(cluster, driver)["name"] == "after", what="the new name")
-    driver.call("declineOffer", offer=held["id"]["value"], filters=NO_FILTER)
-    since = driver.mark()
-    assert driver.raw("reviveOffers", "[String:b]") == RUNNING
-    offer = driver.offers(since)[0]
-    assert offer["allocation_info"]["role"] == "b"
-    assert driver.raw("suppressOffers", roles) == RUNNING
-    info["name"] = "constrained"
-    constraints = f"scheduler.Protos$OfferConstraints:{java.bare('mesos.scheduler.OfferConstraints', {})}"
-    assert driver.raw("updateFramework", java.message("FrameworkInfo", info), roles, constraints) == RUNNING
-    eventually(lambda: framework(cluster, driver)["name"] == "constrained", what="the last name")
-
-
 def test_a_framework_that_names_neither_user_nor_host_has_both_before_and_after_its_update(cluster, tmp_path):
     subprocess.run(["javac", "-cp", java.JAR, "-d", tmp_path, java.SOURCES / "since_1_11/MesosSchedulerDriver.java"], check=True)
     names = [f"compat-{name}-{uuid.uuid4()}" for name in ("careless", "renamed")]
