@@ -51,7 +51,8 @@ def test_in_cluster_mode_the_driver_is_a_task_that_ends_with_the_sum(cluster, sp
                     f"mesos://{cluster.master.address}", "--host", "127.0.0.1", "--port", port, "--webui-port", free_port())
     # Its first answer can take longer than spark-submit waits.
     eventually(lambda: http.get(f"127.0.0.1:{port}", "/v1/submissions/status/none").status == 200, jvm.PATIENCE, "the dispatcher answers", 0.5)
-    settings = {"spark.submit.deployMode": "cluster", "spark.master.rest.enabled": "true"}
+    # Without pyFiles this release's dispatcher garbles the command of the driver.
+    settings = {"spark.submit.deployMode": "cluster", "spark.master.rest.enabled": "true", "spark.submit.pyFiles": spark.PROGRAMS / "spark_sum.py"}
     spark_3_0.submit(f"127.0.0.1:{port}", settings, "spark_sum.py").result(jvm.PATIENCE)
     (driver,) = eventually(lambda: framework(cluster.master.address, "dispatcher")["completed_tasks"], jvm.PATIENCE, "the driver ends", 0.5)
     sandbox = cluster.sandbox(driver["framework_id"], driver["id"])
