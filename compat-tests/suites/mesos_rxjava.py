@@ -7,7 +7,7 @@ from harness.frameworks import framework
 from harness.long import long
 from harness.zookeeper import MASTERS
 
-pytestmark = java.usable
+pytestmark = [long, java.usable]
 ANY_MASTER = True
 NAME = "rx-batch"
 
@@ -32,7 +32,6 @@ def test_more_commands_than_fit_at_once_run_and_their_ends_are_acknowledged(clus
     assert "task 6 is TASK_FAILED" in scheduler.log()
 
 
-@long
 def test_after_a_failover_a_follower_leads_the_next_scheduler_to_its_task(target, daemons, server, batch):  # noqa: F811
     world = jvm.ElectedCluster(target, daemons, server)
     release = world.agent.directory / "release"
