@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use master_core::{Resources, State};
 use proto::json;
 use proto::mesos;
-use resources::{ResourceLimits, ResourceQuantities};
+use resources::{Name, Resource, ResourceLimits, ResourceQuantities};
 
 use super::viewer::Viewer;
 
@@ -14,9 +14,10 @@ use super::viewer::Viewer;
 pub struct Role {
     pub weight: f64,
     pub frameworks: BTreeSet<String>,
-    pub allocated: Resources,
-    pub offered: Resources,
+    pub allocated: ResourceQuantities,
+    pub offered: ResourceQuantities,
     pub reserved: ResourceQuantities,
+    /// What is allocated, and what is reserved and not used.
     pub consumed: ResourceQuantities,
 }
 
@@ -51,24 +52,18 @@ pub fn known_roles(state: &State) -> BTreeMap<String, Role> {
     }
     for agent in state.agents.values() {
         for (name, reserved) in agent.total_resources.reservations() {
+            let used = agent.used_resources.values().fold(ResourceQuantities::new(), |sum, used| sum + &used.reserved(&name).quantities());
+            let unused = reserved.quantities() - &used;
             for key in with_ancestors(&name) {
                 if let Some(role) = roles.get_mut(key) {
-                    role.reserved += &quantities(&reserved);
+                    role.reserved += &reserved.quantities();
+                    role.consumed += &unused;
                 }
             }
         }
     }
-    for role in roles.values_mut() {
-        // Quota counts what is reserved (used or not) and what is allocated but unreserved.
-        role.consumed = role.reserved.clone();
-        role.consumed += &quantities(&role.allocated.unreserved().non_revocable());
-    }
+    roles.values_mut().for_each(|role| role.consumed += &role.allocated);
     roles
-}
-
-/// Ports and sets count as many as there are.
-fn quantities(resources: &Resources) -> ResourceQuantities {
-    resources.iter().collect()
 }
 
 fn new_role() -> Role {
@@ -79,11 +74,12 @@ fn with_ancestors(name: &str) -> impl Iterator<Item = &str> {
     resources::roles::ancestors(name).into_iter().chain(std::iter::once(name))
 }
 
-fn add(roles: &mut BTreeMap<String, Role>, resources: &Resources, part: impl Fn(&mut Role) -> &mut Resources) {
+/// Ports and sets count as many as there are; those of different frameworks add up, also where their numbers are the same.
+fn add(roles: &mut BTreeMap<String, Role>, resources: &Resources, part: impl Fn(&mut Role) -> &mut ResourceQuantities) {
     for (name, amount) in resources.allocations() {
         for key in with_ancestors(&name) {
             if let Some(role) = roles.get_mut(key) {
-                *part(role) += &amount;
+                *part(role) += &amount.quantities();
             }
         }
     }
@@ -94,10 +90,7 @@ pub fn roles(state: &State, viewer: &Viewer) -> String {
     json::object(|o| {
         o.array("roles", |a| {
             for (name, role) in known_roles(state).into_iter().filter(|(name, _)| viewer.sees_role(name)) {
-                let allocated = quantities(&role.allocated);
-                let offered = quantities(&role.offered);
-                let mut all = allocated.clone();
-                all += &offered;
+                let all = role.allocated.clone() + &role.offered;
                 a.object(|o| {
                     o.field("name", &name);
                     o.field("weight", &role.weight);
@@ -111,8 +104,8 @@ pub fn roles(state: &State, viewer: &Viewer) -> String {
                         o.field("consumed", &role.consumed);
                     });
                     o.field("resources", &all);
-                    o.field("allocated", &allocated);
-                    o.field("offered", &offered);
+                    o.field("allocated", &role.allocated);
+                    o.field("offered", &role.offered);
                     o.field("reserved", &role.reserved);
                     o.array("frameworks", |a| role.frameworks.iter().for_each(|id| a.element(id)));
                 });
@@ -127,13 +120,13 @@ pub fn role_messages(state: &State, viewer: &Viewer) -> Vec<mesos::Role> {
         .into_iter()
         .filter(|(name, _)| viewer.sees_role(name))
         .map(|(name, role)| {
-            let mut all = role.allocated.clone();
-            all += &role.offered;
+            let all = role.allocated + &role.offered;
+            let shown = all.iter().filter(|(name, _)| matches!(name, Name::Cpus | Name::Mem | Name::Disk | Name::Gpus));
             mesos::Role {
                 name,
                 weight: role.weight,
                 frameworks: role.frameworks.into_iter().map(|value| mesos::FrameworkId { value }).collect(),
-                resources: all.create_stripped_scalar_quantity().to_proto(),
+                resources: shown.map(|(name, amount)| Resource::scalar(name.as_str(), amount).to_proto()).collect(),
             }
         })
         .collect()
