@@ -69,7 +69,7 @@ pub fn generate(set: &FileDescriptorSet) -> Result<String, Box<dyn Error>> {
     let mut names = Names::default();
     let (mut messages, mut fields, mut enums, mut values) = (String::new(), String::new(), String::new(), String::new());
     let (mut message_count, mut field_count, mut enum_count, mut value_count) = (0, 0, 0, 0);
-    let mut ordinals = Vec::new();
+    let (mut ordinals, mut rules) = (Vec::new(), String::new());
     for (name, message) in &collected.messages {
         if message.field.len() > u64::BITS as usize {
             return Err(format!("{name} has more fields than a mask has bits").into());
@@ -81,10 +81,18 @@ pub fn generate(set: &FileDescriptorSet) -> Result<String, Box<dyn Error>> {
         ordinals.extend((0..=highest).map(ordinal));
         let (at, len) = names.add(name);
         let map = message.options.as_ref().is_some_and(|o| o.map_entry());
+        for number in 0..=highest {
+            let field = message.field.iter().find(|field| field.number() == number);
+            let (shape, wire_type) = field.map_or(("Unknown".into(), 0), |field| shape(field, &message_index, &collected));
+            let is = |label| field.is_some_and(|field| field.label() == label);
+            let (required, repeated) = (is(Label::Required) || map && field.is_some(), is(Label::Repeated));
+            writeln!(rules, "Rule {{ shape: Shape::{shape}, wire_type: {wire_type}, required: {required}, repeated: {repeated} }},")?;
+        }
+        let required_rules = if map { 2 } else { required.count_ones() };
         writeln!(
             messages,
             "RawMessage {{ name: {at}, name_len: {len}, first: {field_count}, count: {}, map_entry: {map}, \
-             required: {required}, defaults: {defaults}, numbers: {numbers}, highest: {highest} }},",
+             required: {required}, defaults: {defaults}, numbers: {numbers}, highest: {highest}, required_rules: {required_rules} }},",
             message.field.len()
         )?;
         message_count += 1;
@@ -106,7 +114,8 @@ pub fn generate(set: &FileDescriptorSet) -> Result<String, Box<dyn Error>> {
     }
     Ok(format!(
         "pub(super) static NAMES: &str = {:?};\n\
-         pub(super) static ORDINALS: [u8; {}] = {ordinals:?};\n\
+         pub(super) static ORDINALS: [u8; {1}] = {ordinals:?};\n\
+         pub(super) static RULES: [Rule; {1}] = [\n{rules}];\n\
          pub(super) static MESSAGES: [RawMessage; {message_count}] = [\n{messages}];\n\
          pub(super) static FIELDS: [RawField; {field_count}] = [\n{fields}];\n\
          pub(super) static ENUMS: [RawEnum; {enum_count}] = [\n{enums}];\n\
@@ -114,6 +123,23 @@ pub fn generate(set: &FileDescriptorSet) -> Result<String, Box<dyn Error>> {
         names.text,
         ordinals.len()
     ))
+}
+
+/// The variant of `canonical::Shape` for a field, and its wire type.
+fn shape(field: &FieldDescriptorProto, messages: &BTreeMap<&str, usize>, collected: &Collected<'_>) -> (String, u8) {
+    let type_name = field.type_name().trim_start_matches('.');
+    match field.r#type() {
+        Type::Message => (format!("Message(MessageDescriptor({}))", messages[type_name]), 2),
+        Type::Enum => {
+            let bits = collected.enums[type_name].value.iter().filter_map(|value| 1u64.checked_shl(value.number() as u32));
+            (format!("Enum({})", bits.fold(0, |all, bit| all | bit)), 0)
+        }
+        Type::String => ("Text".into(), 2),
+        Type::Bytes => ("Bytes".into(), 2),
+        Type::Double | Type::Fixed64 | Type::Sfixed64 => ("Fixed(8)".into(), 1),
+        Type::Float | Type::Fixed32 | Type::Sfixed32 => ("Fixed(4)".into(), 5),
+        _ => ("Integer".into(), 0),
+    }
 }
 
 /// One bit for each field, by its place in the declaration.

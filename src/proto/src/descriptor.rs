@@ -41,9 +41,10 @@ struct RawMessage {
     map_entry: bool,
     required: u64,
     defaults: u64,
-    /// Where the field numbers from 0 to `highest` begin in `ORDINALS`.
+    /// Where the field numbers from 0 to `highest` begin in `ORDINALS` and `RULES`.
     numbers: u32,
     highest: u32,
+    required_rules: u8,
 }
 
 struct RawField {
@@ -76,10 +77,11 @@ struct RawValue {
 
 mod tables {
     #![allow(clippy::all)]
-    use super::{Kind, Label, RawEnum, RawField, RawMessage, RawValue};
+    use super::{Kind, Label, MessageDescriptor, RawEnum, RawField, RawMessage, RawValue};
+    use crate::canonical::{Rule, Shape};
     include!(concat!(env!("OUT_DIR"), "/tables.rs"));
 }
-use tables::{ENUMS, FIELDS, MESSAGES, NAMES, ORDINALS, VALUES};
+use tables::{ENUMS, FIELDS, MESSAGES, NAMES, ORDINALS, RULES, VALUES};
 
 #[inline]
 fn text(at: u32, len: u16) -> &'static str {
@@ -146,6 +148,13 @@ impl MessageDescriptor {
         let raw = self.raw();
         let ordinal = (number <= raw.highest).then(|| ORDINALS[(raw.numbers + number) as usize])?;
         (ordinal != u8::MAX).then_some(usize::from(ordinal))
+    }
+
+    /// A rule for each field number, and how many of them say that the field is required.
+    #[inline(always)]
+    pub(crate) fn rules(self) -> (&'static [crate::canonical::Rule], u8) {
+        let raw = self.raw();
+        (&RULES[raw.numbers as usize..][..raw.highest as usize + 1], raw.required_rules)
     }
 
     /// A bit for each required field, by its place in declaration order.

@@ -9,12 +9,15 @@
 //! * [`descriptor`]: the schema as tables, which the above read.
 //! * [`recordio`]: the framing of streams of messages. [`number`]: numbers in text, as it and flags read them.
 //! * [`Writer`]: messages written field by field.
+//! * [`canonical`] and [`Fields`]: messages that are kept and read as their bytes.
 //!
 //! Not here: transport, validation beyond required fields, compact in-memory types.
 
+mod canonical;
 pub mod descriptor;
 #[cfg(feature = "whole-schema")]
 pub mod evolve;
+mod fields;
 pub mod json;
 mod message_set;
 pub mod number;
@@ -23,6 +26,9 @@ mod required;
 mod wire;
 mod writer;
 
+pub use canonical::canonical;
+pub use fields::Fields;
+pub use message_set::Member;
 pub use required::{DecodeError, decode, decode_as, initialization_error};
 pub use writer::Writer;
 

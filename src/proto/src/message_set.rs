@@ -1,5 +1,27 @@
 //! Closed sets of libprocess messages: what one process understands, or sends.
 
+/// What a set can hold: a message of the schema, or a type that keeps one in a form of its own.
+pub trait Member: Sized {
+    /// The message that it is on the wire.
+    type Wire: prost::Name;
+
+    fn from_body(body: bytes::Bytes) -> Result<Self, crate::DecodeError>;
+
+    fn to_body(&self) -> Vec<u8>;
+}
+
+impl<M: prost::Name + Default> Member for M {
+    type Wire = M;
+
+    fn from_body(body: bytes::Bytes) -> Result<Self, crate::DecodeError> {
+        crate::decode(body)
+    }
+
+    fn to_body(&self) -> Vec<u8> {
+        self.encode_to_vec()
+    }
+}
+
 /// Makes an enum with a variant for each message of a set, by which the message is named, encoded and decoded.
 ///
 /// ```
@@ -28,7 +50,7 @@ macro_rules! message_set {
                 match self {
                     $(Self::$variant(_) => {
                         static NAME: OnceLock<String> = OnceLock::new();
-                        NAME.get_or_init($crate::full_name::<$type>)
+                        NAME.get_or_init($crate::full_name::<<$type as $crate::Member>::Wire>)
                     })*
                 }
             }
@@ -36,14 +58,14 @@ macro_rules! message_set {
             /// The bytes of the message.
             pub fn encode_to_vec(&self) -> Vec<u8> {
                 match self {
-                    $(Self::$variant(message) => prost::Message::encode_to_vec(message.as_ref()),)*
+                    $(Self::$variant(message) => $crate::Member::to_body(message.as_ref()),)*
                 }
             }
 
             /// Decodes a message by its full name. `None`: it is none of this set.
             pub fn decode(name: &str, body: &bytes::Bytes) -> Option<Result<Self, $crate::DecodeError>> {
-                $(if $crate::is_name_of::<$type>(name) {
-                    return Some($crate::decode::<$type>(body.clone()).map(|message| Self::$variant(Box::new(message))));
+                $(if $crate::is_name_of::<<$type as $crate::Member>::Wire>(name) {
+                    return Some(<$type as $crate::Member>::from_body(body.clone()).map(|message| Self::$variant(Box::new(message))));
                 })*
                 None
             }

@@ -35,7 +35,9 @@ pub fn decode_as<M: Message + Default>(full_name: &str, bytes: Bytes) -> Result<
     let descriptor = MessageDescriptor::find(full_name).ok_or_else(|| DecodeError::UnknownType(full_name.to_owned()))?;
     let malformed = || DecodeError::Malformed(full_name.to_owned());
     let mut check = Check::default();
-    check.message(descriptor, &bytes, 0).map_err(|_| malformed())?;
+    if !crate::canonical::is_canonical(descriptor, &bytes) {
+        check.message(descriptor, &bytes, 0).map_err(|_| malformed())?;
+    }
     if check.incomplete {
         return Err(DecodeError::MissingRequired(initialization_error(descriptor, &bytes)?));
     }

@@ -84,23 +84,32 @@ impl Writer {
 
     /// A message whose fields `write` writes.
     pub fn message(&mut self, number: u32, write: impl FnOnce(&mut Self)) {
-        put_key(&mut self.out, number, 2);
-        let begin = self.out.len();
-        self.out.push(0);
-        write(self);
-        let length = self.out.len() - begin - 1;
-        if let (Ok(short @ ..0x80), Some(place)) = (u8::try_from(length), self.out.get_mut(begin)) {
-            *place = short;
-            return;
-        }
-        self.widen(begin, length);
+        self.message_of_about(number, 0, write);
     }
 
-    /// Writes a length that takes more than the byte that was left for it at `begin`.
-    fn widen(&mut self, begin: usize, length: usize) {
-        let (end, width) = (self.out.len(), prost::length_delimiter_len(length));
-        self.out.resize(end + width - 1, 0);
-        self.out.copy_within(begin + 1..end, begin + width);
+    /// The same for a large one: it has to be moved unless its length takes as many bytes as `expected` does.
+    #[inline]
+    pub fn message_of_about(&mut self, number: u32, expected: usize, write: impl FnOnce(&mut Self)) {
+        put_key(&mut self.out, number, 2);
+        let begin = self.out.len();
+        put_varint(&mut self.out, expected as u64);
+        let content = self.out.len();
+        write(self);
+        match u8::try_from(self.out.len() - content) {
+            Ok(short @ ..0x80) if expected < 0x80 => self.out[begin] = short,
+            _ => self.put_length(begin, content),
+        }
+    }
+
+    /// Writes at `begin` the length of all from `content` on, which then follows it.
+    fn put_length(&mut self, begin: usize, content: usize) {
+        let end = self.out.len();
+        let (length, place) = (end - content, begin + prost::length_delimiter_len(end - content));
+        if place != content {
+            self.out.resize(end.max(place + length), 0);
+            self.out.copy_within(content..end, place);
+            self.out.truncate(place + length);
+        }
         prost::encoding::encode_varint(length as u64, &mut &mut self.out[begin..]);
     }
 }
@@ -122,7 +131,8 @@ mod tests {
                 label.string(number::label::VALUE, &"v".repeat(length));
             });
             writer.made(number::labels::LABELS, &label);
-            assert_eq!(writer.finish(), Labels { labels: vec![label.clone(), label] }.encode_to_vec(), "{length}");
+            writer.message_of_about(number::labels::LABELS, 20_000, |writer| writer.fields(&label.encode_to_vec()));
+            assert_eq!(writer.finish(), Labels { labels: vec![label; 3] }.encode_to_vec(), "{length}");
         }
     }
 

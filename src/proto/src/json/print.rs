@@ -228,7 +228,11 @@ impl Printer {
                 Ok(text) => write_string(out, text),
                 Err(_) => write_string(out, &String::from_utf8_lossy(text)),
             },
-            (Kind::Bytes, Payload::Bytes(bytes)) => write_string(out, &STANDARD.encode(bytes)),
+            (Kind::Bytes, Payload::Bytes(bytes)) => {
+                out.push('"');
+                STANDARD.encode_string(bytes, out);
+                out.push('"');
+            }
             (Kind::Enum, Payload::Varint(number)) => {
                 let number = *number as i32;
                 let name = field.enumeration().and_then(|e| if self.v1_names { e.v1_name_of(number) } else { e.name_of(number) });

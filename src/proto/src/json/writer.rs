@@ -119,16 +119,23 @@ pub struct Object<'a> {
 }
 
 impl Object<'_> {
+    /// Inlined, so that a constant name is looked at when it is compiled.
+    #[inline(always)]
     fn key(&mut self, name: &str) {
-        if !self.first {
+        if is_plain(name.as_bytes()) { _ = self.declared(name) } else { self.escaped_key(name) }
+    }
+
+    #[cold]
+    fn escaped_key(&mut self, name: &str) {
+        if !std::mem::take(&mut self.first) {
             self.out.push(',');
         }
-        self.first = false;
         write_string(self.out, name);
         self.out.push(':');
     }
 
     /// Writes `"name":value`.
+    #[inline]
     pub fn field<T: Json + ?Sized>(&mut self, name: &str, value: &T) {
         self.key(name);
         value.write(self.out);
