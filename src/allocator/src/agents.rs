@@ -17,7 +17,7 @@ impl Allocator {
         id: AgentId,
         options: AgentOptions,
         total: Resources,
-        used: BTreeMap<FrameworkId, Resources>,
+        mut used: BTreeMap<FrameworkId, Resources>,
     ) {
         if self.agent_keys.contains_key(&id) {
             return;
@@ -25,7 +25,7 @@ impl Allocator {
         let key = AgentKey(self.new_key());
         self.agent_keys.insert(id.clone(), key);
         self.totals.change(&Default::default(), &total.scalar_quantities());
-        let used: BTreeMap<_, _> = used.into_iter().filter(|(_, resources)| !resources.is_empty()).collect();
+        used.retain(|_, resources| !resources.is_empty());
         let charges: Vec<_> = used
             .iter()
             .filter_map(|(framework, resources)| Some((*self.framework_keys.get(framework)?, resources.clone())))
@@ -41,7 +41,7 @@ impl Allocator {
             available: None,
             filters: BTreeMap::new(),
         };
-        self.agents.insert(key, agent);
+        self.agents.insert(key, Box::new(agent));
         for (framework, resources) in charges {
             self.track_allocated(key, framework, &resources);
         }

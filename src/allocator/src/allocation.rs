@@ -80,7 +80,7 @@ impl Allocator {
             let offerable = |agent: &Agent| {
                 agent.activated && whitelist.is_none_or(|hosts| hosts.contains(&agent.options.hostname))
             };
-            self.agents.get(key).is_some_and(offerable)
+            self.agents.get(key).is_some_and(|agent| offerable(agent))
         });
         if self.options.shuffle_agents {
             self.chance.shuffle(&mut agents);
@@ -133,7 +133,7 @@ impl Allocator {
             }
             let frameworks = role.sorter.sort(&self.totals, &mut self.chance);
             for framework in frameworks.iter() {
-                let Some(available) = self.agents.get_mut(&key).map(Agent::available) else { return };
+                let Some(available) = self.agents.get_mut(&key).map(|agent| agent.available()) else { return };
                 let shared = ledger.offered_shared.get(&key).cloned().unwrap_or_default();
                 let usable = offerable_to_role(&available, &name, &shared);
                 if usable.is_empty() {
@@ -165,7 +165,7 @@ impl Allocator {
             ledger.as_mut().and_then(|ledger| ledger.offered_shared.remove(&key)).unwrap_or_default();
         let roles = self.role_sorter.sort(&self.totals, &mut self.chance);
         for role_key in roles.iter() {
-            let Some(available) = self.agents.get_mut(&key).map(Agent::available) else { return };
+            let Some(available) = self.agents.get_mut(&key).map(|agent| agent.available()) else { return };
             if available.is_empty() {
                 return;
             }
@@ -193,7 +193,7 @@ impl Allocator {
                     ledger.offered(&role, &allocation.resources, &ResourceQuantities::new());
                 }
                 offered_shared += allocation.resources.shared().unallocated();
-                let Some(available) = self.agents.get_mut(&key).map(Agent::available) else { return };
+                let Some(available) = self.agents.get_mut(&key).map(|agent| agent.available()) else { return };
                 usable = offerable_to_role(&available, &allocation.role, &offered_shared);
                 made.push((*framework, allocation));
                 if usable.is_empty() {

@@ -21,7 +21,7 @@ use crate::{AgentId, AgentOptions, FrameworkId, FrameworkOptions, Options};
 #[derive(Clone, Debug)]
 pub struct Allocator {
     pub(crate) options: Options,
-    pub(crate) agents: BTreeMap<AgentKey, Agent>,
+    pub(crate) agents: BTreeMap<AgentKey, Box<Agent>>,
     pub(crate) agent_keys: HashMap<AgentId, AgentKey>,
     pub(crate) frameworks: BTreeMap<FrameworkKey, Framework>,
     pub(crate) framework_keys: HashMap<FrameworkId, FrameworkKey>,
@@ -71,7 +71,7 @@ pub(crate) struct Agent {
     /// The sum of `allocated`.
     pub(crate) total_allocated: Resources,
     /// What is left; computed when asked for.
-    pub(crate) available: Option<Arc<Resources>>,
+    pub(crate) available: Option<Resources>,
     pub(crate) filters: BTreeMap<(FrameworkKey, RoleKey), Vec<Filter>>,
 }
 
@@ -185,7 +185,7 @@ impl Allocator {
     }
 
     pub(crate) fn agent(&self, id: &AgentId) -> Option<&Agent> {
-        self.agents.get(self.agent_keys.get(id)?)
+        Some(self.agents.get(self.agent_keys.get(id)?)?)
     }
 
     pub(crate) fn framework(&self, id: &FrameworkId) -> Option<&Framework> {
@@ -205,12 +205,12 @@ impl Agent {
     }
 
     /// What can be offered, in the order of offers: what quota counts comes last.
-    pub(crate) fn available(&mut self) -> Arc<Resources> {
+    pub(crate) fn available(&mut self) -> Resources {
         if let Some(available) = &self.available {
             return available.clone();
         }
         let available = self.compute_available();
-        let available = Arc::new(available.filter(|resource| !quota::counts(resource)) + available.filter(quota::counts));
+        let available = available.with_last(quota::counts);
         self.available = Some(available.clone());
         available
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use resources::Resources;
 
-use crate::allocator::{Agent, Allocator, Role};
+use crate::allocator::{Allocator, Role};
 use crate::ids::{AgentKey, FrameworkKey, RoleKey};
 use crate::sorter::{Charge, Sorter};
 
@@ -95,8 +95,7 @@ impl Allocator {
         role: &str,
     ) {
         let Some(record) = self.frameworks.get_mut(&framework) else { return };
-        let has = |agent: &Agent| agent.has_allocated(&record.id, role);
-        if self.agents.get(&agent).is_some_and(has) {
+        if self.agents.get(&agent).is_some_and(|agent| agent.has_allocated(&record.id, role)) {
             return;
         }
         if let Some(agents) = record.tracked.get_mut(&key) {

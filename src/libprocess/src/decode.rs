@@ -285,21 +285,13 @@ impl Decoder {
     fn head_is_complete(&mut self, buffer: &BytesMut) -> Result<bool, DecodeError> {
         let start = self.scanned.saturating_sub(3);
         let fresh = buffer.get(start..).unwrap_or_default();
-        // Bytes since the last line end, of which one may be a carriage return: what is looked at again
-        // covers both, so that it does not matter where the network cuts.
-        let mut since = None;
-        for (index, byte) in fresh.iter().enumerate() {
-            since = match (byte, since) {
-                (b'\n', Some(_)) if start + index > 1 => {
-                    if start + index > self.limits.max_header {
-                        return Err(DecodeError::HeadTooLarge(self.limits.max_header));
-                    }
-                    return Ok(true);
-                }
-                (b'\n', _) => Some(0),
-                (b'\r', Some(0)) => Some(1),
-                _ => None,
-            };
+        // What is looked at again covers a line end and a carriage return, so that it does not matter where the network cuts.
+        let ends_empty_line = |index: &usize| start + index > 1 && matches!(fresh[..*index], [.., b'\n'] | [.., b'\n', b'\r']);
+        if let Some(index) = memchr::memchr_iter(b'\n', fresh).find(ends_empty_line) {
+            if start + index > self.limits.max_header {
+                return Err(DecodeError::HeadTooLarge(self.limits.max_header));
+            }
+            return Ok(true);
         }
         self.scanned = buffer.len();
         if buffer.len() > self.limits.max_header {

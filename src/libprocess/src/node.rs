@@ -3,6 +3,9 @@
 //! Upstream: `ProcessManager` in `3rdparty/libprocess/src/process.cpp`.
 
 mod senders;
+mod sending;
+
+pub use sending::Sending;
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::SocketAddr;
@@ -20,7 +23,7 @@ use crate::http::authentication::{AuthorizationCallback, Authenticator};
 use crate::http::observe::Observer;
 use crate::mailbox::{DEFAULT_CAPACITY, Event, Mailbox, MailboxSender, SharedMailbox, Together, mailbox};
 use crate::message::Message;
-use crate::outbound::Outbound;
+use crate::outbound::{Outbound, Wake};
 use crate::tls::Tls;
 use crate::upid::{Address, Upid};
 
@@ -141,6 +144,11 @@ impl Node {
         Ok(Node { inner })
     }
 
+    /// Runs a task on the thread that serves the connections, which it then wakes without a system call. It must never take long.
+    pub fn beside_connections(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.inner.reading.spawn(task);
+    }
+
     /// The address in this node's UPIDs.
     pub fn address(&self) -> Address {
         self.inner.address
@@ -224,7 +232,7 @@ impl Node {
     /// Sends a message and returns at once. A message to this node never touches the network; one to
     /// a peer that cannot be reached is dropped.
     pub fn send(&self, from_id: &str, to: &Upid, name: &str, body: impl Into<Bytes>) {
-        self.inner.send(from_id, to, name, body.into());
+        self.inner.send(from_id.into(), to, name, body.into());
     }
 
     /// Asks for [`Event::Exited`] in the mailbox of the process `linker` when the process `to`, or the
@@ -342,13 +350,14 @@ impl NodeInner {
         read(&self.authorization).get(ruled_as(path)).cloned()
     }
 
-    fn send(self: &Arc<Self>, from_id: &str, to: &Upid, name: &str, body: Bytes) {
+    fn send(self: &Arc<Self>, from_id: String, to: &Upid, name: &str, body: Bytes) -> Option<Wake> {
         let from = Upid::new(from_id, self.address);
         if to.address == self.address {
             let message = Message { from, to: to.id.as_str().into(), name: name.to_owned(), body, source: None };
             self.push(&to.id, Event::Message(message));
+            None
         } else {
-            self.outbound.send(self, &from, to, name, body);
+            self.outbound.send(self, &from, to, name, body)
         }
     }
 

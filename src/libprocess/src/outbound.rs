@@ -61,6 +61,15 @@ struct Socket {
     wake: Notify,
 }
 
+/// Tells a socket that there is something to write, when it is dropped.
+pub(crate) struct Wake(Arc<Socket>);
+
+impl Drop for Wake {
+    fn drop(&mut self) {
+        self.0.wake.notify_one();
+    }
+}
+
 /// What waits to be written. Small messages are put together, large bodies stay as they are.
 #[derive(Default)]
 struct Queue {
@@ -119,7 +128,7 @@ impl Outbound {
     }
 
     /// Queues a message on the persistent socket, or else on the temporary one.
-    pub(crate) fn send(&self, node: &Arc<NodeInner>, from: &Upid, to: &Upid, name: &str, body: Bytes) {
+    pub(crate) fn send(&self, node: &Arc<NodeInner>, from: &Upid, to: &Upid, name: &str, body: Bytes) -> Option<Wake> {
         let mut peers = lock(&self.peers);
         let peer = peers.entry(to.address).or_default();
         let socket = match (&peer.persistent, &peer.temporary) {
@@ -133,15 +142,13 @@ impl Outbound {
             }
             queue.dropping = true;
             node.counters().dropped_messages.fetch_add(1, Ordering::Relaxed);
-            return;
+            return None;
         }
         let first = queue.is_empty();
         queue.push(from, to, name, body);
         drop(queue);
         drop(peers);
-        if first {
-            socket.wake.notify_one();
-        }
+        first.then(|| Wake(socket))
     }
 
     /// Registers a link and sees to it that there is a persistent socket.

@@ -1,6 +1,6 @@
 //! One log line.
 
-use std::fmt::Write as _;
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use proto::json;
@@ -78,7 +78,8 @@ fn cut(text: &str) -> &str {
 #[derive(Default)]
 pub(crate) struct Printer {
     thread: i32,
-    padded_thread: String,
+    /// `  3627 main.cpp:8] `, by the address of the file's name and the line.
+    places: BTreeMap<(usize, u32), String>,
     second: Option<u64>,
     /// `1120 21:26:16.`
     short_time: String,
@@ -91,7 +92,7 @@ pub(crate) struct Printer {
 
 impl Printer {
     pub(crate) fn new(thread: i32) -> Self {
-        Self { thread, padded_thread: format!(" {thread:5} "), ..Self::default() }
+        Self { thread, ..Self::default() }
     }
 
     fn begin(&mut self, time: Duration) {
@@ -111,7 +112,9 @@ impl Printer {
         self.begin(time);
         self.line.push(Severity::from(record.level).letter());
         self.line.push_str(&self.short_time);
-        let _ = write!(self.line, "{:06}{}{}:{}] ", time.subsec_micros(), self.padded_thread, source_name(record.file), record.line);
+        self.line.push_str(&itoa::Buffer::new().format(1_000_000 + time.subsec_micros())[1..]);
+        let place = self.places.entry((record.file.as_ptr().addr(), record.line));
+        self.line.push_str(place.or_insert_with(|| format!(" {:5} {}:{}] ", self.thread, source_name(record.file), record.line)));
         escape(&mut self.line, cut(record.text.trim_end_matches('\n')), multiline);
         self.line.push('\n');
         &self.line

@@ -6,6 +6,7 @@ use std::cell::RefCell;
 use std::fmt::{self, Write as _};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use record::{Detail, Field, Level, Record, Sink, source_name};
 use stout::flags::LogFormat;
@@ -56,10 +57,10 @@ impl Lines {
         record.level >= self.least(0) || record.level >= self.least(of_file())
     }
 
-    fn write(&self, record: &Record, multiline: bool) {
+    fn write(&self, record: &Record, now: Duration, multiline: bool) {
         // A thread that is ending may have lost its printer.
         let audited = PRINTER.try_with(|printer| {
-            let (mut printer, now) = (printer.borrow_mut(), line::now());
+            let mut printer = printer.borrow_mut();
             if self.shows(record) {
                 let line = match self.format {
                     LogFormat::Glog => printer.glog(record, now, multiline),
@@ -79,6 +80,18 @@ impl Lines {
 
 /// The log and the audit file of this process, for the macros of `record`.
 pub struct Log;
+
+impl Log {
+    /// Records of one moment.
+    pub fn put_all<'a>(&self, records: impl IntoIterator<Item = &'a Record>) {
+        let (Some(lines), now) = (LINES.get(), line::now()) else {
+            return;
+        };
+        records
+            .into_iter()
+            .for_each(|record| lines.write(record, now, false));
+    }
+}
 
 impl Sink for Log {
     fn detail(&self) -> Detail {
@@ -100,9 +113,7 @@ impl Sink for Log {
     }
 
     fn put(&mut self, record: Record) {
-        if let Some(lines) = LINES.get() {
-            lines.write(&record, false);
-        }
+        self.put_all([&record]);
     }
 }
 
@@ -142,7 +153,7 @@ impl<S: Subscriber> Layer<S> for Log {
             multiline: false,
         };
         event.record(&mut read);
-        lines.write(&read.record, read.multiline);
+        lines.write(&read.record, line::now(), read.multiline);
     }
 }
 

@@ -107,7 +107,10 @@ impl Queue {
         let woken = self.wake.wait_timeout_while(batch, CLEAN_UP, |batch| {
             batch.text.is_empty() && !batch.is_urgent()
         });
-        std::mem::take(&mut *woken.unwrap_or_else(PoisonError::into_inner).0)
+        let mut batch = woken.unwrap_or_else(PoisonError::into_inner).0;
+        let taken = std::mem::take(&mut *batch);
+        batch.text.reserve(2 * taken.text.len());
+        taken
     }
 }
 

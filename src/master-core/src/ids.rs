@@ -63,7 +63,7 @@ pub struct MachineId {
 impl MachineId {
     /// The machine of an agent.
     pub fn of_agent(hostname: &str, pid: &Pid) -> Self {
-        Self { hostname: Some(hostname.to_lowercase()), ip: Some(pid.address.ip().to_string()) }
+        Self { hostname: Some(hostname.to_lowercase()), ip: Some(pid.ip()) }
     }
 }
 
@@ -132,6 +132,18 @@ impl Pid {
         Self::new("", SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0))
     }
 
+    /// Its IP address as text. Most log lines and each offer have one, and `Display` takes five times as long.
+    pub fn ip(&self) -> String {
+        let IpAddr::V4(ip) = self.address.ip() else { return self.address.ip().to_string() };
+        let mut text = String::with_capacity(16);
+        for octet in ip.octets() {
+            text.push_str(itoa::Buffer::new().format(octet));
+            text.push('.');
+        }
+        text.pop();
+        text
+    }
+
     /// Whether this is no process at all.
     pub fn is_empty(&self) -> bool {
         self.id.is_empty() && self.address.port() == 0
@@ -146,7 +158,11 @@ pub(crate) fn names_a_process(text: &str) -> bool {
 
 impl fmt::Display for Pid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}@{}", self.id, self.address)
+        if self.address.is_ipv6() {
+            return write!(f, "{}@{}", self.id, self.address);
+        }
+        let mut port = itoa::Buffer::new();
+        [&self.id, "@", &self.ip(), ":", port.format(self.address.port())].iter().try_for_each(|text| f.write_str(text))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use imbl::OrdMap;
+use litemap::LiteMap;
 use resources::consumed_resources;
 
 use crate::Resources;
@@ -34,7 +34,7 @@ fn ensure(holds: bool, text: impl FnOnce() -> String) -> Check {
 fn same<K: Ord + Clone + std::fmt::Debug>(
     what: &str,
     expected: &BTreeMap<K, Resources>,
-    found: &OrdMap<K, Resources>,
+    found: &LiteMap<K, Resources>,
 ) -> Check {
     for (key, amount) in expected {
         let other = found.get(key).cloned().unwrap_or_default();
@@ -147,6 +147,9 @@ fn check_framework(master: &Master, framework: &Framework) -> Check {
         let agent = state.agents.get(&task.agent_id).ok_or_else(|| format!("task {id} on unknown agent"))?;
         let known = agent.tasks.get(&framework.id).is_some_and(|tasks| tasks.contains(id));
         ensure(known, || format!("task {id} is unknown to agent {}", task.agent_id))?;
+        let record: proto::mesos::Task = task.fields().decode();
+        let agrees = record.state() == task.state && record.resources == task.resources.to_proto();
+        ensure(agrees, || format!("task {id} differs from its record"))?;
         if !is_over(task.state) {
             add(&mut used, task.agent_id.clone(), &task.resources);
         }
@@ -163,7 +166,6 @@ fn check_framework(master: &Master, framework: &Framework) -> Check {
             add(&mut used, agent.id.clone(), &held);
         }
     }
-    same("used", &used, &framework.used_resources)?;
     let total: Resources = used.values().sum();
     // Ranges and sets of several agents may overlap, so that only scalars add up.
     ensure(total.scalars() == framework.total_used_resources.scalars(), || {
@@ -206,7 +208,6 @@ fn check_offers(master: &Master) -> Check {
             let offer = state.offers.get(id).ok_or_else(|| format!("unknown offer {id} of {}", framework.id))?;
             add(&mut offered, offer.agent_id.clone(), &offer.resources);
         }
-        same("offered", &offered, &framework.offered_resources)?;
         let total: Resources = offered.values().sum();
         // Ranges and sets of several agents may overlap, so that only scalars add up.
         ensure(total.scalars() == framework.total_offered_resources.scalars(), || format!("offered in total to {}", framework.id))?;

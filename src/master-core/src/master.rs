@@ -55,7 +55,7 @@ pub struct Master {
     pub(crate) observers: BTreeMap<ObserverId, Observer>,
     /// Registered agents by the process they are reached at: one, unless an agent lost its identity and
     /// its old one is not yet removed.
-    pub(crate) agent_pids: BTreeMap<Pid, BTreeSet<AgentId>>,
+    pub(crate) agent_pids: BTreeMap<Pid, Vec<AgentId>>,
     /// Frameworks by the process they were last reached at.
     pub(crate) framework_pids: BTreeMap<Pid, FrameworkId>,
     pub(crate) connections: BTreeMap<ConnectionId, FrameworkId>,
@@ -143,7 +143,8 @@ impl Master {
         self.run_timers();
         self.run_allocation();
         self.state.offer_filters = self.allocator.active_filters().clone();
-        std::mem::take(&mut self.effects)
+        let next = Vec::with_capacity(self.effects.len());
+        std::mem::replace(&mut self.effects, next)
     }
 
     /// The next time at which [`Event::Timeout`] is due.
@@ -360,12 +361,15 @@ impl Master {
     }
 
     pub(crate) fn add_agent_pid(&mut self, pid: &Pid, id: &AgentId) {
-        self.agent_pids.entry(pid.clone()).or_default().insert(id.clone());
+        let agents = self.agent_pids.entry(pid.clone()).or_insert_with(|| Vec::with_capacity(1));
+        if let Err(place) = agents.binary_search(id) {
+            agents.insert(place, id.clone());
+        }
     }
 
     pub(crate) fn remove_agent_pid(&mut self, pid: &Pid, id: &AgentId) {
         if let Some(agents) = self.agent_pids.get_mut(pid) {
-            agents.remove(id);
+            agents.retain(|agent| agent != id);
             if agents.is_empty() {
                 self.agent_pids.remove(pid);
             }

@@ -7,7 +7,7 @@ proto::message_set! {
     /// A message that arrived. `PongSlave` is for an observer, all others are for `master`.
     IncomingMessage {
         RegisterSlave(m::RegisterSlaveMessage),
-        ReregisterSlave(m::ReregisterSlaveMessage),
+        ReregisterSlave(crate::agents::Reregistration),
         UnregisterSlave(m::UnregisterSlaveMessage),
         UpdateSlave(m::UpdateSlaveMessage),
         StatusUpdate(m::StatusUpdateMessage),

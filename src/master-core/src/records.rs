@@ -14,7 +14,7 @@ use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid, TaskId};
 use crate::operator::quota_of;
 use crate::state::{Agent, Framework};
 use crate::tasks::is_over;
-use crate::{Effect, Master, Resources};
+use crate::{Effect, Master};
 
 /// For what the allocator says in 1.11.0.
 pub(crate) const ALLOCATOR: Source = Source("hierarchical.cpp");
@@ -32,7 +32,7 @@ impl About for Pid {
 
 impl Display for Agent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} at {} ({})", self.id, self.pid, self.info.hostname)
+        write!(f, "{} at {} ({})", self.id, self.pid, self.info.hostname())
     }
 }
 
@@ -40,14 +40,6 @@ impl Display for Framework {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} ({})", self.id, self.info.name)?;
         self.pid().map_or(Ok(()), |pid| write!(f, " at {pid}"))
-    }
-}
-
-impl Agent {
-    pub(crate) fn allocated(&self) -> Resources {
-        self.used_resources
-            .values()
-            .fold(Resources::new(), |sum, used| sum + used)
     }
 }
 
@@ -190,8 +182,7 @@ impl Master {
     }
 
     /// What is on an agent that returns or begins to drain: this master's log may have none of the launches.
-    pub(crate) fn record_holders(&mut self, id: &AgentId) {
-        let Some(agent) = self.agent(id) else { return };
+    pub(crate) fn record_holders(&mut self, agent: &Agent) {
         if agent.tasks.is_empty() && agent.executors.is_empty() && agent.operations.is_empty() {
             return;
         }
@@ -206,7 +197,7 @@ impl Master {
             }
             write!(f, " {} operations", agent.operations.len())
         });
-        info!(self, [id], "Agent {agent} is held by{holders}");
+        info!(self, [agent.id], "Agent {agent} is held by{holders}");
     }
 
     /// What operators decided under earlier leaders, whose logs say who it was.

@@ -109,7 +109,7 @@ fn operator_event(harness: &Harness, chance: &mut Chance, view: &View, step: u64
     let agent = chance.one_of(&view.agents, "M-S99").to_owned();
     let from = agent_address(harness, &agent);
     let machine = harness.master.state().agents.get(agent.as_str()).map_or("h1/10.0.2.1".into(), |agent| {
-        format!("{}/{}", agent.info.hostname, agent.pid.address.ip())
+        format!("{}/{}", agent.info.hostname(), agent.pid.address.ip())
     });
     let uuid = if chance.below(2) == 0 { " uuid=1" } else { "" };
     match chance.below(19) {
@@ -257,7 +257,7 @@ fn reregister(harness: &Harness, chance: &mut Chance, agent: &str, from: &str) -
             tasks.push(format!("{framework}/{task}/STAGING/cpus:0.1;mem:8"));
         }
     }
-    let host = &entry.info.hostname;
+    let host = entry.info.hostname();
     format!(
         "reregister {from} {agent} cpus:2;mem:256;disk:100 host={host} frameworks={} tasks={}",
         frameworks.join(","),

@@ -1,21 +1,19 @@
-//! Messages on their way to the loop: decoded and checked before they reach it, large ones on other threads, in
-//! the order in which they came.
+//! Messages on their way to the loop, in the order in which they came. Large ones are decoded on other threads. Others are decoded
+//! by the loop just before their turn, which costs less than handing what is decoded from one processor to another.
 
-use bytes::Bytes;
 use libprocess::{Event as Arrival, Mailbox, Message, Upid};
 use master_core::ids::{ObserverId, Pid, Principal};
 use master_core::{Event, IncomingMessage, Recipient};
 use security::Authenticator;
-use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use crate::shell::{Input, Inputs};
+use crate::shell::Handle;
 
 /// Bodies from this size on are decoded on another thread.
 const LARGE: usize = 32 * 1024;
 
-/// Messages that may be decoded at the same time.
-const AHEAD: usize = 64;
+/// Messages that go to the loop together, and may be decoded at the same time.
+const TOGETHER: usize = 64;
 
 /// A core pid from a UPID.
 pub fn pid_of(upid: &Upid) -> Pid {
@@ -42,9 +40,9 @@ fn recipient(process: &str) -> Recipient {
     number.map_or(Recipient::Master, |number| Recipient::Observer(ObserverId(number)))
 }
 
-fn decode(from: &Upid, to: Recipient, name: &str, body: &Bytes, principal: Option<Principal>) -> Option<Input> {
+fn decode(Message { from, to, name, body, .. }: &Message, principal: Option<Principal>) -> Option<Event> {
     match IncomingMessage::decode(name, body) {
-        Some(Ok(message)) => Some(Input::Event(Event::Message { from: pid_of(from), to, message, principal })),
+        Some(Ok(message)) => Some(Event::Message { from: pid_of(from), to: recipient(to), message, principal }),
         Some(Err(error)) => {
             tracing::error!("Failed to deserialize '{name}' from {from}: {error}");
             None
@@ -56,51 +54,58 @@ fn decode(from: &Upid, to: Recipient, name: &str, body: &Bytes, principal: Optio
     }
 }
 
-enum Decoding {
-    Done(Option<Input>),
-    Elsewhere(JoinHandle<Option<Input>>),
+/// What came out of a mailbox.
+pub enum Arrived {
+    Encoded(Message, Option<Principal>),
+    Decoded(Option<Event>),
 }
 
-/// Forwards what arrives in `mailbox` until the process is terminated or the loop has ended. The authenticator
-/// says as whom a peer has authenticated; a peer whose link breaks has to do so again.
-pub fn forward(mut mailbox: Mailbox, inputs: Inputs, authenticator: Option<Authenticator>) {
-    let (ordered, mut waiting) = mpsc::channel::<Decoding>(AHEAD);
-    tokio::spawn(async move {
-        while let Some(arrival) = mailbox.recv().await {
-            let principal = |from: &Upid| {
-                let name = authenticator.as_ref()?.principal(from)?;
-                Some(Principal { value: Some(name) })
-            };
-            let decoding = match arrival {
-                Arrival::Exited(upid) => {
-                    if let Some(authenticator) = &authenticator {
-                        authenticator.forget(&upid);
-                    }
-                    Decoding::Done(Some(Input::Event(Event::Exited { pid: pid_of(&upid) })))
-                }
-                Arrival::Message(Message { from, to, name, body, .. }) if body.len() >= LARGE => {
-                    let principal = principal(&from);
-                    Decoding::Elsewhere(tokio::spawn(async move { decode(&from, recipient(&to), &name, &body, principal) }))
-                }
-                Arrival::Message(Message { from, to, name, body, .. }) => {
-                    Decoding::Done(decode(&from, recipient(&to), &name, &body, principal(&from)))
-                }
-            };
-            if ordered.send(decoding).await.is_err() {
-                return;
-            }
+impl Arrived {
+    /// `None`: it is no valid message for a master.
+    pub fn event(self) -> Option<Event> {
+        match self {
+            Self::Encoded(message, principal) => decode(&message, principal),
+            Self::Decoded(event) => event,
         }
-    });
+    }
+}
+
+/// The authenticator says as whom a peer has authenticated; a peer whose link breaks has to do so again.
+fn identified(arrival: Arrival, authenticator: Option<&Authenticator>) -> Arrived {
+    match arrival {
+        Arrival::Exited(upid) => {
+            authenticator.inspect(|authenticator| authenticator.forget(&upid));
+            Arrived::Decoded(Some(Event::Exited { pid: pid_of(&upid) }))
+        }
+        Arrival::Message(message) => {
+            let name = authenticator.and_then(|authenticator| authenticator.principal(&message.from));
+            Arrived::Encoded(message, name.map(|name| Principal { value: Some(name) }))
+        }
+    }
+}
+
+async fn decode_large(all: &mut [Arrived]) {
+    let large = all.iter_mut().filter(|arrived| matches!(arrived, Arrived::Encoded(message, _) if message.body.len() >= LARGE));
+    let begin = |place: &mut Arrived| -> JoinHandle<_> {
+        let encoded = std::mem::replace(place, Arrived::Decoded(None));
+        tokio::spawn(async move { encoded.event() })
+    };
+    let decoding: Vec<_> = large.map(|place| (begin(place), place)).collect();
+    for (task, place) in decoding {
+        *place = Arrived::Decoded(task.await.ok().flatten());
+    }
+}
+
+/// Forwards what arrives in `mailbox` until the process is terminated or the loop has ended.
+pub fn forward(mut mailbox: Mailbox, shell: Handle, authenticator: Option<Authenticator>) {
     tokio::spawn(async move {
-        while let Some(decoding) = waiting.recv().await {
-            let input = match decoding {
-                Decoding::Done(input) => input,
-                Decoding::Elsewhere(task) => task.await.ok().flatten(),
-            };
-            if let Some(input) = input {
-                if inputs.send(input).await.is_err() {
-                    return;
-                }
+        while let Some(first) = mailbox.recv().await {
+            let mut all = Vec::with_capacity(TOGETHER.min(mailbox.len() + 1));
+            let there = std::iter::once(first).chain(std::iter::from_fn(|| mailbox.try_recv()));
+            all.extend(there.take(TOGETHER).map(|arrival| identified(arrival, authenticator.as_ref())));
+            decode_large(&mut all).await;
+            if !shell.deliver(all).await {
+                return;
             }
         }
     });

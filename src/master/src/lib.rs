@@ -16,6 +16,7 @@ pub mod election;
 pub mod flags;
 pub mod http;
 pub mod intake;
+pub mod memory;
 pub mod metrics;
 pub mod obstacles;
 pub mod program;

@@ -147,16 +147,14 @@ fn resources(values: &mut Values, state: &State) {
         lent += &agent.total_resources.revocable();
         used += &agent.total_used_resources();
     }
-    let stated = |name: &str| -> f64 {
-        let resources = state.agents.values().flat_map(|agent| &agent.info.resources);
-        let amounts = resources.filter(|resource| resource.name == name).filter_map(|resource| resource.scalar);
-        // The sum of no floats is -0.0.
-        amounts.fold(0.0, |sum, amount| sum + amount.value)
-    };
+    let mut totals = [("cpus", 0.0), ("gpus", 0.0), ("mem", 0.0), ("disk", 0.0)];
+    for (name, amount) in state.agents.values().flat_map(|agent| agent.info.scalars()) {
+        totals.iter_mut().filter(|total| total.0 == name).for_each(|total| total.1 += amount);
+    }
     for (infix, lent, used) in [("", None, used.non_revocable()), ("_revocable", Some(lent), used.revocable())] {
-        for name in ["cpus", "gpus", "mem", "disk"] {
+        for (name, stated) in totals {
             let amount = |resources: &Resources| resources.scalar(name).map_or(0.0, |scalar| scalar.value());
-            let (total, used) = (lent.as_ref().map_or_else(|| stated(name), amount), amount(&used));
+            let (total, used) = (lent.as_ref().map_or(stated, amount), amount(&used));
             put(values, &format!("{name}{infix}_total"), total);
             put(values, &format!("{name}{infix}_used"), used);
             put(values, &format!("{name}{infix}_percent"), if total == 0.0 { 0.0 } else { used / total });

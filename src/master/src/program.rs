@@ -83,6 +83,7 @@ async fn run(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<String, Sta
     let mut signals = Signals::new()?;
     let hangups = signal(SignalKind::hangup())?;
     let running = start(flags, log).await?;
+    tokio::spawn(crate::memory::release());
     tokio::spawn(running.reload.on(hangups));
     tokio::select! {
         ended = running.ended => Ok(ended.unwrap_or(Ended::Stopped).to_string()),
@@ -133,7 +134,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     }
 
     tokio::spawn(crate::views::cache::expire());
-    let subscribers = Subscribers::start(flags.operation.max_operator_event_stream_subscribers);
+    let subscribers = Subscribers::start(&node, flags.operation.max_operator_event_stream_subscribers);
     let (mut shell, handle) = Shell::new(config.clone(), node.clone(), subscribers.clone());
     let mailbox = node.spawn_process("master")?;
     let (mut reload, streams) = (Reload::new(&node, flags), subscribers.clone());
@@ -145,7 +146,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     if let Some(authenticator) = &authenticator {
         shell.set_authenticator(authenticator.clone());
     }
-    intake::forward(mailbox, handle.inputs().clone(), authenticator);
+    intake::forward(mailbox, handle.clone(), authenticator);
     let version = daemon::build_version();
     let all_metrics = Metrics::new();
     daemon::requests::measure(&all_metrics);

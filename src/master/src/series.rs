@@ -41,7 +41,7 @@ pub(crate) fn install(metrics: &Metrics, handle: Handle) {
                 ("_unreserved", "Unreserved"),
                 &agent.total_resources.unreserved(),
             );
-            attributes.add_attributes(all, Some(pid), &agent.info.attributes);
+            attributes.add_attributes(all, Some(pid), &agent.info.attributes());
         }
     });
 }

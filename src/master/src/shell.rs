@@ -8,14 +8,14 @@ use std::time::{Instant as Clock, SystemTime, UNIX_EPOCH};
 
 use libprocess::http::{Response, StatusCode};
 use libprocess::metrics::Timer;
-use libprocess::{LinkMode, Node, SharedMailbox};
+use libprocess::{LinkMode, Node, Sending, SharedMailbox};
 use logging::Log;
 use master_core::ids::{ConnectionId, ObserverId, RequestId};
 use master_core::state::Leadership;
 use master_core::{Effect, Event, Instant, Master, Now, Sender, State, WallTime};
 use record::Sink as _;
 use security::Authenticator;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
 use crate::intake::{self, observer_id};
 use crate::registrar::Registrar;
@@ -23,7 +23,7 @@ use crate::streams::Streams;
 use crate::subscribers::Subscribers;
 use crate::views::building::Bodies;
 
-/// Inputs that may wait for the loop; who brings more waits. Few: decoded messages take ten times the room of their bytes.
+/// Inputs, and messages in them, that may wait for the loop; who brings more waits. Few: pongs and calls wait behind them.
 const CAPACITY: usize = 256;
 
 /// Inputs handled before the readers get a new snapshot.
@@ -33,6 +33,8 @@ const BATCH: usize = 256;
 pub enum Input {
     /// Something for the core.
     Event(Event),
+    /// Messages, and a place for each.
+    Arrived(Vec<intake::Arrived>, OwnedSemaphorePermit),
     /// An HTTP request for the core: `event` carries the id under which it is answered.
     Request { request: RequestId, event: Event, answer: oneshot::Sender<Response> },
     /// An operator's event stream begins; its first record shows the state at this moment.
@@ -52,6 +54,8 @@ pub struct Handle {
     inputs: Inputs,
     state: watch::Receiver<Arc<State>>,
     ids: Arc<AtomicU64>,
+    /// For messages that wait.
+    places: Arc<Semaphore>,
     /// What is built of the snapshots.
     pub bodies: Bodies,
 }
@@ -105,9 +109,15 @@ impl Handle {
         self.inputs.send(Input::Subscribe(subscriber)).await.is_ok()
     }
 
-    /// How many inputs wait for the loop.
+    /// Hands messages to the loop once there is room. False: it has ended.
+    pub(crate) async fn deliver(&self, arrived: Vec<intake::Arrived>) -> bool {
+        let Ok(places) = self.places.clone().acquire_many_owned(arrived.len().min(CAPACITY) as u32).await else { return false };
+        self.inputs.send(Input::Arrived(arrived, places)).await.is_ok()
+    }
+
+    /// How many inputs or messages wait for the loop.
     pub fn waiting(&self) -> usize {
-        self.inputs.max_capacity() - self.inputs.capacity()
+        CAPACITY - self.inputs.capacity().min(self.places.available_permits())
     }
 
     /// The way into the loop.
@@ -129,7 +139,7 @@ pub enum Ended {
 
 /// What is to be done outside once the readers see the state that it follows from.
 enum Step {
-    Effect(Effect),
+    Effects(Vec<Effect>),
     /// The stream begins with this state: what was published before it is in there, and not told again.
     Subscribe(crate::subscribers::NewSubscriber, Arc<State>),
 }
@@ -178,9 +188,10 @@ impl Shell {
         let (inputs, inbox) = mpsc::channel(CAPACITY);
         let master = Master::new(config, wall_time());
         let (published, state) = watch::channel(Arc::new(master.snapshot()));
-        let handle = Handle { inputs: inputs.clone(), state, ids: Arc::new(AtomicU64::new(1)), bodies: Bodies::default() };
+        let places = Arc::new(Semaphore::new(CAPACITY));
+        let handle = Handle { inputs: inputs.clone(), state, ids: Arc::new(AtomicU64::new(1)), places, bodies: Bodies::default() };
         let (pongs, mailbox) = SharedMailbox::open();
-        intake::forward(mailbox, inputs.clone(), None);
+        intake::forward(mailbox, handle.clone(), None);
         let shell = Self {
             master,
             node,
@@ -260,8 +271,9 @@ impl Shell {
         let mut next = Some(first);
         let mut steps = Vec::new();
         self.master.set_detail(Log.detail());
-        for _ in 0..BATCH {
-            let Some(input) = next.take() else { break };
+        let mut handled = 0;
+        while let Some(input) = next.take_if(|_| handled < BATCH) {
+            handled += if let Input::Arrived(all, _) = &input { all.len() } else { 1 };
             self.input(input, &mut steps);
             if let Some(reason) = self.failed.take() {
                 return Err(reason);
@@ -270,9 +282,10 @@ impl Shell {
         }
         self.settle(self.master.next_timeout(), &mut steps);
         self.published.send_replace(Arc::new(self.master.snapshot()));
+        let mut sending = self.node.sending();
         for step in steps {
             match step {
-                Step::Effect(effect) => self.carry_out(effect)?,
+                Step::Effects(effects) => effects.into_iter().try_for_each(|effect| self.carry_out(effect, &mut sending))?,
                 Step::Subscribe(subscriber, state) => self.subscribers.add(subscriber, state),
             }
         }
@@ -280,13 +293,9 @@ impl Shell {
     }
 
     fn input(&mut self, input: Input, steps: &mut Vec<Step>) {
-        if let Input::Event(Event::Message { from, message, .. }) = &input
-            && daemon::hardening::refuses_sender(from, self.master.impersonated(from, message))
-        {
-            return;
-        }
         match input {
             Input::Event(event) => self.take(event, steps),
+            Input::Arrived(all, _places) => all.into_iter().filter_map(intake::Arrived::event).for_each(|event| self.take(event, steps)),
             Input::Request { answer, .. } if self.master.state().leadership == Leadership::Follower => {
                 // It was asked while it still led.
                 let _ = answer.send(Response::service_unavailable("No leader elected"));
@@ -328,6 +337,11 @@ impl Shell {
     /// Hands an event to the core. What it makes available is offered at the end of the batch, together with what the
     /// others do. What is due is done at once: a long queue must not hold timers up, nor messages that wait for their turn.
     fn take(&mut self, event: Event, steps: &mut Vec<Step>) {
+        if let Event::Message { from, message, .. } = &event
+            && daemon::hardening::refuses_sender(from, self.master.impersonated(from, message))
+        {
+            return;
+        }
         let (now, due) = (self.now(), self.master.next_timeout());
         self.master.take(now, event);
         if self.master.next_timeout().is_some_and(|at| at <= now.instant) {
@@ -339,13 +353,10 @@ impl Shell {
     fn settle(&mut self, due: Option<Instant>, steps: &mut Vec<Step>) {
         let runs = self.master.state().counters.allocation_runs;
         let (now, began) = (self.now(), Clock::now());
-        for effect in self.master.settle(now) {
-            match effect {
-                // Before any response, which waits for what the audit file has been given.
-                Effect::Log(record) => Log.put(record),
-                effect => steps.push(Step::Effect(effect)),
-            }
-        }
+        let effects = self.master.settle(now);
+        // Before any response, which waits for what the audit file has been given.
+        Log.put_all(effects.iter().filter_map(|effect| if let Effect::Log(record) = effect { Some(record) } else { None }));
+        steps.push(Step::Effects(effects));
         if self.master.state().counters.allocation_runs != runs {
             if let Some(timers) = &self.allocation_timers {
                 timers.run.record(began.elapsed());
@@ -354,12 +365,12 @@ impl Shell {
         }
     }
 
-    fn carry_out(&mut self, effect: Effect) -> Result<(), String> {
+    fn carry_out(&mut self, effect: Effect, sending: &mut Sending) -> Result<(), String> {
         match effect {
             Effect::Send { from, to, message } => {
                 let Some(to) = intake::upid_of(&to) else { return Ok(()) };
                 let from = self.sender(from);
-                self.node.send(&from, &to, message.name(), message.encode_to_vec());
+                sending.send(from, &to, message.name(), message.encode_to_vec());
             }
             Effect::Authenticate { client, pid } => {
                 if let (Some(authenticator), Some(client), Ok(peer)) =
@@ -396,8 +407,7 @@ impl Shell {
                 Some(registrar) => registrar.apply(ticket, operation),
                 None => return Err("there is no registrar".to_owned()),
             },
-            Effect::FrameworkForgotten(_) => {}
-            Effect::Log(record) => Log.put(record),
+            Effect::FrameworkForgotten(_) | Effect::Log(_) => {}
             Effect::Abort { reason } => return Err(reason),
         }
         Ok(())

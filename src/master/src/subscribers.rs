@@ -51,10 +51,10 @@ pub struct Subscribers {
 
 impl Subscribers {
     /// Starts the task; beyond `most` subscribers the oldest is disconnected.
-    pub fn start(most: usize) -> Self {
+    pub fn start(node: &libprocess::Node, most: usize) -> Self {
         let (commands, inbox) = mpsc::unbounded_channel();
         let count = Arc::new(std::sync::atomic::AtomicUsize::new(0));
-        tokio::spawn(Hub { most, subscribers: VecDeque::new(), streams: JoinSet::new(), count: count.clone() }.run(inbox));
+        node.beside_connections(Hub { most, subscribers: VecDeque::new(), streams: JoinSet::new(), count: count.clone() }.run(inbox));
         Self { commands, audience: Arc::default(), count }
     }
 
@@ -152,7 +152,6 @@ impl Hub {
     }
 
     fn publish(&mut self, event: &OperatorEvent) {
-        self.subscribers.retain(|subscriber| !subscriber.served.is_closed());
         if self.subscribers.is_empty() {
             return;
         }
@@ -268,7 +267,7 @@ fn encoded(event: &OperatorEvent) -> Vec<u8> {
     let mut writer = Writer::default();
     writer.enumeration(number::TYPE, kind as i32);
     writer.message(field, |writer| match event {
-        OperatorEvent::TaskAdded { task, .. } => writer.message(number::task_added::TASK, |writer| task.encode(writer)),
+        OperatorEvent::TaskAdded { task, .. } => writer.message(number::task_added::TASK, |writer| writer.fields(task.fields().rest())),
         OperatorEvent::TaskUpdated { task, status, .. } => {
             task.framework_id.encode(writer, number::task_updated::FRAMEWORK_ID);
             writer.made(number::task_updated::STATUS, &**status);

@@ -30,7 +30,7 @@ impl fmt::Display for Resource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name().as_str())?;
         if let Some(role) = self.allocation_role() {
-            write!(f, "(allocated: {role})")?;
+            ["(allocated: ", role, ")"].iter().try_for_each(|text| f.write_str(text))?;
         }
         if self.is_reserved() {
             f.write_str("(reservations: [")?;
@@ -52,7 +52,8 @@ impl fmt::Display for Resource {
         if self.is_shared() {
             f.write_str("<SHARED>")?;
         }
-        write!(f, ":{}", self.value())
+        f.write_str(":")?;
+        self.value().fmt(f)
     }
 }
 

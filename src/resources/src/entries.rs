@@ -21,6 +21,11 @@ impl Entries {
         Self((capacity > 0).then(|| Arc::new(Vec::with_capacity(capacity))))
     }
 
+    /// Whether both are clones of one list.
+    pub(crate) fn is(&self, other: &Self) -> bool {
+        std::ptr::eq::<[Entry]>(&**self, &**other)
+    }
+
     /// The list of this clone alone.
     pub(crate) fn make_mut(&mut self) -> &mut Vec<Entry> {
         Arc::make_mut(self.0.get_or_insert_default())

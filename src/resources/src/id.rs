@@ -5,7 +5,7 @@
 macro_rules! shared_text {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
-        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(Clone, PartialEq, Eq, Hash)]
         pub struct $name(std::sync::Arc<str>);
 
         impl $name {
@@ -17,6 +17,19 @@ macro_rules! shared_text {
             /// The text.
             pub fn as_str(&self) -> &str {
                 &self.0
+            }
+        }
+
+        impl Ord for $name {
+            #[inline]
+            fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+                if std::sync::Arc::ptr_eq(&self.0, &other.0) { std::cmp::Ordering::Equal } else { self.0.cmp(&other.0) }
+            }
+        }
+
+        impl PartialOrd for $name {
+            fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+                Some(self.cmp(other))
             }
         }
 
@@ -78,7 +91,7 @@ macro_rules! id {
 
         impl From<&$name> for proto::mesos::$proto {
             fn from(id: &$name) -> Self {
-                proto::mesos::$proto { value: id.0.to_string() }
+                proto::mesos::$proto { value: id.as_str().to_owned() }
             }
         }
     };

@@ -47,7 +47,7 @@ pub use operation::{
     ResourceConversion, apply_checkpointed_resources, consumed_resources, is_final, needs_checkpointing,
     resource_conversions, resource_provider,
 };
-pub use pool::Pool;
+pub use pool::{List, Pool};
 pub use quantities::ResourceQuantities;
 pub use ranges::{Range, Ranges};
 pub use resource::Resource;

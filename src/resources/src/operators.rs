@@ -35,6 +35,10 @@ impl AddAssign<&Resource> for Resources {
 
 impl SubAssign<&Self> for Resources {
     fn sub_assign(&mut self, right: &Self) {
+        if self.is(right) {
+            *self = Self::new();
+            return;
+        }
         for (resource, copies) in right.iter_copies() {
             self.subtract_copies(resource, copies);
         }

@@ -1,66 +1,103 @@
-//! Equal lists of resources in one piece of memory: the tasks of a job, and agents of one type, have the same.
+//! Equal lists of resources are read once and kept once: the tasks of a job have the same.
 
-use crate::Resources;
+use proto::{Fields, Writer, mesos};
+
+use crate::{Form, Resources};
 
 const SLOTS: usize = 251;
 
-/// Lists that were seen lately. Its size is fixed: a list takes the place of another.
+/// Longer lists share one slot, which bounds the memory of the pool.
+const LONGEST: usize = 2048;
+
+/// Lists that were seen lately, by their bytes. Its size is fixed: a list takes the place of another.
 #[derive(Debug)]
-pub struct Pool(Vec<Resources>);
+pub struct Pool(Vec<List>);
+
+/// A valid list.
+#[derive(Clone, Debug, Default)]
+pub struct List {
+    told: Box<[u8]>,
+    pub resources: Resources,
+    /// What [`Resources::encode`] writes of them in [`Form::Refined`].
+    pub refined: Box<[u8]>,
+}
 
 impl Default for Pool {
     fn default() -> Self {
-        Self(vec![Resources::new(); SLOTS])
+        Self(vec![List::default(); SLOTS])
     }
 }
 
 impl Pool {
-    /// Lets `resources` share the memory of an earlier list that nobody could tell from them.
-    pub fn share(&mut self, resources: &mut Resources) {
-        // Equality overlooks parts of reservations and volumes.
-        if !resources.iter().all(|resource| {
-            resource.is_plain() && !matches!(resource.value(), crate::Value::Set(_))
-        }) {
-            return;
+    /// Reads the repeated field `number`, in any of the wire forms. The error is that of [`crate::validate`].
+    pub fn read(&mut self, message: &mut Fields<'_>, number: u32) -> Result<&List, String> {
+        let told = message.all(number);
+        let slot = &mut self.0[slot_of(told)];
+        if *slot.told != *told {
+            let messages: Vec<mesos::Resource> = Fields::new(told)
+                .messages(number)
+                .map(Fields::decode)
+                .collect();
+            crate::validate(&messages)?;
+            let (resources, mut refined) = (
+                Resources::from_proto(&messages),
+                Writer::with_capacity(told.len()),
+            );
+            resources.encode(&mut refined, number, Form::Refined);
+            *slot = List {
+                told: told.into(),
+                resources,
+                refined: refined.finish().into(),
+            };
         }
-        let amounts = resources.iter().filter_map(|resource| resource.as_scalar());
-        let hash = amounts.fold(0usize, |hash, amount| {
-            hash.wrapping_mul(31)
-                .wrapping_add(amount.thousandths() as usize)
-        });
-        let slot = &mut self.0[hash % SLOTS];
-        if slot.iter().eq(resources.iter()) {
-            resources.clone_from(slot);
-        } else {
-            slot.clone_from(resources);
-        }
+        Ok(slot)
     }
+}
+
+fn slot_of(told: &[u8]) -> usize {
+    if told.len() > LONGEST {
+        return 0;
+    }
+    let words = told.as_chunks().0.iter().chain(told.last_chunk());
+    let hash = words.fold(0u64, |hash, word| {
+        hash.rotate_left(5).wrapping_add(u64::from_le_bytes(*word))
+    });
+    hash as usize % SLOTS
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn is_shared(mut first: Resources, mut second: Resources) -> bool {
-        let (mut pool, before) = (Pool::default(), second.to_proto());
-        pool.share(&mut first);
-        pool.share(&mut second);
-        assert_eq!(second.to_proto(), before);
-        std::ptr::eq(first.iter().next().unwrap(), second.iter().next().unwrap())
+    fn read(pool: &mut Pool, messages: &[mesos::Resource]) -> Result<Resources, String> {
+        let mut writer = Writer::default();
+        messages.iter().for_each(|message| writer.made(1, message));
+        Ok(pool
+            .read(&mut Fields::new(writer.as_slice()), 1)?
+            .resources
+            .clone())
     }
 
     #[test]
-    fn lists_are_shared_only_if_order_roles_and_values_agree() {
-        let list = || Resources::parsed("cpus:1;mem:1;ports:[1-2]");
-        assert!(is_shared(list(), list()));
-        assert!(!is_shared(list().allocated("a"), list().allocated("b")));
-        for other in [
-            "mem:1;cpus:1;ports:[1-2]",
-            "cpus:1;mem:1;ports:[2-3]",
-            "cpus:1;mem:1",
-            "cpus(a):1;mem:1;ports:[1-2]",
-        ] {
-            assert!(!is_shared(list(), Resources::parsed(other)), "{other}");
+    fn equal_lists_share_their_memory_and_none_is_taken_for_another() {
+        let mut pool = Pool::default();
+        for amount in 1..2 * SLOTS {
+            let list = Resources::parsed(&format!("cpus(a):{amount};ports:[1-2]")).to_proto();
+            let (first, second) = (
+                read(&mut pool, &list).unwrap(),
+                read(&mut pool, &list).unwrap(),
+            );
+            assert_eq!(second.to_proto(), list);
+            assert!(std::ptr::eq(
+                first.iter().next().unwrap(),
+                second.iter().next().unwrap()
+            ));
         }
+    }
+
+    #[test]
+    fn an_invalid_list_is_refused_each_time() {
+        let (mut pool, list) = (Pool::default(), [mesos::Resource::default()]);
+        assert!(read(&mut pool, &list).is_err() && read(&mut pool, &list).is_err());
     }
 }

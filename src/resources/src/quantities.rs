@@ -60,19 +60,15 @@ impl ResourceQuantities {
         if amount <= Scalar::ZERO {
             return;
         }
-        match self.0.binary_search_by(|(mine, _)| mine.cmp(name)) {
-            Ok(at) => {
-                if let Some((_, mine)) = self.0.get_mut(at) {
-                    *mine += amount;
-                }
-            }
-            Err(at) => self.0.insert(at, (name.clone(), amount)),
+        match self.0.iter_mut().find(|(mine, _)| mine == name) {
+            Some((_, mine)) => *mine += amount,
+            None => self.0.insert(self.0.partition_point(|(mine, _)| mine < name), (name.clone(), amount)),
         }
     }
 
     /// Subtracts; a name whose amount would not stay positive is dropped.
     pub fn subtract_amount(&mut self, name: &Name, amount: Scalar) {
-        if let Ok(at) = self.0.binary_search_by(|(mine, _)| mine.cmp(name))
+        if let Some(at) = self.0.iter().position(|(mine, _)| mine == name)
             && let Some((_, mine)) = self.0.get_mut(at)
         {
             if *mine <= amount {

@@ -107,7 +107,8 @@ impl fmt::Display for Ranges {
         f.write_str("[")?;
         for (at, range) in self.0.iter().enumerate() {
             let comma = if at == 0 { "" } else { ", " };
-            write!(f, "{comma}{}-{}", range.begin, range.end)?;
+            let (mut begin, mut end) = (itoa::Buffer::new(), itoa::Buffer::new());
+            [comma, begin.format(range.begin), "-", end.format(range.end)].iter().try_for_each(|text| f.write_str(text))?;
         }
         f.write_str("]")
     }

@@ -246,11 +246,13 @@ impl Resource {
     }
 
     /// Everything but the value is equal.
+    #[inline]
     pub(crate) fn same_metadata(&self, other: &Self) -> bool {
-        if self.name != other.name
-            || self.value.kind() != other.value.kind()
-            || self.allocation != other.allocation
-        {
+        let same_role = || match (&self.allocation, &other.allocation) {
+            (Some(left), Some(right)) => Arc::ptr_eq(left, right) || left == right,
+            (left, right) => left.is_none() && right.is_none(),
+        };
+        if self.name != other.name || self.value.kind() != other.value.kind() || !same_role() {
             return false;
         }
         match (&self.metadata, &other.metadata) {

@@ -69,7 +69,7 @@ impl Resources {
             return;
         }
         let entries = self.entries.make_mut();
-        match entries.iter_mut().find(|entry| entry.resource.is_addable(resource)) {
+        match entries.iter_mut().find(|entry| entry.resource.name() == resource.name() && entry.resource.is_addable(resource)) {
             Some(entry) if resource.is_shared() => entry.copies = entry.copies.saturating_add(copies),
             Some(entry) => entry.resource.value_mut().add(resource.value()),
             None => entries.push(Entry { resource: resource.clone(), copies }),
@@ -77,7 +77,8 @@ impl Resources {
     }
 
     pub(crate) fn subtract_copies(&mut self, resource: &Resource, copies: u32) {
-        let Some(at) = self.entries.iter().position(|entry| entry.resource.is_subtractable(resource)) else {
+        let is_match = |entry: &Entry| entry.resource.name() == resource.name() && entry.resource.is_subtractable(resource);
+        let Some(at) = self.entries.iter().position(is_match) else {
             return;
         };
         let entries = self.entries.make_mut();
@@ -97,6 +98,11 @@ impl Resources {
         }
     }
 
+    /// Whether one is an unchanged clone of the other, as when an offer comes back whole.
+    pub(crate) fn is(&self, other: &Self) -> bool {
+        self.entries.is(&other.entries)
+    }
+
     /// Each resource with the number of its copies.
     pub(crate) fn iter_copies(&self) -> impl Iterator<Item = (&Resource, u32)> + '_ {
         self.entries.iter().map(|entry| (&entry.resource, entry.copies))
@@ -108,6 +114,9 @@ impl Resources {
 
     /// Whether all of `other` is part of these.
     pub fn contains(&self, other: &Self) -> bool {
+        if self.is(other) {
+            return true;
+        }
         let mut remaining: Option<Self> = None;
         for entry in other.entries.iter() {
             if !remaining.as_ref().unwrap_or(self).contains_entry(entry) {
@@ -148,6 +157,14 @@ impl Resources {
         Self { entries: self.entries.iter().filter(|entry| keep(&entry.resource)).cloned().collect() }
     }
 
+    /// The same with those of which `last` says so behind the others.
+    pub fn with_last(mut self, last: impl Fn(&Resource) -> bool) -> Self {
+        if !self.iter().is_sorted_by_key(&last) {
+            self.entries.make_mut().sort_by_key(|entry| last(&entry.resource));
+        }
+        self
+    }
+
     /// These after `change` was made to each, combined anew.
     pub fn map(&self, change: impl Fn(&Resource) -> Resource) -> Self {
         let mut result = Self { entries: Entries::with_capacity(self.entries.len()) };
@@ -178,22 +195,24 @@ impl Resources {
 
     /// Allocates every resource to `role`.
     pub fn allocate(&mut self, role: &str) {
-        let role: Arc<str> = role.into();
-        *self = self.map(|resource| {
-            let mut resource = resource.clone();
-            resource.set_allocation_role(Some(role.clone()));
-            resource
-        });
+        self.set_allocation_role(Some(role.into()));
     }
 
     /// Takes the allocation to a role off every resource.
     pub fn unallocate(&mut self) {
-        if self.iter().any(|resource| resource.allocation_role().is_some()) {
-            *self = self.map(|resource| {
-                let mut resource = resource.clone();
-                resource.set_allocation_role(None);
-                resource
-            });
+        self.set_allocation_role(None);
+    }
+
+    fn set_allocation_role(&mut self, role: Option<Arc<str>>) {
+        let all_have = |role| self.iter().all(|resource| resource.allocation_role() == role);
+        if all_have(role.as_ref()) {
+            return;
+        }
+        // What was of one role stays as distinct as it was.
+        let combine = !all_have(self.iter().next().and_then(Resource::allocation_role));
+        self.entries.make_mut().iter_mut().for_each(|entry| entry.resource.set_allocation_role(role.clone()));
+        if combine {
+            *self = self.map(Resource::clone);
         }
     }
 

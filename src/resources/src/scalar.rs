@@ -94,10 +94,11 @@ impl fmt::Display for Scalar {
         if self.0 < 0 {
             f.write_str("-")?;
         }
-        write!(f, "{}", thousandths / 1000)?;
+        let mut digits = itoa::Buffer::new();
+        f.write_str(digits.format(thousandths / 1000))?;
         match thousandths % 1000 {
             0 => Ok(()),
-            decimals => f.write_str(format!(".{decimals:03}").trim_end_matches('0')),
+            decimals => f.write_str(".").and(f.write_str(digits.format(1000 + decimals)[1..].trim_end_matches('0'))),
         }
     }
 }

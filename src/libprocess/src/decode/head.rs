@@ -90,7 +90,7 @@ pub(crate) fn receiver(target: &str) -> (Result<String, String>, String) {
 
 /// The path of a request target, without query, fragment, scheme and host.
 fn path_of(target: &str) -> &str {
-    let target = target.split(['?', '#']).next().unwrap_or_default();
+    let target = memchr::memchr2(b'?', b'#', target.as_bytes()).map_or(target, |end| &target[..end]);
     match target.strip_prefix("http://") {
         Some(rest) => rest.find('/').and_then(|index| rest.get(index..)).unwrap_or("/"),
         None => target,

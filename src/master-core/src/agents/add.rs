@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use allocator::AgentOptions;
 use imbl::{OrdMap, OrdSet};
-use proto::mesos::{SlaveInfo, Uuid, slave_info};
+use litemap::LiteMap;
+use proto::mesos::Uuid;
 use record::info;
 
 use super::observer::Observer;
@@ -14,15 +15,17 @@ use crate::effect::{Effect, OperatorEvent};
 use crate::ids::{AgentId, ObserverId, Pid};
 use crate::master::Master;
 use crate::records::ALLOCATOR;
-use crate::state::{Agent, AgentCapabilities};
+use crate::state::{Agent, AgentCapabilities, AgentInfo};
 
 /// What a registration tells.
-pub(super) struct NewAgent {
+#[derive(Debug)]
+pub(crate) struct NewAgent {
     pub(super) id: AgentId,
     pub(super) pid: Pid,
-    pub(super) info: SlaveInfo,
+    pub(super) info: AgentInfo,
+    pub(super) options: AgentOptions,
     pub(super) version: String,
-    pub(super) capabilities: Vec<slave_info::Capability>,
+    pub(super) capabilities: AgentCapabilities,
     pub(super) total: Resources,
     pub(super) checkpointed: Resources,
     pub(super) resource_version: Option<Uuid>,
@@ -30,17 +33,16 @@ pub(super) struct NewAgent {
 
 impl Master {
     /// An agent without tasks, as it enters the books.
-    pub(super) fn new_agent(&mut self, mut new: NewAgent) -> Agent {
-        self.pool.share(&mut new.total);
+    pub(super) fn new_agent(&mut self, new: NewAgent) -> (Agent, AgentOptions) {
         let observer = ObserverId(self.next_observer);
         self.next_observer += 1;
         let decision = self.decisions.get(&new.id).cloned().unwrap_or_default();
-        Agent {
+        let agent = Agent {
             id: new.id,
-            info: Arc::new(new.info),
+            info: new.info,
             pid: new.pid,
             version: new.version.into(),
-            capabilities: AgentCapabilities::new(&new.capabilities),
+            capabilities: new.capabilities,
             registered_time: self.now.wall,
             reregistered_time: None,
             connected: true,
@@ -52,28 +54,28 @@ impl Master {
             reregistration_deadline: None,
             total_resources: new.total,
             checkpointed_resources: new.checkpointed,
-            used_resources: OrdMap::new(),
+            used_resources: LiteMap::new(),
             offered_resources: Resources::default(),
             resource_version: new.resource_version,
             resource_providers: OrdMap::new(),
-            tasks: OrdMap::new(),
-            killed_tasks: OrdMap::new(),
+            tasks: LiteMap::new(),
+            killed_tasks: LiteMap::new(),
             executors: OrdMap::new(),
             operations: OrdMap::new(),
             offers: OrdSet::new(),
             inverse_offers: OrdSet::new(),
             answers: OrdMap::new(),
-        }
+        };
+        (agent, new.options)
     }
 
     /// Enters an agent, with what it already has, everywhere but in its frameworks.
-    pub(super) fn add_agent(&mut self, agent: Agent) {
+    pub(super) fn add_agent(&mut self, agent: Agent, options: AgentOptions) -> Arc<Agent> {
         let id = agent.id.clone();
         self.add_agent_pid(&agent.pid, &id);
         self.emit(Effect::Link { pid: agent.pid.clone(), reconnect: false });
         let used: BTreeMap<_, _> =
             agent.used_resources.iter().map(|(framework, used)| (framework.clone(), used.clone())).collect();
-        let options = AgentOptions::from_info(&agent.info, &agent.capabilities.to_proto());
         self.allocator.add_agent(id.clone(), options, agent.total_resources.clone(), used);
         if self.unavailability(&agent).is_some() {
             self.allocator.update_unavailability(&id, true);
@@ -83,9 +85,9 @@ impl Master {
             in ALLOCATOR,
             [id],
             "Added agent {id} ({}) with {} (offered or allocated: {})",
-            agent.info.hostname,
+            agent.info.hostname(),
             agent.total_resources,
-            agent.allocated()
+            agent.total_used_resources()
         );
         let observer = agent.observer;
         let agent = Arc::new(agent);
@@ -97,6 +99,7 @@ impl Master {
         if agent.deactivated {
             self.deactivate_agent(&id);
         }
+        agent
     }
 
     /// No offers of this agent any more.

@@ -28,9 +28,9 @@ impl Master {
 
     fn stored(&mut self, continuation: Continuation) {
         match continuation {
-            Continuation::Admitted { from, message, id } => self.admitted(from, *message, id),
-            Continuation::Readmitted { from, message, tasks, id } => self.readmitted(from, *message, tasks, id),
-            Continuation::Updated { from, message, id } => self.returned(from, *message, id),
+            Continuation::Admitted(agent) => self.admitted(*agent),
+            Continuation::Readmitted(back) => self.readmitted(*back),
+            Continuation::Updated(back) => self.returned(*back),
             Continuation::MarkedUnreachable { info, since, during_failover, message } => {
                 self.marked_unreachable(&info, since, during_failover, &message);
             }
@@ -45,13 +45,13 @@ impl Master {
     /// The registry says that the change makes no sense: the attempt ends, the books stay as they are.
     fn refused(&mut self, continuation: Continuation, error: &OperationError) {
         let agent = match continuation {
-            Continuation::Admitted { from, id, .. } => {
-                self.pending.registering.remove(&from);
-                id.to_string()
+            Continuation::Admitted(agent) => {
+                self.pending.registering.remove(&agent.pid);
+                agent.id.to_string()
             }
-            Continuation::Readmitted { id, .. } | Continuation::Updated { id, .. } => {
-                self.pending.reregistering.remove(&id);
-                id.to_string()
+            Continuation::Readmitted(back) | Continuation::Updated(back) => {
+                self.pending.reregistering.remove(&back.agent.id);
+                back.agent.id.to_string()
             }
             Continuation::MarkedUnreachable { info, .. } => {
                 let id = info.id.as_ref().map(crate::ids::AgentId::from);

@@ -42,7 +42,7 @@ impl Master {
             [id, agent.id],
             "Removing framework {framework} from disconnected agent {agent} because the framework is not checkpointing"
         );
-        let message = format!("Agent {} disconnected", agent.info.hostname);
+        let message = format!("Agent {} disconnected", agent.info.hostname());
         let update = MasterUpdate::new(TaskState::TaskLost, task_status::Reason::SlaveDisconnected, message);
         let tasks = agent.tasks.get(id).into_iter().flatten();
         for task in tasks.filter_map(|task| framework.tasks.get(task)) {

@@ -19,6 +19,7 @@ mod recover;
 mod register;
 mod remove;
 mod reregister;
+mod reregistration;
 mod returned;
 mod senders;
 mod status_update;
@@ -27,20 +28,22 @@ mod update;
 
 use std::collections::BTreeSet;
 
-use proto::mesos::{DrainInfo, SlaveInfo, TimeInfo, internal as m};
+use proto::mesos::{DrainInfo, SlaveInfo, TimeInfo};
 
 use crate::ids::{AgentId, Pid, RequestId};
-use crate::state::Task;
+
+pub use reregistration::Reregistration;
+use reregistration::Returning;
 
 /// What to do when the registrar has answered; named for what is then known.
 #[derive(Debug)]
 pub(crate) enum Continuation {
     /// The new agent is admitted.
-    Admitted { from: Pid, message: Box<m::RegisterSlaveMessage>, id: AgentId },
+    Admitted(Box<add::NewAgent>),
     /// An agent that was recovered, unreachable or unknown may come back.
-    Readmitted { from: Pid, message: Box<m::ReregisterSlaveMessage>, tasks: Vec<Task>, id: AgentId },
+    Readmitted(Box<Returning>),
     /// A registered agent's new info is stored.
-    Updated { from: Pid, message: Box<m::ReregisterSlaveMessage>, id: AgentId },
+    Updated(Box<Returning>),
     /// The agent is unreachable.
     MarkedUnreachable { info: Box<SlaveInfo>, since: TimeInfo, during_failover: bool, message: String },
     /// The agent is out of the registry.

@@ -2,9 +2,10 @@
 //! `reconcileKnownSlave`).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use proto::mesos::internal as m;
-use proto::mesos::{TaskStatus, task_status};
+use proto::mesos::{ExecutorInfo, TaskStatus, task_status};
 use record::warning;
 
 use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
@@ -14,11 +15,11 @@ use crate::state::{Agent, Task, is_terminal};
 impl Master {
     /// Asks the agent about tasks that it did not report, drops executors that it did not, and repeats
     /// kills and shutdowns that it may have missed.
-    pub(super) fn reconcile_known_agent(&mut self, id: &AgentId, message: &m::ReregisterSlaveMessage) {
+    pub(super) fn reconcile_known_agent(&mut self, id: &AgentId, tasks: &[Arc<Task>], executors: &[ExecutorInfo]) {
         let Some(agent) = self.agent(id).cloned() else { return };
         let mut reported: BTreeMap<FrameworkId, BTreeSet<TaskId>> = BTreeMap::new();
-        for task in &message.tasks {
-            reported.entry((&task.framework_id).into()).or_default().insert((&task.task_id).into());
+        for task in tasks {
+            reported.entry(task.framework_id.clone()).or_default().insert(task.id.clone());
         }
         let reregistered = m::SlaveReregisteredMessage {
             slave_id: id.to_proto(),
@@ -26,15 +27,14 @@ impl Master {
             connection: Some(self.agent_connection()),
         };
         self.send(&agent.pid, reregistered);
-        self.drop_unreported_executors(&agent, message);
-        for task in message.tasks.iter().filter(|task| !is_terminal(task.state())) {
-            let framework = FrameworkId::from(&task.framework_id);
-            let killed = agent.killed_tasks.get(&framework).is_some_and(|tasks| tasks.contains(&TaskId::from(&task.task_id)));
+        self.drop_unreported_executors(&agent, executors);
+        for task in tasks.iter().filter(|task| !is_terminal(task.state)) {
+            let killed = agent.killed_tasks.get(&task.framework_id).is_some_and(|tasks| tasks.contains(&task.id));
             if killed {
-                warning!(self, [id], "Killing task {} again on agent {id}", task.task_id.value);
+                warning!(self, [id], "Killing task {} again on agent {id}", task.id);
                 let kill = m::KillTaskMessage {
-                    framework_id: task.framework_id.clone(),
-                    task_id: task.task_id.clone(),
+                    framework_id: task.framework_id.to_proto(),
+                    task_id: task.id.to_proto(),
                     kill_policy: None,
                 };
                 self.send(&agent.pid, kill);
@@ -74,7 +74,7 @@ impl Master {
         TaskStatus {
             task_id: task.id.to_proto(),
             slave_id: Some(task.agent_id.to_proto()),
-            state: task.status_update_state.unwrap_or(task.state) as i32,
+            state: task.status_update_state().unwrap_or(task.state) as i32,
             source: Some(task_status::Source::Master as i32),
             message: Some("Reconciliation request".into()),
             reason: Some(task_status::Reason::Reconciliation as i32),
@@ -83,9 +83,8 @@ impl Master {
         }
     }
 
-    fn drop_unreported_executors(&mut self, agent: &Agent, message: &m::ReregisterSlaveMessage) {
-        let reported: BTreeSet<(FrameworkId, ExecutorId)> = message
-            .executor_infos
+    fn drop_unreported_executors(&mut self, agent: &Agent, executors: &[ExecutorInfo]) {
+        let reported: BTreeSet<(FrameworkId, ExecutorId)> = executors
             .iter()
             .filter_map(|info| Some((info.framework_id.as_ref()?.into(), (&info.executor_id).into())))
             .collect();

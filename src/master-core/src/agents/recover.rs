@@ -66,7 +66,7 @@ impl Master {
             self.decide(&id, decision);
             let mut slave = slave.clone();
             resources::upgrade_resources(&mut slave.info.resources);
-            self.state.recovered_agents.insert(id, Arc::new(slave));
+            self.state.recovered_agents.insert(id, (&slave.info).into());
         }
         self.recovered_count = self.state.recovered_agents.len();
         for slave in registry.unreachable.iter().flat_map(|slaves| &slaves.slaves) {

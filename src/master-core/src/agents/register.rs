@@ -1,13 +1,16 @@
 //! RegisterSlaveMessage (upstream: src/master/master.cpp `registerSlave` and its continuations).
 
+use allocator::AgentOptions;
 use proto::mesos::{SlaveInfo, internal as m};
 use record::{info, warning};
 
+use super::add::NewAgent;
 use super::{Continuation, RemovalReason};
 use crate::{Resources, authorization};
 use crate::ids::{MachineId, AgentId, Pid, Principal};
 use crate::master::Master;
 use crate::registry::RegistryOperation;
+use crate::state::AgentCapabilities;
 use crate::validation;
 
 impl Master {
@@ -27,16 +30,17 @@ impl Master {
             );
             return;
         }
-        let valid = validation::agent::validate_register(&message)
-            .and_then(|()| total_resources(&message.slave, &message.checkpointed_resources).map(|_| ()));
-        if let Err(text) = valid {
-            warning!(
-                self,
-                [self.refusal("REGISTER_AGENT", &text)],
-                "Dropping registration of agent at {from} because it sent an invalid registration: {text}"
-            );
-            return;
-        }
+        let checkpointed = Resources::from_proto(&message.checkpointed_resources);
+        let total = match validation::agent::validate_register(&message).and_then(|()| total_resources(&message.slave, &checkpointed)) {
+            Ok(total) => total,
+            Err(text) => {
+                return warning!(
+                    self,
+                    [self.refusal("REGISTER_AGENT", &text)],
+                    "Dropping registration of agent at {from} because it sent an invalid registration: {text}"
+                );
+            }
+        };
         if self.pending.registering.contains(&from) {
             info!(
                 self,
@@ -48,7 +52,6 @@ impl Master {
         }
         info!(self, [from], "Received register agent message from {from} ({})", message.slave.hostname);
         resources::upgrade_resources(&mut message.slave.resources);
-        resources::upgrade_resources(&mut message.checkpointed_resources);
         if !self.may_register(&from, &message.slave, message.version(), principal) {
             return;
         }
@@ -67,8 +70,18 @@ impl Master {
         info!(self, [id, self.accepted("REGISTER_AGENT")], "Registering agent at {from} ({}) with id {id}", message.slave.hostname);
         message.slave.id = Some(id.to_proto());
         self.pending.registering.insert(from.clone());
-        let operation = RegistryOperation::AdmitSlave(Box::new(message.slave.clone()));
-        self.apply(operation, Continuation::Admitted { from, message: Box::new(message), id });
+        let agent = NewAgent {
+            id,
+            pid: from,
+            info: (&message.slave).into(),
+            options: AgentOptions::from_info(&message.slave, &message.agent_capabilities),
+            version: message.version.unwrap_or_default(),
+            capabilities: AgentCapabilities::new(&message.agent_capabilities),
+            total,
+            checkpointed,
+            resource_version: message.resource_version_uuid,
+        };
+        self.apply(RegistryOperation::AdmitSlave(Box::new(message.slave)), Continuation::Admitted(Box::new(agent)));
     }
 
     /// Principal, machine, version and domain.
@@ -84,7 +97,7 @@ impl Master {
             );
             return false;
         }
-        if self.is_down(&MachineId::of_agent(&info.hostname, from)) {
+        if !self.state.machines.is_empty() && self.is_down(&MachineId::of_agent(&info.hostname, from)) {
             warning!(
                 self,
                 [info.id, self.refusal("REGISTER_AGENT", "its machine is down")],
@@ -116,22 +129,13 @@ impl Master {
     }
 
     /// The registry holds the new agent.
-    pub(super) fn admitted(&mut self, from: Pid, message: m::RegisterSlaveMessage, id: AgentId) {
-        self.pending.registering.remove(&from);
-        let Ok(total) = total_resources(&message.slave, &message.checkpointed_resources) else { return };
-        let agent = self.new_agent(super::add::NewAgent {
-            id: id.clone(),
-            pid: from,
-            info: message.slave,
-            version: message.version.unwrap_or_default(),
-            capabilities: message.agent_capabilities,
-            total,
-            checkpointed: Resources::from_proto(&message.checkpointed_resources),
-            resource_version: message.resource_version_uuid,
-        });
+    pub(super) fn admitted(&mut self, agent: NewAgent) {
+        self.pending.registering.remove(&agent.pid);
+        let (agent, options) = self.new_agent(agent);
+        let id = agent.id.clone();
         self.state.counters.slave_registrations += 1;
         info!(self, [id, agent.pid], "Registered agent {agent} with {}", agent.total_resources);
-        self.add_agent(agent);
+        self.add_agent(agent, options);
         self.send_registered_agent(&id);
     }
 
@@ -150,10 +154,6 @@ impl Master {
 }
 
 /// What the agent has, its reservations and volumes included.
-pub(super) fn total_resources(
-    info: &SlaveInfo,
-    checkpointed: &[proto::mesos::Resource],
-) -> Result<Resources, String> {
-    let resources = Resources::from_proto(&info.resources);
-    resources::apply_checkpointed_resources(&resources, &Resources::from_proto(checkpointed))
+pub(super) fn total_resources(info: &SlaveInfo, checkpointed: &Resources) -> Result<Resources, String> {
+    resources::apply_checkpointed_resources(&Resources::from_proto(&info.resources), checkpointed)
 }

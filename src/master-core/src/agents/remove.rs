@@ -39,7 +39,7 @@ impl Master {
             "Removing agent {agent}: {cause}"
         );
         self.pending.removing.insert(id.clone());
-        let operation = RegistryOperation::RemoveSlave(Box::new((*agent.info).clone()));
+        let operation = RegistryOperation::RemoveSlave(Box::new(agent.info.to_proto()));
         self.apply(operation, Continuation::Removed { id: id.clone(), cause: cause.to_owned(), reason });
     }
 
@@ -54,11 +54,11 @@ impl Master {
             RemovalReason::Unregistered => self.state.counters.slave_removals_reason_unregistered += 1,
             RemovalReason::Maintenance => {}
         }
-        let message = format!("Agent {} removed: {cause}", agent.info.hostname);
+        let message = format!("Agent {} removed: {cause}", agent.info.hostname());
         let update = MasterUpdate::new(TaskState::TaskLost, task_status::Reason::SlaveRemoved, message);
         self.lose_agent(id, |_, _| (update.clone(), false));
         self.decisions.remove(id);
-        self.tell_lost_agent(id, &agent.info.hostname);
+        self.tell_lost_agent(id, agent.info.hostname());
         self.publish(OperatorEvent::AgentRemoved(id.clone()));
     }
 

@@ -1,26 +1,23 @@
 //! ReregisterSlaveMessage up to the registrar (upstream: src/master/master.cpp `reregisterSlave`,
 //! `_reregisterSlave`).
 
-use std::collections::BTreeSet;
-
-use proto::mesos::internal as m;
+use allocator::AgentOptions;
+use proto::mesos::{SlaveInfo, internal as m};
 use record::{info, warning};
 
-use super::Continuation;
+use super::add::NewAgent;
 use super::register::total_resources;
-use crate::ids::{AgentId, FrameworkId, Pid, Principal};
+use super::reregistration::upgrade;
+use super::{Continuation, Reregistration, Returning};
+use crate::ids::{AgentId, Pid, Principal};
 use crate::master::Master;
 use crate::registry::RegistryOperation;
-use crate::state::{AgentCapabilities, Task};
-use crate::validation;
+use crate::state::AgentCapabilities;
+use crate::{Resources, validation};
 
 impl Master {
-    pub(crate) fn reregister_agent(
-        &mut self,
-        from: Pid,
-        mut message: m::ReregisterSlaveMessage,
-        principal: Option<&Principal>,
-    ) {
+    pub(crate) fn reregister_agent(&mut self, from: Pid, told: Reregistration, principal: Option<&Principal>) {
+        let message = &told.message;
         self.state.counters.messages_reregister_slave += 1;
         if self.config.authenticate_agents && principal.is_none() {
             warning!(
@@ -49,26 +46,38 @@ impl Master {
         if self.refuse_gone(&from, &id) {
             return;
         }
-        let valid = validation::agent::validate_reregister(&message)
-            .and_then(|()| total_resources(&message.slave, &message.checkpointed_resources).map(|_| ()));
-        if let Err(text) = valid {
-            warning!(
+        match self.validated(told, &id, &from) {
+            Err(text) => warning!(
                 self,
                 [id, self.refusal("REGISTER_AGENT", &text)],
                 "Dropping re-registration of agent at {from} because it sent an invalid re-registration: {text}"
-            );
-            return;
+            ),
+            Ok((info, back)) if self.may_register(&from, &info, &back.agent.version, principal) => {
+                info!(self, [id, self.accepted("REGISTER_AGENT")], "Received reregister agent message from agent {id} at {from} ({})", info.hostname);
+                self.consult_registry(info, back);
+            }
+            Ok(_) => {}
         }
+    }
+
+    fn validated(&mut self, told: Reregistration, id: &AgentId, from: &Pid) -> Result<(SlaveInfo, Returning), String> {
+        let [tasks, completed_tasks] = self.read_tasks(&told, id)?;
+        let mut message = told.message;
+        validation::agent::validate_reregister(&message, &tasks)?;
         upgrade(&mut message);
-        if self.may_register(&from, &message.slave, message.version(), principal) {
-            info!(
-                self,
-                [id, self.accepted("REGISTER_AGENT")],
-                "Received reregister agent message from agent {id} at {from} ({})",
-                message.slave.hostname
-            );
-            self.consult_registry(from, message, id);
-        }
+        let checkpointed = Resources::from_proto(&message.checkpointed_resources);
+        let agent = NewAgent {
+            id: id.clone(),
+            pid: from.clone(),
+            total: total_resources(&message.slave, &checkpointed)?,
+            checkpointed,
+            info: (&message.slave).into(),
+            options: AgentOptions::from_info(&message.slave, &message.agent_capabilities),
+            version: message.version.unwrap_or_default(),
+            capabilities: AgentCapabilities::new(&message.agent_capabilities),
+            resource_version: message.resource_version_uuid,
+        };
+        Ok((message.slave, Returning { agent, tasks, completed_tasks, executors: message.executor_infos, frameworks: message.frameworks }))
     }
 
     /// An agent that was marked gone must end.
@@ -85,91 +94,38 @@ impl Master {
         gone
     }
 
-    fn consult_registry(&mut self, from: Pid, mut message: m::ReregisterSlaveMessage, id: AgentId) {
-        let info = |message: &m::ReregisterSlaveMessage| Box::new(message.slave.clone());
+    fn consult_registry(&mut self, info: SlaveInfo, back: Returning) {
+        let (id, from) = (back.agent.id.clone(), &back.agent.pid);
         if let Some(agent) = self.agent(&id).cloned() {
-            let same_place = agent.pid.address.ip() == from.address.ip() && agent.info.hostname == message.slave.hostname;
+            let same_place = agent.pid.address.ip() == from.address.ip() && agent.info.hostname() == info.hostname;
             if !same_place {
                 warning!(
                     self,
                     [id, self.refusal("REGISTER_AGENT", "different IP / hostname")],
                     "Agent {id} at {from} ({}) attempted to reregister with different IP / hostname; expected {} ({}) shutting it down",
-                    message.slave.hostname,
+                    info.hostname,
                     agent.pid.address.ip(),
-                    agent.info.hostname
+                    agent.info.hostname()
                 );
                 let text = "Agent attempted to reregister with different IP / hostname";
-                self.send(&from, m::ShutdownMessage { message: Some(text.into()) });
+                self.send(from, m::ShutdownMessage { message: Some(text.into()) });
                 return;
             }
-            self.pending.reregistering.insert(id.clone());
-            self.end_feedback(&agent, &AgentCapabilities::new(&message.agent_capabilities));
-            if *agent.info == message.slave {
-                self.returned(from, message, id);
+            self.pending.reregistering.insert(id);
+            self.end_feedback(&agent, &back.agent.capabilities);
+            if agent.info == back.agent.info {
+                self.returned(back);
             } else {
-                let operation = RegistryOperation::UpdateSlave(info(&message));
-                self.apply(operation, Continuation::Updated { from, message: Box::new(message), id });
+                self.apply(RegistryOperation::UpdateSlave(Box::new(info)), Continuation::Updated(Box::new(back)));
             }
             return;
         }
-        self.pending.reregistering.insert(id.clone());
-        let tasks = self.take_tasks(&mut message, &id);
         let operation = match self.state.recovered_agents.get(&id) {
-            Some(recovered) if recovered.info == message.slave => {
-                self.readmitted(from, message, tasks, id);
-                return;
-            }
-            Some(_) => RegistryOperation::UpdateSlave(info(&message)),
-            None => RegistryOperation::MarkSlaveReachable(info(&message)),
+            Some(recovered) if *recovered == back.agent.info => return self.readmitted(back),
+            Some(_) => RegistryOperation::UpdateSlave(Box::new(info)),
+            None => RegistryOperation::MarkSlaveReachable(back.agent.info.clone()),
         };
-        self.apply(operation, Continuation::Readmitted { from, message: Box::new(message), tasks, id });
-    }
-
-    /// Takes the tasks out of a message that has to wait, as they will be kept: thousands of them may wait at a time.
-    fn take_tasks(&mut self, message: &mut m::ReregisterSlaveMessage, id: &AgentId) -> Vec<Task> {
-        let mut frameworks: BTreeSet<FrameworkId> = BTreeSet::new();
-        let tasks = std::mem::take(&mut message.tasks).into_iter().map(|task| {
-            let framework = frameworks.get(task.framework_id.value.as_str()).cloned().unwrap_or_else(|| {
-                let named = FrameworkId::from(&task.framework_id);
-                let framework = self.framework(&named).map_or(named, |framework| framework.id.clone());
-                frameworks.insert(framework.clone());
-                framework
-            });
-            let mut task = Task::from_proto(task, framework, id.clone());
-            self.pool.share(&mut task.resources);
-            task
-        });
-        tasks.collect::<Box<[_]>>().into()
-    }
-}
-
-/// Brings all resources into the format with reservation refinement, and says for each to which role
-/// it is allocated: agents from before MULTI_ROLE leave that to the framework's only role.
-fn upgrade(message: &mut m::ReregisterSlaveMessage) {
-    resources::upgrade_resources(&mut message.slave.resources);
-    resources::upgrade_resources(&mut message.checkpointed_resources);
-    let role_of = |id: &str, frameworks: &[proto::mesos::FrameworkInfo]| {
-        let info = frameworks.iter().find(|info| info.id.as_ref().is_some_and(|own| own.value == id));
-        info.and_then(|info| crate::state::roles_of(info).into_iter().next()).unwrap_or_else(|| "*".into())
-    };
-    let allocate = |resources: &mut Vec<proto::mesos::Resource>, framework: &str, frameworks: &[proto::mesos::FrameworkInfo]| {
-        resources::upgrade_resources(resources);
-        let lacks_role = |resource: &&mut proto::mesos::Resource| resource.allocation_info.as_ref().is_none_or(|info| info.role.is_none());
-        for resource in resources.iter_mut().filter(lacks_role) {
-            let role = Some(role_of(framework, frameworks));
-            resource.allocation_info = Some(proto::mesos::resource::AllocationInfo { role });
-        }
-    };
-    for task in &mut message.tasks {
-        allocate(&mut task.resources, &task.framework_id.value, &message.frameworks);
-    }
-    for executor in &mut message.executor_infos {
-        let framework = executor.framework_id.as_ref().map_or("", |id| &id.value);
-        allocate(&mut executor.resources, framework, &message.frameworks);
-    }
-    for archive in &mut message.completed_frameworks {
-        for task in &mut archive.tasks {
-            resources::upgrade_resources(&mut task.resources);
-        }
+        self.pending.reregistering.insert(id);
+        self.apply(operation, Continuation::Readmitted(Box::new(back)));
     }
 }

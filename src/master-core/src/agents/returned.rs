@@ -4,12 +4,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use allocator::AgentOptions;
 use proto::mesos::internal as m;
-use proto::mesos::{FrameworkInfo, TaskState, task_status};
+use proto::mesos::{ExecutorInfo, FrameworkInfo, TaskState, task_status};
 use record::{info, warning};
 
-use super::add::NewAgent;
+use super::Returning;
 use super::register::total_resources;
 use crate::Resources;
 use crate::effect::Effect;
@@ -17,109 +16,113 @@ use crate::frameworks::update_message;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid};
 use crate::master::Master;
 use crate::records::ALLOCATOR;
-use crate::state::{Agent, AgentCapabilities, AgentCapability, Task, add_to};
+use crate::state::{Agent, AgentCapability, Task, add_to};
 use crate::tasks::{MasterUpdate, is_over};
 use crate::timers::Timer;
 
 impl Master {
     /// The registry has the agent: it enters the books with its tasks and executors.
-    pub(super) fn readmitted(&mut self, from: Pid, message: m::ReregisterSlaveMessage, tasks: Vec<Task>, id: AgentId) {
+    pub(super) fn readmitted(&mut self, back: Returning) {
+        let Returning { agent, mut tasks, completed_tasks, executors, frameworks } = back;
+        let id = agent.id.clone();
         self.pending.reregistering.remove(&id);
-        if self.refuse_gone(&from, &id) || self.agent(&id).is_some() {
+        if self.refuse_gone(&agent.pid, &id) || self.agent(&id).is_some() {
             return;
         }
-        let Ok(total) = total_resources(&message.slave, &message.checkpointed_resources) else { return };
-        let was_recovered = self.state.recovered_agents.contains_key(&id);
-        let tasks = self.tasks_to_adopt(tasks);
-        if !was_recovered {
+        let known = self.known_frameworks(&frameworks);
+        self.recover_frameworks(&frameworks);
+        let (mut agent, options) = self.new_agent(agent);
+        tasks.retain(|task| self.adopt_task(task));
+        if self.state.recovered_agents.remove(&id).is_none() {
             self.announce_tasks(&id, &tasks);
         }
         self.forget_unreachable_tasks(&id);
-        let known: BTreeSet<FrameworkId> = self.known_frameworks(&message.frameworks);
-        let unknown = |info: &&FrameworkInfo| info.id.as_ref().is_some_and(|id| !known.contains(&FrameworkId::from(id)));
-        for info in message.frameworks.iter().filter(unknown) {
+        self.state.removed_agents.remove(&id);
+        self.state.unreachable_agents.remove(&id);
+        agent.reregistered_time = Some(self.now.wall);
+        self.state.counters.slave_reregistrations += 1;
+        self.adopt(&mut agent, &tasks, executors);
+        info!(self, [id, agent.pid], "Re-registered agent {agent} with {}", agent.total_resources);
+        let agent = self.add_agent(agent, options);
+        self.record_holders(&agent);
+        tasks.into_iter().for_each(|task| self.task_added(task));
+        for task in completed_tasks {
+            if let Some(framework) = self.framework_mut(&task.framework_id) {
+                framework.completed_tasks.push(task);
+            }
+        }
+        self.send_drain(&agent);
+        self.send_reregistered(&agent);
+        self.send_frameworks(&agent, &frameworks, &known);
+        self.check_drained_on_return(&agent);
+    }
+
+    fn recover_frameworks(&mut self, infos: &[FrameworkInfo]) {
+        for info in infos {
             if !self.is_completed(info) {
                 self.recover_framework(info);
             }
         }
-        self.state.recovered_agents.remove(&id);
-        self.state.removed_agents.remove(&id);
-        self.state.unreachable_agents.remove(&id);
-        let mut agent = self.new_agent(NewAgent {
-            id: id.clone(),
-            pid: from,
-            info: message.slave,
-            version: message.version.unwrap_or_default(),
-            capabilities: message.agent_capabilities,
-            total,
-            checkpointed: Resources::from_proto(&message.checkpointed_resources),
-            resource_version: message.resource_version_uuid,
-        });
-        agent.reregistered_time = Some(self.now.wall);
-        self.state.counters.slave_reregistrations += 1;
-        adopt(&mut agent, &tasks, &message.executor_infos);
-        let executors = agent.executors.clone();
-        info!(self, [id, agent.pid], "Re-registered agent {agent} with {}", agent.total_resources);
-        self.add_agent(agent);
-        self.record_holders(&id);
-        for (framework, executors) in executors {
-            for info in executors.values() {
-                self.add_executor_to_framework(&id, &framework, info.clone());
-            }
-        }
-        for task in tasks {
-            let used = if is_over(task.state) { Resources::default() } else { task.resources.clone() };
-            self.add_task_to_framework(task, used);
-        }
-        self.adopt_completed(message.completed_frameworks);
-        self.send_drain(&id);
-        self.send_reregistered(&id);
-        self.send_frameworks(&id, &message.frameworks, &known);
-        self.check_drained_on_return(&id);
     }
 
-    fn send_reregistered(&mut self, id: &AgentId) {
-        let Some(pid) = self.agent(id).map(|agent| agent.pid.clone()) else { return };
+    fn send_reregistered(&mut self, agent: &Agent) {
         let reregistered = m::SlaveReregisteredMessage {
-            slave_id: id.to_proto(),
+            slave_id: agent.id.to_proto(),
             reconciliations: Vec::new(),
             connection: Some(self.agent_connection()),
         };
-        self.send(&pid, reregistered);
+        self.send(&agent.pid, reregistered);
     }
 
-    /// Tasks that can be taken over: of live frameworks, once each, and not known from another agent.
-    fn tasks_to_adopt(&mut self, mut reported: Vec<Task>) -> Vec<Task> {
-        let mut seen = BTreeSet::new();
-        reported.retain(|task| {
-            if self.state.completed_frameworks.contains(&task.framework_id) {
-                return false;
+    /// Enters a task with its framework if it can be taken over: that lives, and does not know it from this agent or another.
+    fn adopt_task(&mut self, task: &Arc<Task>) -> bool {
+        let Some(framework) = self.framework_mut(&task.framework_id) else { return false };
+        if task.state != TaskState::TaskUnreachable {
+            let Some(present) = framework.tasks.insert(task.id.clone(), task.clone()) else { return true };
+            framework.tasks.insert(present.id.clone(), present);
+        }
+        self.warn(format!("Ignoring task {} that an agent brings back: it cannot be there", task.id));
+        false
+    }
+
+    /// Enters tasks and executors in the agent's own books, and what they use in those of their frameworks.
+    fn adopt(&mut self, agent: &mut Agent, tasks: &[Arc<Task>], executors: Vec<ExecutorInfo>) {
+        for info in executors.into_iter().map(Arc::new) {
+            let Some(framework) = info.framework_id.as_ref().map(FrameworkId::from) else { continue };
+            agent.executors.entry(framework.clone()).or_default().insert(ExecutorId::from(&info.executor_id), info.clone());
+            add_to(&mut agent.used_resources, &framework, &Resources::from_proto(&info.resources));
+            self.add_executor_to_framework(&agent.id, &framework, info);
+        }
+        for (id, tasks) in by_framework(tasks) {
+            agent.tasks.entry(id.clone()).or_default().extend(tasks.iter().map(|task| task.id.clone()));
+            let used: Resources = tasks.iter().filter(|task| !is_over(task.state)).map(|task| &task.resources).sum();
+            add_to(&mut agent.used_resources, id, &used);
+            if let Some(framework) = self.framework_mut(id) {
+                framework.total_used_resources += &used;
             }
-            let present = self.framework(&task.framework_id).is_some_and(|framework| framework.tasks.contains_key(&task.id));
-            let adopted = !present
-                && task.state != TaskState::TaskUnreachable
-                && seen.insert((task.framework_id.clone(), task.id.clone()));
-            if !adopted {
-                self.warn(format!("Ignoring task {} that an agent brings back: it cannot be there", task.id));
-            }
-            adopted
-        });
-        reported
+            self.track_allocation(id, &used);
+        }
     }
 
     /// Tasks that were given up are back: their frameworks are told.
-    fn announce_tasks(&mut self, id: &AgentId, tasks: &[Task]) {
+    fn announce_tasks(&mut self, id: &AgentId, tasks: &[Arc<Task>]) {
         let unreachable = self.state.unreachable_agents.contains_key(id);
         let message =
             if unreachable { "Unreachable agent re-reregistered" } else { "Unknown agent reregistered" };
-        for task in tasks {
-            let Some(framework) = self.framework_mut(&task.framework_id) else { continue };
-            framework.unreachable_tasks.remove(&task.id);
-            framework.completed_tasks.retain(|completed| completed.id != task.id);
-            if framework.connected() {
+        for (id, tasks) in by_framework(tasks) {
+            let Some(framework) = self.framework_mut(id) else { continue };
+            if !framework.unreachable_tasks.is_empty() || !framework.completed_tasks.is_empty() {
+                let back: BTreeSet<_> = tasks.iter().map(|task| &task.id).collect();
+                back.iter().for_each(|task| drop(framework.unreachable_tasks.remove(task)));
+                framework.completed_tasks.retain(|completed| !back.contains(&completed.id));
+            }
+            if !framework.connected() {
+                continue;
+            }
+            for task in tasks {
                 let update = MasterUpdate::new(task.state, task_status::Reason::SlaveReregistered, message);
                 let update = self.latest_update(task, &update);
-                self.forward_own(&task.framework_id, update);
+                self.forward_own(id, update);
             }
         }
     }
@@ -134,18 +137,6 @@ impl Master {
         }
     }
 
-    fn adopt_completed(&mut self, archives: Vec<m::archive::Framework>) {
-        for archive in archives {
-            let Some(id) = archive.framework_info.id.as_ref().map(FrameworkId::from) else { continue };
-            let Some(framework) = self.framework_mut(&id) else { continue };
-            for task in archive.tasks {
-                let agent = AgentId::from(&task.slave_id);
-                let task = Task::from_proto(task, id.clone(), agent);
-                framework.completed_tasks.push(Arc::new(task));
-            }
-        }
-    }
-
     fn is_completed(&self, info: &FrameworkInfo) -> bool {
         info.id.as_ref().is_some_and(|id| self.state.completed_frameworks.contains(&FrameworkId::from(id)))
     }
@@ -156,8 +147,8 @@ impl Master {
     }
 
     /// Tells an agent which of its frameworks are completed, and where the others are.
-    fn send_frameworks(&mut self, id: &AgentId, infos: &[FrameworkInfo], known: &BTreeSet<FrameworkId>) {
-        let Some(pid) = self.agent(id).map(|agent| agent.pid.clone()) else { return };
+    fn send_frameworks(&mut self, agent: &Agent, infos: &[FrameworkInfo], known: &BTreeSet<FrameworkId>) {
+        let (id, pid) = (&agent.id, &agent.pid);
         for info in infos.iter().filter(|info| self.is_completed(info)).cloned().collect::<Vec<_>>() {
             let Some(framework_id) = info.id else { continue };
             info!(
@@ -167,9 +158,9 @@ impl Master {
                 framework_id.value,
                 self.agent_name(id)
             );
-            self.send(&pid, m::ShutdownFrameworkMessage { framework_id });
+            self.send(pid, m::ShutdownFrameworkMessage { framework_id });
         }
-        self.update_frameworks_of_agent(&pid, infos, known);
+        self.update_frameworks_of_agent(pid, infos, known);
     }
 
     fn update_frameworks_of_agent(&mut self, pid: &Pid, infos: &[FrameworkInfo], known: &BTreeSet<FrameworkId>) {
@@ -180,23 +171,23 @@ impl Master {
         }
     }
 
-    fn send_drain(&mut self, id: &AgentId) {
-        let Some(agent) = self.agent(id) else { return };
+    fn send_drain(&mut self, agent: &Agent) {
         if let Some(drain) = &agent.drain_info {
-            let (pid, config) = (agent.pid.clone(), drain.config);
-            self.send(&pid, m::DrainSlaveMessage { config });
+            self.send(&agent.pid, m::DrainSlaveMessage { config: drain.config });
         }
     }
 
     /// An agent that knows operations has yet to say which are under way: UpdateSlaveMessage follows.
-    fn check_drained_on_return(&mut self, id: &AgentId) {
-        if self.agent(id).is_some_and(|agent| !agent.capabilities.has(AgentCapability::ResourceProvider)) {
-            self.check_drained(id);
+    fn check_drained_on_return(&mut self, agent: &Agent) {
+        if !agent.capabilities.has(AgentCapability::ResourceProvider) {
+            self.check_drained(&agent.id);
         }
     }
 
     /// The registry has what the agent, which never left the books, is now.
-    pub(super) fn returned(&mut self, from: Pid, message: m::ReregisterSlaveMessage, id: AgentId) {
+    pub(super) fn returned(&mut self, back: Returning) {
+        let told = back.agent;
+        let (id, from) = (told.id, told.pid);
         self.pending.reregistering.remove(&id);
         if self.refuse_gone(&from, &id) {
             return;
@@ -206,9 +197,8 @@ impl Master {
             return;
         };
         let provides = agent.capabilities.has(AgentCapability::ResourceProvider);
-        let checkpointed =
-            if provides { message.checkpointed_resources.clone() } else { agent.checkpointed_resources.to_proto() };
-        let total = match total_resources(&message.slave, &checkpointed) {
+        let checkpointed = if provides { told.checkpointed } else { agent.checkpointed_resources.clone() };
+        let total = match total_resources(&told.info.to_proto(), &checkpointed) {
             Ok(total) => total,
             Err(text) => {
                 warning!(self, [id], "Refusing re-registration of agent {id}: {text}");
@@ -220,30 +210,26 @@ impl Master {
         self.move_agent(&id, &agent.pid, &from);
         let wall = self.now.wall;
         if let Some(agent) = self.agent_mut(&id) {
-            agent.info = Arc::new(message.slave.clone());
-            agent.version = message.version().into();
-            agent.capabilities = AgentCapabilities::new(&message.agent_capabilities);
-            agent.checkpointed_resources = Resources::from_proto(&checkpointed);
-            agent.resource_version = message.resource_version_uuid.clone();
+            agent.info = told.info;
+            agent.version = told.version.into();
+            agent.capabilities = told.capabilities;
+            agent.checkpointed_resources = checkpointed;
+            agent.resource_version = told.resource_version;
             agent.total_resources = total.clone();
             agent.resource_providers.clear();
             agent.reregistered_time = Some(wall);
         }
-        let options = AgentOptions::from_info(&message.slave, &message.agent_capabilities);
-        self.allocator.update_agent(&id, options, Some(total));
-        self.reconcile_known_agent(&id, &message);
+        self.allocator.update_agent(&id, told.options, Some(total));
+        self.reconcile_known_agent(&id, &back.tasks, &back.executors);
         self.reconnect_agent(&id);
-        self.record_holders(&id);
-        self.send_drain(&id);
-        let known = self.known_frameworks(&message.frameworks);
-        self.update_frameworks_of_agent(&from, &message.frameworks, &known);
-        for info in message.frameworks.iter().filter(|info| info.id.is_some()) {
-            if !self.is_completed(info) {
-                self.recover_framework(info);
-            }
-        }
+        let Some(agent) = self.agent(&id).cloned() else { return };
+        self.record_holders(&agent);
+        self.send_drain(&agent);
+        let known = self.known_frameworks(&back.frameworks);
+        self.update_frameworks_of_agent(&from, &back.frameworks, &known);
+        self.recover_frameworks(&back.frameworks);
         self.send_checkpointed_resources(&id);
-        self.check_drained_on_return(&id);
+        self.check_drained_on_return(&agent);
     }
 
     fn move_agent(&mut self, id: &AgentId, old: &Pid, new: &Pid) {
@@ -287,19 +273,7 @@ impl Master {
     }
 }
 
-/// Enters tasks and executors in the agent's own books.
-fn adopt(agent: &mut Agent, tasks: &[Task], executors: &[proto::mesos::ExecutorInfo]) {
-    for info in executors {
-        let Some(framework) = info.framework_id.as_ref().map(FrameworkId::from) else { continue };
-        let id = ExecutorId::from(&info.executor_id);
-        let resources = Resources::from_proto(&info.resources);
-        agent.executors.entry(framework.clone()).or_default().insert(id, Arc::new(info.clone()));
-        add_to(&mut agent.used_resources, &framework, &resources);
-    }
-    for task in tasks {
-        agent.tasks.entry(task.framework_id.clone()).or_default().insert(task.id.clone());
-        if !is_over(task.state) {
-            add_to(&mut agent.used_resources, &task.framework_id, &task.resources);
-        }
-    }
+/// The runs of tasks that have one framework; agents list them so.
+fn by_framework(tasks: &[Arc<Task>]) -> impl Iterator<Item = (&FrameworkId, &[Arc<Task>])> {
+    tasks.chunk_by(|a, b| a.framework_id.cmp(&b.framework_id).is_eq()).filter_map(|run| Some((&run.first()?.framework_id, run)))
 }

@@ -69,7 +69,7 @@ impl Master {
                 format!("agent did not reregister within {timeout} after disconnecting"),
             ),
             RemovalRequest::Recovered(id) => (
-                self.state.recovered_agents.get(id).map(|recovered| recovered.info.clone()),
+                self.state.recovered_agents.get(id).map(|info| info.to_proto()),
                 true,
                 format!("did not reregister within {timeout} after master failover"),
             ),
@@ -87,7 +87,7 @@ impl Master {
     /// The info of a registered agent; with `connected` false only of one that is not connected.
     fn registered_info(&self, id: &AgentId, connected: bool) -> Option<SlaveInfo> {
         let agent = self.agent(id).filter(|agent| connected || !agent.connected)?;
-        Some((*agent.info).clone())
+        Some(agent.info.to_proto())
     }
 
     fn mark_unreachable(&mut self, info: SlaveInfo, during_failover: bool, message: String) -> bool {

@@ -47,7 +47,7 @@ impl Master {
                 agent.resource_providers = providers.into_iter().collect();
             }
         }
-        info!(self, in ALLOCATOR, [id], "Agent {id} ({}) updated with total resources {total}", agent.info.hostname);
+        info!(self, in ALLOCATOR, [id], "Agent {id} ({}) updated with total resources {total}", agent.info.hostname());
         self.allocator.update_agent_total(&id, total);
         self.rescind_outdated(&agent, oversubscribed, message.resource_providers.is_some());
         self.check_drained(&id);

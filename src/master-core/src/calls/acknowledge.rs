@@ -27,11 +27,11 @@ impl Master {
         let known = agent.tasks.get(id).is_some_and(|tasks| tasks.contains(&task_id));
         let task = self.framework(id).and_then(|framework| framework.tasks.get(&task_id)).filter(|_| known).cloned();
         if let Some(task) = task {
-            let Some(state) = task.status_update_state else {
+            let Some(state) = task.status_update_state() else {
                 self.invalid_acknowledgement(format!("no update of task {task_id} was sent by this master"));
                 return;
             };
-            if is_terminal(state) && task.status_update_uuid.as_ref() == Some(&call.uuid) {
+            if is_terminal(state) && task.status_update_uuid() == Some(&call.uuid) {
                 self.remove_task(id, &task_id, false);
                 self.check_drained(&agent_id);
             }

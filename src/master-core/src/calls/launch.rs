@@ -11,7 +11,7 @@ use crate::frameworks::pid_text;
 use crate::ids::{AgentId, ExecutorId, FrameworkId};
 use crate::master::Master;
 use crate::state::{Agent, AgentCapability, Framework};
-use crate::tasks::{MasterUpdate, staging_task};
+use crate::tasks::MasterUpdate;
 use crate::validation;
 
 impl Master {
@@ -21,8 +21,7 @@ impl Master {
             self.refuse_tasks(id, &[task], &MasterUpdate::new(TaskState::TaskError, reason, text));
             return;
         }
-        let resources = Resources::from_proto(&task.resources);
-        let mut consumed = resources.clone();
+        let mut consumed = Resources::from_proto(&task.resources);
         let mut launch_executor = true;
         if let Some(executor) = &task.executor {
             launch_executor = !entry.has_executor(id, &ExecutorId::from(&executor.executor_id));
@@ -31,7 +30,7 @@ impl Master {
                 consumed += &Resources::from_proto(&executor.resources);
             }
         }
-        self.add_task(staging_task(&task, id, resources));
+        self.add_task(&task, id, agent);
         budget.take(&consumed);
         info!(
             self,

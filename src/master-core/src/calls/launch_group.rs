@@ -14,7 +14,7 @@ use crate::{Resources, authorization};
 use crate::ids::{AgentId, ExecutorId, FrameworkId};
 use crate::master::Master;
 use crate::state::AgentCapability;
-use crate::tasks::{MasterUpdate, staging_task};
+use crate::tasks::MasterUpdate;
 use crate::validation;
 
 impl Master {
@@ -64,9 +64,8 @@ impl Master {
             consumed += &Resources::from_proto(&executor.resources);
         }
         for task in &task_group.tasks {
-            let resources = Resources::from_proto(&task.resources);
-            consumed += &resources;
-            self.add_task(staging_task(task, id, resources));
+            consumed += Resources::from_proto(&task.resources);
+            self.add_task(task, id, agent);
         }
         budget.remaining -= &consumed;
         let tasks = || words::list(task_group.tasks.iter().map(|task| &task.task_id.value));

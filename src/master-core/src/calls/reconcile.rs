@@ -41,7 +41,7 @@ impl Master {
     }
 
     fn latest_state(&self, task: &Task) -> m::StatusUpdate {
-        let state = task.status_update_state.unwrap_or(task.state);
+        let state = task.status_update_state().unwrap_or(task.state);
         let reason = task_status::Reason::Reconciliation;
         self.latest_update(task, &MasterUpdate::new(state, reason, "Reconciliation: Latest task state"))
     }

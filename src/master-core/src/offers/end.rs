@@ -7,7 +7,7 @@ use crate::Resources;
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, FrameworkId, OfferId};
 use crate::master::Master;
-use crate::state::{Agent, subtract_from};
+use crate::state::Agent;
 use crate::timers::Timer;
 
 impl Master {
@@ -85,7 +85,6 @@ impl Master {
         debug!(self, [offer.framework_id, offer.agent_id], "Removing offer {id}");
         if let Some(framework) = self.framework_mut(&offer.framework_id) {
             framework.offers.remove(id);
-            subtract_from(&mut framework.offered_resources, &offer.agent_id, &offer.resources);
             framework.total_offered_resources -= &offer.resources;
         }
         if let Some(agent) = self.agent_mut(&offer.agent_id) {

@@ -11,7 +11,7 @@ use record::{info, trace, warning, words};
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{ExecutorId, FrameworkId};
 use crate::master::Master;
-use crate::state::{Agent, Framework, Offer, add_to};
+use crate::state::{Agent, Framework, Offer};
 use crate::timers::Timer;
 
 impl Master {
@@ -98,7 +98,6 @@ impl Master {
         });
         if let Some(framework) = self.framework_mut(&offer.framework_id) {
             framework.offers.insert(id.clone());
-            add_to(&mut framework.offered_resources, &offer.agent_id, &offer.resources);
             framework.total_offered_resources += &offer.resources;
         }
         if let Some(agent) = self.agent_mut(&offer.agent_id) {
@@ -124,11 +123,11 @@ fn offer_message(offer: &Offer, framework: &Framework, agent: &Agent) -> Result<
         id: offer.id.to_proto(),
         framework_id: framework.id.to_proto(),
         slave_id: agent.id.to_proto(),
-        hostname: agent.info.hostname.clone(),
+        hostname: agent.info.hostname().into(),
         url: Some(agent.url()),
-        domain: agent.info.domain.clone(),
+        domain: agent.info.domain(),
         resources,
-        attributes: agent.info.attributes.clone(),
+        attributes: agent.info.attributes(),
         executor_ids: executors.into_iter().flat_map(|map| map.keys()).map(ExecutorId::to_proto).collect(),
         unavailability: offer.unavailability,
         allocation_info: multi_role.then(|| AllocationInfo { role: Some(offer.role.clone()) }),

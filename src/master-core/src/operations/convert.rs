@@ -17,14 +17,14 @@ impl Master {
         let (Some(framework), Some(entry)) = (self.framework(id).cloned(), self.agent(agent).cloned()) else { return };
         let kind = operation.r#type();
         if matches!(kind, Type::CreateDisk | Type::DestroyDisk) && !entry.capabilities.has(AgentCapability::ResourceProvider) {
-            let place = format!("{agent} at {} ({})", entry.pid, entry.info.hostname);
+            let place = format!("{agent} at {} ({})", entry.pid, entry.info.hostname());
             let text = format!("Not supported on agent {place} because it does not have RESOURCE_PROVIDER capability");
             self.drop_operation(id, &operation, &text);
             return;
         }
         let principal = framework.info.principal.as_deref();
         if let Err(text) = validation::validate(&operation, &entry, principal, Some(&framework.info)) {
-            let place = format!("{agent} at {} ({})", entry.pid, entry.info.hostname);
+            let place = format!("{agent} at {} ({})", entry.pid, entry.info.hostname());
             self.drop_operation(id, &operation, &format!("{text}; on agent {place}"));
             return;
         }

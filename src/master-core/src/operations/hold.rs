@@ -25,7 +25,6 @@ impl Master {
             add_to(&mut entry.used_resources, framework, used);
         }
         if let Some(entry) = self.framework_mut(framework) {
-            add_to(&mut entry.used_resources, agent, used);
             entry.total_used_resources += used;
         }
         self.track_allocation(framework, used);
@@ -36,7 +35,6 @@ impl Master {
             subtract_from(&mut entry.used_resources, framework, used);
         }
         if let Some(entry) = self.framework_mut(framework) {
-            subtract_from(&mut entry.used_resources, agent, used);
             entry.total_used_resources -= used;
         }
         self.untrack_allocation(framework, used);

@@ -32,9 +32,9 @@ impl Master {
 
     pub(super) fn drain(&mut self, id: AgentId, config: DrainConfig, permit: Permit) -> Checked {
         if let Some(agent) = self.agent(&id) {
-            let machine = MachineId::of_agent(&agent.info.hostname, &agent.pid);
+            let machine = MachineId::of_agent(agent.info.hostname(), &agent.pid);
             if self.state.machines.contains_key(&machine) {
-                let (host, ip) = (&agent.info.hostname, agent.pid.address.ip());
+                let (host, ip) = (agent.info.hostname(), agent.pid.address.ip());
                 let text = format!("Agent {id} is part of a maintenance schedule under Machine {host} ({ip})");
                 return Err(bad(text));
             }
@@ -52,7 +52,9 @@ impl Master {
 
     pub(super) fn draining(&mut self, id: &AgentId, config: DrainConfig) -> Result<(), Refusal> {
         info!(self, in HTTP, [id], "Transitioning agent {id} to the DRAINING state");
-        self.record_holders(id);
+        if let Some(agent) = self.agent(id).cloned() {
+            self.record_holders(&agent);
+        }
         let info = DrainInfo { state: DrainState::Draining as i32, config };
         self.decide(id, Decision { drain_info: Some(info), deactivated: true });
         let now = self.now.wall;

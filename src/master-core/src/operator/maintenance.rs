@@ -181,12 +181,12 @@ impl Master {
         if self.state.machines.is_empty() {
             return None;
         }
-        self.state.machines.get(&MachineId::of_agent(&agent.info.hostname, &agent.pid))?.unavailability
+        self.state.machines.get(&MachineId::of_agent(agent.info.hostname(), &agent.pid))?.unavailability
     }
 
     /// The agents on machines of that kind.
     fn agents_where(&self, machine: impl Fn(&MachineId) -> bool) -> Vec<AgentId> {
-        let here = |agent: &&Arc<Agent>| machine(&MachineId::of_agent(&agent.info.hostname, &agent.pid));
+        let here = |agent: &&Arc<Agent>| machine(&MachineId::of_agent(agent.info.hostname(), &agent.pid));
         self.state.agents.values().filter(here).map(|agent| agent.id.clone()).collect()
     }
 }

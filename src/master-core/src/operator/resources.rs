@@ -26,7 +26,7 @@ impl Master {
         let kind = operation.r#type().as_str_name();
         let place = match operation.r#type() {
             Type::Unreserve | Type::Destroy => String::new(),
-            _ => format!(" on agent {id} at {} ({})", agent.pid, agent.info.hostname),
+            _ => format!(" on agent {id} at {} ({})", agent.pid, agent.info.hostname()),
         };
         let name = principal.and_then(|principal| principal.value.as_deref());
         validation::validate(&operation, &agent, name, None)

@@ -42,10 +42,10 @@ impl<M> Default for Listed<M> {
     }
 }
 
-fn encoded<M: Message>(agent: &M) -> Bytes {
-    let mut text = Vec::with_capacity(prost::encoding::message::encoded_len(FIELD, agent));
-    prost::encoding::message::encode(FIELD, agent, &mut text);
-    text.into()
+fn encoded(agent: &[u8]) -> Bytes {
+    let mut text = proto::Writer::with_capacity(1 + prost::length_delimiter_len(agent.len()) + agent.len());
+    text.bytes(FIELD, agent);
+    text.finish().into()
 }
 
 fn decoded<M: Message + Default>(text: &Bytes) -> Option<M> {
@@ -83,6 +83,11 @@ impl<M: Message + Default> Listed<M> {
 
     /// Adds an agent at the end; one of the same id is replaced where it is.
     pub fn put(&mut self, id: &str, agent: &M) {
+        self.put_encoded(id, &agent.encode_to_vec());
+    }
+
+    /// The same for an `M` that is encoded.
+    pub(super) fn put_encoded(&mut self, id: &str, agent: &[u8]) {
         self.stands = true;
         let number = self.numbers.get(id).copied().unwrap_or(self.next);
         if number == self.next {

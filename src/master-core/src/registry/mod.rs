@@ -63,7 +63,7 @@ pub enum RegistryOperation {
     /// An agent did not answer.
     MarkSlaveUnreachable { info: Box<SlaveInfo>, since: TimeInfo },
     /// An unreachable, or unknown, agent came back.
-    MarkSlaveReachable(Box<SlaveInfo>),
+    MarkSlaveReachable(crate::state::AgentInfo),
     /// An operator declared an agent gone for good.
     MarkSlaveGone { id: AgentId, since: TimeInfo },
     /// Forget unreachable and gone agents.

@@ -55,7 +55,7 @@ fn an_unreachable_agent_keeps_what_operators_decided() {
     assert_eq!(mark.apply(&mut registry), Ok(true));
     assert_eq!(mark.apply(&mut registry), Err(OperationError::AlreadyUnreachable));
     assert!(admitted_ids(&registry).is_empty());
-    assert_eq!(RegistryOperation::MarkSlaveReachable(info("a")).apply(&mut registry), Ok(true));
+    assert_eq!(RegistryOperation::MarkSlaveReachable(info("a").as_ref().into()).apply(&mut registry), Ok(true));
     assert_eq!(registry.admitted.get("a").unwrap().deactivated, Some(true));
     assert!(registry.unreachable.is_empty());
 }
@@ -69,7 +69,7 @@ fn a_gone_agent_cannot_become_reachable() {
     assert_eq!(mark.apply(&mut registry), Ok(true));
     assert_eq!(mark.apply(&mut registry), Err(OperationError::AlreadyGone));
     assert_eq!(
-        RegistryOperation::MarkSlaveReachable(info("a")).apply(&mut registry),
+        RegistryOperation::MarkSlaveReachable(info("a").as_ref().into()).apply(&mut registry),
         Err(OperationError::Gone)
     );
 }
@@ -138,7 +138,7 @@ fn random_operation(next: &mut impl FnMut(u64) -> u64) -> RegistryOperation {
         0..=7 => RegistryOperation::AdmitSlave(info),
         8..=9 => RegistryOperation::UpdateSlave(Box::new(SlaveInfo { hostname: "x".repeat(next(300) as usize), ..*info })),
         10..=12 => RegistryOperation::MarkSlaveUnreachable { info, since },
-        13..=14 => RegistryOperation::MarkSlaveReachable(info),
+        13..=14 => RegistryOperation::MarkSlaveReachable(info.as_ref().into()),
         15 => RegistryOperation::MarkSlaveGone { id: id.as_str().into(), since },
         16 => RegistryOperation::Prune { unreachable: vec![id.as_str().into()], gone: vec![next(200).to_string().as_str().into()] },
         17..=18 => RegistryOperation::RemoveSlave(info),

@@ -4,25 +4,30 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
+use litemap::LiteMap;
 use proto::mesos::allocator::InverseOfferStatus;
 use proto::mesos::internal::update_slave_message;
-use proto::mesos::{Address, DrainInfo, ExecutorInfo, SlaveInfo, Url, Uuid, slave_info};
+use proto::mesos::{Address, DrainInfo, ExecutorInfo, Url, Uuid, slave_info};
 
 use crate::Resources;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, ObserverId, OfferId, OperationUuid, Pid, TaskId};
-use crate::state::Operation;
+use crate::state::{AgentInfo, Operation};
 use crate::time::{Instant, WallTime};
 
 pub use slave_info::capability::Type as AgentCapability;
 
 /// What an agent can do.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct AgentCapabilities(BTreeSet<i32>);
+pub struct AgentCapabilities(Box<[i32]>);
 
 impl AgentCapabilities {
     /// From the list in a registration.
     pub fn new(list: &[slave_info::Capability]) -> Self {
-        Self(list.iter().filter_map(|capability| capability.r#type).collect())
+        let mut numbers = Vec::with_capacity(list.len());
+        numbers.extend(list.iter().filter_map(|capability| capability.r#type));
+        numbers.sort_unstable();
+        numbers.dedup();
+        Self(numbers.into())
     }
 
     /// Whether the agent has it.
@@ -45,8 +50,8 @@ impl AgentCapabilities {
 #[derive(Clone, Debug)]
 pub struct Agent {
     pub id: AgentId,
-    /// As last registered; `info.id` is set.
-    pub info: Arc<SlaveInfo>,
+    /// As last registered; its `id` is set.
+    pub info: AgentInfo,
     pub pid: Pid,
     pub version: Arc<str>,
     pub capabilities: AgentCapabilities,
@@ -71,16 +76,16 @@ pub struct Agent {
     pub total_resources: Resources,
     pub checkpointed_resources: Resources,
     /// Used by tasks and executors, by framework.
-    pub used_resources: OrdMap<FrameworkId, Resources>,
+    pub used_resources: LiteMap<FrameworkId, Resources>,
     pub offered_resources: Resources,
     pub resource_version: Option<Uuid>,
     /// By id, as last reported.
     pub resource_providers: OrdMap<Arc<str>, Arc<update_slave_message::ResourceProvider>>,
 
     /// Tasks whose entries are in their framework's `tasks` (terminal unacknowledged included).
-    pub tasks: OrdMap<FrameworkId, OrdSet<TaskId>>,
+    pub tasks: LiteMap<FrameworkId, OrdSet<TaskId>>,
     /// Kills that are repeated when the agent re-registers.
-    pub killed_tasks: OrdMap<FrameworkId, OrdSet<TaskId>>,
+    pub killed_tasks: LiteMap<FrameworkId, OrdSet<TaskId>>,
     /// Executors, by framework. Not those that the agent makes for command tasks.
     pub executors: OrdMap<FrameworkId, OrdMap<ExecutorId, Arc<ExecutorInfo>>>,
     /// Operations that it works on, or whose last status nobody has acknowledged.
@@ -98,11 +103,11 @@ impl Agent {
         Url {
             scheme: "http".into(),
             address: Address {
-                hostname: Some(self.info.hostname.clone()),
-                ip: Some(self.pid.address.ip().to_string()),
+                hostname: Some(self.info.hostname().into()),
+                ip: Some(self.pid.ip()),
                 port: i32::from(self.pid.address.port()),
             },
-            path: Some(format!("/{}", self.pid.id)),
+            path: Some(["/", &self.pid.id].concat()),
             query: Vec::new(),
             fragment: None,
         }

@@ -125,16 +125,14 @@ pub struct Framework {
     pub inverse_offers: OrdSet<OfferId>,
 
     /// Used by live tasks and executors.
-    pub used_resources: OrdMap<AgentId, Resources>,
     pub total_used_resources: Resources,
-    pub offered_resources: OrdMap<AgentId, Resources>,
     pub total_offered_resources: Resources,
 }
 
 impl Framework {
     /// Whether its offer constraints keep the agent from it in that role.
     pub fn excludes(&self, role: &str, agent: &Agent) -> bool {
-        let options = || AgentOptions::from_info(&agent.info, &[]);
+        let options = || AgentOptions::from_info(&agent.info.without_resources(), &[]);
         self.offer_constraints.as_ref().is_some_and(|constraints| constraints.excludes(role, &options()))
     }
 
@@ -162,9 +160,7 @@ impl Framework {
             executors: OrdMap::new(),
             offers: OrdSet::new(),
             inverse_offers: OrdSet::new(),
-            used_resources: OrdMap::new(),
             total_used_resources: Resources::default(),
-            offered_resources: OrdMap::new(),
             total_offered_resources: Resources::default(),
         }
     }

@@ -4,31 +4,31 @@
 //! Iteration is in key order everywhere, which keeps effects and views deterministic.
 
 mod agent;
+mod agent_info;
 mod bounded;
 mod counters;
 mod framework;
 mod offer;
 mod operation;
-mod statuses;
 mod task;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
-use proto::mesos::internal::registry;
+use litemap::LiteMap;
 use proto::mesos::quota::QuotaConfig;
 use proto::mesos::{MachineInfo, MasterInfo, TimeInfo, maintenance};
 
 pub use agent::{Agent, AgentCapabilities, AgentCapability};
+pub use agent_info::AgentInfo;
 pub use bounded::{BoundedMap, BoundedVec};
 pub use counters::{Counters, FrameworkCounters, MessageCounters, ReasonKey};
 pub use framework::{Connection, Framework, FrameworkCapabilities, FrameworkState, HttpConnection, roles_of};
 pub use offer::{InverseOffer, Offer};
 pub use operation::{Hold, Operation};
 pub use resources::is_final;
-pub use statuses::Statuses;
-pub use task::{Task, TaskDetails, is_terminal};
+pub use task::{Task, is_terminal};
 
 use crate::Resources;
 use crate::ids::{AgentId, FrameworkId, MachineId, OfferId};
@@ -68,7 +68,7 @@ pub struct State {
     /// Registered agents, connected or not.
     pub agents: OrdMap<AgentId, Arc<Agent>>,
     /// Agents of the registry that did not come back since this master was elected.
-    pub recovered_agents: OrdMap<AgentId, Arc<registry::Slave>>,
+    pub recovered_agents: OrdMap<AgentId, AgentInfo>,
     pub unreachable_agents: OrdMap<AgentId, Arc<UnreachableAgent>>,
     pub gone_agents: OrdMap<AgentId, TimeInfo>,
     /// Agents that were removed in this master's life (bounded).
@@ -132,12 +132,12 @@ impl State {
 }
 
 /// `a += b` on a map of resources, dropping empty entries.
-pub(crate) fn add_to<K: Ord + Clone>(map: &mut OrdMap<K, Resources>, key: &K, amount: &Resources) {
+pub(crate) fn add_to<K: Ord + Clone>(map: &mut LiteMap<K, Resources>, key: &K, amount: &Resources) {
     if amount.is_empty() {
         return;
     }
     match map.get_mut(key) {
-        Some(present) => *present += amount.clone(),
+        Some(present) => *present += amount,
         None => {
             map.insert(key.clone(), amount.clone());
         }
@@ -145,9 +145,9 @@ pub(crate) fn add_to<K: Ord + Clone>(map: &mut OrdMap<K, Resources>, key: &K, am
 }
 
 /// `a -= b` on a map of resources, dropping empty entries.
-pub(crate) fn subtract_from<K: Ord + Clone>(map: &mut OrdMap<K, Resources>, key: &K, amount: &Resources) {
+pub(crate) fn subtract_from<K: Ord + Clone>(map: &mut LiteMap<K, Resources>, key: &K, amount: &Resources) {
     if let Some(present) = map.get_mut(key) {
-        *present -= amount.clone();
+        *present -= amount;
         if present.is_empty() {
             map.remove(key);
         }

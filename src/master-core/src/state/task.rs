@@ -1,19 +1,17 @@
 //! One task (upstream: message `mesos.Task`, src/common/protobuf_utils.cpp `createTask`).
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
-use bytes::Bytes;
 use prost::Message as _;
-use proto::Writer;
-use proto::mesos::{self, TaskState};
-use proto::numbers::mesos::{task as number, value};
-use resources::Form;
+use proto::mesos::{self, TaskState, TaskStatus};
+use proto::numbers::mesos::{task as number, task_id, task_status};
+use proto::{Fields, Writer};
+use resources::{Form, Pool};
 use validation::secrets::Redact;
 
-use super::Statuses;
 use crate::Resources;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
+
+/// Far more than there are states, which a hostile agent could alternate for ever.
+const MOST_STATUSES: usize = 64;
 
 /// Whether a state ends a task: its resources are free. TASK_UNREACHABLE is not terminal.
 pub fn is_terminal(state: TaskState) -> bool {
@@ -35,52 +33,10 @@ pub fn is_terminal(state: TaskState) -> bool {
     }
 }
 
-/// The parts of a task that few tasks have.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct TaskDetails {
-    pub labels: Option<mesos::Labels>,
-    pub discovery: Option<Box<mesos::DiscoveryInfo>>,
-    pub container: Option<Box<mesos::ContainerInfo>>,
-    pub health_check: Option<Box<mesos::HealthCheck>>,
-    pub kill_policy: Option<mesos::KillPolicy>,
-    /// Whom its command runs as, if that is said.
-    pub user: Option<Arc<str>>,
-    pub limits: BTreeMap<String, mesos::value::Scalar>,
-}
-
-impl TaskDetails {
-    /// As the last fields of a `mesos.Task`; nothing for a task that has none of them.
-    pub fn kept(&self) -> Option<Arc<[u8]>> {
-        let mut writer = Writer::with_capacity(256);
-        self.encode(&mut writer);
-        (!writer.as_slice().is_empty()).then(|| writer.as_slice().into())
-    }
-
-    fn encode(&self, writer: &mut Writer) {
-        self.labels.iter().for_each(|labels| writer.made(number::LABELS, labels));
-        self.discovery.iter().for_each(|discovery| writer.made(number::DISCOVERY, &**discovery));
-        self.container.iter().for_each(|container| writer.made(number::CONTAINER, &**container));
-        self.user.iter().for_each(|user| writer.string(number::USER, user));
-        self.health_check.iter().for_each(|check| writer.made(number::HEALTH_CHECK, &**check));
-        self.kill_policy.iter().for_each(|policy| writer.made(number::KILL_POLICY, policy));
-        for (name, amount) in &self.limits {
-            writer.message(number::LIMITS, |writer| {
-                writer.string(MAP_KEY, name);
-                writer.message(MAP_VALUE, |writer| writer.double(value::scalar::VALUE, amount.value));
-            });
-        }
-    }
-}
-
-/// The fields of an entry of every map.
-const MAP_KEY: u32 = 1;
-const MAP_VALUE: u32 = 2;
-
-/// One task of one framework.
+/// One task of one framework: its encoded `mesos.Task`, and beside that what the master decides by. Only its methods change it.
 #[derive(Clone, Debug)]
 pub struct Task {
     pub id: TaskId,
-    pub name: Arc<str>,
     pub framework_id: FrameworkId,
     pub agent_id: AgentId,
     /// Absent for command tasks.
@@ -89,27 +45,50 @@ pub struct Task {
     pub state: TaskState,
     /// With allocation info set.
     pub resources: Resources,
-    /// One per state, in order, without `data`.
-    pub statuses: Statuses,
-    /// The state of the last update forwarded to the framework; may trail `state`.
-    pub status_update_state: Option<TaskState>,
-    /// The uuid of that update.
-    pub status_update_uuid: Option<Bytes>,
-    /// Also among the details, which are not decoded to decide who may see the task.
-    pub(crate) user: Option<Arc<str>>,
-    /// See [`TaskDetails::kept`].
-    pub(crate) details: Option<Arc<[u8]>>,
+    record: Box<[u8]>,
+}
+
+/// The id in the field `number`; the `known` one if that is the same, which then takes no memory.
+fn id_in<I>(fields: &mut Fields<'_>, number: u32, known: Option<&I>) -> Option<I>
+where
+    I: Clone + std::borrow::Borrow<str> + for<'a> From<&'a str>,
+{
+    let text = fields.message(number)?.bytes(task_id::VALUE)?;
+    let known = known.filter(|known| I::borrow(known).as_bytes() == text);
+    known.cloned().or_else(|| str::from_utf8(text).ok().map(I::from))
 }
 
 impl Task {
-    /// Whom its command runs as, if that is said.
-    pub fn user(&self) -> Option<&str> {
-        self.user.as_deref()
+    /// Keeps a message, with its resources in the refined form and without secrets. Fails if its resources are not valid.
+    /// `framework` and `agent` are the ids that it probably names.
+    pub fn read(message: Fields<'_>, pool: &mut Pool, framework: Option<&FrameworkId>, agent: &AgentId) -> Result<Self, String> {
+        let mut fields = message;
+        let id = id_in(&mut fields, number::TASK_ID, None);
+        let framework_id = id_in(&mut fields, number::FRAMEWORK_ID, framework);
+        let executor_id = id_in(&mut fields, number::EXECUTOR_ID, None);
+        let agent_id = id_in(&mut fields, number::SLAVE_ID, Some(agent));
+        let state = fields.integer(number::STATE).and_then(|state| TaskState::try_from(state).ok());
+        let (Some(id), Some(framework_id), Some(agent_id), Some(state)) = (id, framework_id, agent_id, state) else {
+            return Err("Task lacks an id or its state".into());
+        };
+        let head = &message.rest()[..message.rest().len() - fields.rest().len()];
+        let list = pool.read(&mut fields, number::RESOURCES).map_err(|text| format!("Task uses invalid resources: {text}"))?;
+        let record = [head, &list.refined, fields.below(number::CONTAINER), &redacted(fields)].concat().into();
+        Ok(Self { id, framework_id, agent_id, executor_id, state, resources: list.resources.clone(), record })
     }
 
-    /// A message of which only the fields of [`TaskDetails`] are set, if it has any.
-    pub fn details(&self) -> Option<mesos::Task> {
-        mesos::Task::decode(self.details.as_deref()?).ok()
+    /// Its `mesos.Task`.
+    pub fn fields(&self) -> Fields<'_> {
+        Fields::new(&self.record)
+    }
+
+    /// Whom its command runs as, if that is said.
+    pub fn user(&self) -> Option<&str> {
+        self.fields().string(number::USER)
+    }
+
+    pub fn container(&self) -> Option<mesos::ContainerInfo> {
+        self.fields().message(number::CONTAINER).map(Fields::decode)
     }
 
     /// The role that its resources are allocated to.
@@ -117,62 +96,92 @@ impl Task {
         self.resources.iter().find_map(|resource| resource.allocation_role().map(|role| &**role))
     }
 
-    /// A task that an agent reported. The ids are those that it names, from where they are kept already.
-    pub fn from_proto(task: mesos::Task, framework_id: FrameworkId, agent_id: AgentId) -> Self {
-        let state = task.state();
-        let details = TaskDetails {
-            labels: task.labels,
-            discovery: task.discovery,
-            container: task.container.redacted(),
-            health_check: task.health_check.redacted(),
-            kill_policy: task.kill_policy,
-            user: task.user.map(Into::into),
-            limits: task.limits,
-        };
-        Self {
-            id: (&task.task_id).into(),
-            name: task.name.as_str().into(),
-            framework_id,
-            agent_id,
-            executor_id: task.executor_id.as_ref().map(Into::into),
-            state,
-            resources: Resources::from_proto(&task.resources),
-            statuses: Statuses::new(&task.statuses),
-            status_update_state: task.status_update_state.and_then(|state| TaskState::try_from(state).ok()),
-            status_update_uuid: task.status_update_uuid,
-            details: details.kept(),
-            user: details.user,
-        }
+    /// One `mesos.TaskStatus` per state, the oldest first.
+    pub fn statuses(&self) -> impl Iterator<Item = Fields<'_>> {
+        self.fields().messages(number::STATUSES)
     }
 
-    /// Writes the fields of the `mesos.Task` that it is.
-    pub fn encode(&self, writer: &mut Writer) {
-        writer.string(number::NAME, &self.name);
-        self.id.encode(writer, number::TASK_ID);
-        self.framework_id.encode(writer, number::FRAMEWORK_ID);
-        if let Some(executor) = &self.executor_id {
-            executor.encode(writer, number::EXECUTOR_ID);
-        }
-        self.agent_id.encode(writer, number::SLAVE_ID);
-        writer.enumeration(number::STATE, self.state as i32);
-        self.resources.encode(writer, number::RESOURCES, Form::Refined);
-        writer.fields(self.statuses.encoded());
-        if let Some(state) = self.status_update_state {
-            writer.enumeration(number::STATUS_UPDATE_STATE, state as i32);
-        }
-        if let Some(uuid) = &self.status_update_uuid {
-            writer.bytes(number::STATUS_UPDATE_UUID, uuid);
-        }
-        self.details.iter().for_each(|details| writer.fields(details));
+    /// The state of the last update forwarded to the framework; may trail `state`.
+    pub fn status_update_state(&self) -> Option<TaskState> {
+        self.fields().integer(number::STATUS_UPDATE_STATE)?.try_into().ok()
     }
+
+    /// The uuid of that update.
+    pub fn status_update_uuid(&self) -> Option<&[u8]> {
+        self.fields().bytes(number::STATUS_UPDATE_UUID)
+    }
+
+    fn set(&mut self, number: u32, write: impl FnOnce(&mut Writer, u32)) {
+        self.record = self.fields().with(number, |writer| write(writer, number));
+    }
+
+    pub(crate) fn set_state(&mut self, state: TaskState) {
+        self.state = state;
+        self.set(number::STATE, |writer, number| writer.enumeration(number, state as i32));
+    }
+
+    pub(crate) fn set_resources(&mut self, resources: Resources) {
+        self.set(number::RESOURCES, |writer, number| resources.encode(writer, number, Form::Refined));
+        self.resources = resources;
+    }
+
+    /// Notes that this status was forwarded to the framework.
+    pub(crate) fn set_forwarded(&mut self, status: &TaskStatus) {
+        self.set(number::STATUS_UPDATE_STATE, |writer, number| writer.enumeration(number, status.state() as i32));
+        self.set(number::STATUS_UPDATE_UUID, |writer, number| status.uuid.iter().for_each(|uuid| writer.bytes(number, uuid)));
+    }
+
+    /// Appends a status without its `data`; it replaces the last if that has the same state. Returns whether the state is another.
+    pub(crate) fn push_status(&mut self, status: &TaskStatus) -> bool {
+        let newest = Fields::new(&status.encode_to_vec()).with(task_status::DATA, |_| {});
+        let mut statuses: Vec<_> = self.statuses().map(Fields::rest).collect();
+        let is_new = statuses.pop_if(|last| Fields::new(last).integer(task_status::STATE) == Some(status.state)).is_none();
+        statuses.push(&newest);
+        let kept = &statuses[statuses.len().saturating_sub(MOST_STATUSES)..];
+        self.record = self.fields().with(number::STATUSES, |writer| kept.iter().for_each(|status| writer.bytes(number::STATUSES, status)));
+        is_new
+    }
+}
+
+/// The fields from `container` on, without secrets and with `limits` in order.
+fn redacted(fields: Fields<'_>) -> Vec<u8> {
+    if { fields }.all(number::USER).len() == fields.rest().len() {
+        return fields.rest().to_vec();
+    }
+    let mut task: mesos::Task = fields.decode();
+    task.redact();
+    let mut encoded = task.encode_to_vec();
+    encoded.split_off(Fields::new(&encoded).below(number::CONTAINER).len())
 }
 
 #[cfg(test)]
 mod tests {
     use proto::mesos::resource::AllocationInfo;
-    use proto::mesos::{ContainerInfo, DiscoveryInfo, HealthCheck, KillPolicy, Label, Labels, TaskStatus, value};
+    use proto::mesos::{ContainerInfo, DiscoveryInfo, HealthCheck, KillPolicy, Label, Labels, value};
 
     use super::*;
+
+    fn kept(task: &mesos::Task) -> Task {
+        Task::read(Fields::new(&task.encode_to_vec()), &mut Pool::default(), None, &"other".into()).unwrap()
+    }
+
+    #[test]
+    fn updates_leave_the_newest_status_of_each_run_of_a_state_up_to_the_limit_and_the_rest_as_it_was() {
+        let mut expected = mesos::Task { user: Some("u".into()), ..Default::default() };
+        let mut task = kept(&expected);
+        for number in 0..200u8 {
+            let (state, uuid) = (i32::from(number / 2 % 3), (number % 5 > 0).then(|| vec![number; 16].into()));
+            let status = TaskStatus { state, uuid: uuid.clone(), message: Some("m".repeat(number.into())), ..Default::default() };
+            assert_eq!(task.push_status(&TaskStatus { data: Some("data".into()), ..status.clone() }), number % 2 == 0);
+            task.set_state(status.state());
+            task.set_forwarded(&status);
+            expected.statuses.pop_if(|_| number % 2 == 1);
+            expected.statuses.push(status);
+            expected.statuses.drain(..expected.statuses.len().saturating_sub(MOST_STATUSES));
+            (expected.state, expected.status_update_state, expected.status_update_uuid) = (state, Some(state), uuid);
+            assert_eq!(task.fields().rest(), expected.encode_to_vec());
+        }
+    }
 
     #[test]
     fn a_task_is_written_with_all_that_its_agent_told_of_it() {
@@ -192,7 +201,7 @@ mod tests {
             executor_id: Some(mesos::ExecutorId { value: "e".into() }),
             statuses: vec![TaskStatus { task_id: id("t"), state: TaskState::TaskStarting as i32, ..Default::default() }; 2],
             status_update_state: Some(TaskState::TaskStarting as i32),
-            status_update_uuid: Some(Bytes::from_static(&[7; 16])),
+            status_update_uuid: Some(bytes::Bytes::from_static(&[7; 16])),
             labels: Some(Labels { labels: vec![Label { key: "k".into(), value: None }] }),
             discovery: Some(Box::new(DiscoveryInfo { name: Some("d".into()), ..Default::default() })),
             container: Some(Box::new(ContainerInfo { hostname: Some("h".into()), ..Default::default() })),
@@ -203,9 +212,7 @@ mod tests {
             ..plain.clone()
         };
         for told in [plain, full] {
-            let mut writer = Writer::default();
-            Task::from_proto(told.clone(), "f".into(), "a".into()).encode(&mut writer);
-            assert_eq!(writer.finish(), told.encode_to_vec());
+            assert_eq!((kept(&told).fields().rest(), kept(&told).agent_id.as_str()), (&*told.encode_to_vec(), "a"));
         }
     }
 }

@@ -42,7 +42,6 @@ impl Master {
         let Some(entry) = self.framework_mut(framework) else { return };
         let id = ExecutorId::from(&info.executor_id);
         entry.executors.entry(agent.clone()).or_default().insert(id, info);
-        add_to(&mut entry.used_resources, agent, &resources);
         entry.total_used_resources += &resources;
         self.track_allocation(framework, &resources);
     }
@@ -71,7 +70,6 @@ impl Master {
                     entry.executors.remove(agent);
                 }
             }
-            subtract_from(&mut entry.used_resources, agent, &resources);
             entry.total_used_resources -= &resources;
         }
         self.untrack_allocation(framework, &resources);

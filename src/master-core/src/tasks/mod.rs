@@ -6,4 +6,4 @@ mod status;
 mod update;
 
 pub(crate) use status::MasterUpdate;
-pub(crate) use update::{is_over, staging_task};
+pub(crate) use update::is_over;

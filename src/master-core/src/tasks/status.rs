@@ -65,7 +65,7 @@ impl Master {
     /// An update that repeats what is known of a task: state, health, check and container.
     pub(crate) fn latest_update(&self, task: &Task, update: &MasterUpdate) -> m::StatusUpdate {
         let mut result = self.update_for_task(task, update);
-        let last = task.statuses.last().unwrap_or_default();
+        let last: TaskStatus = task.statuses().last().unwrap_or_default().decode();
         result.status.healthy = last.healthy;
         result.status.check_status = last.check_status;
         result.status.container_status = last.container_status.or_else(|| container_status(task));
@@ -83,12 +83,9 @@ impl Master {
         if update.uuid.is_some() {
             info!(self, [update], "Forwarding status update {}", words::update(&update));
             let id = TaskId::from(&update.status.task_id);
-            let state = update.status.state();
-            let uuid = update.status.uuid.clone();
             if let Some(task) = self.task_mut(framework, &id) {
-                let repeated = task.status_update_uuid == uuid;
-                task.status_update_state = Some(state);
-                task.status_update_uuid = uuid;
+                let repeated = task.status_update_uuid() == update.status.uuid.as_deref();
+                task.set_forwarded(&update.status);
                 if repeated {
                     self.hint_on_repeated_update(framework, &update);
                 }
@@ -107,5 +104,5 @@ impl Master {
 
 /// The newest status that has one.
 fn container_status(task: &Task) -> Option<ContainerStatus> {
-    task.statuses.iter().filter_map(|status| status.container_status).last()
+    task.statuses().filter_map(|status| status.decode::<TaskStatus>().container_status).last()
 }

@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
+use prost::Message as _;
+use proto::Fields;
 use proto::mesos::internal as m;
-use proto::mesos::{TaskInfo, TaskState, TaskStatus, task_status};
-use record::info;
-use validation::secrets::Redact;
+use proto::mesos::{self, TaskInfo, TaskState, TaskStatus, task_status};
+use record::{error, info};
 
 use crate::Resources;
 use crate::effect::OperatorEvent;
 use crate::ids::{AgentId, FrameworkId, TaskId};
 use crate::master::Master;
-use crate::state::{Statuses, Task, TaskDetails, add_to, is_terminal, subtract_from};
+use crate::state::{Task, add_to, is_terminal, subtract_from};
 
 /// Whether a task in this state uses no resources any more.
 pub(crate) fn is_over(state: TaskState) -> bool {
@@ -19,70 +20,63 @@ pub(crate) fn is_over(state: TaskState) -> bool {
 }
 
 /// The entry for a task that is being launched.
-pub(crate) fn staging_task(info: &TaskInfo, framework: &FrameworkId, resources: Resources) -> Task {
+fn staging_task(info: &TaskInfo, framework: &FrameworkId) -> mesos::Task {
     let user = match (&info.command, &info.executor) {
         (Some(command), _) if command.user.is_some() => command.user.clone(),
         (_, Some(executor)) => executor.command.as_ref().and_then(|command| command.user.clone()),
         (_, None) => None,
     };
-    let details = TaskDetails {
+    mesos::Task {
+        name: info.name.clone(),
+        task_id: info.task_id.clone(),
+        framework_id: framework.to_proto(),
+        executor_id: info.executor.as_ref().map(|executor| executor.executor_id.clone()),
+        slave_id: info.slave_id.clone(),
+        state: TaskState::TaskStaging as i32,
+        resources: info.resources.clone(),
         labels: info.labels.clone(),
         discovery: info.discovery.clone().map(Box::new),
-        container: info.container.redacted().map(Box::new),
-        health_check: info.health_check.redacted().map(Box::new),
+        container: info.container.clone().map(Box::new),
+        health_check: info.health_check.clone().map(Box::new),
         kill_policy: info.kill_policy,
-        user: user.map(Into::into),
+        user,
         limits: info.limits.clone(),
-    };
-    Task {
-        id: (&info.task_id).into(),
-        name: info.name.as_str().into(),
-        framework_id: framework.clone(),
-        agent_id: (&info.slave_id).into(),
-        executor_id: info.executor.as_ref().map(|executor| (&executor.executor_id).into()),
-        state: TaskState::TaskStaging,
-        resources,
-        statuses: Statuses::default(),
-        status_update_state: None,
-        status_update_uuid: None,
-        details: details.kept(),
-        user: details.user,
+        ..mesos::Task::default()
     }
 }
 
 impl Master {
-    /// Enters a task with its framework and its agent.
-    pub(crate) fn add_task(&mut self, mut task: Task) {
-        self.pool.share(&mut task.resources);
-        let (framework, agent) = (task.framework_id.clone(), task.agent_id.clone());
+    /// Enters a valid task with its framework and its agent.
+    pub(crate) fn add_task(&mut self, info: &TaskInfo, framework: &FrameworkId, agent: &AgentId) {
+        let message = staging_task(info, framework).encode_to_vec();
+        let task = match Task::read(Fields::new(&message), &mut self.pool, Some(framework), agent) {
+            Ok(task) => Arc::new(task),
+            Err(text) => return error!(self, [info.task_id, framework, agent], "Failed to add task {}: {text}", info.task_id.value),
+        };
         info!(
             self,
             [task.id, framework, agent],
             "Adding task {} with resources {} of framework {} on agent {}",
             task.id,
             task.resources,
-            self.framework_name(&framework),
-            self.agent_name(&agent)
+            self.framework_name(framework),
+            self.agent_name(agent)
         );
-        let used = if is_over(task.state) { Resources::default() } else { task.resources.clone() };
-        if let Some(entry) = self.agent_mut(&agent) {
+        if let Some(entry) = self.agent_mut(agent) {
             entry.tasks.entry(framework.clone()).or_default().insert(task.id.clone());
-            add_to(&mut entry.used_resources, &framework, &used);
+            add_to(&mut entry.used_resources, framework, &task.resources);
         }
-        self.add_task_to_framework(task, used);
+        let Some(entry) = self.framework_mut(framework) else { return };
+        entry.tasks.insert(task.id.clone(), task.clone());
+        entry.total_used_resources += &task.resources;
+        self.track_allocation(framework, &task.resources);
+        self.task_added(task);
     }
 
-    /// The framework's half of [`Master::add_task`].
-    pub(crate) fn add_task_to_framework(&mut self, task: Task, used: Resources) {
-        let framework = task.framework_id.clone();
-        let task = Arc::new(task);
-        let Some(entry) = self.framework_mut(&framework) else { return };
-        entry.tasks.insert(task.id.clone(), task.clone());
-        add_to(&mut entry.used_resources, &task.agent_id, &used);
-        entry.total_used_resources += &used;
-        self.track_allocation(&framework, &used);
-        self.count_task_state(&framework, task.state);
-        if let Some(framework) = self.framework(&framework).map(|framework| framework.info.clone()) {
+    /// Counts a task that its framework now has, and tells operators.
+    pub(crate) fn task_added(&mut self, task: Arc<Task>) {
+        self.count_task_state(&task.framework_id, task.state);
+        if let Some(framework) = self.framework(&task.framework_id).map(|framework| framework.info.clone()) {
             self.publish(OperatorEvent::TaskAdded { task, framework });
         }
     }
@@ -146,7 +140,6 @@ impl Master {
             subtract_from(&mut entry.used_resources, framework, resources);
         }
         if let Some(entry) = self.framework_mut(framework) {
-            subtract_from(&mut entry.used_resources, agent, resources);
             entry.total_used_resources -= resources;
         }
         self.untrack_allocation(framework, resources);
@@ -173,9 +166,9 @@ fn record(task: &mut Task, update: &m::StatusUpdate, unreachable: bool) -> bool 
     let state = latest.unwrap_or_else(|| update.status.state());
     let stuck = task.state == TaskState::TaskUnreachable && !unreachable && !is_terminal(state);
     if !is_terminal(task.state) && !stuck {
-        task.state = state;
+        task.set_state(state);
     }
     let checked = [Reason::TaskCheckStatusUpdated as i32, Reason::TaskHealthCheckStatusUpdated as i32];
-    let is_new_state = task.statuses.push(&TaskStatus { data: None, ..update.status.clone() });
+    let is_new_state = task.push_status(&update.status);
     is_new_state || update.status.reason.is_some_and(|reason| checked.contains(&reason))
 }

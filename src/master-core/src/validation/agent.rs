@@ -2,11 +2,13 @@
 //! `_registerSlave` in src/master/master.cpp).
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use proto::mesos::internal as m;
 use proto::mesos::{SlaveInfo, TaskState};
 
 use super::{Validation, executor, framework, id};
+use crate::state::Task;
 
 fn validate_info(info: &SlaveInfo) -> Validation {
     if let Some(id) = &info.id {
@@ -25,7 +27,7 @@ pub(crate) fn validate_register(message: &m::RegisterSlaveMessage) -> Validation
 }
 
 /// Whether what an agent brings back refers only to what it brings along.
-pub(crate) fn validate_reregister(message: &m::ReregisterSlaveMessage) -> Validation {
+pub(crate) fn validate_reregister(message: &m::ReregisterSlaveMessage, tasks: &[Arc<Task>]) -> Validation {
     validate_info(&message.slave)?;
     message.checkpointed_resources.iter().try_for_each(resources::validate_resource)?;
     let mut frameworks = BTreeSet::new();
@@ -38,22 +40,21 @@ pub(crate) fn validate_reregister(message: &m::ReregisterSlaveMessage) -> Valida
     }
     let executors = validate_executors(message, &frameworks)?;
     let agent = message.slave.id.as_ref().map_or("", |id| id.value.as_str());
-    for task in &message.tasks {
-        id::validate(&task.task_id.value).map_err(|text| format!("Task has an invalid TaskID: {text}"))?;
-        if task.slave_id.value != agent {
-            return Err(format!("Task has an invalid SlaveID '{}'", task.slave_id.value));
+    for task in tasks {
+        id::validate(task.id.as_str()).map_err(|text| format!("Task has an invalid TaskID: {text}"))?;
+        if task.agent_id.as_str() != agent {
+            return Err(format!("Task has an invalid SlaveID '{}'", task.agent_id));
         }
-        let framework = task.framework_id.value.as_str();
+        let framework = task.framework_id.as_str();
         if !frameworks.contains(framework) {
             return Err(format!("Task has an invalid FrameworkID '{framework}'"));
         }
         if let Some(executor) = &task.executor_id
-            && task.state() == TaskState::TaskRunning
-            && !executors.contains(&(framework, executor.value.as_str()))
+            && task.state == TaskState::TaskRunning
+            && !executors.contains(&(framework, executor.as_str()))
         {
-            return Err(format!("Task has an invalid ExecutorID '{}'", executor.value));
+            return Err(format!("Task has an invalid ExecutorID '{executor}'"));
         }
-        resources::validate(&task.resources).map_err(|text| format!("Task uses invalid resources: {text}"))?;
     }
     Ok(())
 }

@@ -155,7 +155,7 @@ fn validate_share_cgroups(
     let of_group = group.tasks.iter().map(|task| of(task.container.as_ref()).unwrap_or(true));
     let running = |task: &&std::sync::Arc<Task>| task.agent_id == agent.id && task.executor_id.as_ref() == Some(&id);
     let of_task = |task: &std::sync::Arc<Task>| {
-        of(task.details().and_then(|details| details.container).as_deref()).unwrap_or(true)
+        of(task.container().as_ref()).unwrap_or(true)
     };
     let mut all: Vec<bool> = of_group.collect();
     if framework.has_executor(&agent.id, &id) {

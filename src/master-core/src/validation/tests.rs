@@ -36,7 +36,7 @@ fn agent(capabilities: &[AgentCapability]) -> Agent {
         capabilities.iter().map(|kind| slave_info::Capability { r#type: Some(*kind as i32) }).collect();
     Agent {
         id: AgentId::from("S"),
-        info: SlaveInfo::default().into(),
+        info: (&SlaveInfo::default()).into(),
         pid: Pid::empty(),
         version: "1.11.0".into(),
         capabilities: AgentCapabilities::new(&capabilities),

@@ -5,12 +5,13 @@
 
 use std::sync::Arc;
 
+use master_core::state::Task;
 use prost::{Message, Name};
 use proto::Writer;
 use proto::descriptor::MessageDescriptor;
 use proto::json::{Json as _, Object, V1, V1Encoded};
 
-use super::cache::Forms;
+use super::cache::{API_TASKS, Forms};
 
 /// A message that is being written.
 pub enum Answer<'a, 'b> {
@@ -29,8 +30,13 @@ impl Answer<'_, '_> {
 
     /// A message within this one.
     pub fn message(&mut self, field: (u32, &str), write: impl FnOnce(&mut Answer<'_, '_>)) {
+        self.large_message(field, 0, write);
+    }
+
+    /// The same for one of about so many bytes in protobuf.
+    pub fn large_message(&mut self, field: (u32, &str), bytes: usize, write: impl FnOnce(&mut Answer<'_, '_>)) {
         match self {
-            Self::Protobuf(writer) => writer.message(field.0, |writer| write(&mut Answer::Protobuf(writer))),
+            Self::Protobuf(writer) => writer.message_of_about(field.0, bytes, |writer| write(&mut Answer::Protobuf(writer))),
             Self::Json(object) => object.object(field.1, |object| write(&mut Answer::Json(object))),
         }
     }
@@ -71,6 +77,17 @@ impl Answer<'_, '_> {
             V1Encoded(descriptor, element.as_slice()).write(out);
         };
         object.array(field.1, |array| items.for_each(|item| array.written(|out| forms.json.write(out, item, |out| print(out, item)))));
+    }
+
+    /// A list of tasks, from their records.
+    pub fn tasks<'t>(&mut self, field: (u32, &str), tasks: impl Iterator<Item = &'t Arc<Task>>) {
+        let object = match self {
+            Self::Protobuf(writer) => return tasks.for_each(|task| writer.bytes(field.0, task.fields().rest())),
+            Self::Json(object) => object,
+        };
+        let Some(descriptor) = MessageDescriptor::of::<proto::mesos::Task>() else { return };
+        let print = |out: &mut String, task| API_TASKS.write(out, task, |out| V1Encoded(descriptor, task.fields().rest()).write(out));
+        object.array(field.1, |array| tasks.for_each(|task| array.written(|out| print(out, task))));
     }
 
     /// A list of messages that are made one by one.

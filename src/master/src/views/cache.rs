@@ -21,8 +21,8 @@ const PERIOD: Duration = Duration::from_secs(60);
 pub static TASKS: Pieces<Task> = Pieces::new();
 /// Agents as `/state` prints them for who sees all roles.
 pub static AGENTS: Pieces<Agent> = Pieces::new();
-/// Tasks in the operator API.
-pub static API_TASKS: Forms<Task> = Forms::new();
+/// Tasks in the JSON of the operator API.
+pub static API_TASKS: Pieces<Task> = Pieces::new();
 /// Agents in the operator API.
 pub static API_AGENTS: Forms<Agent> = Forms::new();
 

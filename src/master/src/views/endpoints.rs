@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use libprocess::processes::Version;
 use master_core::State;
 use proto::json::{self, Array, Object};
-use proto::mesos::internal::registry;
 
 use super::building::room;
 use super::viewer::Viewer;
@@ -89,9 +88,8 @@ fn agents(a: &mut Array<'_>, state: &State, viewer: &Viewer) {
 }
 
 fn recovered(a: &mut Array<'_>, state: &State, only: Option<&str>) {
-    for (id, agent) in &state.recovered_agents {
+    for (id, info) in &state.recovered_agents {
         if only.is_none_or(|only| only == id.as_str()) {
-            let registry::Slave { info, .. } = &**agent;
             a.object(|o| entities::slave_info(o, info));
         }
     }

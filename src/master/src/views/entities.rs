@@ -5,16 +5,19 @@ use std::collections::BTreeMap;
 
 use http_api::parts::{command, labels, status};
 use master_core::Resources;
-use master_core::state::{Agent, Connection, Framework, Offer, State, Task};
+use master_core::state::{Agent, AgentInfo, Connection, Framework, Offer, State, Task};
 use proto::json::{Array, Json, Object, Protobuf, write_object};
-use proto::mesos::{CommandInfo, DomainInfo, ExecutorInfo, SlaveInfo, TaskState};
+use proto::mesos::{CommandInfo, DomainInfo, ExecutorInfo, TaskState, TaskStatus};
+use proto::numbers::mesos::{label, labels, task as number, task_status};
+use proto::{Fields, mesos};
 use resources::{Attributes, to_endpoint_format};
 
 use super::cache;
 use super::viewer::Viewer;
 
 /// The keys of an agent's info that every list of agents begins with.
-pub fn slave_info(o: &mut Object<'_>, info: &SlaveInfo) {
+pub fn slave_info(o: &mut Object<'_>, info: &AgentInfo) {
+    let info = info.without_resources();
     o.field("id", info.id.as_ref().map_or("", |id| id.value.as_str()));
     o.field("hostname", &info.hostname);
     o.field("port", &info.port());
@@ -162,29 +165,46 @@ pub fn offer(o: &mut Object<'_>, offer: &Offer) {
 
 /// A task.
 pub fn task(o: &mut Object<'_>, task: &Task) {
+    let mut fields = task.fields();
     o.field("id", task.id.as_str());
-    o.field("name", &*task.name);
+    o.field("name", fields.string(number::NAME).unwrap_or_default());
     o.field("framework_id", task.framework_id.as_str());
     o.field("executor_id", task.executor_id.as_ref().map_or("", |id| id.as_str()));
     o.field("slave_id", task.agent_id.as_str());
     o.field("state", task.state.as_str_name());
     o.field("resources", &task.resources);
-    let details = task.details();
+    let (statuses, labels) = (Fields::new(fields.all(number::STATUSES)), fields.message(number::LABELS));
+    let details = (!fields.rest().is_empty()).then(|| fields.decode::<mesos::Task>());
     if let Some(details) = details.as_ref().filter(|d| !d.limits.is_empty()) {
         o.field("limits", &Limits(&details.limits));
     }
     o.field("role", task.role().unwrap_or_default());
-    o.array("statuses", |a| task.statuses.iter().for_each(|s| a.object(|o| status(o, &s))));
+    o.array("statuses", |a| statuses.messages(number::STATUSES).for_each(|fields| a.object(|o| status(o, &printed_of(fields)))));
+    o.optional("user", details.as_ref().and_then(|details| details.user.as_ref()));
+    if let Some(list) = labels {
+        o.array("labels", |a| list.messages(labels::LABELS).for_each(|fields| a.object(|o| label(o, fields))));
+    }
     let Some(details) = details else { return };
-    if let Some(user) = &details.user {
-        o.field("user", &**user);
-    }
-    if let Some(list) = &details.labels {
-        labels(o, list);
-    }
     o.optional("discovery", details.discovery.as_deref().map(Protobuf));
     o.optional("container", details.container.as_deref().map(Protobuf));
     o.optional("health_check", details.health_check.as_deref().map(Protobuf));
+}
+
+/// The parts of a status that the endpoints print.
+fn printed_of(mut status: Fields<'_>) -> TaskStatus {
+    TaskStatus {
+        state: status.integer(task_status::STATE).unwrap_or_default(),
+        timestamp: status.double(task_status::TIMESTAMP),
+        healthy: status.integer(task_status::HEALTHY).map(|healthy| healthy != 0),
+        labels: status.message(task_status::LABELS).map(Fields::decode),
+        container_status: status.message(task_status::CONTAINER_STATUS).map(Fields::decode),
+        ..TaskStatus::default()
+    }
+}
+
+fn label(o: &mut Object<'_>, mut fields: Fields<'_>) {
+    o.optional("key", fields.string(label::KEY));
+    o.optional("value", fields.string(label::VALUE));
 }
 
 struct Limits<'a>(&'a BTreeMap<String, proto::mesos::value::Scalar>);

@@ -20,7 +20,7 @@ pub fn status(state: &State) -> ClusterStatus {
     let mut status = ClusterStatus::default();
     let mut answers: BTreeMap<MachineId, Vec<InverseOfferStatus>> = BTreeMap::new();
     for agent in state.agents.values().filter(|agent| !agent.answers.is_empty()) {
-        let machine = MachineId::of_agent(&agent.info.hostname, &agent.pid);
+        let machine = MachineId::of_agent(agent.info.hostname(), &agent.pid);
         answers.entry(machine).or_default().extend(agent.answers.values().cloned());
     }
     for (id, machine) in &state.machines {

@@ -16,7 +16,7 @@ pub fn agent(writer: &mut Writer, agent: &Agent) {
     let time = |writer: &mut Writer, field, time: Option<WallTime>| {
         time.iter().for_each(|time| writer.made(field, &time.to_time_info()));
     };
-    writer.made(number::AGENT_INFO, &*agent.info);
+    writer.bytes(number::AGENT_INFO, agent.info.fields().rest());
     writer.bool(number::ACTIVE, agent.active);
     writer.string(number::VERSION, &agent.version);
     writer.string(number::PID, &agent.pid.to_string());
@@ -80,7 +80,7 @@ pub fn framework_without_offers(framework: &Framework) -> get_frameworks::Framew
 /// An outstanding offer, as the framework received it.
 pub fn offer(offer: &Offer, state: &State) -> mesos::Offer {
     let agent = state.agents.get(&offer.agent_id);
-    let info = agent.map(|agent| &*agent.info);
+    let info = agent.map(|agent| &agent.info);
     let framework = state.frameworks.get(&offer.framework_id);
     let executors = framework.and_then(|framework| framework.executors.get(&offer.agent_id));
     let executors = executors.map(|executors| executors.keys().map(|id| id.to_proto()).collect()).unwrap_or_default();
@@ -88,11 +88,11 @@ pub fn offer(offer: &Offer, state: &State) -> mesos::Offer {
         id: offer.id.to_proto(),
         framework_id: offer.framework_id.to_proto(),
         slave_id: offer.agent_id.to_proto(),
-        hostname: info.map(|info| info.hostname.clone()).unwrap_or_default(),
+        hostname: info.map(|info| info.hostname().into()).unwrap_or_default(),
         url: agent.map(|agent| agent.url()),
-        domain: info.and_then(|info| info.domain.clone()),
+        domain: info.and_then(|info| info.domain()),
         resources: offer.resources.to_proto(),
-        attributes: info.map(|info| info.attributes.clone()).unwrap_or_default(),
+        attributes: info.map(|info| info.attributes()).unwrap_or_default(),
         executor_ids: executors,
         unavailability: offer.unavailability,
         allocation_info: Some(resource::AllocationInfo { role: Some(offer.role.clone()) }),

@@ -5,11 +5,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use master_core::State;
-use master_core::state::Task;
 use prost::{Message, Name};
 use proto::mesos::master::response::{Type, get_agents, get_executors};
 use proto::numbers::mesos::master::response as number;
-use proto::{Writer, json, mesos};
+use proto::{Writer, json};
 use validation::secrets::Redact;
 
 use super::answer::Answer;
@@ -59,7 +58,7 @@ fn answer(answer: &mut Answer<'_, '_>, read: Read, state: &Arc<State>, viewer: &
     match read {
         Read::State => {
             kind(Type::GetState);
-            answer.message((number::GET_STATE, "get_state"), |answer| get_state(answer, state));
+            answer.large_message((number::GET_STATE, "get_state"), building::room(state) / 4, |answer| get_state(answer, state));
         }
         Read::Agents => {
             kind(Type::GetAgents);
@@ -75,7 +74,7 @@ fn answer(answer: &mut Answer<'_, '_>, read: Read, state: &Arc<State>, viewer: &
         }
         Read::Tasks => {
             kind(Type::GetTasks);
-            answer.message((number::GET_TASKS, "get_tasks"), |answer| get_tasks(answer, state));
+            answer.large_message((number::GET_TASKS, "get_tasks"), building::room(state) / 4, |answer| get_tasks(answer, state));
         }
         Read::Roles => {
             kind(Type::GetRoles);
@@ -105,7 +104,7 @@ fn unless_empty<M: Message + Name>(answer: &mut Answer<'_, '_>, field: (u32, &st
 /// What `get_state` holds; also the `get_state` of an event stream's SUBSCRIBED.
 pub fn get_state(answer: &mut Answer<'_, '_>, state: &State) {
     use number::get_state as number;
-    answer.message((number::GET_TASKS, "get_tasks"), |answer| get_tasks(answer, state));
+    answer.large_message((number::GET_TASKS, "get_tasks"), building::room(state) / 4, |answer| get_tasks(answer, state));
     answer.message((number::GET_EXECUTORS, "get_executors"), |answer| get_executors(answer, state));
     answer.message((number::GET_FRAMEWORKS, "get_frameworks"), |answer| get_frameworks(answer, state));
     answer.message((number::GET_AGENTS, "get_agents"), |answer| get_agents(answer, state));
@@ -115,7 +114,7 @@ fn get_agents(answer: &mut Answer<'_, '_>, state: &State) {
     use number::get_agents as number;
     let agents = state.agents.values();
     answer.cached::<get_agents::Agent, _>((number::AGENTS, "agents"), &cache::API_AGENTS, agents, model::agent);
-    let recovered = state.recovered_agents.values().map(|recovered| recovered.info.clone());
+    let recovered = state.recovered_agents.values().map(|info| info.to_proto());
     answer.made((number::RECOVERED_AGENTS, "recovered_agents"), recovered);
 }
 
@@ -139,11 +138,8 @@ fn get_executors(answer: &mut Answer<'_, '_>, state: &State) {
 fn get_tasks(answer: &mut Answer<'_, '_>, state: &State) {
     use number::get_tasks as number;
     let all = || model::all_frameworks(state);
-    let mut list = |field, tasks: &mut dyn Iterator<Item = &Arc<Task>>| {
-        answer.cached::<mesos::Task, _>(field, &cache::API_TASKS, tasks, |writer, task| task.encode(writer));
-    };
-    list((number::TASKS, "tasks"), &mut all().flat_map(|framework| framework.tasks.values()));
+    answer.tasks((number::TASKS, "tasks"), all().flat_map(|framework| framework.tasks.values()));
     let unreachable = all().flat_map(|framework| framework.unreachable_tasks.iter());
-    list((number::UNREACHABLE_TASKS, "unreachable_tasks"), &mut unreachable.map(|(_, task)| task));
-    list((number::COMPLETED_TASKS, "completed_tasks"), &mut all().flat_map(|framework| framework.completed_tasks.iter()));
+    answer.tasks((number::UNREACHABLE_TASKS, "unreachable_tasks"), unreachable.map(|(_, task)| task));
+    answer.tasks((number::COMPLETED_TASKS, "completed_tasks"), all().flat_map(|framework| framework.completed_tasks.iter()));
 }

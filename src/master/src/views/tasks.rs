@@ -3,6 +3,7 @@
 use master_core::State;
 use master_core::state::Task;
 use proto::json;
+use proto::numbers::mesos::task_status::TIMESTAMP;
 
 use super::entities;
 
@@ -44,20 +45,21 @@ impl TasksQuery {
 
 /// The time of a task's first status; a task without any sorts first in ascending order.
 fn first_status(task: &Task) -> f64 {
-    task.statuses.first_timestamp().unwrap_or(f64::NEG_INFINITY)
+    task.statuses().next().map_or(f64::NEG_INFINITY, |mut status| status.double(TIMESTAMP).unwrap_or_default())
 }
 
 /// The body of `/tasks`.
 pub fn tasks(state: &State, query: &TasksQuery) -> String {
     let frameworks = state.frameworks.values().chain(state.completed_frameworks.iter().map(|(_, framework)| framework));
-    let mut found: Vec<&Task> = frameworks.flat_map(|f| entities::all_tasks(f)).filter(|task| query.wants(task)).collect();
+    let found = frameworks.flat_map(|f| entities::all_tasks(f)).filter(|task| query.wants(task));
+    let mut found: Vec<_> = found.map(|task| (first_status(task), task)).collect();
     found.sort_by(|a, b| {
-        let order = first_status(a).total_cmp(&first_status(b));
+        let order = a.0.total_cmp(&b.0);
         if query.ascending { order } else { order.reverse() }
     });
     json::object(|o| {
         o.array("tasks", |a| {
-            for task in found.into_iter().skip(query.offset).take(query.limit) {
+            for (_, task) in found.into_iter().skip(query.offset).take(query.limit) {
                 a.object(|o| entities::task(o, task));
             }
         });

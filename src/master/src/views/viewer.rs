@@ -5,10 +5,9 @@
 use std::sync::Arc;
 
 use authorizer::{Action, Approver, Authorizer, Subject};
-use master_core::state::{Agent, Framework, Task};
+use master_core::state::{Agent, AgentInfo, Framework, Task};
 use master_core::{OperatorEvent, Resources, State};
 use proto::mesos::FrameworkInfo;
-use proto::mesos::internal::registry;
 use resources::{Resource, resource_conversions};
 
 /// What somebody may see.
@@ -127,12 +126,7 @@ impl Viewer {
         }
         let mut shown = State::clone(&state);
         shown.agents = state.agents.iter().map(|(id, agent)| (id.clone(), self.agent(agent))).collect();
-        let recovered = state.recovered_agents.iter().map(|(id, agent)| {
-            let mut agent = registry::Slave::clone(agent);
-            agent.info.resources = self.messages(&agent.info.resources);
-            (id.clone(), Arc::new(agent))
-        });
-        shown.recovered_agents = recovered.collect();
+        shown.recovered_agents = state.recovered_agents.iter().map(|(id, info)| (id.clone(), self.agent_info(info))).collect();
         Arc::new(shown)
     }
 
@@ -142,7 +136,7 @@ impl Viewer {
             return agent.clone();
         }
         let mut shown = Agent::clone(agent);
-        Arc::make_mut(&mut shown.info).resources = self.messages(&agent.info.resources);
+        shown.info = self.agent_info(&agent.info);
         shown.total_resources = self.resources(&agent.total_resources);
         shown.offered_resources = self.resources(&agent.offered_resources);
         shown.used_resources = agent.used_resources.iter().map(|(id, used)| (id.clone(), self.resources(used))).collect();
@@ -158,8 +152,9 @@ impl Viewer {
         Arc::new(shown)
     }
 
-    fn messages(&self, resources: &[proto::mesos::Resource]) -> Vec<proto::mesos::Resource> {
-        let seen = |message: &&proto::mesos::Resource| Resource::from_proto(message).is_none_or(|resource| self.sees_resource(&resource));
-        resources.iter().filter(seen).cloned().collect()
+    fn agent_info(&self, info: &AgentInfo) -> AgentInfo {
+        let mut info = info.to_proto();
+        info.resources.retain(|message| Resource::from_proto(message).is_none_or(|resource| self.sees_resource(&resource)));
+        (&info).into()
     }
 }

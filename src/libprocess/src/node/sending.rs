@@ -1,0 +1,38 @@
+//! Many messages at a time.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::{Node, NodeInner};
+use crate::outbound::Wake;
+use crate::upid::Upid;
+
+/// Sockets that wait for the end of a [`Sending`]; more are not held back.
+const HELD: usize = 256;
+
+/// Messages that may wait until this is dropped, so that those for one peer leave in one write.
+pub struct Sending {
+    node: Arc<NodeInner>,
+    held: Vec<Wake>,
+}
+
+impl Node {
+    pub fn sending(&self) -> Sending {
+        Sending {
+            node: self.inner.clone(),
+            held: Vec::new(),
+        }
+    }
+}
+
+impl Sending {
+    /// Like [`Node::send`].
+    pub fn send(&mut self, from_id: String, to: &Upid, name: &str, body: impl Into<Bytes>) {
+        if self.held.len() == HELD {
+            self.held.clear();
+        }
+        self.held
+            .extend(self.node.send(from_id, to, name, body.into()));
+    }
+}
