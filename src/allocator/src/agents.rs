@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
+use litemap::LiteMap;
 use resources::Resources;
 
 use crate::allocator::{Agent, Allocator, Candidates};
@@ -17,7 +18,7 @@ impl Allocator {
         id: AgentId,
         options: AgentOptions,
         total: Resources,
-        mut used: BTreeMap<FrameworkId, Resources>,
+        used: impl IntoIterator<Item = (FrameworkId, Resources)>,
     ) {
         if self.agent_keys.contains_key(&id) {
             return;
@@ -25,6 +26,7 @@ impl Allocator {
         let key = AgentKey(self.new_key());
         self.agent_keys.insert(id.clone(), key);
         self.totals.change(&Default::default(), &total.scalar_quantities());
+        let mut used: LiteMap<_, _> = used.into_iter().collect();
         used.retain(|_, resources| !resources.is_empty());
         let charges: Vec<_> = used
             .iter()

@@ -116,7 +116,8 @@ impl Allocator {
     }
 
     fn remember_outcome(&mut self, key: AgentKey, was_offered: bool) {
-        let is_used_up = self.agents.get_mut(&key).is_none_or(|agent| agent.available().is_empty());
+        // Of an agent that nobody could be asked about it is not worked out what it has.
+        let is_used_up = self.agents.get(&key).is_none_or(|agent| agent.available.as_ref().is_some_and(Resources::is_empty));
         // What was offered may have been shared, or only a part: ask again next time.
         if was_offered && !is_used_up { self.changed.insert(key) } else { self.changed.remove(&key) };
         if was_offered || is_used_up { self.leftover.remove(&key) } else { self.leftover.insert(key) };
@@ -165,6 +166,9 @@ impl Allocator {
             ledger.as_mut().and_then(|ledger| ledger.offered_shared.remove(&key)).unwrap_or_default();
         let roles = self.role_sorter.sort(&self.totals, &mut self.chance);
         for role_key in roles.iter() {
+            if self.roles.get(role_key).is_none_or(|role| role.sorter.is_idle()) {
+                continue;
+            }
             let Some(available) = self.agents.get_mut(&key).map(|agent| agent.available()) else { return };
             if available.is_empty() {
                 return;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use resources::{ResourceQuantities, Resources, Scalar};
 
 use crate::chance::Chance;
@@ -67,7 +68,7 @@ pub(crate) struct Agent {
     pub(crate) total: Resources,
     pub(crate) has_gpu: bool,
     /// Offered or used, by framework; also of frameworks that are not added yet. No entry is empty.
-    pub(crate) allocated: BTreeMap<FrameworkId, Resources>,
+    pub(crate) allocated: LiteMap<FrameworkId, Resources>,
     /// The sum of `allocated`.
     pub(crate) total_allocated: Resources,
     /// What is left; computed when asked for.
@@ -151,7 +152,7 @@ impl Allocator {
     }
 
     /// What of an agent is offered or used, by framework.
-    pub fn agent_allocation(&self, id: &AgentId) -> Option<&BTreeMap<FrameworkId, Resources>> {
+    pub fn agent_allocation(&self, id: &AgentId) -> Option<&LiteMap<FrameworkId, Resources>> {
         self.agent(id).map(|agent| &agent.allocated)
     }
 

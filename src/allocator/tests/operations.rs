@@ -64,7 +64,7 @@ fn more_copies_of_a_shared_volume_do_not_make_the_agent_larger() {
     let offered = volume.allocated("r1");
     let copy = ResourceConversion::new(Resources::new(), offered.clone());
     assert_eq!(run.allocator.update_allocation(&"f1".into(), &"a1".into(), &offered, &[copy]), Ok(()));
-    let held = &run.allocator.agent_allocation(&"a1".into()).expect("known")["f1"];
+    let held = &run.allocator.agent_allocation(&"a1".into()).expect("known")[&"f1".into()];
     let copies = |resources: &Resources| resources.count(resources.iter().next().expect("one"));
     assert_eq!(copies(held), 2);
     assert_eq!(run.allocator.agent_total(&"a1".into()).map(copies), Some(1));
@@ -80,7 +80,7 @@ fn an_operator_reserves_what_is_free() {
     assert_eq!(run.allocator.update_available(&"a1".into(), &[operation]), Ok(()));
     assert_eq!(run.allocator.agent_total(&"a1".into()), Some(&resources("cpus:3;cpus(r1):1;mem:10")));
     run.command("framework f1 r1");
-    let held = &run.allocator.agent_allocation(&"a1".into()).expect("known")["f1"];
+    let held = &run.allocator.agent_allocation(&"a1".into()).expect("known")[&"f1".into()];
     assert_eq!(held.iter().filter(|resource| Resource::is_reserved(resource)).count(), 1);
 }
 

@@ -198,7 +198,7 @@ impl World {
             for agent in &agents {
                 let reserved = self.allocator.agent_total(agent).map(|total| total.reserved_to_role_subtree(role));
                 reserved.into_iter().for_each(|reserved| left -= &reserved.scalar_quantities());
-                for held in self.allocator.agent_allocation(agent).into_iter().flat_map(BTreeMap::values) {
+                for held in self.allocator.agent_allocation(agent).into_iter().flat_map(|all| all.values()) {
                     left -= &counted(&held.allocated_to_role_subtree(role));
                 }
             }

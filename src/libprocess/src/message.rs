@@ -31,33 +31,30 @@ pub(crate) const COPY_LIMIT: usize = 16 * 1024;
 
 /// Appends the bytes of a message up to the body, and of the whole message if the body is empty.
 pub fn encode_head(from: &Upid, to: &str, name: &str, body_length: usize, out: &mut BytesMut) {
-    out.reserve(160 + 2 * (from.id.len() + 22) + to.len() + name.len());
-    out.put_slice(b"POST ");
-    if !to.is_empty() {
-        out.put_u8(b'/');
-        out.put_slice(to.as_bytes());
+    let (mut digits, [a, b, c, d]) = (itoa::Buffer::new(), from.address.ip.octets().map(u16::from));
+    // As it is displayed, which takes several times as long.
+    let mut sender = String::with_capacity(from.id.len() + 22) + &from.id;
+    for (before, number) in [('@', a), ('.', b), ('.', c), ('.', d), (':', from.address.port)] {
+        sender.push(before);
+        sender.push_str(digits.format(number));
     }
-    out.put_u8(b'/');
-    out.put_slice(name.as_bytes());
-    out.put_slice(b" HTTP/1.1\r\nUser-Agent: libprocess/");
-    put_upid(from, out);
-    out.put_slice(b"\r\nLibprocess-From: ");
-    put_upid(from, out);
-    out.put_slice(b"\r\nConnection: Keep-Alive\r\nHost: \r\n");
+    out.reserve(160 + 2 * sender.len() + to.len() + name.len());
+    let mut put = |text: &str| out.extend_from_slice(text.as_bytes());
+    put("POST /");
+    if !to.is_empty() {
+        put(to);
+        put("/");
+    }
+    put(name);
+    put(" HTTP/1.1\r\nUser-Agent: libprocess/");
+    put(&sender);
+    put("\r\nLibprocess-From: ");
+    put(&sender);
+    put("\r\nConnection: Keep-Alive\r\nHost: \r\n");
     if body_length > 0 {
         let _ = write!(out, "Transfer-Encoding: chunked\r\n\r\n{body_length:x}\r\n");
     } else {
-        out.put_slice(b"\r\n");
-    }
-}
-
-/// As it is displayed, which takes several times as long.
-fn put_upid(upid: &Upid, out: &mut BytesMut) {
-    let [a, b, c, d] = upid.address.ip.octets().map(u16::from);
-    out.extend_from_slice(upid.id.as_bytes());
-    for (before, number) in [(b'@', a), (b'.', b), (b'.', c), (b'.', d), (b':', upid.address.port)] {
-        out.extend_from_slice(&[before]);
-        out.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
+        put("\r\n");
     }
 }
 

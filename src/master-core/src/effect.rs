@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use proto::mesos::{FrameworkInfo, scheduler};
+use proto::mesos::FrameworkInfo;
 
 use crate::event::NewStream;
 use crate::ids::{AgentId, ConnectionId, FrameworkId, ObserverId, Pid, RequestId, Ticket};
@@ -63,8 +63,8 @@ pub enum Effect {
     Respond { request: RequestId, response: Response },
     /// Answer a SUBSCRIBE request with 200 and an event stream.
     OpenStream { request: RequestId, stream: NewStream },
-    /// One record on a scheduler's stream. Unknown and closed connections are ignored.
-    StreamEvent { connection: ConnectionId, event: Arc<scheduler::Event> },
+    /// One record on a scheduler's stream, an encoded `scheduler.Event`. Unknown and closed connections are ignored.
+    StreamEvent { connection: ConnectionId, event: Vec<u8> },
     /// Ends a scheduler's stream after what was queued; no `Event::StreamClosed` follows.
     StreamClose { connection: ConnectionId },
     /// Tell the operators' streams.

@@ -39,7 +39,7 @@ proto::message_set! {
         FrameworkRegistered(m::FrameworkRegisteredMessage),
         FrameworkReregistered(m::FrameworkReregisteredMessage),
         FrameworkError(m::FrameworkErrorMessage),
-        ResourceOffers(m::ResourceOffersMessage),
+        ResourceOffers(crate::offers::Offers),
         RescindResourceOffer(m::RescindResourceOfferMessage),
         InverseOffers(m::InverseOffersMessage),
         RescindInverseOffer(m::RescindInverseOfferMessage),

@@ -5,7 +5,6 @@ use libprocess::{Event as Arrival, Mailbox, Message, Upid};
 use master_core::ids::{ObserverId, Pid, Principal};
 use master_core::{Event, IncomingMessage, Recipient};
 use security::Authenticator;
-use tokio::task::JoinHandle;
 
 use crate::shell::Handle;
 
@@ -86,7 +85,7 @@ fn identified(arrival: Arrival, authenticator: Option<&Authenticator>) -> Arrive
 
 async fn decode_large(all: &mut [Arrived]) {
     let large = all.iter_mut().filter(|arrived| matches!(arrived, Arrived::Encoded(message, _) if message.body.len() >= LARGE));
-    let begin = |place: &mut Arrived| -> JoinHandle<_> {
+    let begin = |place: &mut Arrived| {
         let encoded = std::mem::replace(place, Arrived::Decoded(None));
         tokio::spawn(async move { encoded.event() })
     };

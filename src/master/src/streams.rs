@@ -7,10 +7,8 @@ use http_api::recordio;
 use libprocess::http::{BodySender, Response};
 use master_core::ids::ConnectionId;
 use master_core::{ContentType, Event, NewStream};
-use prost::Message as _;
 use proto::descriptor::MessageDescriptor;
 use proto::json;
-use proto::mesos::scheduler;
 use tokio::sync::oneshot;
 
 use crate::backlog::{Backlog, MAX_RECORDS};
@@ -39,14 +37,13 @@ pub fn media_type(content_type: ContentType) -> &'static str {
 }
 
 /// One event as a record. v0 and v1 events have the same bytes; JSON needs the v1 names.
-fn record(event: &scheduler::Event, content_type: ContentType) -> bytes::Bytes {
-    let encoded = event.encode_to_vec();
+fn record(event: &[u8], content_type: ContentType) -> bytes::Bytes {
     match content_type {
-        ContentType::Protobuf => recordio::encode(&encoded),
+        ContentType::Protobuf => recordio::encode(event),
         ContentType::Json => {
             let mut text = String::new();
             if let Some(descriptor) = MessageDescriptor::find("mesos.v1.scheduler.Event") {
-                json::print_wire(&mut text, descriptor, &encoded, false);
+                json::print_wire(&mut text, descriptor, event, false);
             }
             recordio::encode(text.as_bytes())
         }
@@ -73,7 +70,7 @@ impl Streams {
     }
 
     /// Queues an event. `false`: the scheduler is gone or too slow, and the stream is closed.
-    pub fn send(&mut self, connection: ConnectionId, event: &scheduler::Event) -> bool {
+    pub fn send(&mut self, connection: ConnectionId, event: &[u8]) -> bool {
         let Some(stream) = self.open.get(&connection) else { return true };
         let record = stream.backlog.count(record(event, stream.content_type));
         let sent = record.is_some_and(|record| stream.sender.try_send(record).is_ok());
@@ -100,7 +97,6 @@ mod tests {
         let connection = ConnectionId(1);
         let new = NewStream { connection, stream_id: "s".to_owned(), content_type: ContentType::Json };
         let _response = streams.open(new, &inputs);
-        let event = scheduler::Event::default();
-        assert!((0..100_000).all(|_| streams.send(connection, &event)));
+        assert!((0..100_000).all(|_| streams.send(connection, &[])));
     }
 }

@@ -49,7 +49,7 @@ fn snake_case(name: &str) -> String {
 /// Those of Mesos's own v0 messages.
 pub fn generate(set: &FileDescriptorSet) -> String {
     let mut root = Module::default();
-    for file in set.file.iter().filter(|file| matches!(file.package(), "mesos" | "mesos.master" | "mesos.internal")) {
+    for file in set.file.iter().filter(|file| matches!(file.package(), "mesos" | "mesos.master" | "mesos.scheduler" | "mesos.internal")) {
         let module = file.package().split('.').fold(&mut root, |module, name| module.inner.entry(name.to_owned()).or_default());
         file.message_type.iter().for_each(|message| module.message(message));
     }

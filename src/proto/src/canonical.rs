@@ -42,10 +42,24 @@ pub fn canonical<M: Message + Name + Default>(bytes: Bytes) -> Result<Bytes, Dec
 }
 
 pub(crate) fn is_canonical(descriptor: MessageDescriptor, bytes: &[u8]) -> bool {
-    check(descriptor, bytes, DEPTH).is_some()
+    fields(descriptor, bytes, |inner, bytes| check(inner, bytes, DEPTH)).is_some()
 }
 
-fn check(descriptor: MessageDescriptor, mut bytes: &[u8], depth: u32) -> Option<()> {
+/// Two levels to a call: most messages within others are too short to be worth one.
+#[inline(never)]
+fn check(descriptor: MessageDescriptor, bytes: &[u8], depth: u32) -> Option<()> {
+    let depth = depth.checked_sub(2)?;
+    fields(descriptor, bytes, |inner, bytes| {
+        fields(inner, bytes, |inner, bytes| check(inner, bytes, depth))
+    })
+}
+
+#[inline(always)]
+fn fields(
+    descriptor: MessageDescriptor,
+    mut bytes: &[u8],
+    nested: impl Fn(MessageDescriptor, &[u8]) -> Option<()>,
+) -> Option<()> {
     let (rules, mut missing) = descriptor.rules();
     let mut least = 0;
     while !bytes.is_empty() {
@@ -68,7 +82,7 @@ fn check(descriptor: MessageDescriptor, mut bytes: &[u8], depth: u32) -> Option<
                 _ = delimited(&mut bytes)
                     .filter(|text| is_ascii(text) || str::from_utf8(text).is_ok())?
             }
-            Shape::Message(inner) => check(inner, delimited(&mut bytes)?, depth.checked_sub(1)?)?,
+            Shape::Message(inner) => nested(inner, delimited(&mut bytes)?)?,
         }
     }
     (missing == 0).then_some(())

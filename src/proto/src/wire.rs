@@ -82,7 +82,13 @@ impl<'a> Reader<'a> {
                 self.rest = rest;
                 Ok(Some((u32::from(key >> 3), Payload::Varint(u64::from(value)))))
             }
-            _ => self.any_field(),
+            _ => {
+                // On a copy, so that the cursor itself can stay in registers.
+                let mut copy = Self::new(self.rest);
+                let field = copy.any_field();
+                self.rest = copy.rest;
+                field
+            }
         }
     }
 

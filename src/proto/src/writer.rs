@@ -6,7 +6,7 @@ use crate::wire::{put_bytes, put_key, put_varint};
 
 /// One message under construction. Fields are written in the order of the calls, which should be that of their numbers, as
 /// everybody else writes them; [`crate::numbers`] has those.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Writer {
     out: Vec<u8>,
 }

@@ -96,6 +96,11 @@ impl<K: Copy + Ord> Sorter<K> {
         self.tree.find(client).is_some_and(|id| self.tree.node(id).is_active_leaf())
     }
 
+    /// True only if no client is active.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.tree.node(NodeId::ROOT).active == 0
+    }
+
     pub(crate) fn activate(&mut self, client: K) {
         if self.tree.set_active(client, true) {
             self.touch();

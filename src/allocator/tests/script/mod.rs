@@ -82,7 +82,7 @@ impl Script {
         match words.word(0) {
             "options" => self.allocator = Allocator::new(words.options()),
             "agent" => {
-                let used = words.used().map(|(id, used)| (FrameworkId::from(id), used)).collect();
+                let used: Vec<_> = words.used().map(|(id, used)| (FrameworkId::from(id), used)).collect();
                 self.allocator.add_agent(first.into(), words.agent_options(), resources(words.word(2)), used);
             }
             "remove-agent" => self.allocator.remove_agent(&first.into()),

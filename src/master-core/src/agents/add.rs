@@ -1,6 +1,5 @@
 //! An agent becomes registered (upstream: src/master/master.cpp `addSlave`).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use allocator::AgentOptions;
@@ -74,9 +73,7 @@ impl Master {
         let id = agent.id.clone();
         self.add_agent_pid(&agent.pid, &id);
         self.emit(Effect::Link { pid: agent.pid.clone(), reconnect: false });
-        let used: BTreeMap<_, _> =
-            agent.used_resources.iter().map(|(framework, used)| (framework.clone(), used.clone())).collect();
-        self.allocator.add_agent(id.clone(), options, agent.total_resources.clone(), used);
+        self.allocator.add_agent(id.clone(), options, agent.total_resources.clone(), agent.used_resources.clone());
         if self.unavailability(&agent).is_some() {
             self.allocator.update_unavailability(&id, true);
         }

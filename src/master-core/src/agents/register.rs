@@ -10,7 +10,7 @@ use crate::{Resources, authorization};
 use crate::ids::{MachineId, AgentId, Pid, Principal};
 use crate::master::Master;
 use crate::registry::RegistryOperation;
-use crate::state::AgentCapabilities;
+use crate::state::{AgentCapabilities, AgentInfo};
 use crate::validation;
 
 impl Master {
@@ -31,7 +31,8 @@ impl Master {
             return;
         }
         let checkpointed = Resources::from_proto(&message.checkpointed_resources);
-        let total = match validation::agent::validate_register(&message).and_then(|()| total_resources(&message.slave, &checkpointed)) {
+        let valid = validation::agent::validate_register(&message);
+        let total = match valid.and_then(|()| self.total_resources(&(&message.slave).into(), &checkpointed)) {
             Ok(total) => total,
             Err(text) => {
                 return warning!(
@@ -151,9 +152,10 @@ impl Master {
         let total = self.config.agent_ping_timeout * self.config.max_agent_ping_timeouts;
         m::MasterSlaveConnection { total_ping_timeout_seconds: Some(total.as_secs_f64()) }
     }
-}
 
-/// What the agent has, its reservations and volumes included.
-pub(super) fn total_resources(info: &SlaveInfo, checkpointed: &Resources) -> Result<Resources, String> {
-    resources::apply_checkpointed_resources(&Resources::from_proto(&info.resources), checkpointed)
+    /// What the agent has, its reservations and volumes included.
+    pub(super) fn total_resources(&mut self, info: &AgentInfo, checkpointed: &Resources) -> Result<Resources, String> {
+        let stated = self.pool.read(&mut info.fields(), proto::numbers::mesos::slave_info::RESOURCES)?;
+        resources::apply_checkpointed_resources(&stated.resources, checkpointed)
+    }
 }

@@ -6,7 +6,6 @@ use proto::mesos::{SlaveInfo, internal as m};
 use record::{info, warning};
 
 use super::add::NewAgent;
-use super::register::total_resources;
 use super::reregistration::upgrade;
 use super::{Continuation, Reregistration, Returning};
 use crate::ids::{AgentId, Pid, Principal};
@@ -66,12 +65,13 @@ impl Master {
         validation::agent::validate_reregister(&message, &tasks)?;
         upgrade(&mut message);
         let checkpointed = Resources::from_proto(&message.checkpointed_resources);
+        let info = (&message.slave).into();
         let agent = NewAgent {
             id: id.clone(),
             pid: from.clone(),
-            total: total_resources(&message.slave, &checkpointed)?,
+            total: self.total_resources(&info, &checkpointed)?,
             checkpointed,
-            info: (&message.slave).into(),
+            info,
             options: AgentOptions::from_info(&message.slave, &message.agent_capabilities),
             version: message.version.unwrap_or_default(),
             capabilities: AgentCapabilities::new(&message.agent_capabilities),

@@ -4,12 +4,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use proto::mesos::internal as m;
 use proto::mesos::{ExecutorInfo, FrameworkInfo, TaskState, task_status};
 use record::{info, warning};
 
 use super::Returning;
-use super::register::total_resources;
 use crate::Resources;
 use crate::effect::Effect;
 use crate::frameworks::update_message;
@@ -87,6 +87,8 @@ impl Master {
 
     /// Enters tasks and executors in the agent's own books, and what they use in those of their frameworks.
     fn adopt(&mut self, agent: &mut Agent, tasks: &[Arc<Task>], executors: Vec<ExecutorInfo>) {
+        let frameworks = by_framework(tasks).count();
+        (agent.tasks, agent.used_resources) = (LiteMap::with_capacity(frameworks), LiteMap::with_capacity(frameworks));
         for info in executors.into_iter().map(Arc::new) {
             let Some(framework) = info.framework_id.as_ref().map(FrameworkId::from) else { continue };
             agent.executors.entry(framework.clone()).or_default().insert(ExecutorId::from(&info.executor_id), info.clone());
@@ -198,7 +200,7 @@ impl Master {
         };
         let provides = agent.capabilities.has(AgentCapability::ResourceProvider);
         let checkpointed = if provides { told.checkpointed } else { agent.checkpointed_resources.clone() };
-        let total = match total_resources(&told.info.to_proto(), &checkpointed) {
+        let total = match self.total_resources(&told.info, &checkpointed) {
             Ok(total) => total,
             Err(text) => {
                 warning!(self, [id], "Refusing re-registration of agent {id}: {text}");

@@ -1,7 +1,6 @@
 //! HEARTBEAT events on schedulers' streams: one at once, then at a fixed distance.
 
-use std::sync::Arc;
-
+use prost::Message as _;
 use proto::mesos::scheduler::{Event, event};
 
 use crate::effect::Effect;
@@ -33,6 +32,6 @@ impl Master {
     fn send_heartbeat(&mut self, id: &FrameworkId, connection: ConnectionId) {
         self.state.counters.framework(id).event(event::Type::Heartbeat);
         let event = Event { r#type: Some(event::Type::Heartbeat as i32), ..Event::default() };
-        self.emit(Effect::StreamEvent { connection, event: Arc::new(event) });
+        self.emit(Effect::StreamEvent { connection, event: event.encode_to_vec() });
     }
 }

@@ -1,8 +1,7 @@
 //! What a framework is told, in the form of its transport (upstream: src/internal/evolve.cpp and
 //! `Framework::send` in src/master/master.hpp).
 
-use std::sync::Arc;
-
+use prost::Message as _;
 use proto::mesos::OperationStatus;
 use proto::mesos::internal as m;
 use proto::mesos::scheduler::{Event, event};
@@ -16,7 +15,7 @@ pub(crate) enum FrameworkMessage {
     Registered(m::FrameworkRegisteredMessage),
     Reregistered(m::FrameworkReregisteredMessage),
     Error(String),
-    Offers(m::ResourceOffersMessage),
+    Offers(crate::offers::Offers),
     Rescind(m::RescindResourceOfferMessage),
     InverseOffers(m::InverseOffersMessage),
     RescindInverse(m::RescindInverseOfferMessage),
@@ -65,7 +64,7 @@ impl FrameworkMessage {
     }
 
     /// The form that an event stream carries.
-    pub(crate) fn into_event(self, heartbeat_seconds: f64) -> Arc<Event> {
+    pub(crate) fn into_event(self, heartbeat_seconds: f64) -> Vec<u8> {
         let mut event = Event { r#type: Some(self.event_type() as i32), ..Event::default() };
         match self {
             Self::Registered(m::FrameworkRegisteredMessage { framework_id, master_info })
@@ -77,7 +76,11 @@ impl FrameworkMessage {
                 });
             }
             Self::Error(message) => event.error = Some(event::Error { message }),
-            Self::Offers(message) => event.offers = Some(event::Offers { offers: message.offers }),
+            Self::Offers(message) => {
+                let mut writer = proto::Writer::from(event.encode_to_vec());
+                message.encode(&mut writer);
+                return writer.finish();
+            }
             Self::Rescind(message) => event.rescind = Some(event::Rescind { offer_id: message.offer_id }),
             Self::InverseOffers(message) => {
                 event.inverse_offers = Some(event::InverseOffers { inverse_offers: message.inverse_offers });
@@ -109,7 +112,7 @@ impl FrameworkMessage {
                 event.update_operation_status = Some(event::UpdateOperationStatus { status: *status });
             }
         }
-        Arc::new(event)
+        event.encode_to_vec()
     }
 }
 

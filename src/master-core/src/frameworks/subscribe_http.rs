@@ -2,8 +2,7 @@
 //!
 //! Answers are always a stream: refused ones carry one ERROR event and end.
 
-use std::sync::Arc;
-
+use prost::Message as _;
 use proto::mesos::scheduler::{Event, call, event};
 use record::{Field, info};
 
@@ -96,7 +95,7 @@ impl Master {
             error: Some(event::Error { message }),
             ..Event::default()
         };
-        self.emit(Effect::StreamEvent { connection: stream.connection, event: Arc::new(event) });
+        self.emit(Effect::StreamEvent { connection: stream.connection, event: event.encode_to_vec() });
         self.emit(Effect::StreamClose { connection: stream.connection });
     }
 }

@@ -4,6 +4,9 @@
 mod end;
 mod inverse;
 mod make;
+mod message;
+
+pub use message::Offers;
 
 use std::time::Duration;
 

@@ -8,7 +8,7 @@ use resources::{Form, Pool};
 use validation::secrets::Redact;
 
 use crate::Resources;
-use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
+use crate::ids::{AgentId, FrameworkId, TaskId};
 
 /// Far more than there are states, which a hostile agent could alternate for ever.
 const MOST_STATUSES: usize = 64;
@@ -39,8 +39,6 @@ pub struct Task {
     pub id: TaskId,
     pub framework_id: FrameworkId,
     pub agent_id: AgentId,
-    /// Absent for command tasks.
-    pub executor_id: Option<ExecutorId>,
     /// The latest state the agent told.
     pub state: TaskState,
     /// With allocation info set.
@@ -65,7 +63,6 @@ impl Task {
         let mut fields = message;
         let id = id_in(&mut fields, number::TASK_ID, None);
         let framework_id = id_in(&mut fields, number::FRAMEWORK_ID, framework);
-        let executor_id = id_in(&mut fields, number::EXECUTOR_ID, None);
         let agent_id = id_in(&mut fields, number::SLAVE_ID, Some(agent));
         let state = fields.integer(number::STATE).and_then(|state| TaskState::try_from(state).ok());
         let (Some(id), Some(framework_id), Some(agent_id), Some(state)) = (id, framework_id, agent_id, state) else {
@@ -74,12 +71,17 @@ impl Task {
         let head = &message.rest()[..message.rest().len() - fields.rest().len()];
         let list = pool.read(&mut fields, number::RESOURCES).map_err(|text| format!("Task uses invalid resources: {text}"))?;
         let record = [head, &list.refined, fields.below(number::CONTAINER), &redacted(fields)].concat().into();
-        Ok(Self { id, framework_id, agent_id, executor_id, state, resources: list.resources.clone(), record })
+        Ok(Self { id, framework_id, agent_id, state, resources: list.resources.clone(), record })
     }
 
     /// Its `mesos.Task`.
     pub fn fields(&self) -> Fields<'_> {
         Fields::new(&self.record)
+    }
+
+    /// Absent for command tasks.
+    pub fn executor_id(&self) -> Option<&str> {
+        self.fields().message(number::EXECUTOR_ID)?.string(task_id::VALUE)
     }
 
     /// Whom its command runs as, if that is said.

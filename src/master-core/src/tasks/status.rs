@@ -59,7 +59,7 @@ impl Master {
 
     /// An update about a known task.
     pub(crate) fn update_for_task(&self, task: &Task, update: &MasterUpdate) -> m::StatusUpdate {
-        self.make_update(&task.framework_id, Some(&task.agent_id), &task.id, task.executor_id.as_ref(), update)
+        self.make_update(&task.framework_id, Some(&task.agent_id), &task.id, task.executor_id().map(ExecutorId::from).as_ref(), update)
     }
 
     /// An update that repeats what is known of a task: state, health, check and container.

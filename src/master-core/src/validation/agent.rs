@@ -49,9 +49,9 @@ pub(crate) fn validate_reregister(message: &m::ReregisterSlaveMessage, tasks: &[
         if !frameworks.contains(framework) {
             return Err(format!("Task has an invalid FrameworkID '{framework}'"));
         }
-        if let Some(executor) = &task.executor_id
+        if let Some(executor) = task.executor_id()
             && task.state == TaskState::TaskRunning
-            && !executors.contains(&(framework, executor.as_str()))
+            && !executors.contains(&(framework, executor))
         {
             return Err(format!("Task has an invalid ExecutorID '{executor}'"));
         }
@@ -82,8 +82,7 @@ fn validate_executors<'a>(
 /// Whether the version is one, and not below 1.0.0.
 pub(crate) fn validate_version(version: &str) -> Validation {
     let parsed = stout::Version::parse(version).map_err(|error| format!("version '{version}': {error}"))?;
-    let least = stout::Version::parse("1.0.0").map_err(|error| error.to_string())?;
-    if parsed < least {
+    if parsed < stout::Version::new(1, 0, 0) {
         return Err(format!("version {version} is below 1.0.0"));
     }
     Ok(())

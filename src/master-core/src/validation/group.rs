@@ -153,7 +153,7 @@ fn validate_share_cgroups(
     }
     let id = ExecutorId::from(&info.executor_id);
     let of_group = group.tasks.iter().map(|task| of(task.container.as_ref()).unwrap_or(true));
-    let running = |task: &&std::sync::Arc<Task>| task.agent_id == agent.id && task.executor_id.as_ref() == Some(&id);
+    let running = |task: &&std::sync::Arc<Task>| task.agent_id == agent.id && task.executor_id() == Some(id.as_str());
     let of_task = |task: &std::sync::Arc<Task>| {
         of(task.container().as_ref()).unwrap_or(true)
     };

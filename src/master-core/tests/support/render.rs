@@ -31,7 +31,7 @@ fn effect(effect: &Effect) -> String {
         Effect::Link { pid, reconnect } => format!("link {pid}{}", if *reconnect { " again" } else { "" }),
         Effect::Respond { response, .. } => format!("respond {} {}", response.status, response.body).trim_end().into(),
         Effect::OpenStream { stream, .. } => format!("open stream {}", stream.connection.0),
-        Effect::StreamEvent { connection, event } => format!("stream {} {}", connection.0, self::event(event)),
+        Effect::StreamEvent { connection, event } => format!("stream {} {}", connection.0, self::event(&proto::decode(event.clone()).unwrap())),
         Effect::StreamClose { connection } => format!("close stream {}", connection.0),
         Effect::Publish(event) => format!("publish {}", operator_event(event)),
         Effect::ApplyRegistry { operation, .. } => format!("registry {}", operation.name()),
@@ -133,7 +133,11 @@ fn message(message: &OutgoingMessage) -> String {
         O::FrameworkRegistered(message) => message.framework_id.value.clone(),
         O::FrameworkReregistered(message) => message.framework_id.value.clone(),
         O::FrameworkError(message) => message.message.clone(),
-        O::ResourceOffers(message) => message.offers.iter().map(offer).collect::<Vec<_>>().join(" | "),
+        O::ResourceOffers(_) => {
+            let decoded: m::ResourceOffersMessage = proto::decode(message.encode_to_vec()).unwrap();
+            assert_eq!(prost::Message::encode_to_vec(&decoded), message.encode_to_vec());
+            decoded.offers.iter().map(offer).collect::<Vec<_>>().join(" | ")
+        }
         O::RescindResourceOffer(message) => message.offer_id.value.clone(),
         O::InverseOffers(message) => inverse_offers(&message.inverse_offers),
         O::RescindInverseOffer(message) => message.inverse_offer_id.value.clone(),

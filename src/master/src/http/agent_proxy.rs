@@ -206,12 +206,7 @@ fn allows_sandbox(asker: &Asker, state: &State, agent: &Agent, path: &str) -> bo
         .get(&agent.id)
         .and_then(|executors| executors.get(executor));
     let tasks = all_tasks(framework).filter(|task| {
-        task.agent_id == agent.id
-            && task
-                .executor_id
-                .as_ref()
-                .map_or(task.id.as_str(), |id| id.as_str())
-                == executor
+        task.agent_id == agent.id && task.executor_id().unwrap_or(task.id.as_str()) == executor
     });
     let mut users: Vec<_> = tasks
         .map(|task| (Action::ViewTask, task.user().unwrap_or(&info.user)))

@@ -169,7 +169,7 @@ pub fn task(o: &mut Object<'_>, task: &Task) {
     o.field("id", task.id.as_str());
     o.field("name", fields.string(number::NAME).unwrap_or_default());
     o.field("framework_id", task.framework_id.as_str());
-    o.field("executor_id", task.executor_id.as_ref().map_or("", |id| id.as_str()));
+    o.field("executor_id", task.executor_id().unwrap_or_default());
     o.field("slave_id", task.agent_id.as_str());
     o.field("state", task.state.as_str_name());
     o.field("resources", &task.resources);
