@@ -9,8 +9,13 @@ use prost::{Message, Name};
 use proto::{json, mesos};
 
 fn exercise<M: Message + Name + Default + PartialEq>(data: &[u8]) {
-    let Ok(message) = proto::decode::<M>(Bytes::copy_from_slice(data)) else { return };
+    let (decoded, kept) = (proto::decode::<M>(data.to_vec()), proto::canonical::<M>(Bytes::copy_from_slice(data)));
+    assert_eq!(decoded.as_ref().err(), kept.as_ref().err());
+    // Whatever the bytes are, no panic.
+    proto::Fields::new(data).with(3, |_| {});
+    let (Ok(message), Ok(kept)) = (decoded, kept) else { return };
     let bytes = message.encode_to_vec();
+    assert!(proto::Fields::new(&kept).decode::<M>().encode_to_vec() == bytes, "what is kept is another message");
     let again = proto::decode::<M>(bytes.clone()).expect("what was encoded decodes");
     assert!(again.encode_to_vec() == bytes, "the second encoding differs");
     let text = json::to_string(&message);
