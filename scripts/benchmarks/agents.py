@@ -92,8 +92,9 @@ def registry():
             fleet.connect(master.address)
             for size in sizes:
                 fleet.reregister(admitted, size)
-                admitted = size
+                admitted, before = size, cpu(master)
                 times[size].append((name, [admit(master.address, peer, f"new-{size}-{number}") for number in range(WRITES)]))
+                print(f"{name}: {(cpu(master) - before) * 1000 / WRITES:.2f} ms CPU for an agent beyond {size:,}")
             values = http.get_json(master.address, "/metrics/snapshot")
             print(f"{name}: a registry of {values['registrar/registry_size_bytes']:,.0f} bytes at the end")
         finally:

@@ -1,5 +1,7 @@
 """Many simulated agents at little cost: what they say is made beforehand, what they hear is only counted."""
 import os
+import itertools
+import os
 import re
 import resource
 import selectors
@@ -27,26 +29,29 @@ class Fleet:
         self.agents, self.connections = agents, connections
         self.listener = socket.create_server(("0.0.0.0", 0), backlog=4096)
         self.port = self.listener.getsockname()[1]
-        template = self._reregistration(tasks)
-        self.size = len(template)
+        # With ports few tasks have equal resources.
+        ports = range(31000, 32000, max(tasks, 1)) if os.environ.get("BENCH_PORTS") else [None]
+        templates = [self._reregistration(tasks, port) for port in ports]
+        self.size = len(templates[0])
         self.reregistrations = [self._request(number, b"ReregisterSlaveMessage", template.replace(NUMBER, b"%08d" % number))
-                                for number in range(agents)]
+                                for number, template in zip(range(agents), itertools.cycle(templates))]
         self.heard, self.condition = {}, threading.Condition()
         self.counted = {name: re.compile(re.escape(name.encode()) + b" HTTP")
                         for name in ("SlaveReregisteredMessage", "SlaveRegisteredMessage", "PingSlaveMessage")}
         self.to_master, self.closed = [], False
         threading.Thread(target=self._serve, daemon=True).start()
 
-    def _reregistration(self, tasks):
+    def _reregistration(self, tasks, port):
         number = NUMBER.decode()
         agent_id = {"value": f"bench-S{number}"}
         running = []
         for task in range(tasks):
             task_id = {"value": f"task-{number}-{task}"}
             status = dict(task_id=task_id, slave_id=agent_id, state="TASK_RUNNING", source="SOURCE_EXECUTOR", timestamp=1.6e9, uuid=bytes(16))
+            used = wire.resources(0.1, 32, ports=((port + task, port + task),) if port else (), role="*")
             running.append(dict(name=f"task-{number}-{task}", task_id=task_id, framework_id=FRAMEWORK["id"], slave_id=agent_id,
                                 state="TASK_RUNNING", status_update_state="TASK_RUNNING", status_update_uuid=bytes(16), statuses=[status],
-                                resources=_old_form(wire.resources(0.1, 32, role="*")), labels={"labels": [{"key": "k", "value": f"v{task}"}]}))
+                                resources=_old_form(used), labels={"labels": [{"key": "k", "value": f"v{task}"}]}))
         return wire.encode(wire.internal(
             "ReregisterSlaveMessage", version="1.11.0", tasks=running, frameworks=[FRAMEWORK],
             slave=dict(id=agent_id, hostname=f"agent-{number}", port=self.port, checkpoint=True,

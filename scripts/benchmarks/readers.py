@@ -86,7 +86,9 @@ def polled():
                                           stdout=subprocess.PIPE)
                 try:
                     poller.stdout.readline()  # they are at it
+                    before = cpu(master)
                     results.append((name, alone, latencies(master, 200, 20)))
+                    print(f"{name}: {cpu(master) - before:.2f} s CPU while it was polled")
                 finally:
                     poller.kill()
                     poller.communicate()
@@ -144,7 +146,33 @@ def events():
         print(f"  {name:22} " + "".join(f"{figure:9.1f} ms" for figure in took) + f"   {processor:7.1f} ms CPU each")
     (_, upstream, theirs), (_, ours, used) = results
     print(f"  upstream/ours          {min(upstream) / min(ours):9.1f}   by CPU {theirs / used:.1f}")
+    print(f"  one write to each of as many sockets, and nothing else: {bare_writes(subscribers):.1f} ms in the kernel")
     return 0
+
+
+WRITE = """
+import os, socket, sys
+listener = socket.create_server(("127.0.0.1", 0), backlog=4096)
+listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+print("%s:%d" % listener.getsockname())
+readers, event = [listener.accept()[0] for _ in range(int(sys.argv[1]))], b"AGENT_ADDED".ljust(1200)
+before = os.times().system
+for _ in sys.stdin:
+    for reader in readers:
+        reader.send(event)
+print(os.times().system - before)
+"""
+
+
+def bare_writes(subscribers, rounds=100):
+    """Milliseconds of an event that no master can save."""
+    with subprocess.Popen([sys.executable, "-uc", WRITE, str(subscribers)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as writer:
+        streams = Streams(writer.stdout.readline().strip(), subscribers)
+        for number in range(rounds):
+            print(file=writer.stdin, flush=True)
+            streams.wait(Streams.ADDED, subscribers * (number + 1))
+        streams.close()
+        return float(writer.communicate()[0]) * 1000 / rounds
 
 
 class Streams:
