@@ -1,11 +1,13 @@
 """The store of images: what cleaners, other users, other frameworks and slow servers can do to it and to launches."""
 
 import base64
+import io
 import json
 import os
 import pathlib
 import shutil
 import subprocess
+import tarfile
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -127,6 +129,23 @@ def test_a_manifest_of_schema_1_must_have_the_digest_that_was_asked_for(site: Li
     registry.content[right] = registry.content[wrong] = "application/vnd.docker.distribution.manifest.v1+prettyjws", signed.encode()
     site.run("true", container(f"{registry.address}/signed@{right}"))
     assert "has another digest" in site.refusal(container(f"{registry.address}/signed@{wrong}"))
+
+
+@pytest.mark.parametrize("way", ["link", "name", "hard link"])
+def test_a_layer_reaches_no_file_outside_of_its_directory(site: LinuxAgent, registry: Registry, tmp_path: pathlib.Path, way: str) -> None:
+    outside, packed = tmp_path / "file", io.BytesIO()
+    outside.write_text("of the host")
+    with tarfile.open(fileobj=packed, mode="w") as tar:
+        entry = tarfile.TarInfo("same")
+        entry.type, entry.linkname = tarfile.LNKTYPE, str(outside)
+        tar.addfile(entry)
+    layers = {
+        "link": guarded.archive({"out": tmp_path, "out/file": b"of the image"}),
+        "name": layer({f"{'../' * 20}{outside}": b"of the image"}),
+        "hard link": packed.getvalue(),
+    }
+    assert "tar" in site.refusal(container(registry.publish(way.replace(" ", "-"), registry.manifest(layers[way]))))
+    assert (outside.read_text(), outside.stat().st_nlink) == ("of the host", 1)
 
 
 def test_a_whiteout_is_not_copied_through_a_link_of_its_name(registry: Registry, tmp_path: pathlib.Path) -> None:

@@ -195,10 +195,13 @@ mod tests {
     }
 
     #[test]
-    fn a_container_has_no_file_read_for_it() {
+    fn a_container_has_no_file_read_for_it_unless_the_guard_is_off() {
         let named = config("CONTAINER_LOGGER_LOGROTATE_STDOUT_OPTIONS", "file:///proc/self/comm");
         let sizes = parameters(&[]).unwrap().of(&named).unwrap();
         assert_eq!(sizes.logrotate_stdout_options.as_deref(), Some("file:///proc/self/comm"));
+        guards::Guard::LoggerFiles.disable();
+        let sizes = parameters(&[]).unwrap().of(&named).unwrap();
+        assert!(sizes.logrotate_stdout_options.unwrap().starts_with("containerizer"));
     }
 
     #[test]
