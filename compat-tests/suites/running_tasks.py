@@ -68,6 +68,11 @@ OUTCOMES = {
     "aborted": ("kill -6 $$", "TASK_FAILED", "Command terminated with signal Aborted"),
     "argv": ({"shell": False, "value": "/bin/sh", "arguments": ["sh", "-c", "exit 5"]}, "TASK_FAILED", "Command exited with status 5"),
     "a missing program": ({"shell": False, "value": "/no/such"}, "TASK_FAILED", "Command exited with status 1"),
+    "no shell in its PATH": ({"value": "true", "environment": {"variables": [{"name": "PATH", "value": "/no/such"}]}},
+                             "TASK_FAILED", "Command exited with status 1"),
+    "a broken pipe": ("kill -PIPE $$", "TASK_FAILED", "Command terminated with signal Broken pipe"),
+    "no blocked signal": ({"shell": False, "value": "grep", "arguments": ["grep", "^SigBlk:.0*$", "/proc/self/status"]},
+                          "TASK_FINISHED", "Command exited with status 0"),
     "background children": ("sleep 1000 & exit 0", "TASK_FINISHED", "Command exited with status 0"),
 }
 

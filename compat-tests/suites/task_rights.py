@@ -133,7 +133,10 @@ def test_no_secret_is_an_argument_of_the_helper(site):
     (noting / "mesos-containerizer").write_text(f'#!/bin/sh\necho "$@"\nexec {helpers}/mesos-containerizer "$@"\n')
     (noting / "mesos-containerizer").chmod(0o755)
     with guarded.started("posix", launcher_dir=noting) as noted:
-        assert noted.output({"value": "echo ${#PASSWORD}"} | VARIABLES).split() == ["launch", "launch", str(len(PASSWORD))]
+        program = {"shell": False, "value": "sh", "arguments": ["sh", "-c", "echo ${#PASSWORD}"]}
+        assert noted.output(program | VARIABLES).split() == ["launch", "launch", str(len(PASSWORD))]
+        # The executor starts a shell command itself.
+        assert noted.output({"value": "echo ${#PASSWORD}"} | VARIABLES).split() == ["launch", str(len(PASSWORD))]
 
 
 def test_no_secret_is_in_the_state_the_logs_or_the_arguments_of_the_executor(site):

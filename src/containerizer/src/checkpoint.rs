@@ -27,8 +27,8 @@ pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
 /// `finish` gets the file before it has its name.
 fn replace(path: &Path, content: &[u8], finish: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
     let directory = path.parent().unwrap_or(Path::new("."));
-    std::fs::create_dir_all(directory)?;
-    let (temporary, mut file) = temporary_file(directory)?;
+    let with_directories = |_| std::fs::create_dir_all(directory).and_then(|()| temporary_file(directory));
+    let (temporary, mut file) = temporary_file(directory).or_else(with_directories)?;
     let written = file.write_all(content).and_then(|()| finish(&file)).and_then(|()| std::fs::rename(&temporary, path));
     if written.is_err() {
         let _ = std::fs::remove_file(&temporary);

@@ -184,10 +184,14 @@ pub struct Fetch {
     handle: Handle,
 }
 
+/// Whether the command's user is not the container's.
+pub fn has_other_user(container: &ContainerConfig) -> bool {
+    user(container) != container.user
+}
+
 /// What remains of a fetch without URIs: the container's output belongs to the command's user, even if the agent switches to none. Blocks.
 pub fn fetch_nothing(container: &ContainerConfig) -> Result<(), String> {
-    let user = user(container);
-    if user == container.user { Ok(()) } else { sandbox::open(Path::new(&container.directory), user.as_deref()).map(drop) }
+    sandbox::open(Path::new(&container.directory), user(container).as_deref()).map(drop)
 }
 
 /// Starts a fetch. Blocks.

@@ -270,6 +270,7 @@ fn helper_environment(runtime: &Path, info: &ContainerLaunchInfo, read: i32, wri
         ("MESOS_CONTAINERIZER_LAUNCH_INFO".to_owned(), text),
         ("MESOS_CONTAINERIZER_PIPE_READ".to_owned(), read.to_string()),
         ("MESOS_CONTAINERIZER_PIPE_WRITE".to_owned(), write.to_string()),
+        ("MESOS_CONTAINERIZER_REPORT_NOTHING_LEFT".to_owned(), "true".to_owned()),
         ("MESOS_CONTAINERIZER_RUNTIME_DIRECTORY".to_owned(), runtime.to_string_lossy().into_owned()),
     ]);
     environment
@@ -277,10 +278,12 @@ fn helper_environment(runtime: &Path, info: &ContainerLaunchInfo, read: i32, wri
 
 pub(crate) async fn fetch(shared: &Arc<Shared>, container: &Arc<Container>, config: ContainerConfig) -> Result<(), String> {
     container.facts().state = State::Fetching;
-    let result = if config.command_info.uris.is_empty() {
+    let result = if !config.command_info.uris.is_empty() {
+        run_fetcher(shared, container, config).await
+    } else if fetcher::has_other_user(&config) {
         blocking(shared, container, move |_, _| fetcher::fetch_nothing(&config)).await
     } else {
-        run_fetcher(shared, container, config).await
+        Ok(())
     };
     shared.counters.fetcher.count(&result);
     result
@@ -374,10 +377,12 @@ fn limited(limitation: ContainerLimitation) -> ContainerTermination {
 async fn end(shared: &Arc<Shared>, container: &Arc<Container>, handle: &Handle) -> Option<i32> {
     container.facts().state = State::Destroying;
     shared.end_children(container).await;
-    let pid = handle.pid();
+    // Looking for the processes of a session means reading all of `/proc`.
+    let nothing_left = handle.has_exited_with(launch::container::NOTHING_LEFT);
+    let pid = (!nothing_left).then(|| handle.pid());
     let turn = ENDING.acquire().await;
     let killed = blocking(shared, container, move |shared, container| {
-        libprocess::descriptors::patiently(|| shared.launcher.destroy(container.name(), Some(pid)))
+        libprocess::descriptors::patiently(|| shared.launcher.destroy(container.name(), pid))
     })
     .await;
     drop(turn);
@@ -386,7 +391,7 @@ async fn end(shared: &Arc<Shared>, container: &Arc<Container>, handle: &Handle) 
         tracing::error!("Failed to kill all processes in container {}: {error}", container.id);
     }
     handle.ended().await;
-    let reaped = handle.reap();
+    let reaped = handle.reap().map(|status| if nothing_left { 0 } else { status });
     exit_status(&shared.config.runtime_dir, &container.id, reaped)
 }
 

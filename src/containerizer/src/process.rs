@@ -223,6 +223,12 @@ impl Handle {
         let _ = self.fd.readable().await;
     }
 
+    /// Whether it is a child that has exited with `code`. It stays to be reaped.
+    pub fn has_exited_with(&self, code: i32) -> bool {
+        let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+        matches!(waitid(Id::PIDFd(self.fd.get_ref().as_fd()), flags), Ok(WaitStatus::Exited(_, found)) if found == code)
+    }
+
     /// The wait status of an ended child, which is thereby gone; `None` if it is another program's child.
     pub fn reap(&self) -> Option<i32> {
         match waitid(Id::PIDFd(self.fd.get_ref().as_fd()), WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG) {

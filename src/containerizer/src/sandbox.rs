@@ -120,13 +120,14 @@ pub struct Output {
 
 /// Creates the files if they are not there and opens them.
 pub fn open(directory: &Path, user: Option<&str>) -> Result<Output, String> {
+    let owner = user.map(|user| (user, ids(user)));
     let [stdout, stderr] = ["stdout", "stderr"].map(|name| {
         let path = directory.join(name);
         let file = hold(directory)
             .and_then(|sandbox| sandbox.append(name, 0o644))
             .map_err(|error| format!("Failed to create '{name}' file: {}", stout::strerror(&error)))?;
-        if let Some(user) = user {
-            ids(user)
+        if let Some((user, ids)) = owner.clone() {
+            ids
                 .and_then(|(uid, gid)| fchown(&file, Some(uid), Some(gid)).map_err(|error| stout::strerror(&error)))
                 .map_err(|error| format!("Failed to chown '{}' to user '{user}' : {error}", path.display()))?;
         }

@@ -17,11 +17,14 @@ pub mod refusal;
 mod root;
 mod supervise;
 mod untrusted;
+mod vfork;
 
 use stout::flags::{FlagSet, Source};
 
 use crate::environment;
+pub use command::spawn_plain;
 use flags::{LaunchFlags, NetworkFlags};
+pub use supervise::NOTHING_LEFT;
 pub use untrusted::VARIABLE as UNTRUSTED_DIRECTORIES;
 
 /// What the environment variables that are flags begin with.

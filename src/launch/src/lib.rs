@@ -20,6 +20,7 @@ pub mod capture;
 pub mod cgroup;
 pub mod cni;
 pub mod container;
+pub mod entry;
 pub mod environment;
 pub mod fetcher;
 pub mod log;

@@ -183,6 +183,27 @@ fn nothing_of_a_container_survives_it() {
 }
 
 #[test]
+fn the_launcher_says_that_nothing_is_left_only_if_that_is_so() {
+    let directory = Directory::new("left");
+    let code = |info: String| {
+        let flags = [format!("--launch_info={info}"), format!("--runtime_directory={}", directory.0.display())];
+        Command::new(PROGRAM).args(["launch", "--report_nothing_left"]).args(flags).status().unwrap().code()
+    };
+    assert_eq!(code(shell("exit 3", "")), Some(launch::container::NOTHING_LEFT));
+    assert_eq!(code(shell("setsid sleep 60 & exit 100", "")), Some(0));
+    assert_eq!(code(shell("true", r#","pre_exec_commands":[{"value":"sleep 60 &"}]"#)), Some(0));
+}
+
+#[test]
+fn a_script_without_an_interpreter_line_is_run_by_the_shell() {
+    let directory = Directory::new("script");
+    let script = directory.0.join("script").display().to_string();
+    let make = format!(r#""pre_exec_commands":[{{"value":"echo exit 3 > {script}; chmod +x {script}"}}]"#);
+    let info = format!(r#"{{"command":{{"shell":false,"value":"{script}","arguments":["script"]}},"environment":{{}},{make}}}"#);
+    assert_eq!(run(&info, &directory).1, "768");
+}
+
+#[test]
 fn limits_and_working_directory_are_set() {
     let directory = Directory::new("limits");
     let more = r#","working_directory":"/proc","rlimits":{"rlimits":[{"type":"RLMT_NOFILE","soft":64,"hard":64}]}"#;

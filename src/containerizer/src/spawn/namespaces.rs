@@ -107,7 +107,7 @@ impl Prepared<'_> {
 }
 
 fn stack() -> Vec<u8> {
-    vec![0; 256 * 1024]
+    vec![0; 32 * 1024]
 }
 
 /// A process can make a process namespace only within its own. If this thread's children are to be in another one (`twice`),

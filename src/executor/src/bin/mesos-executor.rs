@@ -1,5 +1,5 @@
 //! `mesos-executor`: see `executor::command`.
 
-fn main() {
-    std::process::exit(executor::command::shell::main(&launch::environment::arguments()));
-}
+#![no_main]
+
+launch::entry_point!(executor::command::shell::main);

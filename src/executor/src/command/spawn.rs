@@ -1,4 +1,4 @@
-//! Starting a task's process through `mesos-containerizer launch`.
+//! Starting a task's process, through `mesos-containerizer launch` if there is something to prepare.
 
 use std::io::PipeWriter;
 use std::os::unix::process::CommandExt;
@@ -27,6 +27,9 @@ pub fn program(flags: &TaskFlags) -> String {
 /// Starts it and gives its process id. The process leads a session of its own, unless it has a terminal.
 /// With an image a guard may stop it, and says so on the pipe.
 pub fn spawn(flags: &TaskFlags, launch_info: &ContainerLaunchInfo) -> Result<(i32, Option<PipeWriter>), String> {
+    if let Some(pid) = launch::container::spawn_plain(launch_info, flags.tty_slave_path.is_none()) {
+        return Ok((pid, None));
+    }
     let path = program(flags);
     let mut command = helper::command(&path, launch_info);
     if flags.rootfs.is_some() {

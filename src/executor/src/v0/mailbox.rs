@@ -101,6 +101,7 @@ impl Peer {
     fn progress(&mut self, ready: &Ready, messages: &mut Vec<Message>) -> bool {
         let mut parts = Vec::new();
         let open = self.connection.progress(ready, &mut parts).is_ok();
+        let mut answers = Vec::new();
         for part in parts {
             match part {
                 Part::Head(head) => self.begin(&head),
@@ -118,13 +119,11 @@ impl Peer {
                     } else {
                         b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"
                     };
-                    if self.connection.send(answer).is_err() {
-                        return false;
-                    }
+                    answers.extend_from_slice(answer);
                 }
             }
         }
-        open
+        (answers.is_empty() || self.connection.send(&answers).is_ok()) && open
     }
 
     fn begin(&mut self, head: &Head) {

@@ -1,5 +1,5 @@
 //! `mesos-containerizer`: see `launch::container`.
 
-fn main() {
-    std::process::exit(launch::container::main(&launch::environment::arguments()));
-}
+#![no_main]
+
+launch::entry_point!(launch::container::main);

@@ -6,10 +6,11 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
 use nix::errno::Errno;
-use nix::unistd::{AccessFlags, access};
+use nix::unistd::{AccessFlags, Pid, access};
+use proto::mesos::slave::ContainerLaunchInfo;
 use proto::mesos::{CommandInfo, Environment};
 
-use super::Failure;
+use super::{Failure, vfork};
 use crate::environment::DEFAULT_PATH;
 
 /// Program, arguments and environment, ready for `exec`.
@@ -52,11 +53,20 @@ impl Executable {
         Executable { program, arguments, environment: environment.map(variables) }
     }
 
+    /// Starts it as a child, cheaply. `None` leaves the rest to [`Executable::exec`]: scripts without `#!`, and saying what is wrong.
+    pub fn spawn(&self, session: bool) -> Option<Pid> {
+        let (name, environment) = (self.program.to_str().ok()?, self.environment.as_ref()?);
+        let path = if name.contains('/') {
+            self.program.clone()
+        } else {
+            let directories = environment.iter().find_map(|variable| variable.to_str().ok()?.strip_prefix("PATH="))?;
+            directories.split(':').find_map(|directory| in_directory(name, directory))?
+        };
+        vfork::spawn(&path, &self.arguments, environment, session)
+    }
+
     /// Replaces this process. Comes back only with the reason why not.
     pub fn exec(&self) -> Failure {
-        let pointers = |texts: &[CString]| -> Vec<*const libc::c_char> {
-            texts.iter().map(|text| text.as_ptr()).chain([std::ptr::null()]).collect()
-        };
         let arguments = pointers(&self.arguments);
         let environment = self.environment.as_deref().map(pointers);
         // SAFETY: all pointers are to text in `self` and end with null; no other thread reads `environ`.
@@ -69,6 +79,23 @@ impl Executable {
         }
         Failure::errno(format!("Failed to execute '{}'", self.program.to_string_lossy()), Errno::last())
     }
+}
+
+/// Starts a shell command for which `launch` would prepare nothing, and returns its process id; `None` if `launch` has to do it.
+///
+/// The caller waits until the program is loaded. So other programs than `sh` are left to `launch`: their file system may hang.
+pub fn spawn_plain(info: &ContainerLaunchInfo, session: bool) -> Option<i32> {
+    let command = info.command.as_ref().filter(|command| command.shell() && command.value.is_some())?;
+    let rest = ContainerLaunchInfo { command: None, environment: None, ..info.clone() };
+    if rest != ContainerLaunchInfo::default() {
+        return None;
+    }
+    Executable::new(command, info.environment.as_ref(), None).spawn(session).map(Pid::as_raw)
+}
+
+/// The list as C takes it.
+pub fn pointers(texts: &[CString]) -> Vec<*const libc::c_char> {
+    texts.iter().map(|text| text.as_ptr()).chain([std::ptr::null()]).collect()
 }
 
 fn in_directory(name: &str, directory: &str) -> Option<CString> {

@@ -16,6 +16,9 @@ stout::flags! {
         /// The runtime directory of the container: its exit status is left there
         /// in the file 'status'.
         runtime_directory: Option<String>, Implemented;
+        /// Exit with 100 instead of 0 if no process of the container is left
+        /// when its status has been written.
+        report_nothing_left: bool = false, Implemented;
         /// The process whose mount namespace the command is to run in.
         namespace_mnt_target: Option<i32>, Implemented;
         /// Whether the command gets a mount namespace of its own.

@@ -51,6 +51,7 @@ fn try_execute(flags: &LaunchFlags, control: &mut Option<OwnedFd>) -> Result<std
         supervise::open_status_file(&format!("{directory}/status"))?;
         // A parent that did not give the container a session of its own is helped out. Fails if it did.
         let _ = nix::unistd::setsid();
+        supervise::adopt_orphans();
     }
     supervise::install_signal_handlers()?;
     // First, for a parent takes it for a failure of its own when this process ends before it is told to go on.
@@ -73,6 +74,9 @@ fn try_execute(flags: &LaunchFlags, control: &mut Option<OwnedFd>) -> Result<std
         None => None,
     };
     prepare(flags, &info)?;
+    if supervise::stays() {
+        close_on_exec();
+    }
     if let Some(target) = flags.namespace_mnt_target {
         enter_mount_namespace(target)?;
     }
@@ -103,7 +107,7 @@ fn try_execute(flags: &LaunchFlags, control: &mut Option<OwnedFd>) -> Result<std
     // Checked by `launch_info`.
     let command = info.command.as_ref().ok_or_else(|| Failure::new("Launch command is not specified"))?;
     let executable = Executable::new(command, info.environment.as_ref(), info.working_directory.as_deref());
-    start(&executable)
+    start(flags, &executable)
 }
 
 fn filter(profile: &ContainerSeccompProfile, capabilities: Option<&Capabilities>) -> Result<Filter, Failure> {
@@ -246,12 +250,11 @@ fn forbid_new_privileges(value: bool) -> Result<(), Failure> {
 }
 
 /// Replaces this process, or a child of it if its status has to be written down.
-fn start(executable: &Executable) -> Result<std::convert::Infallible, Failure> {
+fn start(flags: &LaunchFlags, executable: &Executable) -> Result<std::convert::Infallible, Failure> {
     if supervise::stays() {
-        supervise::adopt_orphans();
-        match supervise::fork_container().map_err(|errno| Failure::errno("Failed to fork() the command", errno))? {
-            ForkResult::Parent { child } => supervise::wait_for(child),
-            ForkResult::Child => close_on_exec(),
+        match supervise::fork_container(executable).map_err(|errno| Failure::errno("Failed to fork() the command", errno))? {
+            ForkResult::Parent { child } => supervise::wait_for(child, flags.report_nothing_left),
+            ForkResult::Child => {}
         }
     }
     Err(executable.exec())
@@ -259,6 +262,10 @@ fn start(executable: &Executable) -> Result<std::convert::Infallible, Failure> {
 
 /// Keeps all but the standard descriptors from the command.
 fn close_on_exec() {
+    // SAFETY: takes integers only. Fails before Linux 5.11.
+    if unsafe { libc::syscall(libc::SYS_close_range, 3, libc::c_uint::MAX, libc::CLOSE_RANGE_CLOEXEC) } == 0 {
+        return;
+    }
     let Ok(entries) = std::fs::read_dir("/proc/self/fd") else { return };
     let numbers = entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
     for fd in numbers.filter(|fd| *fd > 2).collect::<Vec<_>>() {

@@ -16,7 +16,11 @@ use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, SigmaskHow, Signa
 use nix::unistd::{ForkResult, Pid, fork};
 
 use super::Failure;
+use super::command::Executable;
 use crate::{process_tree, wait_status};
+
+/// The exit code, with `--report_nothing_left`, of a launcher that was the last process of its container.
+pub const NOTHING_LEFT: i32 = 100;
 
 /// Where the exit status goes; -1 before it is open or when nobody asked for it.
 static STATUS_FD: AtomicI32 = AtomicI32::new(-1);
@@ -40,13 +44,16 @@ pub fn stays() -> bool {
     STATUS_FD.load(Ordering::SeqCst) >= 0
 }
 
-/// Forks the process that becomes the command. A signal that comes meanwhile waits until both know what they are.
-pub fn fork_container() -> Result<ForkResult, Errno> {
+/// Starts the command, or else forks the process that becomes it. A signal that comes meanwhile waits until both know what they are.
+pub fn fork_container(executable: &Executable) -> Result<ForkResult, Errno> {
     let (mut all, mut before) = (SigSet::all(), SigSet::empty());
     all.remove(Signal::SIGCHLD);
     sigprocmask(SigmaskHow::SIG_BLOCK, Some(&all), Some(&mut before))?;
-    // SAFETY: this program has one thread.
-    let forked = unsafe { fork() };
+    let forked = match executable.spawn(false) {
+        Some(child) => Ok(ForkResult::Parent { child }),
+        // SAFETY: this program has one thread.
+        None => unsafe { fork() },
+    };
     match forked {
         Ok(ForkResult::Parent { child }) => CONTAINER.store(child.as_raw(), Ordering::SeqCst),
         Ok(ForkResult::Child) => {
@@ -139,7 +146,8 @@ pub fn install_signal_handlers() -> Result<(), Failure> {
         unsafe { sigaction(signal, &action) }
             .map_err(|errno| Failure::errno(format!("Failed to install signal handlers: {signal}"), errno))?;
     }
-    Ok(())
+    // An executor blocks SIGCHLD for itself.
+    SigSet::empty().thread_set_mask().map_err(|errno| Failure::errno("Failed to unblock signals", errno))
 }
 
 /// From here on processes whose parent in the container ends become children of this one.
@@ -148,12 +156,17 @@ pub fn adopt_orphans() {
     unsafe { libc::prctl(libc::PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) };
 }
 
-/// Kills what is left of the container.
-fn kill_orphans() {
+/// Whether all processes of the container's session are descendants of this one.
+fn has_all() -> bool {
+    nix::sys::prctl::get_child_subreaper() == Ok(true) && nix::unistd::getsid(None) == Ok(Pid::this())
+}
+
+/// Kills what is left of the container. Returns whether there was something.
+fn kill_orphans() -> bool {
     // SAFETY: asks about children without waiting.
     let alone = unsafe { libc::waitpid(-1, std::ptr::null_mut(), libc::WNOHANG) } < 0;
     if alone {
-        return;
+        return false;
     }
     let own = nix::unistd::getpid().as_raw();
     let left = process_tree::processes().unwrap_or_default();
@@ -161,10 +174,11 @@ fn kill_orphans() {
         // What cannot be killed is left to the agent.
         let _ = process_tree::signal(orphan.pid, Signal::SIGKILL);
     }
+    true
 }
 
 /// Waits for the container, reaping whatever else ends, writes its status down and ends this process.
-pub fn wait_for(container: Pid) -> ! {
+pub fn wait_for(container: Pid, report_nothing_left: bool) -> ! {
     loop {
         let mut status = 0;
         // SAFETY: `status` is a live local.
@@ -178,9 +192,9 @@ pub fn wait_for(container: Pid) -> ! {
         }
         if pid == container.as_raw() && !libc::WIFSTOPPED(status) {
             write_status(status);
-            kill_orphans();
+            let code = if !kill_orphans() && report_nothing_left && has_all() { NOTHING_LEFT } else { 0 };
             // SAFETY: ends the process.
-            unsafe { libc::_exit(0) }
+            unsafe { libc::_exit(code) }
         }
     }
 }
