@@ -1,6 +1,6 @@
 """A docker daemon of the tests' own, with one small image, and a docker command that writes down how it was called.
 
-It leaves another daemon of the machine alone: it has a network bridge of its own, and changes no packet filter.
+It is started within `formats.machine.own_network`, so that its bridge and the interfaces of its containers are not the machine's.
 """
 import os
 import pathlib
@@ -17,7 +17,7 @@ COMMAND = DIRECTORY / "docker"
 CALLS = DIRECTORY / "calls"
 IMAGE = "compat/busybox:1"
 BUSYBOX = "/bin/busybox"
-BRIDGE, ADDRESS = f"compat{os.getpid()}", "198.51.100.1/24"
+BRIDGE, ADDRESS = f"compat{os.getpid()}", "10.78.0.1/24"
 NEEDED = {"docker": "docker.io", "dockerd": "docker.io", "ip": "iproute2"}
 
 
@@ -57,9 +57,9 @@ def calls(name):
     return [arguments for arguments in found if name in arguments[:3]]
 
 
-def make_image(image=IMAGE, programs=()):
-    """Busybox, and these programs of the host with their libraries, at the same paths."""
-    with tempfile.TemporaryDirectory(dir=DIRECTORY) as root:
+def make_image(image=IMAGE, programs=(), trees=(), changes=(), socket=None):
+    """Busybox, and these programs of the host with their libraries and these directories, at the same paths. `changes`: lines of a Dockerfile."""
+    with tempfile.TemporaryDirectory(dir=SCRATCH) as root:
         directory_of_programs = pathlib.Path(root) / "bin"
         for directory in ("bin", "etc", "tmp"):
             (pathlib.Path(root) / directory).mkdir()
@@ -71,11 +71,14 @@ def make_image(image=IMAGE, programs=()):
         for program in programs:
             needed += [word for word in subprocess.run(["ldd", program], capture_output=True, text=True).stdout.split() if word.startswith("/")]
         for path in sorted(set(needed)):
+            if any(pathlib.Path(path).is_relative_to(tree) for tree in trees):
+                continue
             inside = pathlib.Path(root) / path.lstrip("/")
             inside.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(path, inside)
-        archive = subprocess.Popen(["tar", "-C", root, "-c", "."], stdout=subprocess.PIPE)
-        subprocess.run(["docker", "-H", f"unix://{SOCKET}", "import", "-", image], stdin=archive.stdout, check=True, stdout=subprocess.DEVNULL)
+        archive = subprocess.Popen(["tar", "-C", root, "-c", ".", *trees], stdout=subprocess.PIPE)
+        subprocess.run(["docker", "-H", f"unix://{socket or SOCKET}", "import", *(f"--change={change}" for change in changes), "-", image],
+                       stdin=archive.stdout, check=True, stdout=subprocess.DEVNULL)
         assert archive.wait() == 0
 
 

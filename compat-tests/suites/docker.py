@@ -11,6 +11,7 @@ import sys
 
 import pytest
 
+from formats.machine import own_network
 from harness import dockerd, http, messages
 from harness.cluster import BIN_DIR, REPOSITORY, THEIR_HELPERS, Cluster
 from harness.dockerd import IMAGE, docker
@@ -33,13 +34,14 @@ pytestmark = [pytest.mark.skipif(bool(dockerd.why_not()), reason=str(dockerd.why
 
 @pytest.fixture(scope="module", autouse=True)
 def daemon():
-    """Starts before the agents, which ask it for containers."""
-    try:
-        started = dockerd.Dockerd().start()
-    except dockerd.Unavailable as why:
-        pytest.skip(str(why))
-    yield started
-    started.stop()
+    """Starts before the agents, which ask it for containers and share its network."""
+    with own_network():
+        try:
+            started = dockerd.Dockerd().start()
+        except dockerd.Unavailable as why:
+            pytest.skip(str(why))
+        yield started
+        started.stop()
 
 
 def container(volumes=(), more=None, **info):

@@ -8,6 +8,7 @@ import tarfile
 
 import pytest
 
+from formats.machine import own_network
 from harness import http
 from harness import images
 from harness.cluster import SCRATCH, Cluster
@@ -35,16 +36,17 @@ THEIR_LIMIT = None if os.path.exists("/proc/sysrq-trigger") else "Apache Mesos s
 @pytest.fixture(scope="module", autouse=True)
 def registry():
     ARCHIVES.mkdir(parents=True)
-    running = images.Registry(PORT).start()
-    try:
-        yield images.publish(running, ARCHIVES)
-    finally:
-        running.remove()
-        subprocess.run(["rm", "-rf", STORE, ARCHIVES], check=True)
+    with own_network():
+        running = images.Registry(PORT).start()
+        try:
+            yield images.publish(running, ARCHIVES)
+        finally:
+            running.remove()
+            subprocess.run(["rm", "-rf", STORE, ARCHIVES], check=True)
 
 
 @pytest.fixture(scope="module", autouse=True)
-def nothing_stays_mounted(cluster):
+def nothing_stays_mounted(registry, cluster):
     """An agent leaves its work directory as a mount, and the root of its cgroups."""
     yield
     subprocess.run(["umount", "--lazy", cluster.agent_work_dir], check=True)
@@ -71,6 +73,7 @@ def run(v1, cluster, command, container=container(), user=None, **more):
     """What a task wrote to `out` in its sandbox."""
     info = {"value": f"({command}) > $MESOS_SANDBOX/out 2>&1"} | ({"user": user} if user else {})
     scheduler = start(v1, info, container, **more)
+    scheduler.call("SUPPRESS")  # or it would hold the offers that the next framework waits for
     status = scheduler.update_to("t", ["TASK_FINISHED", "TASK_FAILED"])
     assert status["state"] == "TASK_FINISHED", status
     return cluster.read(scheduler.framework_id, "t", "out")

@@ -9,6 +9,7 @@ import sys
 
 import pytest
 
+from formats.machine import own_network
 from harness import http
 from harness.cluster import BIN_DIR, SCRATCH, OurAgent, OurMaster
 from harness.golden import steady
@@ -59,19 +60,14 @@ def configure(configuration):
 @pytest.fixture(scope="module", autouse=True)
 def bridge():
     """The agent must be there for its containers before the first of them makes the bridge."""
-    ip("link", "add", BRIDGE, "type", "bridge")
-    ip("address", "add", f"{HOST}/25", "dev", BRIDGE)
-    ip("link", "set", BRIDGE, "up")
     configure(network("plain"))
     configure(network("second", "ptp", f"{PREFIX}.128/25", routes=[], dns={"nameservers": ["192.0.2.54"], "domain": "c.test"}))
     configure({"name": "mapped", "type": "mesos-cni-port-mapper", "chain": CHAIN, "excludeDevices": [BRIDGE], "delegate": network("ignored")})
-    yield
-    ip("link", "delete", BRIDGE)
-    for rule in nat().splitlines():
-        if rule.endswith(f"-j {CHAIN}"):
-            subprocess.run(["iptables", "-w", "-t", "nat", *rule.replace("-A", "-D", 1).split()], check=True)
-    if f"-N {CHAIN}" in nat():
-        subprocess.run(["iptables", "-w", "-t", "nat", "-X", CHAIN], check=True)
+    with own_network():
+        ip("link", "add", BRIDGE, "type", "bridge")
+        ip("address", "add", f"{HOST}/25", "dev", BRIDGE)
+        ip("link", "set", BRIDGE, "up")
+        yield
     shutil.rmtree(FILES)
 
 
