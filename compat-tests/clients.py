@@ -1,5 +1,5 @@
-"""Other people's frameworks, unmodified, installed by package name under <repo>/.cache. What cannot be had here is named with
-its reason, and its suites are skipped."""
+"""Other people's frameworks, installed by package name under <repo>/.cache. What cannot be had here is named with
+its reason, and its suites are skipped. They are unmodified, except as oracle/go_modules.py says."""
 import glob
 import os
 import pathlib
@@ -36,12 +36,14 @@ def find_python(*minors):
     raise Unavailable(f"no Python 3.{' or 3.'.join(map(str, minors))} found (set PYTHON3{minors[0]})")
 
 
-def virtual_environment(name, minors, *packages):
-    """<name>-venv with these packages from PyPI."""
+def virtual_environment(name, minors, *packages, first=()):
+    """<name>-venv with these packages from PyPI; `first` are those that their builds need."""
     target = CACHE / f"{name}-venv"
     if not (target / "complete").exists():
         shutil.rmtree(target, ignore_errors=True)
         run(find_python(*minors), "-m", "venv", target)
+        if first:
+            run(target / "bin/pip", "install", "-q", *first)
         run(target / "bin/pip", "install", "-q", *packages)
         (target / "complete").touch()
 
@@ -68,15 +70,48 @@ def toil():
     virtual_environment("toil", (10, 9, 8), "toil[mesos]==5.12.0")
 
 
+def dpark():
+    virtual_environment("dpark", (6,), "dpark==0.5.0", "pymesos==0.3.0", "addict==2.4.0", "psutil==7.2.2", "pyzmq==25.1.2",
+                        first=["pip==21.3.1", "wheel==0.37.1", "Cython==0.29.36"])
+
+
+def task_processing():
+    virtual_environment("task-processing", (10, 9), "task-processing==1.4.0", "pymesos==0.3.15", "addict==2.4.0", "requests==2.32.3")
+
+
+def airflow():
+    virtual_environment("airflow", (11, 12), "--no-compile", "-r", HERE / "oracle/airflow.txt")
+
+
+def need(program, *packages):
+    """From these packages of Debian, unless it is here."""
+    if not shutil.which(program) and os.geteuid() == 0 and shutil.which("apt-get"):
+        run("apt-get", "update", "-q")
+        run("apt-get", "install", "-y", "-q", "--no-install-recommends", *packages)
+    if not shutil.which(program):
+        raise Unavailable(f"no {program} found: install the packages {' and '.join(packages)}")
+
+
+def go_module(name):
+    need("go", "golang-go")
+    run(sys.executable, HERE / "oracle/go_modules.py", name, CACHE / name)
+
+
+def kubernetes():
+    need("etcd", "etcd-server")
+    go_module("kubernetes")
+
+
+def mesos_dns():
+    need("dig", "bind9-dnsutils")
+    go_module("mesos-dns")
+
+
 def mesos_framework():
     target = CACHE / "mesos-framework"
     if (target / "complete").exists():
         return
-    if not shutil.which("npm") and os.geteuid() == 0 and shutil.which("apt-get"):
-        run("apt-get", "update", "-q")
-        run("apt-get", "install", "-y", "-q", "--no-install-recommends", "nodejs", "npm")
-    if not shutil.which("npm"):
-        raise Unavailable("no npm found: install the packages nodejs and npm")
+    need("npm", "nodejs", "npm")
     target.mkdir(exist_ok=True)
     run("npm", "install", "--prefix", target, "--no-audit", "--no-fund", "mesos-framework@0.5.3")
     (target / "complete").touch()
@@ -117,6 +152,14 @@ CLIENTS = {
     "toil": (toil, ["toil"]),
     "OpenSSL 1.0": (openssl, ["tls", "executor_tokens"]),
 }
+if os.environ.get("COMPAT_LONG"):
+    CLIENTS |= {
+        "DPark": (dpark, ["dpark"]),
+        "task-processing": (task_processing, ["task_processing"]),
+        "Airflow": (airflow, ["airflow"]),
+        "Kubernetes": (kubernetes, ["kubernetes"]),
+        "Mesos-DNS": (mesos_dns, ["mesos_dns"]),
+    }
 
 
 def install(suites):

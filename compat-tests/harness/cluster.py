@@ -52,6 +52,7 @@ def oracle_environment(**more):
 class Daemon:
     """A started process: `address`, `directory`, log files `stdout` and `stderr` in it."""
     kind = None
+    enter: list[str] = []  # the command that takes it to another machine (harness.hosts)
 
     def __init__(self, name, port, directory=None):
         self.name, self.port, self.address = name, port, f"127.0.0.1:{port}"
@@ -68,7 +69,7 @@ class Daemon:
             if (self.directory / name).exists():
                 (self.directory / name).rename(self.directory / f"{name}.{time.time():.0f}")
         with open(self.directory / "stdout", "ab") as out, open(self.directory / "stderr", "ab") as err:
-            self.process = subprocess.Popen([str(c) for c in command], env=environment, stdout=out, stderr=err,
+            self.process = subprocess.Popen([str(c) for c in (*self.enter, *command)], env=environment, stdout=out, stderr=err,
                                             start_new_session=True, **popen)
         return self
 

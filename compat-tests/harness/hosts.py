@@ -7,6 +7,7 @@ import os
 import pathlib
 import shutil
 import subprocess
+from collections.abc import Iterable
 
 from formats.machine import BRIDGE, GATEWAY
 
@@ -43,6 +44,10 @@ for kind in "${@:2}"; do
   mkdir sys/fs/cgroup/${kind#name=}
   mount -t cgroup -o $kind cgroup sys/fs/cgroup/${kind#name=}
 done
+while read -r directory; do
+  mkdir -p ".$directory"
+  mount --bind "$directory" ".$directory"
+done <../../shared
 hostname $0
 pivot_root . mnt
 umount -l /mnt
@@ -67,11 +72,12 @@ def control_groups(name: str) -> dict[str, pathlib.Path]:
 
 
 class Host:
-    """It begins with the files of `system`, and forgets what is written to them."""
+    """It begins with the files of `system`, and forgets what is written to them, except in the `shared` directories of this machine."""
 
-    def __init__(self, name: str, system: str = "/") -> None:
+    def __init__(self, name: str, system: str = "/", shared: Iterable[pathlib.Path] = ()) -> None:
         self.name, self.address, self.directory = name, ADDRESSES[name], scratch(name)
         (self.directory / "disk").mkdir()
+        (self.directory / "shared").write_text("".join(f"{directory.resolve()}\n" for directory in shared))
         self.groups = control_groups(self.directory.name)
         self.join = ["sh", "-ec", "".join(f"echo $$ >{group}/cgroup.procs; " for group in self.groups.values()) + 'exec "$@"', "-"]
         apart = ["unshare", "--cgroup", "--mount", "--net", "--uts", "--pid", "--fork", "--kill-child"]
@@ -80,6 +86,7 @@ class Host:
         assert self.process.stdout and self.process.stdout.readline() == b"up\n"
         self.pid = pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text().strip()
         self.root = pathlib.Path(f"/proc/{self.pid}/root")
+        self.enter = [*self.join, "nsenter", "-t", self.pid, "--all"]
         outside = f"link add {name} type veth peer name eth0 netns {self.pid}\nlink set {name} master {BRIDGE} up\n"
         inside = f"link set lo up\naddress add {self.address}/24 dev eth0\nlink set eth0 up\n"
         subprocess.run(["ip", "-batch", "-"], input=outside, text=True, check=True)
@@ -97,8 +104,8 @@ class Host:
         """What it printed; it must succeed."""
         with open(self.directory / "output", "a+", errors="replace") as output:
             begin = output.tell()
-            command = ["nsenter", "-t", self.pid, "--all", "timeout", str(seconds), "bash", "-ec", f"cd\n{script}"]
-            done = subprocess.run([*self.join, *command], env=ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+            command = [*self.enter, "timeout", str(seconds), "bash", "-ec", f"cd\n{script}"]
+            done = subprocess.run(command, env=ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
             output.seek(begin)
             said = output.read()
         assert done.returncode == 0, f"{self.name}: status {done.returncode} of\n{script}\n{said[-4000:]}"
