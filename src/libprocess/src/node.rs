@@ -144,11 +144,6 @@ impl Node {
         Ok(Node { inner })
     }
 
-    /// Runs a task on the thread that serves the connections, which it then wakes without a system call. It must never take long.
-    pub fn beside_connections(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.inner.reading.spawn(task);
-    }
-
     /// The address in this node's UPIDs.
     pub fn address(&self) -> Address {
         self.inner.address

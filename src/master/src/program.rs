@@ -134,7 +134,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     }
 
     tokio::spawn(crate::views::cache::expire());
-    let subscribers = Subscribers::start(&node, flags.operation.max_operator_event_stream_subscribers);
+    let subscribers = Subscribers::start(flags.operation.max_operator_event_stream_subscribers);
     let (mut shell, handle) = Shell::new(config.clone(), node.clone(), subscribers.clone());
     let mailbox = node.spawn_process("master")?;
     let (mut reload, streams) = (Reload::new(&node, flags), subscribers.clone());

@@ -51,10 +51,10 @@ pub struct Subscribers {
 
 impl Subscribers {
     /// Starts the task; beyond `most` subscribers the oldest is disconnected.
-    pub fn start(node: &libprocess::Node, most: usize) -> Self {
+    pub fn start(most: usize) -> Self {
         let (commands, inbox) = mpsc::unbounded_channel();
         let count = Arc::new(std::sync::atomic::AtomicUsize::new(0));
-        node.beside_connections(Hub { most, subscribers: VecDeque::new(), streams: JoinSet::new(), count: count.clone() }.run(inbox));
+        tokio::spawn(Hub { most, subscribers: VecDeque::new(), streams: JoinSet::new(), count: count.clone() }.run(inbox));
         Self { commands, audience: Arc::default(), count }
     }
 

@@ -30,7 +30,7 @@ async fn an_operator_is_not_told_again_what_his_first_record_shows() {
     let node = Node::bind(Config::loopback()).await.unwrap();
     let config = master_core::Config::new(MasterInfo { id: "M".to_owned(), ..MasterInfo::default() });
     let viewer = Viewer::new(&config.authorizer, authorizer::Subject::new(None));
-    let (shell, handle) = Shell::new(config, node.clone(), Subscribers::start(&node, 1));
+    let (shell, handle) = Shell::new(config, node, Subscribers::start(1));
     let (sender, response) = Response::stream("application/json", 10);
     let subscriber = NewSubscriber { sender, content_type: ContentType::Json, viewer };
     let inputs = [
@@ -59,7 +59,7 @@ async fn events_that_come_together_share_one_allocation() {
     const FRAMEWORKS: u64 = 50;
     let node = Node::bind(Config::loopback()).await.unwrap();
     let config = master_core::Config::new(MasterInfo { id: "M".to_owned(), ..MasterInfo::default() });
-    let (shell, handle) = Shell::new(config, node.clone(), Subscribers::start(&node, 1));
+    let (shell, handle) = Shell::new(config, node, Subscribers::start(1));
     let elected = [Input::Event(Event::Elected), Input::Event(Event::RegistryRecovered(Box::default()))];
     for input in elected.into_iter().chain((1..=FRAMEWORKS).map(|number| subscription(number, "framework"))) {
         assert!(handle.inputs().try_send(input).is_ok());
