@@ -1,4 +1,4 @@
-//! Ids as texts that are shared: cloning one costs a counter.
+//! Ids as texts that are shared: cloning one costs a counter, and keeping one a word.
 
 /// Makes a type for one kind of text. It is ordered, hashed and looked up as its text.
 #[macro_export]
@@ -6,7 +6,7 @@ macro_rules! shared_text {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
         #[derive(Clone, PartialEq, Eq, Hash)]
-        pub struct $name(std::sync::Arc<str>);
+        pub struct $name($crate::ArcStr);
 
         impl $name {
             /// The one with this text.
@@ -23,7 +23,7 @@ macro_rules! shared_text {
         impl Ord for $name {
             #[inline]
             fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-                if std::sync::Arc::ptr_eq(&self.0, &other.0) { std::cmp::Ordering::Equal } else { self.0.cmp(&other.0) }
+                if $crate::ArcStr::ptr_eq(&self.0, &other.0) { std::cmp::Ordering::Equal } else { self.0.cmp(&other.0) }
             }
         }
 

@@ -37,6 +37,8 @@ mod set;
 mod validation;
 mod value;
 
+#[doc(hidden)]
+pub use arcstr::ArcStr;
 pub use attributes::Attributes;
 pub use encode::Form;
 pub use format::{downgrade_resources, to_endpoint_format, upgrade_resources};

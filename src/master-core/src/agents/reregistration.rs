@@ -77,10 +77,7 @@ impl Master {
         let mut framework: Option<FrameworkId> = None;
         let mut read = |message| {
             let mut task = Task::read(message, &mut self.pool, framework.as_ref(), agent)?;
-            if framework
-                .as_ref()
-                .is_none_or(|last| last.cmp(&task.framework_id).is_ne())
-            {
+            if framework.as_ref() != Some(&task.framework_id) {
                 task.framework_id = self
                     .framework(&task.framework_id)
                     .map_or(task.framework_id, |known| known.id.clone());

@@ -277,5 +277,5 @@ impl Master {
 
 /// The runs of tasks that have one framework; agents list them so.
 fn by_framework(tasks: &[Arc<Task>]) -> impl Iterator<Item = (&FrameworkId, &[Arc<Task>])> {
-    tasks.chunk_by(|a, b| a.framework_id.cmp(&b.framework_id).is_eq()).filter_map(|run| Some((&run.first()?.framework_id, run)))
+    tasks.chunk_by(|a, b| a.framework_id == b.framework_id).filter_map(|run| Some((&run.first()?.framework_id, run)))
 }
