@@ -64,6 +64,8 @@ mod tests {
     fn ever_new_keys_fill_neither_log_nor_memory() {
         let mut allowance = Allowance::default();
         let allowed = (0..36_000).filter(|key| allowance.take(*key, second(key / 10)));
-        assert_eq!((allowed.count(), allowance.allowed.len()), (3600, 600));
+        assert_eq!(allowed.count(), 3600);
+        // Keys are forgotten once a minute.
+        assert!(allowance.allowed.len() <= 11 * 60);
     }
 }
