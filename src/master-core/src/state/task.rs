@@ -150,8 +150,7 @@ fn redacted(fields: Fields<'_>) -> Vec<u8> {
     if { fields }.all(number::USER).len() == fields.rest().len() {
         return fields.rest().to_vec();
     }
-    let mut task: mesos::Task = fields.decode();
-    task.redact();
+    let task = fields.decode::<mesos::Task>().redacted();
     let mut encoded = task.encode_to_vec();
     encoded.split_off(Fields::new(&encoded).below(number::CONTAINER).len())
 }
