@@ -23,7 +23,8 @@ AGENT_FLAGS = {"containerizers": "docker", "docker": PROGRAMS / "docker_without_
 AIRFLOW = [VENV / "bin/python", "-m", "airflow"]
 IMAGE, API = "compat/airflow:1", "127.0.0.1:8080"
 RUNS = "/api/v2/dags/sums/dagRuns"
-IN_TASKS = {"DAGS_FOLDER": "/dags", "DAGBAG_IMPORT_TIMEOUT": "300"}
+#: Airflow's own time limits are too short for a busy machine.
+IN_TASKS = {"CORE__DAGS_FOLDER": "/dags", "CORE__DAGBAG_IMPORT_TIMEOUT": "300", "WORKERS__EXECUTION_API_TIMEOUT": "120"}
 
 
 def make_image() -> None:
@@ -65,7 +66,7 @@ def settings(master: str, home: pathlib.Path) -> dict[str, str]:
             "docker_volume_dag_container_path": "/dags",
             "docker_volume_logs_name": "logs",
             "docker_volume_logs_container_path": "/logs",
-            "docker_environment": json.dumps([{"name": f"AIRFLOW__CORE__{name}", "value": value} for name, value in IN_TASKS.items()]),
+            "docker_environment": json.dumps([{"name": f"AIRFLOW__{name}", "value": value} for name, value in IN_TASKS.items()]),
         },
     }
     variables = {f"AIRFLOW__{section}__{name}".upper(): str(value) for section, values in sections.items() for name, value in values.items()}
