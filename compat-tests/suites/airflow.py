@@ -74,8 +74,8 @@ def settings(master: str, home: pathlib.Path) -> dict[str, str]:
 
 
 def ask(path: str) -> Json:
-    token = http.get(API, "/auth/token").json()["access_token"]
-    return http.get(API, path, {"Authorization": f"Bearer {token}"}).json()
+    token = http.request(API, "GET", "/auth/token", timeout=120).json()["access_token"]
+    return http.request(API, "GET", path, {"Authorization": f"Bearer {token}"}, timeout=120).json()
 
 
 @pytest.fixture(scope="module")
