@@ -8,6 +8,8 @@ use crate::container::{member, text};
 /// What `docker run` does not say with its exit status.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct End {
+    /// Docker's id of the container.
+    pub id: Option<String>,
     /// Whether the container ever ran.
     pub started: bool,
     /// Whether one of its processes was killed because there was no memory left.
@@ -35,6 +37,7 @@ impl End {
             _ => None,
         };
         Some(End {
+            id: text(container, &["Id"]),
             started: started != "0001-01-01T00:00:00Z",
             out_of_memory: matches!(
                 member(container, &["State", "OOMKilled"]),

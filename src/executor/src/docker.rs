@@ -16,6 +16,7 @@ mod complaint;
 pub mod core;
 mod flags;
 mod inspection;
+mod kernel_log;
 pub mod shell;
 
 pub use flags::DockerExecutorFlags;

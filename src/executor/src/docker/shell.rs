@@ -204,7 +204,7 @@ impl Shell<'_> {
             }
         } else if let Some((_, output)) = self.explanation.take_if(|(inspect, _)| inspect.is_over(pid)) {
             let mut end = End::parse(&output.text()).unwrap_or_default();
-            end.out_of_memory |= self.out_of_memory;
+            end.out_of_memory |= self.out_of_memory || end.id.as_deref().is_some_and(super::kernel_log::tells_of_no_memory);
             if !end.started && end.error.is_none() {
                 end.error = self.complaints.as_ref().and_then(Complaints::reason);
             }
