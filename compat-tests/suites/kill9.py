@@ -137,7 +137,8 @@ def test_after_a_killed_master_nothing_is_lost(own_cluster):
     assert clusters.agent_active(cluster.master.address)["id"] == cluster.agent_id
     shown = next(f for f in http.get_json(cluster.master.address, "/frameworks")["frameworks"] if f["id"] == scheduler.framework_id)
     assert (shown["recovered"], [t["state"] for t in shown["tasks"]]) == (True, ["TASK_RUNNING"])
-    recovered = http.post_json(cluster.master.address, "/api/v1", {"type": "GET_FRAMEWORKS"}).json()["get_frameworks"]["frameworks"][0]
+    frameworks = http.post_json(cluster.master.address, "/api/v1", {"type": "GET_FRAMEWORKS"}).json()["get_frameworks"]["frameworks"]
+    recovered = next(f for f in frameworks if f["framework_info"]["id"]["value"] == scheduler.framework_id)
     assert recovered["recovered"] and not [k for k in recovered if k.endswith("registered_time")]
     since = scheduler.mark()
     scheduler.subscribe(wait=False)
