@@ -44,7 +44,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut files = Vec::new();
     proto_files(&include.join("mesos"), &mut files)?;
     files.sort();
-    if env::var_os("CARGO_FEATURE_WHOLE_SCHEMA").is_none() {
+    if env::var_os("CARGO_FEATURE_SCHEDULER_SCHEMA").is_some() && env::var_os("CARGO_FEATURE_WHOLE_SCHEMA").is_none() {
         files.retain(|file| file.ends_with("v1/scheduler/scheduler.proto"));
     }
     let out = PathBuf::from(env::var("OUT_DIR")?);

@@ -55,7 +55,11 @@ impl Names {
 
 pub fn generate(set: &FileDescriptorSet) -> Result<String, Box<dyn Error>> {
     let mut collected = Collected::default();
+    let mut proto3 = Collected::default();
     for file in &set.file {
+        if file.syntax() == "proto3" {
+            file.message_type.iter().for_each(|message| proto3.message(file.package(), message));
+        }
         for message in &file.message_type {
             collected.message(file.package(), message);
         }
@@ -92,8 +96,10 @@ pub fn generate(set: &FileDescriptorSet) -> Result<String, Box<dyn Error>> {
         writeln!(
             messages,
             "RawMessage {{ name: {at}, name_len: {len}, first: {field_count}, count: {}, map_entry: {map}, \
-             required: {required}, defaults: {defaults}, numbers: {numbers}, highest: {highest}, required_rules: {required_rules} }},",
-            message.field.len()
+             required: {required}, defaults: {defaults}, numbers: {numbers}, highest: {highest}, required_rules: {required_rules}, \
+             proto3: {} }},",
+            message.field.len(),
+            proto3.messages.contains_key(name)
         )?;
         message_count += 1;
         for field in &message.field {

@@ -45,6 +45,7 @@ struct RawMessage {
     numbers: u32,
     highest: u32,
     required_rules: u8,
+    proto3: bool,
 }
 
 struct RawField {
@@ -101,6 +102,11 @@ pub struct FieldDescriptor(u32);
 pub struct EnumDescriptor(u16);
 
 impl MessageDescriptor {
+    /// Whether enum fields keep numbers that the schema does not name, as they do in proto3.
+    pub(crate) fn has_open_enums(self) -> bool {
+        self.raw().proto3
+    }
+
     /// The message type with this full name (`mesos.TaskInfo`).
     pub fn find(full_name: &str) -> Option<Self> {
         let index = MESSAGES.binary_search_by(|m| text(m.name, m.name_len).cmp(full_name)).ok()?;

@@ -15,7 +15,7 @@
 
 mod canonical;
 pub mod descriptor;
-#[cfg(feature = "whole-schema")]
+#[cfg(any(feature = "whole-schema", not(feature = "scheduler-schema")))]
 pub mod evolve;
 mod fields;
 pub mod json;

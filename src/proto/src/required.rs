@@ -1,8 +1,9 @@
 //! Decoding as upstream's C++ does it: a message that lacks a required field is refused, a `string` that is
-//! not UTF-8 is accepted (and repaired with U+FFFD, since Rust strings must be UTF-8).
+//! not UTF-8 is accepted (and repaired with U+FFFD, since Rust strings must be UTF-8). In a proto2 message, an enum
+//! number that the schema does not name is an unknown field: the field keeps its earlier value, or stays unset.
 //!
 //! Differences that remain: required fields of a singular message that occurs several times on the wire are
-//! checked per occurrence, not after merging; unknown fields are not kept.
+//! checked per occurrence, not after merging; unknown fields are not kept; a field of the wrong wire type is an error.
 
 use bytes::Bytes;
 use prost::{Message, Name};
@@ -41,7 +42,7 @@ pub fn decode_as<M: Message + Default>(full_name: &str, bytes: Bytes) -> Result<
     if check.incomplete {
         return Err(DecodeError::MissingRequired(initialization_error(descriptor, &bytes)?));
     }
-    let bytes = if check.invalid_utf8 {
+    let bytes = if check.invalid_utf8 || check.unknown_enum {
         let mut repaired = Vec::with_capacity(bytes.len() + 16);
         repair(descriptor, &bytes, &mut repaired, 0).map_err(|_| malformed())?;
         Bytes::from(repaired)
@@ -72,6 +73,7 @@ struct Check {
     missing: Vec<String>,
     path: String,
     invalid_utf8: bool,
+    unknown_enum: bool,
 }
 
 /// A hostile message must not make us list millions of missing fields.
@@ -96,7 +98,11 @@ impl Check {
                     }
                 }
                 (Kind::String, Payload::Bytes(text)) => self.invalid_utf8 |= !text.is_ascii() && std::str::from_utf8(text).is_err(),
-                (Kind::Enum, Payload::Varint(value)) if !known(field, value) => continue,
+                (Kind::Enum, Payload::Varint(value)) if !known(descriptor, field, value) => {
+                    self.unknown_enum = true;
+                    continue;
+                }
+                (Kind::Enum, Payload::Bytes(packed)) => self.unknown_enum |= known_packed(descriptor, field, packed)? != packed,
                 _ => {}
             }
             seen |= 1 << ordinal;
@@ -168,11 +174,23 @@ impl Check {
 }
 
 /// Whether an enum field's number is one that the schema names; others count as not present, as in C++ proto2.
-fn known(field: FieldDescriptor, value: u64) -> bool {
-    field.enumeration().is_none_or(|e| e.has(value as i32))
+fn known(message: MessageDescriptor, field: FieldDescriptor, value: u64) -> bool {
+    message.has_open_enums() || field.enumeration().is_none_or(|e| e.has(value as i32))
 }
 
-/// Copies a message, replacing invalid UTF-8 in strings.
+/// A packed list of enum numbers without the unknown ones.
+fn known_packed(message: MessageDescriptor, field: FieldDescriptor, packed: &[u8]) -> Result<Vec<u8>, Malformed> {
+    let (mut reader, mut kept) = (Reader::new(packed), Vec::new());
+    while !reader.is_empty() {
+        let value = reader.varint()?;
+        if known(message, field, value) {
+            wire::put_varint(&mut kept, value);
+        }
+    }
+    Ok(kept)
+}
+
+/// Copies a message, replacing invalid UTF-8 in strings and dropping unknown enum numbers.
 fn repair(descriptor: MessageDescriptor, bytes: &[u8], out: &mut Vec<u8>, depth: u32) -> Result<(), Malformed> {
     if depth > MAX_DEPTH {
         return Err(Malformed);
@@ -181,6 +199,7 @@ fn repair(descriptor: MessageDescriptor, bytes: &[u8], out: &mut Vec<u8>, depth:
     while let Some((number, payload)) = reader.field()? {
         let field = descriptor.ordinal_of(number).map(|o| descriptor.field_at(o));
         match payload {
+            Payload::Varint(value) if field.is_some_and(|field| !known(descriptor, field, value)) => {}
             Payload::Varint(value) => {
                 wire::put_key(out, number, 0);
                 wire::put_varint(out, value);
@@ -193,9 +212,10 @@ fn repair(descriptor: MessageDescriptor, bytes: &[u8], out: &mut Vec<u8>, depth:
                 wire::put_key(out, number, 5);
                 out.extend_from_slice(&value.to_le_bytes());
             }
-            Payload::Bytes(inner) => match field.map(|f| (f.kind(), f.message())) {
-                Some((Kind::String, _)) => wire::put_bytes(out, number, String::from_utf8_lossy(inner).as_bytes()),
-                Some((_, Some(child))) => {
+            Payload::Bytes(inner) => match field.map(|f| (f.kind(), f.message(), f)) {
+                Some((Kind::Enum, _, field)) => wire::put_bytes(out, number, &known_packed(descriptor, field, inner)?),
+                Some((Kind::String, ..)) => wire::put_bytes(out, number, String::from_utf8_lossy(inner).as_bytes()),
+                Some((_, Some(child), _)) => {
                     let mut copy = Vec::with_capacity(inner.len() + 8);
                     repair(child, inner, &mut copy, depth + 1)?;
                     wire::put_bytes(out, number, &copy);

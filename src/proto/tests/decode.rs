@@ -61,6 +61,38 @@ fn an_enum_number_that_the_schema_lacks_does_not_count_as_present() {
 }
 
 #[test]
+fn an_optional_enum_with_an_unknown_number_is_unset_at_any_depth() {
+    let with = |r#type| FrameworkInfo { capabilities: vec![mesos::framework_info::Capability { r#type }], ..Default::default() };
+    for number in [63, 99, -1, i32::MAX] {
+        let bytes = with(Some(number)).encode_to_vec();
+        assert_eq!(decode(bytes.clone()), Ok(with(None)));
+        assert_eq!(proto::canonical::<FrameworkInfo>(bytes.into()).unwrap(), with(None).encode_to_vec());
+    }
+}
+
+#[test]
+fn an_unknown_enum_number_does_not_replace_an_earlier_value() {
+    // TaskStatus{task_id{value="t"}, state=TASK_RUNNING, state=99}
+    let status: mesos::TaskStatus = decode(vec![0x0a, 0x03, 0x0a, 0x01, b't', 0x10, 1, 0x10, 99]).unwrap();
+    assert_eq!(status.state, mesos::TaskState::TaskRunning as i32);
+}
+
+#[test]
+fn unknown_numbers_are_dropped_from_repeated_enums_packed_or_not() {
+    let unpacked = mesos::CapabilityInfo { capabilities: vec![1000, 99, 1001] }.encode_to_vec();
+    let packed = vec![0x0a, 5, 0xe8, 0x07, 99, 0xe9, 0x07];
+    for bytes in [unpacked, packed] {
+        assert_eq!(decode::<mesos::CapabilityInfo>(bytes).unwrap().capabilities, [1000, 1001]);
+    }
+}
+
+#[test]
+fn a_proto3_message_keeps_an_unknown_enum_number() {
+    let mode = proto::csi::v0::volume_capability::AccessMode { mode: 99 };
+    assert_eq!(decode(mode.encode_to_vec()), Ok(mode));
+}
+
+#[test]
 fn a_string_that_is_not_utf8_is_accepted_and_repaired() {
     let id: FrameworkId = decode(vec![0x0a, 0x02, b'a', 0xff]).unwrap();
     assert_eq!(id.value, "a\u{fffd}");
