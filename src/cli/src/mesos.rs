@@ -24,6 +24,7 @@ mod history;
 mod lists;
 mod maintenance;
 mod manual;
+mod masking;
 mod master;
 mod model;
 mod names;
@@ -42,6 +43,7 @@ mod table;
 mod task;
 mod terminal;
 mod time;
+mod tls;
 
 use std::ffi::OsString;
 use std::path::Path;

@@ -25,6 +25,7 @@ use std::time::Duration;
 
 use openssl::error::ErrorStack;
 use openssl::ssl::{Ssl, SslContext, SslFiletype, SslMethod, SslOptions, SslSessionCacheMode, SslVerifyMode};
+use openssl::x509::X509VerifyResult;
 use tokio::net::{TcpStream, UnixStream};
 use tokio_openssl::SslStream;
 
@@ -68,8 +69,13 @@ impl Tls {
         if !config.enabled {
             return Ok(None);
         }
-        let (key, certificate) = (config.key_file.as_ref().ok_or(TlsError::NoKey)?, config.cert_file.as_ref());
-        let certificate = certificate.ok_or(TlsError::NoCertificate)?;
+        config.key_file.as_ref().ok_or(TlsError::NoKey)?;
+        config.cert_file.as_ref().ok_or(TlsError::NoCertificate)?;
+        Tls::for_client(config).map(Some)
+    }
+
+    /// Like [`Tls::new`], for a program that only connects and so needs no certificate of its own.
+    pub fn for_client(config: &TlsConfig) -> Result<Tls, TlsError> {
         if config.support_downgrade {
             tracing::warn!("Failed SSL connections will be downgraded to a non-SSL socket");
         }
@@ -87,11 +93,13 @@ impl Tls {
             }
             context.set_verify_depth(config.verification_depth);
         }
-        let loaded = context.set_certificate_chain_file(certificate);
-        loaded.map_err(|error| TlsError::File("cert file", certificate.clone(), error))?;
-        let loaded = context.set_private_key_file(key, SslFiletype::PEM);
-        loaded.map_err(|error| TlsError::File("key file", key.clone(), error))?;
-        context.check_private_key().map_err(TlsError::Mismatch)?;
+        if let (Some(certificate), Some(key)) = (&config.cert_file, &config.key_file) {
+            let loaded = context.set_certificate_chain_file(certificate);
+            loaded.map_err(|error| TlsError::File("cert file", certificate.clone(), error))?;
+            let loaded = context.set_private_key_file(key, SslFiletype::PEM);
+            loaded.map_err(|error| TlsError::File("key file", key.clone(), error))?;
+            context.check_private_key().map_err(TlsError::Mismatch)?;
+        }
         let ciphers = context.set_cipher_list(&config.ciphers);
         ciphers.map_err(|error| TlsError::Setting("ciphers", config.ciphers.clone(), error))?;
         if config.ecdh_curves != "auto" {
@@ -113,7 +121,7 @@ impl Tls {
             }
         }
         context.set_options(SslOptions::CIPHER_SERVER_PREFERENCE | SslOptions::NO_SSLV2);
-        Ok(Some(Tls { context: Arc::new(Mutex::new(context.build())), config: Arc::new(config.clone()) }))
+        Ok(Tls { context: Arc::new(Mutex::new(context.build())), config: Arc::new(config.clone()) })
     }
 
     /// As the environment of this program asks for it; read once.
@@ -184,7 +192,12 @@ impl Tls {
             }
         }
         let mut stream = SslStream::new(ssl, stream)?;
-        within(Pin::new(&mut stream).connect()).await?;
+        let connected = within(Pin::new(&mut stream).connect()).await;
+        let verdict = stream.ssl().verify_result();
+        if verifies && verdict != X509VerifyResult::OK {
+            return Err(io::Error::other(format!("certificate verify failed: {verdict}")));
+        }
+        connected?;
         if verifies {
             self.verify(&stream, address.ip(), host).await?;
         }

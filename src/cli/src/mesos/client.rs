@@ -12,6 +12,7 @@ use libprocess::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use serde::de::DeserializeOwned;
 use tokio::time::{sleep, timeout};
 
+use super::tls::Connector;
 use super::{Failure, Kind};
 
 /// Default limit for finding the leader and for connecting.
@@ -28,6 +29,21 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 pub struct Access {
     pub credential: Option<(String, String)>,
     pub timeout: Option<Duration>,
+    pub tls: Option<Connector>,
+}
+
+impl Access {
+    /// Names invisible characters in the secret, a likely cause of its rejection.
+    fn secret_hint(&self) -> &'static str {
+        match self.credential.as_ref().map_or("", |(_, secret)| secret) {
+            "" => ": the secret is empty",
+            secret if secret.trim() != secret => {
+                ": the secret begins or ends with whitespace, which was sent as part of it"
+            }
+            secret if secret.contains(['\r', '\n']) => ": the secret has more than one line",
+            _ => "",
+        }
+    }
 }
 
 /// A master or an agent.
@@ -38,6 +54,8 @@ pub struct Server {
     /// An agent that shares its address with a master (`mesos-local`) has its endpoints only below this name.
     pub process: String,
     pub access: Access,
+    /// The advertised host name, which the certificate may have in place of the IP address.
+    hostname: Option<String>,
 }
 
 impl std::fmt::Display for Server {
@@ -54,7 +72,13 @@ impl Server {
             address: Arc::new(Mutex::new(address.to_owned())),
             process: process.to_owned(),
             access,
+            hostname: None,
         }
+    }
+
+    pub fn with_hostname(mut self, hostname: &str) -> Self {
+        self.hostname = Some(hostname.to_owned());
+        self
     }
 
     fn kind(&self) -> &str {
@@ -99,6 +123,11 @@ impl Server {
 
     fn broken(&self, error: &ClientError) -> Failure {
         let cause = match error {
+            ClientError::Connect(_, error)
+                if self.access.tls.is_some() && error.raw_os_error().is_none() =>
+            {
+                return Kind::Unreachable.because(format!("{self} cannot be reached over TLS: {error}. Check the address, --ca, --cert and --key"));
+            }
             ClientError::Connect(_, error) => stout::strerror(error),
             ClientError::Request(_) | ClientError::Connection(_) => error.to_string(),
         };
@@ -113,10 +142,21 @@ impl Server {
         self.access.timeout.unwrap_or(RESPONSE_TIMEOUT)
     }
 
+    async fn dial(&self) -> Result<Connection, ClientError> {
+        let address = self.address();
+        let Some(tls) = &self.access.tls else {
+            return Connection::connect(&address).await;
+        };
+        match tls.connect(&address, self.hostname.as_deref()).await {
+            Ok((stream, peer)) => Connection::over(stream, peer, &address).await,
+            Err(error) => Err(ClientError::Connect(address, error)),
+        }
+    }
+
     /// A connection of its own: responses that are streams keep it.
     pub async fn connect(&self) -> Result<Connection, Failure> {
         let limit = self.access.timeout.unwrap_or(CONNECT_TIMEOUT);
-        let connected = timeout(limit, Connection::connect(&self.address())).await;
+        let connected = timeout(limit, self.dial()).await;
         connected
             .map_err(|_| self.silent(limit))?
             .map_err(|error| self.broken(&error))
@@ -197,7 +237,10 @@ impl Server {
         let (kind, text) = match (status.as_u16(), principal) {
             (401, Some(who)) => (
                 Kind::Denied,
-                format!("does not accept the credentials of '{who}'"),
+                format!(
+                    "does not accept the credentials of '{who}'{}",
+                    self.access.secret_hint()
+                ),
             ),
             (401, None) => {
                 let remedy = format!("use --principal, or [{}] in the settings file", self.kind());

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::client::Server;
 use super::model::{Agent, Framework, Task};
-use super::names::{self, Named as _};
+use super::names::{Named as _, Prefix};
 use super::options::Options;
 use super::output::{Format, note};
 use super::settings::Settings;
@@ -170,8 +170,13 @@ impl Cluster {
 
     /// The task that a typed name means. Of ended tasks with one id, that is the latest.
     pub async fn task(&self, typed: &str, framework: Option<&str>) -> Result<Task, Failure> {
+        self.find_task(typed, framework, Prefix::Accept).await
+    }
+
+    /// Like [`Cluster::task`], with a rule for prefixes of both names.
+    pub async fn find_task(&self, typed: &str, framework: Option<&str>, prefix: Prefix) -> Result<Task, Failure> {
         let framework = match framework {
-            Some(typed) => Some(names::find(&self.frameworks().await?, typed)?.id.clone()),
+            Some(typed) => Some(prefix.find(&self.frameworks().await?, typed)?.id.clone()),
             None => None,
         };
         let wanted = |task: &Task| framework.as_ref().is_none_or(|id| task.framework_id == *id);
@@ -182,7 +187,7 @@ impl Cluster {
         let mut seen = HashSet::new();
         tasks.reverse();
         tasks.retain(|task| wanted(task) && (task.is_current() || seen.insert(task.id.clone())));
-        names::find(&tasks, typed).cloned()
+        prefix.find(&tasks, typed).cloned()
     }
 
     /// All agents, frameworks and tasks, each task with the names of the other two.
@@ -199,7 +204,7 @@ impl Cluster {
 
     /// How to talk to an agent.
     pub fn agent(&self, agent: &Agent) -> Server {
-        Server::new(&agent.pid, self.settings.agent.clone())
+        Server::new(&agent.pid, self.settings.agent.clone()).with_hostname(&agent.hostname)
     }
 
     /// How to talk to the agent of this id.

@@ -135,9 +135,13 @@ pub enum Command {
 
 #[derive(Subcommand)]
 pub enum Config {
-    /// Print the settings file
+    /// Print the settings file, with its secrets masked
     #[command(after_help = "Example: mesos config show")]
-    Show,
+    Show {
+        /// Print the file unchanged
+        #[arg(long)]
+        show_secrets: bool,
+    },
     /// List the clusters of the settings file
     #[command(after_help = "Example: mesos config clusters")]
     Clusters,
@@ -192,7 +196,9 @@ impl Command {
             Self::Tail(file) => sandbox::tail(options, &file).await,
             Self::Scp { files, directory } => copy::run(options, &files, &directory).await,
             Self::Resolve { place, .. } => say(&settings::resolve(options, &place).await?),
-            Self::Config(Config::Show) => print(settings::show()?.as_bytes()),
+            Self::Config(Config::Show { show_secrets }) => {
+                print(settings::show(show_secrets)?.as_bytes())
+            }
             Self::Config(Config::Clusters) => settings::clusters(options),
             Self::Config(Config::Plugins) => manual::groups(options),
             Self::Completions { shell } => manual::completions(shell),

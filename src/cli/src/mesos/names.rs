@@ -1,7 +1,9 @@
 //! What a typed name means: a whole id, else a whole name, else a unique beginning.
 
+use std::io::{IsTerminal as _, stderr};
+
 use super::output::escaped;
-use super::{Failure, Kind};
+use super::{Failure, Kind, terminal};
 
 /// How many candidates an error lists.
 const LISTED: usize = 8;
@@ -28,7 +30,7 @@ pub trait Named {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Match {
+enum Match {
     Id,
     Name,
     IdBeginning,
@@ -83,8 +85,41 @@ pub fn find<'a, T: Named>(items: &'a [T], typed: &str) -> Result<&'a T, Failure>
     best(items, typed).map(|(item, _)| item)
 }
 
+/// What to do when the typed name is only a prefix. A command that acts must not hit `db-production` once `db` is gone.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Prefix {
+    Accept,
+    /// Ask on a terminal; refuse without one.
+    Confirm,
+    Refuse,
+}
+
+impl Prefix {
+    pub fn find<'a, T: Named>(self, items: &'a [T], typed: &str) -> Result<&'a T, Failure> {
+        let (item, quality) = best(items, typed)?;
+        let candidate = match quality {
+            _ if self == Self::Accept => return Ok(item),
+            Match::Id | Match::Name => return Ok(item),
+            Match::IdBeginning => item.id(),
+            Match::NameBeginning => item.name(),
+        };
+        let question = escaped(&format!(
+            "No {} is named '{typed}'. Did you mean '{candidate}'?",
+            T::NOUN
+        ));
+        let refusal = format!("{question} This command needs the whole name or ID");
+        if self == Self::Refuse {
+            return Err(Kind::NotFound.because(refusal));
+        }
+        if !terminal::present() || !stderr().is_terminal() {
+            return Err(Kind::NotConfirmed.because(refusal));
+        }
+        terminal::confirm(&question).map(|()| item)
+    }
+}
+
 /// The one item that is meant, and how well it matches.
-pub fn best<'a, T: Named>(items: &'a [T], typed: &str) -> Result<(&'a T, Match), Failure> {
+fn best<'a, T: Named>(items: &'a [T], typed: &str) -> Result<(&'a T, Match), Failure> {
     let noun = T::NOUN;
     let mut found: Vec<_> = items
         .iter()

@@ -20,6 +20,18 @@ pub struct Options {
     /// File with the secret [default: $MESOS_CLI_SECRET, or ask]
     #[arg(long, global = true, value_name = "FILE")]
     pub secret_file: Option<PathBuf>,
+    /// Use TLS, and trust only the CAs in this PEM file or directory
+    #[arg(long, global = true, alias = "cacert", value_name = "FILE")]
+    pub ca: Option<PathBuf>,
+    /// Use TLS with this client certificate (PEM)
+    #[arg(long, global = true, value_name = "FILE")]
+    pub cert: Option<PathBuf>,
+    /// Key of the client certificate [default: in the --cert file]
+    #[arg(long, global = true, value_name = "FILE")]
+    pub key: Option<PathBuf>,
+    /// Do not verify the certificates of servers
+    #[arg(short = 'k', long, global = true)]
+    pub insecure: bool,
     /// Time limit [default: 5s to find and connect, 30s to respond]
     #[arg(long, global = true, value_name = "DURATION", value_parser = super::time::duration)]
     pub timeout: Option<Duration>,

@@ -1,21 +1,18 @@
 //! What a change touches, and the question before one that cannot be undone.
 
 use std::collections::HashSet;
-use std::io::Write as _;
 
 use serde::Serialize;
 
 use super::cluster::Snapshot;
 use super::model::{Agent, Framework, Task};
-use super::names::{self, Match, Named};
+use super::names::{Named, Prefix};
 use super::output::{self, Format, counted, note, say};
 use super::reservation::{self, Reserved};
 use super::{Failure, Kind, framework, task, terminal};
 
 /// Rows of each list above a question, and in `show`.
 pub const BRIEF: usize = 15;
-/// The shortest beginning of an id that is not taken for a word by chance.
-const SHORTEST_ID: usize = 8;
 
 #[derive(Clone, Copy, clap::Args)]
 pub struct Preview {
@@ -28,18 +25,14 @@ pub struct Preview {
 }
 
 impl Preview {
-    /// With `--yes` nobody sees what a beginning is taken for: `spark` must not hit `spark-prod` once `spark` is gone.
+    /// Finds the target of a change.
     pub fn find<'a, T: Named>(self, items: &'a [T], typed: &str) -> Result<&'a T, Failure> {
-        let (item, quality) = names::best(items, typed)?;
-        let vague = quality == Match::NameBeginning
-            || quality == Match::IdBeginning && typed.len() < SHORTEST_ID;
-        if self.yes && vague {
-            let name = item.name();
-            return Err(
-                Kind::NotFound.because(format!("--yes needs a whole name: did you mean '{name}'?"))
-            );
-        }
-        Ok(item)
+        let prefix = match self {
+            Self { yes: true, .. } => Prefix::Refuse,
+            Self { plan: true, .. } => Prefix::Accept,
+            _ => Prefix::Confirm,
+        };
+        prefix.find(items, typed)
     }
 
     /// Whether to make a change that can be undone.
@@ -80,13 +73,7 @@ impl Preview {
                 .because(warning)
                 .and("There is no terminal to ask on: confirm with --yes"));
         }
-        write!(std::io::stderr(), "{warning} Continue? [y/N] ")?;
-        let mut reply = String::new();
-        std::io::stdin().read_line(&mut reply)?;
-        match reply.trim().to_lowercase().as_str() {
-            "y" | "yes" => Ok(true),
-            _ => Err(Kind::NotConfirmed.because("Not confirmed: nothing was changed")),
-        }
+        terminal::confirm(&format!("{warning} Continue?")).map(|()| true)
     }
 }
 

@@ -19,6 +19,7 @@ use tokio::sync::mpsc;
 
 use super::client::{Server, to_json};
 use super::cluster::Cluster;
+use super::names::Prefix;
 use super::output::print;
 use super::terminal::{self, Keys, Raw};
 use super::{Failure, Kind, model};
@@ -81,9 +82,9 @@ pub async fn exec(cluster: &Cluster, words: &[String], framework: Option<&str>, 
 /// The agent and the container of a running task.
 async fn find(cluster: &Cluster, task: &str, framework: Option<&str>) -> Result<(Server, ContainerId), Failure> {
     let absent = || Failure::new(format!("Unable to find running task '{task}' from leading master '{}'", cluster.master.address()));
-    let task = match cluster.task(task, framework).await {
+    let task = match cluster.find_task(task, framework, Prefix::Confirm).await {
         Ok(task) if task.state != "TASK_RUNNING" => return Err(absent().and(&format!("Its state is {}", task.state))),
-        Err(failure) if failure.kind == Kind::NotFound => return Err(absent().and(&failure.to_string())),
+        Err(failure) if matches!(failure.kind, Kind::NotFound | Kind::NotConfirmed) => return Err(absent().and(&failure.to_string())),
         found => found?,
     };
     if task.container.as_ref().and_then(|container| container.r#type.as_deref()).is_some_and(|kind| kind != "MESOS") {

@@ -1,7 +1,7 @@
 //! Which cluster is meant, and as whom: options, the settings file, defaults (upstream: src/python/cli_new/lib/cli/config.py).
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use scheduler::detector::MasterDetector;
@@ -10,6 +10,7 @@ use serde::Deserialize;
 use super::client::{Access, CONNECT_TIMEOUT, Server};
 use super::options::Options;
 use super::table::Table;
+use super::tls::{Connector, TlsSettings};
 use super::{Failure, Kind, terminal, time};
 
 const DEFAULT_MASTER: &str = "127.0.0.1:5050";
@@ -36,9 +37,11 @@ struct Daemon {
     secret: Option<String>,
     /// In seconds.
     timeout: Option<f64>,
-    #[serde(default)]
-    ssl: bool,
+    ssl: Option<bool>,
     ssl_verify: Option<bool>,
+    ca: Option<PathBuf>,
+    cert: Option<PathBuf>,
+    key: Option<PathBuf>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -48,18 +51,18 @@ struct ZooKeeper {
 }
 
 impl Daemon {
+    fn tls(&self) -> TlsSettings {
+        let [ca, cert, key] = [&self.ca, &self.cert, &self.key].map(|file| file.as_deref().map(locate));
+        TlsSettings { enabled: self.ssl, verify: self.ssl_verify, ca, cert, key }
+    }
+
     /// `given` is the credential of the command line.
-    fn access(&self, options: &Options, given: Option<(String, String)>) -> Result<Access, Failure> {
-        if self.ssl {
-            require_tls()?;
-        }
-        if self.ssl_verify.is_some() {
-            logging::errln!("Warning: 'ssl_verify' of the settings file is ignored: LIBPROCESS_SSL_VERIFY_SERVER_CERT decides");
-        }
+    fn access(&self, options: &Options, given: Option<(String, String)>, tls: TlsSettings) -> Result<Access, Failure> {
+        let tls = Connector::new(TlsSettings::from_options(options).or(tls), options.insecure)?;
         let timeout = self.timeout.map(|seconds| time::duration(&seconds.to_string())).transpose();
         let timeout = timeout.map_err(|error| Failure::new(format!("'timeout' of the settings file: {error}")))?;
         let credential = given.or_else(|| Some((self.principal.clone()?, self.secret.clone().unwrap_or_default())));
-        Ok(Access { credential, timeout: options.timeout.or(timeout) })
+        Ok(Access { credential, timeout: options.timeout.or(timeout), tls })
     }
 
     /// As `--master` names it.
@@ -84,8 +87,25 @@ fn path() -> (PathBuf, bool) {
     }
 }
 
+/// Resolves a path of the settings file: `~` is the home directory, and relative paths start at the file's directory.
+fn locate(file: &Path) -> PathBuf {
+    match (file.strip_prefix("~"), std::env::var_os("HOME")) {
+        (Ok(rest), Some(home)) => Path::new(&home).join(rest),
+        _ => path().0.with_file_name(file),
+    }
+}
+
+/// `mesos config show`.
+pub fn show(with_secrets: bool) -> Result<String, Failure> {
+    if with_secrets {
+        return text();
+    }
+    let invalid = |error| Failure::new(format!("{}: {error}", path().0.display())).and("--show-secrets prints the file unchanged");
+    super::masking::masked(&text()?).map_err(invalid)
+}
+
 /// The file as it is.
-pub fn show() -> Result<String, Failure> {
+fn text() -> Result<String, Failure> {
     let (path, _) = path();
     stout::text::of_file(std::fs::read(&path)).map_err(|error| Failure::new(format!("{}: {error}", path.display())))
 }
@@ -96,7 +116,7 @@ fn read() -> Result<File, Failure> {
         return Ok(File::default());
     }
     let warn = |remark| logging::errln!("Warning: {}: {remark}", path.display());
-    super::settings_file::parse(&show()?, warn).map_err(|error| Failure::new(format!("{}: {error}", path.display())))
+    super::settings_file::parse(&text()?, warn).map_err(|error| Failure::new(format!("{}: {error}", path.display())))
 }
 
 fn default_cluster(file: &File) -> Option<String> {
@@ -162,7 +182,10 @@ impl Settings {
         let given = given_credential(options, &file.master)?;
         let for_agents = given.clone().filter(|_| options.principal.is_some() || file.agent.principal.is_none());
         let place = if options.master.is_some() { options.master.clone() } else { file.master.place()? };
-        Ok(Self { place, master: file.master.access(options, given)?, agent: file.agent.access(options, for_agents)? })
+        let https = place.iter().flat_map(|place| place.split(',')).any(|one| one.trim().starts_with("https://"));
+        let tls = TlsSettings { enabled: https.then_some(true), ..TlsSettings::default() }.or(file.master.tls());
+        let agent = file.agent.access(options, for_agents, file.agent.tls().or(tls.clone()))?;
+        Ok(Self { place, master: file.master.access(options, given, tls)?, agent })
     }
 
     /// The leader, or a master that will redirect to it.
@@ -174,7 +197,8 @@ impl Settings {
             return Ok(local);
         };
         if place.starts_with("zk://") || place.starts_with("file://") {
-            return Ok(server(&leader(place, self.master.timeout.unwrap_or(CONNECT_TIMEOUT)).await?));
+            let (address, hostname) = leader(place, self.master.timeout.unwrap_or(CONNECT_TIMEOUT)).await?;
+            return Ok(server(&address).with_hostname(&hostname));
         }
         let masters = place.split(',').map(|one| address(one).map(|address| server(&address))).collect::<Result<Vec<_>, _>>()?;
         if let [only] = &masters[..] {
@@ -193,19 +217,9 @@ impl Settings {
     }
 }
 
-fn require_tls() -> Result<(), Failure> {
-    if libprocess::Config::from_env().is_ok_and(|config| config.tls.enabled) {
-        return Ok(());
-    }
-    Err(Failure::new("For https set LIBPROCESS_SSL_ENABLED=true and the other LIBPROCESS_SSL_... variables"))
-}
-
 /// `host:port` of a URL, a PID or a host.
 fn address(text: &str) -> Result<String, Failure> {
     let (scheme, rest) = text.trim().split_once("://").unwrap_or(("http", text.trim()));
-    if scheme == "https" {
-        require_tls()?;
-    }
     let rest = rest.trim_start_matches("master@").trim_end_matches(['/', '#']);
     if rest.contains('@') {
         return Err(Failure::new("The master's address takes no credentials: use --principal"));
@@ -217,8 +231,8 @@ fn address(text: &str) -> Result<String, Failure> {
     Ok(format!("{host}:{port}"))
 }
 
-/// `host:port` of who leads at `HOST:PORT`, `zk://...` or `file://...`. Whether the first of these leads is not asked here.
-async fn leader(place: &str, patience: Duration) -> Result<String, Failure> {
+/// `host:port` and host name of who leads at `HOST:PORT`, `zk://...` or `file://...`. Whether the first of these leads is not asked here.
+async fn leader(place: &str, patience: Duration) -> Result<(String, String), Failure> {
     let shown = stout::secrets::shown("master", place);
     let failed = |error: &dyn std::fmt::Display| Kind::Unreachable.because(format!("Failed to detect master from '{shown}': {error}"));
     let find = async {
@@ -232,13 +246,15 @@ async fn leader(place: &str, patience: Duration) -> Result<String, Failure> {
     let leader = tokio::time::timeout(patience, find).await.map_err(late)??;
     let ip = leader.address.as_ref().and_then(|address| address.ip.clone());
     let ip = ip.unwrap_or_else(|| std::net::Ipv4Addr::from(leader.ip.to_ne_bytes()).to_string());
-    Ok(format!("{ip}:{}", leader.port))
+    // Only a record from ZooKeeper has a version. In others the name is from a reverse lookup, which proves nothing.
+    let hostname = if leader.version.is_some() { leader.hostname() } else { "" };
+    Ok((format!("{ip}:{}", leader.port), hostname.to_owned()))
 }
 
 /// `mesos resolve`.
 pub async fn resolve(options: &Options, place: &str) -> Result<String, Failure> {
     let place = if place.starts_with("http") { address(place)? } else { place.to_owned() };
-    leader(&place, options.timeout.unwrap_or(CONNECT_TIMEOUT)).await
+    leader(&place, options.timeout.unwrap_or(CONNECT_TIMEOUT)).await.map(|(address, _)| address)
 }
 
 #[cfg(test)]

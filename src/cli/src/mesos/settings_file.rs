@@ -19,14 +19,31 @@ const KEYS: [(&str, &[&str]); 4] = [
             "ssl",
             "ssl_verify",
             "timeout",
+            "ca",
+            "cert",
+            "key",
         ],
     ),
     ("master.zookeeper.", &["addresses", "path"]),
     (
         "agent.",
-        &["principal", "secret", "ssl", "ssl_verify", "timeout"],
+        &[
+            "principal",
+            "secret",
+            "ssl",
+            "ssl_verify",
+            "timeout",
+            "ca",
+            "cert",
+            "key",
+        ],
     ),
 ];
+
+/// Whether any table has this key.
+pub fn is_key(key: &str) -> bool {
+    KEYS.iter().any(|(_, known)| known.contains(&key))
+}
 
 /// The settings in a text. `warn` hears of each unknown key.
 pub fn parse<T: DeserializeOwned>(text: &str, mut warn: impl FnMut(String)) -> Result<T, String> {

@@ -30,6 +30,17 @@ pub fn present() -> bool {
     stdin().is_terminal()
 }
 
+/// Asks a question, and fails unless the answer is yes.
+pub fn confirm(question: &str) -> Result<(), Failure> {
+    write!(stderr(), "{question} [y/N] ")?;
+    let mut reply = String::new();
+    stdin().read_line(&mut reply)?;
+    match reply.trim().to_lowercase().as_str() {
+        "y" | "yes" => Ok(()),
+        _ => Err(super::Kind::NotConfirmed.because("Not confirmed: nothing was changed")),
+    }
+}
+
 /// Reads a line without echo. The terminal is raw meanwhile, so that Ctrl-c leaves it as it was.
 pub fn ask_secret(principal: &str) -> Result<String, Failure> {
     let _raw = Raw::enter()?;

@@ -102,6 +102,11 @@ impl Connection {
     pub async fn connect(authority: &str) -> Result<Connection, ClientError> {
         let failed = |error| ClientError::Connect(authority.to_owned(), error);
         let (stream, peer) = dial(authority).await.map_err(failed)?;
+        Connection::over(stream, peer, authority).await
+    }
+
+    /// Speaks HTTP on a stream that is already connected to `authority`.
+    pub async fn over(stream: TcpStream, peer: SocketAddr, authority: &str) -> Result<Connection, ClientError> {
         let _ = stream.set_nodelay(true);
         let io = Rewind::new(Bytes::new(), stream);
         let (sender, connection) =
