@@ -77,12 +77,13 @@ def test_the_v1_scheduler_follows_the_leader_by_zookeeper_and_by_redirects(elect
     first, second = elect(2)
     agent(zookeeper.url(path))
     command = f"until [ -e {tmp_path}/end ]; do sleep 0.1; done"
-    schedulers = [example("v1_scheduler", master, command) for master in (zookeeper.url(path), second.address)]
+    schedulers = [example("v1_scheduler", master, command) for master in (zookeeper.url(path), f"{second.address},{first.address}")]
     for scheduler in schedulers:
         logged(scheduler, "TASK_RUNNING")
-    # A leader that hangs closes no connection: only ZooKeeper tells.
+    # A leader that hangs closes no connection: only ZooKeeper and the other masters tell.
     first.signal(signal.SIGSTOP)
     logged(schedulers[0], "another master leads")
+    eventually(lambda: "no response, and another master leads" in schedulers[1].log(), 70)
     eventually(lambda: len(http.get_json(second.address, "/tasks")["tasks"]) == 2)
     first.kill()
     (tmp_path / "end").touch()

@@ -1,13 +1,15 @@
 //! The calls of a subscribed framework.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use hyper::header::HeaderValue;
 use tokio::sync::{Mutex, Notify, watch};
 
-use super::connection::{Connection, Connector, outcome};
+use super::connection::{Connection, Connector, is_deferred, outcome, retry_after};
 use super::masters::Endpoint;
 use super::types::offer::{Operation, operation};
 use super::types::scheduler::Call;
@@ -16,6 +18,9 @@ use super::types::{
     AgentId, ExecutorId, Filters, OfferId, OperationStatus, TaskId, TaskInfo, TaskStatus,
 };
 use super::{Error, disconnected};
+
+/// Pauses before a call that a proxy has deferred is sent again.
+const RETRY_PAUSES_MS: [u64; 7] = [100, 500, 1000, 2000, 5000, 10_000, 15_000];
 
 /// What the clients and the task of their subscription share.
 pub(super) struct Shared {
@@ -38,19 +43,25 @@ pub(super) struct Link {
 pub(super) struct State {
     /// The next SUBSCRIBE.
     pub wanted: call::Subscribe,
+    /// Roles whose latest SUPPRESS or REVIVE may not have reached the master.
+    pub unconfirmed_roles: BTreeSet<String>,
     /// Idle between two calls.
     pub connection: Option<Connection>,
 }
 
 impl State {
-    /// Keeps what an accepted call has changed, so that the next SUBSCRIBE does not undo it.
-    fn remember(&mut self, call: Call) {
+    /// Keeps what a call changes, so that the next SUBSCRIBE does not undo it. An UPDATE_FRAMEWORK counts only if it
+    /// was `accepted`: an invalid one would make every later SUBSCRIBE fail.
+    fn remember(&mut self, call: Call, accepted: bool) {
         match (call.r#type(), call.update_framework) {
             (Type::Suppress, _) => {
-                self.set_suppressed(call.suppress.unwrap_or_default().roles, true)
+                self.set_suppressed(call.suppress.unwrap_or_default().roles, true, accepted)
             }
-            (Type::Revive, _) => self.set_suppressed(call.revive.unwrap_or_default().roles, false),
-            (Type::UpdateFramework, Some(update)) => {
+            (Type::Revive, _) => {
+                self.set_suppressed(call.revive.unwrap_or_default().roles, false, accepted)
+            }
+            (Type::UpdateFramework, Some(update)) if accepted => {
+                self.unconfirmed_roles.clear();
                 self.wanted = call::Subscribe {
                     framework_info: update.framework_info,
                     suppressed_roles: update.suppressed_roles,
@@ -61,7 +72,7 @@ impl State {
         }
     }
 
-    fn set_suppressed(&mut self, roles: Vec<String>, suppressed: bool) {
+    fn set_suppressed(&mut self, roles: Vec<String>, suppressed: bool, accepted: bool) {
         use super::types::framework_info::capability::Type::MultiRole;
         let info = &self.wanted.framework_info;
         #[allow(deprecated, reason = "the one role of a framework without MULTI_ROLE")]
@@ -80,6 +91,9 @@ impl State {
             self.wanted
                 .suppressed_roles
                 .retain(|role| !roles.contains(role));
+            if !accepted {
+                self.unconfirmed_roles.extend(roles.clone());
+            }
             if suppressed {
                 self.wanted.suppressed_roles.extend(roles);
             }
@@ -100,15 +114,29 @@ fn of_type(kind: Type) -> Call {
     }
 }
 
+fn suppress_call(roles: Vec<String>) -> Call {
+    Call {
+        suppress: Some(call::Suppress { roles }),
+        ..of_type(Type::Suppress)
+    }
+}
+
+fn revive_call(roles: Vec<String>) -> Call {
+    Call {
+        revive: Some(call::Revive { roles }),
+        ..of_type(Type::Revive)
+    }
+}
+
 impl Client {
     /// Sends any call but SUBSCRIBE. The framework's id is filled in.
     pub async fn call(&self, mut call: Call) -> Result<(), Error> {
         let mut state = self.0.state.lock().await;
         let mut links = self.0.link.subscribe();
-        let link = links
-            .borrow_and_update()
-            .clone()
-            .ok_or_else(|| disconnected("not subscribed"))?;
+        let Some(link) = links.borrow_and_update().clone() else {
+            state.remember(call, false);
+            return Err(disconnected("not subscribed"));
+        };
         call.framework_id = state.wanted.framework_info.id.clone();
         if let Some(update) = &mut call.update_framework {
             update.framework_info.id = call.framework_id.clone();
@@ -122,11 +150,39 @@ impl Client {
             Ok(()) if call.r#type() == Type::Teardown => {
                 self.0.torn_down.store(true, Ordering::SeqCst)
             }
-            Ok(()) => state.remember(call),
-            Err(Error::Disconnected(_)) => link.call_failed.notify_one(),
+            Ok(()) => state.remember(call, true),
+            Err(Error::Disconnected(_)) => {
+                state.remember(call, false);
+                link.call_failed.notify_one();
+            }
             Err(_) => {}
         }
         result
+    }
+
+    /// Repeats the SUPPRESS and REVIVE calls of an outage. SUBSCRIBE does not replace them: it may have been sent
+    /// before them, and it does not always clear filters.
+    pub(super) async fn confirm_roles(&self, state: &mut State, link: &Link) -> Result<(), Error> {
+        let (suppressed, revived): (Vec<_>, Vec<_>) = state
+            .unconfirmed_roles
+            .iter()
+            .cloned()
+            .partition(|role| state.wanted.suppressed_roles.contains(role));
+        let calls = [
+            (!suppressed.is_empty()).then(|| suppress_call(suppressed)),
+            (!revived.is_empty()).then(|| revive_call(revived)),
+        ];
+        for mut call in calls.into_iter().flatten() {
+            call.framework_id = state.wanted.framework_info.id.clone();
+            // A refusal has no caller to go to, and must not end the subscription.
+            if let lost @ Err(Error::Disconnected(_)) =
+                self.post(&mut state.connection, link, &call).await
+            {
+                return lost;
+            }
+        }
+        state.unconfirmed_roles.clear();
+        Ok(())
     }
 
     async fn post(
@@ -136,22 +192,29 @@ impl Client {
         call: &Call,
     ) -> Result<(), Error> {
         let connector = &self.0.connector;
-        // Proxies close connections that are idle.
-        let mut connection = if let Some(mut kept) = idle.take()
-            && kept.ready().await.is_ok()
-        {
-            kept
-        } else {
-            connector.connect(&link.endpoint).await?
-        };
-        outcome(
-            connector
+        let mut pauses = RETRY_PAUSES_MS.into_iter().map(Duration::from_millis);
+        loop {
+            // Proxies close connections that are idle.
+            let mut connection = if let Some(mut kept) = idle.take()
+                && kept.ready().await.is_ok()
+            {
+                kept
+            } else {
+                connector.connect(&link.endpoint).await?
+            };
+            let response = connector
                 .post(&mut connection, &link.endpoint, Some(&link.stream_id), call)
-                .await?,
-        )
-        .await?;
-        *idle = Some(connection);
-        Ok(())
+                .await?;
+            if is_deferred(response.status())
+                && let Some(pause) = pauses.next()
+            {
+                tokio::time::sleep(pause.max(retry_after(&response))).await;
+                continue;
+            }
+            outcome(response).await?;
+            *idle = Some(connection);
+            return Ok(());
+        }
     }
 
     /// Launches tasks on offers of one agent; see [`Client::accept`].
@@ -262,23 +325,17 @@ impl Client {
     }
 
     /// Stops offers to these roles; to all, if none is named. It holds for later subscriptions, too.
+    ///
+    /// After [`Error::Disconnected`] it takes effect with the next subscription.
     pub async fn suppress(&self, roles: Vec<String>) -> Result<(), Error> {
-        let suppress = Some(call::Suppress { roles });
-        self.call(Call {
-            suppress,
-            ..of_type(Type::Suppress)
-        })
-        .await
+        self.call(suppress_call(roles)).await
     }
 
     /// Undoes [`Client::suppress`] and clears filters.
+    ///
+    /// After [`Error::Disconnected`] it takes effect with the next subscription.
     pub async fn revive(&self, roles: Vec<String>) -> Result<(), Error> {
-        let revive = Some(call::Revive { roles });
-        self.call(Call {
-            revive,
-            ..of_type(Type::Revive)
-        })
-        .await
+        self.call(revive_call(roles)).await
     }
 
     /// Sends data to an executor, at most once.

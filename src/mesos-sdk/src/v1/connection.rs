@@ -9,7 +9,8 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper::header::{self, HeaderValue};
-use hyper::{Request, Response};
+use hyper::http::request::Builder;
+use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use prost::Message as _;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -22,6 +23,7 @@ use super::{Error, Options, disconnected};
 pub(super) const STREAM_ID: &str = "Mesos-Stream-Id";
 pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(75);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(30);
 const PROTOBUF: &str = "application/x-protobuf";
 /// Bytes of a response that is not a stream.
 const MAX_RESPONSE: usize = 1 << 20;
@@ -79,6 +81,28 @@ impl Connector {
         within(CONNECT_TIMEOUT, "connection", connecting).await?
     }
 
+    fn with_headers(&self, request: Builder, to: &Endpoint) -> Builder {
+        let request = request.header(header::HOST, to.authority()).header(
+            header::USER_AGENT,
+            concat!("mesos-sdk/", env!("CARGO_PKG_VERSION")),
+        );
+        match &self.authorization {
+            Some(authorization) => request.header(header::AUTHORIZATION, authorization),
+            None => request,
+        }
+    }
+
+    /// Asks a master who leads. Unlike SUBSCRIBE, this leaves an existing subscription alone.
+    pub async fn leader_known_to(&self, master: &Endpoint) -> Option<Endpoint> {
+        let request = self.with_headers(Request::get(master.redirect_path()), master);
+        let mut connection = self.connect(master).await.ok()?;
+        let response = connection
+            .send_request(request.body(Full::default()).ok()?)
+            .await
+            .ok()?;
+        location(&response).filter(|_| response.status() == StatusCode::TEMPORARY_REDIRECT)
+    }
+
     /// Sends a call and waits for the head of its response.
     pub async fn post(
         &self,
@@ -87,17 +111,10 @@ impl Connector {
         stream_id: Option<&HeaderValue>,
         call: &Call,
     ) -> Result<Response<Incoming>, Error> {
-        let mut request = Request::post(&to.path)
-            .header(header::HOST, to.authority())
-            .header(
-                header::USER_AGENT,
-                concat!("mesos-sdk/", env!("CARGO_PKG_VERSION")),
-            )
+        let mut request = self
+            .with_headers(Request::post(&to.path), to)
             .header(header::CONTENT_TYPE, PROTOBUF)
             .header(header::ACCEPT, PROTOBUF);
-        if let Some(authorization) = &self.authorization {
-            request = request.header(header::AUTHORIZATION, authorization);
-        }
         if let Some(stream_id) = stream_id {
             request = request.header(STREAM_ID, stream_id);
         }
@@ -144,6 +161,22 @@ pub(super) async fn within<T>(
         .map_err(|_| disconnected(format!("no {what} within {limit:?}")))
 }
 
+pub(super) fn location(response: &Response<Incoming>) -> Option<Endpoint> {
+    Endpoint::parse(response.headers().get(header::LOCATION)?.to_str().ok()?)
+}
+
+/// The pause that a `Retry-After` header in seconds asks for; zero without one.
+pub(super) fn retry_after(response: &Response<Incoming>) -> Duration {
+    let value = response.headers().get(header::RETRY_AFTER);
+    let seconds = value.and_then(|value| value.to_str().ok()?.parse().ok());
+    Duration::from_secs(seconds.unwrap_or(0)).min(MAX_RETRY_AFTER)
+}
+
+/// Whether a proxy turned the request away for now, without forwarding it.
+pub(super) fn is_deferred(status: StatusCode) -> bool {
+    matches!(status.as_u16(), 408 | 421 | 425 | 429)
+}
+
 /// Reads a response to its end. What a new subscription may cure is [`Error::Disconnected`].
 pub(super) async fn outcome(response: Response<Incoming>) -> Result<(), Error> {
     let status = response.status();
@@ -154,10 +187,12 @@ pub(super) async fn outcome(response: Response<Incoming>) -> Result<(), Error> {
     let message = String::from_utf8_lossy(&body.to_bytes()).into_owned();
     let unsubscribed =
         ["Framework is not subscribed", "Framework cannot be found"].contains(&message.as_str());
+    // 404: a master that has just started has no routes yet. 501 and 505 are permanent.
+    let transient =
+        is_deferred(status) || matches!(status.as_u16(), 307 | 404 | 500 | 502..=504 | 506..);
     match status.as_u16() {
         200 | 202 => Ok(()),
-        // 404: a master that has just started has no routes yet.
-        307 | 404 | 502..=504 => Err(disconnected(format!("{status} {message}").trim_end())),
+        _ if transient => Err(disconnected(format!("{status} {message}").trim_end())),
         _ if unsubscribed => Err(Error::Disconnected(message)),
         status => Err(Error::Refused { status, message }),
     }

@@ -51,6 +51,11 @@ impl Endpoint {
         })
     }
 
+    /// The path of the endpoint that redirects to the leader.
+    pub fn redirect_path(&self) -> String {
+        format!("{}/redirect", self.path.trim_end_matches(PATH))
+    }
+
     pub fn authority(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
@@ -95,6 +100,15 @@ impl Masters {
                  several of them with commas, zk://HOSTS/PATH or file:///PATH"
             ))
         })
+    }
+
+    /// The masters that the user named; none with ZooKeeper.
+    pub fn listed(&self) -> Vec<Endpoint> {
+        match self {
+            Self::Listed(all) => all.iter().cloned().collect(),
+            #[cfg(feature = "zookeeper")]
+            Self::Elected(..) => Vec::new(),
+        }
     }
 
     pub fn want_tls(&self) -> bool {

@@ -17,6 +17,7 @@ mod event;
 mod masters;
 mod resources;
 mod subscription;
+mod succession;
 #[cfg(test)]
 mod tests;
 #[cfg(feature = "tls")]

@@ -8,13 +8,16 @@ use std::time::Duration;
 
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use hyper::{Response, StatusCode, header};
+use hyper::{Response, StatusCode};
 use proto::recordio::Decoder;
 use tokio::sync::{Mutex, Notify, mpsc, watch};
 
 use super::client::{Link, Shared, State};
-use super::connection::{Connector, RESPONSE_TIMEOUT, STREAM_ID, broken, outcome, within};
+use super::connection::{
+    Connector, RESPONSE_TIMEOUT, STREAM_ID, broken, location, outcome, retry_after, within,
+};
 use super::masters::{Endpoint, Masters};
+use super::succession::Succession;
 use super::types::FrameworkInfo;
 use super::types::scheduler::{self, Call, call};
 use super::{Client, Error, Event, Options, disconnected};
@@ -65,7 +68,7 @@ pub async fn subscribe(
     };
     let state = Mutex::new(State {
         wanted,
-
+        unconfirmed_roles: Default::default(),
         connection: None,
     });
     let shared = Arc::new(Shared {
@@ -79,6 +82,8 @@ pub async fn subscribe(
         shared: shared.clone(),
         events: events.clone(),
         backoff: FIRST_BACKOFF,
+        retry_after: Duration::ZERO,
+        succession: Succession::new(shared.clone(), masters.listed()),
     };
     tokio::spawn(async move {
         tokio::select! {
@@ -94,6 +99,9 @@ struct Subscription {
     shared: Arc<Shared>,
     events: mpsc::Sender<Result<Event, Error>>,
     backoff: Duration,
+    /// The pause that the response to the last SUBSCRIBE asked for.
+    retry_after: Duration,
+    succession: Succession,
 }
 
 impl Subscription {
@@ -112,7 +120,10 @@ impl Subscription {
             }
             // Not all frameworks come to a new leader at once.
             let percent = 50 + (RandomState::new().hash_one(0) % 50) as u32;
-            tokio::time::sleep(self.backoff * percent / 100).await;
+            tokio::time::sleep(
+                std::mem::take(&mut self.retry_after) + self.backoff * percent / 100,
+            )
+            .await;
             self.backoff = MAX_BACKOFF.min(self.backoff * 2);
         }
     }
@@ -124,7 +135,10 @@ impl Subscription {
 
     /// One subscription, from the search for its master to its end.
     async fn attempt(&mut self, masters: &mut Masters) -> Result<Infallible, Error> {
-        let mut endpoint = masters.next(self.shared.connector.encrypts).await?;
+        let mut endpoint = match self.succession.informant.take() {
+            Some(informant) => informant,
+            None => masters.next(self.shared.connector.encrypts).await?,
+        };
         let call_failed = Arc::new(Notify::new());
         let reading = async {
             let response = self.open(&mut endpoint).await?;
@@ -146,7 +160,7 @@ impl Subscription {
     }
 
     /// Sends SUBSCRIBE; `endpoint` follows the redirects.
-    async fn open(&self, endpoint: &mut Endpoint) -> Result<Response<Incoming>, Error> {
+    async fn open(&mut self, endpoint: &mut Endpoint) -> Result<Response<Incoming>, Error> {
         let wanted = self.shared.state.lock().await.wanted.clone();
         let call = Call {
             r#type: Some(call::Type::Subscribe.into()),
@@ -157,14 +171,11 @@ impl Subscription {
         let connector = &self.shared.connector;
         for _ in 0..MAX_REDIRECTS {
             let mut connection = connector.connect(endpoint).await?;
-            let response = connector
-                .post(&mut connection, endpoint, None, &call)
-                .await?;
-            let location = response.headers().get(header::LOCATION);
-            match (
-                response.status(),
-                location.and_then(|to| Endpoint::parse(to.to_str().ok()?)),
-            ) {
+            self.succession.subscribing_to(endpoint);
+            let posting = connector.post(&mut connection, endpoint, None, &call);
+            let response = self.succession.watch(posting).await?;
+            self.retry_after = retry_after(&response);
+            match (response.status(), location(&response)) {
                 (StatusCode::OK, _) => return Ok(response),
                 (status, Some(leader)) if status.is_redirection() => *endpoint = leader,
                 (status, _) => return outcome(response).await.and(Err(disconnected(status))),
@@ -184,7 +195,11 @@ impl Subscription {
             .remove(STREAM_ID)
             .ok_or_else(|| disconnected("the response has no Mesos-Stream-Id"))?;
         let (mut decoder, mut silence) = (Decoder::new(MAX_EVENT), RESPONSE_TIMEOUT);
-        while let Some(frame) = within(silence, "heartbeat", response.frame()).await? {
+        while let Some(frame) = self
+            .succession
+            .watch(within(silence, "heartbeat", response.frame()))
+            .await?
+        {
             let data = frame.map_err(broken)?.into_data().unwrap_or_default();
             for record in decoder.decode(&data).map_err(disconnected)? {
                 let sent: scheduler::Event = proto::decode(record).map_err(disconnected)?;
@@ -200,7 +215,8 @@ impl Subscription {
                         .unwrap_or(f64::INFINITY);
                     silence = Duration::try_from_secs_f64(interval * MISSED_HEARTBEATS)
                         .unwrap_or(Duration::MAX);
-                    self.backoff = FIRST_BACKOFF;
+                    self.succession
+                        .subscribed_to(subscribed.master_info.as_ref(), interval);
                     let mut state = self.shared.state.lock().await;
                     state.wanted.framework_info.id = Some(subscribed.framework_id.clone());
                     let link = Link {
@@ -208,6 +224,11 @@ impl Subscription {
                         stream_id: stream_id.clone(),
                         call_failed: call_failed.clone(),
                     };
+                    let client = Client(self.shared.clone());
+                    self.succession
+                        .watch(client.confirm_roles(&mut state, &link))
+                        .await?;
+                    self.backoff = FIRST_BACKOFF;
                     self.shared.link.send_replace(Some(Arc::new(link)));
                 }
                 self.deliver(Ok(event)).await;

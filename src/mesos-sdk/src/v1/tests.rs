@@ -13,19 +13,49 @@ fn json<M: prost::Name + Default>(text: &str) -> M {
 }
 
 async fn start() -> (Master, Client, Events) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap().to_string();
-    let (client, events) = subscribe(&address, FrameworkInfo::default(), Options::default())
-        .await
-        .unwrap();
-    (Master(listener), client, events)
+    start_with(&[]).await
+}
+
+/// Subscribes to a new master, which is listed before the `others`.
+async fn start_with(others: &[&Master]) -> (Master, Client, Events) {
+    let master = Master::new().await;
+    let mut addresses = vec![master.address()];
+    addresses.extend(others.iter().map(|other| other.address()));
+    let (client, events) = subscribe(
+        &addresses.join(","),
+        FrameworkInfo::default(),
+        Options::default(),
+    )
+    .await
+    .unwrap();
+    (master, client, events)
 }
 
 struct Master(TcpListener);
 
 impl Master {
+    async fn new() -> Self {
+        Self(TcpListener::bind("127.0.0.1:0").await.unwrap())
+    }
+
+    fn address(&self) -> String {
+        self.0.local_addr().unwrap().to_string()
+    }
+
     /// Answers the next call. The body lasts until the stream is dropped.
     async fn answer(&self, status: u16) -> (Call, TcpStream) {
+        self.answer_with(status, "Mesos-Stream-Id: s").await
+    }
+
+    /// Answers the next request, which must only ask who leads.
+    async fn name_leader(&self, leader: &str) {
+        let (call, _) = self
+            .answer_with(307, &format!("Location: //{leader}"))
+            .await;
+        assert_eq!(call, Call::default());
+    }
+
+    async fn answer_with(&self, status: u16, header: &str) -> (Call, TcpStream) {
         let accepted =
             connection::within(connection::RESPONSE_TIMEOUT, "call", self.0.accept()).await;
         let mut stream = BufReader::new(accepted.unwrap().unwrap().0);
@@ -36,21 +66,14 @@ impl Master {
             }
         }
         stream.read_exact(&mut body).await.unwrap();
-        let head =
-            format!("HTTP/1.1 {status} X\r\nMesos-Stream-Id: s\r\nConnection: close\r\n\r\n");
+        let head = format!("HTTP/1.1 {status} X\r\n{header}\r\nConnection: close\r\n\r\n");
         stream.write_all(head.as_bytes()).await.unwrap();
         (proto::decode(body).unwrap(), stream.into_inner())
     }
 
     async fn admit(&self, events: &mut Events, heartbeat: f64) -> (Call, TcpStream) {
         let (call, mut stream) = self.answer(200).await;
-        let content =
-            format!("'framework_id':{{'value':'f'}},'heartbeat_interval_seconds':{heartbeat}");
-        send(
-            &mut stream,
-            &format!("{{'type':'SUBSCRIBED','subscribed':{{{content}}}}}"),
-        )
-        .await;
+        send_subscribed(&mut stream, heartbeat).await;
         assert!(matches!(
             events.next().await,
             Ok(Some(Event::Subscribed(_)))
@@ -66,6 +89,17 @@ impl Master {
 async fn send(stream: &mut TcpStream, event: &str) {
     let record = proto::recordio::encode(&json::<scheduler::Event>(event).encode_to_vec());
     stream.write_all(&record).await.unwrap();
+}
+
+async fn send_subscribed(stream: &mut TcpStream, heartbeat: f64) {
+    let leader = "'master_info':{'id':'m','ip':0,'hostname':'advertised','port':1}";
+    let content =
+        format!("'framework_id':{{'value':'f'}},'heartbeat_interval_seconds':{heartbeat},{leader}");
+    send(
+        stream,
+        &format!("{{'type':'SUBSCRIBED','subscribed':{{{content}}}}}"),
+    )
+    .await;
 }
 
 async fn expect_break(events: &mut Events, cause: &str) {
@@ -188,4 +222,88 @@ async fn calls_have_their_type_and_content() {
             &format!("{ids},'uuid':'aGk='")
         )
     );
+}
+
+#[tokio::test]
+async fn a_revive_that_was_lost_is_part_of_the_next_subscription() {
+    let (master, client, mut events) = start().await;
+    let _first = master.admit(&mut events, 15.0).await;
+    master.serve(202, client.suppress(vec![])).await.1.unwrap();
+    master
+        .serve(500, client.revive(vec![]))
+        .await
+        .1
+        .unwrap_err();
+    expect_break(&mut events, "a call failed").await;
+    let (again, mut stream) = master.answer(200).await;
+    assert!(again.subscribe.unwrap().suppressed_roles.is_empty());
+    send_subscribed(&mut stream, 15.0).await;
+    assert_eq!(master.answer(202).await.0.revive.unwrap().roles, ["*"]);
+}
+
+#[tokio::test]
+async fn the_last_of_revive_and_suppress_during_a_subscribe_is_sent_once_after_it() {
+    let (master, client, mut events) = start().await;
+    let (_, mut stream) = master.answer(200).await;
+    client.revive(vec![]).await.unwrap_err();
+    client.suppress(vec![]).await.unwrap_err();
+    send_subscribed(&mut stream, 15.0).await;
+    assert_eq!(master.answer(202).await.0.suppress.unwrap().roles, ["*"]);
+    assert!(matches!(
+        events.next().await,
+        Ok(Some(Event::Subscribed(_)))
+    ));
+    drop(stream);
+    expect_break(&mut events, "closed the stream").await;
+    let (again, _) = master.admit(&mut events, 15.0).await;
+    assert_eq!(again.subscribe.unwrap().suppressed_roles, ["*"]);
+}
+
+#[tokio::test]
+async fn a_subscribe_is_retried_after_a_transient_status_only() {
+    for status in [408, 429, 500, 522] {
+        let (master, _, mut events) = start().await;
+        master.answer(status).await;
+        expect_break(&mut events, &status.to_string()).await;
+        master.admit(&mut events, 15.0).await;
+    }
+    for status in [400, 401, 403, 501] {
+        let (master, _, mut events) = start().await;
+        master.answer(status).await;
+        assert!(matches!(events.next().await, Err(Error::Refused { .. })));
+    }
+}
+
+#[tokio::test]
+async fn a_deferred_call_is_sent_again_after_the_pause_that_was_asked_for() {
+    let (master, client, mut events) = start().await;
+    let _stream = master.admit(&mut events, 15.0).await;
+    let started = std::time::Instant::now();
+    let proxy = async {
+        let deferred = master.answer_with(429, "Retry-After: 1").await.0;
+        assert_eq!(master.answer(202).await.0, deferred);
+    };
+    assert_eq!(tokio::join!(proxy, client.reconcile(vec![])).1, Ok(()));
+    assert!(started.elapsed().as_secs() >= 1);
+}
+
+#[tokio::test]
+async fn a_silent_leader_is_left_only_when_another_master_names_a_new_one() {
+    let (frozen, other) = (Master::new().await, Master::new().await);
+    let (leader, _, mut events) = start_with(&[&frozen, &other]).await;
+    let _silent = leader.admit(&mut events, 3.0).await;
+    other.name_leader("advertised:1").await;
+    other.name_leader(&other.address()).await;
+    expect_break(&mut events, "another master leads").await;
+    let (call, _) = other.admit(&mut events, 15.0).await;
+    assert_eq!(call.framework_id.unwrap().value, "f");
+}
+
+#[tokio::test]
+async fn a_master_that_never_answers_a_subscribe_is_passed_over() {
+    let other = Master::new().await;
+    let (_frozen, _, mut events) = start_with(&[&other]).await;
+    other.name_leader(&other.address()).await;
+    expect_break(&mut events, "another master leads").await;
+    other.admit(&mut events, 15.0).await;
 }
