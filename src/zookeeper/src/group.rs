@@ -209,7 +209,7 @@ impl Task {
     fn feed(&mut self, input: Input) {
         match &input {
             Input::Disconnected { .. } => tracing::info!("Lost connection to ZooKeeper, attempting to reconnect ..."),
-            Input::Reconnected { .. } => tracing::info!("Reconnected to ZooKeeper"),
+            Input::Reconnected { .. } => tracing::info!("Group process (zookeeper-group) reconnected to ZooKeeper"),
             Input::Ended { outcome: Outcome::Again(reason), .. } => tracing::warn!("ZooKeeper: {reason}; trying again"),
             _ => {}
         }
@@ -279,7 +279,7 @@ impl Task {
             self.work.spawn(async move {
                 match session::connect(&url, timeout).await {
                     Ok((client, events)) => {
-                        tracing::info!("Connected to ZooKeeper, session {}", client.session());
+                        tracing::info!("Group process (zookeeper-group) connected to ZooKeeper, session {}", client.session());
                         let begun = Report::Begun { operation: number, session: Session { client, url } };
                         if reports.send(begun).is_ok() {
                             follow(events, session, reports).await;
@@ -306,7 +306,7 @@ impl Task {
                     drop(at);
                     end(&reports, outcome);
                     if let Some(watch) = watch {
-                        let _ = watch.changed().await;
+                        watch.changed().await;
                         let _ = reports.send(Report::Input(Input::Changed { session }));
                     }
                     return;

@@ -8,6 +8,7 @@
 
 use std::time::Duration;
 
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use zookeeper_client::Acls;
 
@@ -16,12 +17,12 @@ pub mod servers;
 mod session;
 #[cfg(test)]
 mod tests;
+mod worker;
 
 pub use error::Error;
 pub use servers::Server;
-pub use zookeeper_client::{
-    Acl, CreateMode as Mode, OneshotWatcher as Watch, Permission, SessionId, Stat,
-};
+pub use worker::Watch;
+pub use zookeeper_client::{Acl, CreateMode as Mode, Permission, SessionId, Stat};
 
 use session::Origin;
 
@@ -44,7 +45,7 @@ pub type Events = mpsc::UnboundedReceiver<Event>;
 /// Who carries requests to the servers.
 #[derive(Debug)]
 enum Link {
-    Up(zookeeper_client::Client),
+    Up(zookeeper_client::Client, Handle),
     /// Somebody is looked for.
     Down,
     Over(Error),
@@ -71,11 +72,12 @@ impl Client {
             credentials: credentials.map(str::to_owned),
             timeout,
         };
-        let client = origin.connect(None).await?;
+        let connected = origin.connect(origin.addresses().await?, None).await?;
+        let client = &connected.client;
         let (session, timeout) = (client.session_id(), client.session_timeout());
         let (events, listener) = mpsc::unbounded_channel();
         let (up, link) = watch::channel(Link::Down);
-        tokio::spawn(origin.follow(client, up, events));
+        tokio::spawn(origin.follow(connected, up, events));
         let client = Client {
             link,
             session,
@@ -100,13 +102,17 @@ impl Client {
     }
 
     async fn up(&self) -> Result<zookeeper_client::Client, Error> {
+        Ok(self.up_with_runtime().await?.0)
+    }
+
+    async fn up_with_runtime(&self) -> Result<(zookeeper_client::Client, Handle), Error> {
         let mut link = self.link.clone();
         match link
             .wait_for(|link| !matches!(link, Link::Down))
             .await
             .as_deref()
         {
-            Ok(Link::Up(client)) => Ok(client.clone()),
+            Ok(Link::Up(client, runtime)) => Ok((client.clone(), runtime.clone())),
             Ok(Link::Over(error)) => Err(error.clone()),
             Ok(Link::Down) | Err(_) => Err(Error::ConnectionLoss),
         }
@@ -156,7 +162,9 @@ impl Client {
 
     /// The names of the nodes below a node, and word of the next change. The watch outlives connections, but not the session.
     pub async fn watch_children(&self, path: &str) -> Result<(Vec<String>, Watch), Error> {
-        Ok(self.up().await?.list_and_watch_children(path).await?)
+        let (client, runtime) = self.up_with_runtime().await?;
+        let (names, watcher) = client.list_and_watch_children(path).await?;
+        Ok((names, Watch::new(watcher, &runtime)))
     }
 
     /// From now on this server knows what any other one has confirmed so far.

@@ -1,6 +1,6 @@
 //! Which servers there are: `host1:port1,host2:port2`, read as Apache Mesos reads it, and their addresses.
 //!
-//! Names are looked up once for each session, apart from the time that a connection may take, since a resolver whose first name server
+//! Names are looked up for each reconnect, apart from the time that a connection may take, since a resolver whose first name server
 //! is down needs 5 s for each. A name with several addresses stands for as many servers.
 
 use std::fmt;
@@ -34,6 +34,11 @@ impl fmt::Display for Server {
 }
 
 impl Server {
+    /// Whether its address can change.
+    pub(super) fn is_named(&self) -> bool {
+        self.host.parse::<IpAddr>().is_err()
+    }
+
     fn parse(text: &str) -> Option<Server> {
         let (host, port) = text.rsplit_once(':')?;
         let (host, port) = (
