@@ -116,6 +116,8 @@ pub struct Agent {
     meta_dir: String,
     random: Random,
     now: Time,
+    /// The wall clock, for timestamps. Unlike `now` it can jump.
+    wall: Time,
     effects: Vec<Effect>,
 
     pub(crate) state: AgentState,
@@ -189,6 +191,7 @@ impl Agent {
             meta_dir: crate::paths::meta(&config.work_dir),
             random,
             now: Time::default(),
+            wall: Time::default(),
             effects: Vec::new(),
             state: AgentState::Recovering,
             info: Arc::new(mesos::SlaveInfo { id: None, ..config.info.clone() }),
@@ -237,6 +240,12 @@ impl Agent {
     /// Applies one event and returns what the outside world must now do, in order. After an `Exit` nothing
     /// happens any more.
     pub fn handle(&mut self, now: Time, event: Event) -> Vec<Effect> {
+        self.handle_at(now, self.now.max(now), event)
+    }
+
+    /// As [`Self::handle`], with a wall clock that may have been set since the start.
+    pub fn handle_at(&mut self, now: Time, wall: Time, event: Event) -> Vec<Effect> {
+        self.wall = wall;
         if self.exited {
             return Vec::new();
         }

@@ -2,16 +2,16 @@
 //! It never waits for anything but the next input or timeout; what takes time runs elsewhere and comes back as an
 //! event.
 
+mod clock;
 mod detection;
 mod effects;
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Instant, SystemTime};
 
 use agent_core::ids::RequestId;
-use agent_core::{Agent, Event, Snapshot, Time};
+use agent_core::{Agent, Event, Snapshot};
 use authorizer::Authorizer;
 use containerizer::{Containerizer, Notice};
 use daemon::Ended;
@@ -22,8 +22,8 @@ use libprocess::processes::Files;
 use tokio::sync::{mpsc, oneshot, watch};
 use zookeeper::MasterDetector;
 
+use self::clock::Clock;
 use self::detection::Detection;
-use crate::recovery::to_time;
 use crate::storage::Storage;
 use crate::streams::Streams;
 
@@ -145,28 +145,6 @@ pub struct Shell {
     ended: Option<Ended>,
 }
 
-/// The wall clock at the start plus a clock that never goes back.
-struct Clock {
-    start: Time,
-    origin: Instant,
-}
-
-impl Clock {
-    fn now(&self) -> Time {
-        self.at(self.origin.elapsed())
-    }
-
-    fn at(&self, elapsed: std::time::Duration) -> Time {
-        Time(self.start.0.saturating_add(u64::try_from(elapsed.as_nanos()).unwrap_or(u64::MAX)))
-    }
-
-    fn instant(&self, time: Time) -> Instant {
-        // A year is as good as never, and every clock can add it.
-        const FAR: u64 = 365 * 24 * 3600 * 1_000_000_000;
-        self.origin + std::time::Duration::from_nanos(time.0.saturating_sub(self.start.0).min(FAR))
-    }
-}
-
 impl Shell {
     /// A loop, and the handle for its HTTP side.
     pub fn new(parts: Parts) -> std::io::Result<(Self, Handle)> {
@@ -194,7 +172,7 @@ impl Shell {
             published,
             streams: Streams::default(),
             requests: HashMap::new(),
-            clock: Clock { start: to_time(SystemTime::now()), origin: Instant::now() },
+            clock: Clock::start(),
             ended: None,
         };
         Ok((shell, handle))
@@ -239,7 +217,7 @@ impl Shell {
         {
             return Vec::new();
         }
-        self.agent.handle(self.clock.now(), event)
+        self.clock.handle(&mut self.agent, event)
     }
 
     /// Handles what is there, then shows readers the result, then lets the effects out: who gets an answer sees at
@@ -268,14 +246,14 @@ impl Shell {
                 Input::Event(event) => effects.extend(self.handle(event)),
                 Input::Request { request, event, accept, answer } => {
                     self.requests.insert(request, (accept, answer));
-                    effects.extend(self.agent.handle(self.clock.now(), event));
+                    effects.extend(self.clock.handle(&mut self.agent, event));
                 }
             }
         }
         // A long queue must not hold timers up.
         let now = self.clock.now();
         if self.agent.next_timeout().is_some_and(|at| at <= now) {
-            effects.extend(self.agent.handle(now, Event::Timeout));
+            effects.extend(self.handle(Event::Timeout));
         }
         self.published.send_replace(Arc::new(self.agent.snapshot()));
         for effect in effects {

@@ -25,7 +25,7 @@ impl Agent {
         self.store(vec![write], Continuation::Written("DrainConfig"));
         let longest = config.max_grace_period;
         self.drain_config = Some(Arc::new(config));
-        self.drain_start = Some(self.now);
+        self.drain_start = Some(self.wall);
         for (id, framework) in self.frameworks.clone() {
             for pending in &framework.pending {
                 if let Some(task) = pending.tasks.first() {

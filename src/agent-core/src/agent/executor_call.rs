@@ -64,7 +64,7 @@ impl Agent {
                 None
             }
             CheckedCall::Update(status) => {
-                let update = update_from_status(self.now, &framework_id, &self.slave_id(), status);
+                let update = update_from_status(self.wall, &framework_id, &self.slave_id(), status);
                 self.status_update(update, UpdateSource::Http);
                 Some(Response::Accepted)
             }

@@ -97,7 +97,7 @@ impl Agent {
             message: &message,
             reason,
         }
-        .build(self.now, uuid);
+        .build(self.wall, uuid);
         let limited = termination.map(|t| t.limited_resources.clone()).unwrap_or_default();
         if !limited.is_empty() {
             update.status.limitation = Some(mesos::TaskResourceLimitation { resources: limited });

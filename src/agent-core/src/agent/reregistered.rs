@@ -68,7 +68,7 @@ impl Agent {
                 message: "Reconciliation: task unknown to the agent",
                 reason: Reason::Reconciliation,
             }
-            .build(self.now, uuid);
+            .build(self.wall, uuid);
             self.hand_to_manager(update, UpdateSource::Agent);
         }
     }

@@ -343,7 +343,7 @@ impl Agent {
         let uuid = self.random.uuid();
         let slave = self.slave_id();
         let update = NewUpdate { framework, slave: &slave, task, executor, state, message, reason };
-        let update = update.build(self.now, uuid);
+        let update = update.build(self.wall, uuid);
         self.status_update(update, super::UpdateSource::Agent);
     }
 }

@@ -47,7 +47,7 @@ impl Agent {
         let first_event = self.effects.len();
         let slave = self.slave_id();
         for update in &subscribe.unacknowledged_updates {
-            let update = update_from_status(self.now, &framework.id, &slave, &update.status);
+            let update = update_from_status(self.wall, &framework.id, &slave, &update.status);
             self.status_update(update, UpdateSource::Http);
         }
         let known: BTreeSet<TaskId> =
