@@ -113,6 +113,9 @@ impl Actor {
         mut answered: mpsc::UnboundedReceiver<(RequestId, Peer, Response)>,
     ) {
         self.handle(Event::Recover);
+        // A question to a member can be lost, and Apache Mesos does not repeat the request that waits for it.
+        let mut reviews = tokio::time::interval(senders::INTERVAL);
+        reviews.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             let timeout = self.core.next_timeout().map(|at| tokio::time::Instant::from_std(self.origin + at));
             let timer = async move {
@@ -142,6 +145,7 @@ impl Actor {
                     self.senders.learn(member, source);
                     self.review_senders();
                 },
+                _ = reviews.tick(), if self.senders.holds_messages() => self.review_senders(),
                 () = timer => self.handle(Event::Timeout),
             }
         }

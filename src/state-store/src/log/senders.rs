@@ -3,6 +3,9 @@
 //! A member with several addresses sends from another one than it announces. It is asked a question that only it can answer;
 //! where the answer comes from is its address, too. Messages wait meanwhile, as do those of a replica that ZooKeeper is about to
 //! announce. A replica whose session has ended stays known.
+//!
+//! That question is itself answered from any source, or two such members would wait for each other. It changes nothing, and the answer
+//! goes to the member's announced address.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::net::IpAddr;
@@ -10,12 +13,13 @@ use std::time::{Duration, Instant};
 
 use guards::Guard;
 use libprocess::{Address, Message, Upid};
+use proto::mesos::internal::log::RecoverRequest;
 
 /// How long a message waits for its sender to be known.
 pub const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Between two questions to one member.
-const INTERVAL: Duration = Duration::from_secs(1);
+pub const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Messages that wait, and their bytes. The oldest is forgotten, as if it were lost.
 const WAITING: usize = 256;
@@ -61,9 +65,15 @@ impl Senders {
             return true;
         };
         let named = message.from.address;
-        self.members
-            .get(&named)
-            .is_some_and(|member| named.sends_from(source) || member.sources.contains(&source))
+        self.members.get(&named).is_some_and(|member| {
+            named.sends_from(source)
+                || member.sources.contains(&source)
+                || message.name == proto::full_name::<RecoverRequest>()
+        })
+    }
+
+    pub fn holds_messages(&self) -> bool {
+        !self.waiting.is_empty()
     }
 
     /// Keeps a message that is not admitted.
