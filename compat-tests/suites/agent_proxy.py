@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import json
+import socket
 import urllib.parse
 from unittest import mock
 
@@ -25,14 +26,17 @@ def barred(principal, objects):
 class Site:
     """The master and the agent have different credentials and ACLs."""
 
-    def __init__(self, directory, ending):
+    def __init__(self, directory, ending, authenticated=True, asks="true", **master_flags):
         for name, known in ("master", PRINCIPALS), ("agent", PRINCIPALS[:-1]):
             (directory / name).write_text(json.dumps({"credentials": [{"principal": who, "secret": "s"} for who in known]}))
         acls = {"access_sandboxes": barred("barred-by-master", "users"), "access_mesos_logs": barred("only-sandboxes", "logs")}
         with mock.patch.object(http, "CREDENTIALS", "all:s"):
-            self.master = clusters.start_master("ours", credentials=directory / "master", authenticate_http="true", acls=json.dumps(acls))
+            self.master = clusters.start_master("ours", credentials=directory / "master", authenticate_http="true", acls=json.dumps(acls), **master_flags)
         ending.callback(self.master.remove)
-        flags = {"http_credentials": directory / "agent", "authenticate_http_readonly": "true", "log_dir": directory}
+        flags = {"http_credentials": directory / "agent", "authenticate_http_readonly": asks, "log_dir": directory}
+        if authenticated:
+            (directory / "credential").write_text(json.dumps({"principal": "all", "secret": "s"}))
+            flags["credential"] = directory / "credential"
         self.agent = clusters.OurAgent(self.master.address, flags | {"acls": json.dumps({"access_sandboxes": barred("barred-by-agent", "users")})})
         ending.callback(self.agent.remove)
         ending.callback(self.agent.reap)
@@ -61,6 +65,36 @@ def site(tmp_path_factory):
 def test_the_credentials_and_acls_of_both_daemons_apply(site):
     assert [site.ask(who).status for who in ["", *PRINCIPALS]] == [401, 200, 200, 403, 403, 403]
     assert "requires other credentials" in site.ask("unknown-to-agent").text
+
+
+@pytest.mark.parametrize(
+    "settings, status",
+    [
+        ({"authenticated": False}, 403),
+        ({"authenticated": False, "asks": "false"}, 200),
+        ({"authenticated": False, "agent_proxy_credentials": "all"}, 200),
+        ({"agent_proxy_credentials": "none"}, 403),
+    ],
+)
+def test_a_flag_says_which_agents_get_the_callers_credentials(tmp_path, settings, status):
+    with contextlib.ExitStack() as ending:
+        answer = Site(tmp_path, ending, **settings).ask(endpoint="/state")
+    assert answer.status == status
+    assert ("--agent_proxy_credentials" in answer.text) == (status == 403)
+
+
+def test_an_agent_that_does_not_ask_gets_no_credentials(tmp_path):
+    with contextlib.ExitStack() as ending:
+        site = Site(tmp_path, ending, agent_proxy_credentials="all")
+        site.agent.kill()
+        listener = ending.enter_context(socket.create_server(("127.0.0.1", site.agent.port)))
+        listener.settimeout(60)
+        ending.enter_context(http.Connection(site.master.address)).send(*site.request(endpoint="/state"))
+        request = b""
+        while not request.startswith(b"GET"):
+            request = ending.enter_context(listener.accept()[0]).recv(65536)
+    assert request.endswith(b"\r\n\r\n")
+    assert b"authorization" not in request.lower()
 
 
 def test_a_restricted_caller_gets_only_paths_whose_owner_is_known(site):

@@ -185,7 +185,9 @@ def test_a_replica_is_heard_from_where_it_answers_and_no_proposal_is_the_last(ow
     client.stop()
     for proposal, source in ((2000, THIRD), (2**64 - 1, SECOND), (1000, SECOND)):
         send(replica, peer.upid("asking"), promise(proposal), source)
-    send(peer.wait("RecoverRequest").sender, peer.upid("log-replica(1)"), internal("log.RecoverResponse", status="VOTING"), SECOND)
+    challenger = peer.wait("RecoverRequest").sender
+    assert challenger.partition("@")[0] not in http.get(master.address, "/__processes__").text
+    send(challenger, peer.upid("log-replica(1)"), internal("log.RecoverResponse", status="VOTING"), SECOND)
     answer = peer.wait("PromiseResponse")
     assert (decode(answer.name, answer.body).okay, decode(answer.name, answer.body).proposal) == (True, 1000)
 

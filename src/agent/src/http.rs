@@ -151,7 +151,7 @@ pub fn install(node: &Node, context: Arc<Context>) {
     let c = context.clone();
     let provider = Endpoint::new(move |request| resource_provider::api(c.clone(), request));
     let router = Router::new()
-        .route("/api/v1", api.realm(READWRITE).request_streaming().help(help("The operator API of the agent.")))
+        .route("/api/v1", api.realm(READWRITE).request_streaming().checks_origin().help(help("The operator API of the agent.")))
         .route("/api/v1/executor", executor.realm(EXECUTOR).in_order().help(help("The executor API.")))
         .route("/api/v1/resource_provider", provider.realm(RESOURCE_PROVIDER).help(help("The API of resource providers.")));
     let router = endpoints::routes(router, &context);

@@ -87,7 +87,7 @@ async fn run(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Ended, Start
     }
     // Before the node listens: who finds the agent may signal it.
     let mut signals = Signals::new()?;
-    let mut unregister = signal(SignalKind::user_defined1())?;
+    let mut unregister = daemon::signals::Receiver::new(nix::sys::signal::Signal::SIGUSR1)?;
     let hangups = signal(SignalKind::hangup())?;
     let running = start(flags, log).await?;
     tokio::spawn(running.reload.on(hangups));
@@ -96,7 +96,8 @@ async fn run(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Ended, Start
         tokio::select! {
             ended = &mut ended => return Ok(ended.unwrap_or(Ended { code: 1, text: "the agent's loop failed".to_owned() })),
             ended = signals.die() => return Ok(ended),
-            _ = unregister.recv() => {
+            text = unregister.receive() => {
+                tracing::warn!("{text}");
                 let _ = running.handle.inputs().send(Input::Event(Event::Signal(Signal::Usr1))).await;
             }
         }
@@ -126,6 +127,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     let isolators: Vec<String> = flags.containerizer.isolation()?.isolators.into_iter().collect();
     daemon::hardening::disable_guards(flags.security.disabled_guards.as_deref());
     let node = Node::bind(listen(&flags.address).config()?).await?;
+    node.verify_senders(daemon::senders::of_agent(flags.security.require_verified_master));
     tracing::info!("Mesos agent started on ({})@{}", 1, node.address());
     daemon::hardening::warn_of_open_access(&node, &flags.security.accesses());
     tracing::info!("Flags at startup: {flags}");

@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use guards::Guard;
 use libprocess::Node;
-use libprocess::http::{Response, StatusCode};
+use libprocess::http::{Request, Response, StatusCode};
 
 /// Refuses names that no guard has.
 pub fn known_guards(names: &Option<String>) -> Result<(), String> {
@@ -30,6 +30,18 @@ pub fn disable_guards(names: Option<&str>) {
 pub fn metrics_refusal() -> Response {
     let cause = "'get_endpoints' in --acls does not allow '/metrics/snapshot'";
     Response::text(StatusCode::FORBIDDEN, Guard::MetricsAcl.refusal(cause))
+}
+
+/// Refuses an operator call from a page of another origin, unless the call only reads.
+pub fn origin_refusal(request: &Request, call: &str) -> Option<Response> {
+    const READS: [&str; 4] = [
+        "SUBSCRIBE",
+        "LIST_FILES",
+        "READ_FILE",
+        "ATTACH_CONTAINER_OUTPUT",
+    ];
+    let reads = call.starts_with("GET_") || call.starts_with("WAIT_") || READS.contains(&call);
+    request.foreign_origin_refusal().filter(|_| !reads)
 }
 
 /// Whether a message is dropped because it speaks for another than its sender.
@@ -69,7 +81,8 @@ pub fn warn_of_open_access(node: &Node, accesses: &[Access]) {
     if !node.config().require_peer_address_ip_match {
         tracing::warn!(
             "Messages can be forged in the name of a peer until it has sent from the address it announces; if all peers do, set \
-             LIBPROCESS_REQUIRE_PEER_ADDRESS_IP_MATCH=true. Only TLS client certificates tell programs of one host apart"
+             LIBPROCESS_REQUIRE_PEER_ADDRESS_IP_MATCH=true. An agent with --require_verified_master is safe from forged master messages, \
+             also behind NAT. Only TLS client certificates tell programs of one host apart"
         );
     }
 }

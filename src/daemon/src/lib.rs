@@ -17,7 +17,9 @@ mod own_flags;
 mod program;
 mod realms;
 pub mod reload;
+pub mod senders;
 pub mod series;
+pub mod signals;
 pub mod requests;
 mod version;
 
@@ -25,6 +27,7 @@ pub use acls::Acls;
 pub use files::files;
 pub use listen::{Listen, ListenError, discover, hostname, lookup, warn_of_loopback};
 pub use own_flags::OWN_FLAGS;
-pub use program::{Ended, LogControl, Signals, main};
+pub use program::{Ended, LogControl, main, report_failure};
 pub use realms::{Proofs, protect};
+pub use signals::Signals;
 pub use version::build_version;

@@ -2,6 +2,7 @@
 
 /// Of masters and agents.
 pub const OWN_FLAGS: &[&str] = &[
+    "agent_proxy_credentials",
     "audit_log",
     "audit_reads",
     "cleanup_log_files",
@@ -10,4 +11,5 @@ pub const OWN_FLAGS: &[&str] = &[
     "log_format",
     "max_concurrent_launches",
     "on_lost_leadership",
+    "require_verified_master",
 ];

@@ -7,9 +7,7 @@ use std::sync::atomic::Ordering;
 use libprocess::Config;
 use libprocess::{descriptors, processes};
 use logging::Logging;
-use nix::sys::signal::Signal;
 use stout::flags::{FlagsError, Loaded, LoggingFlags, Outcome};
-use tokio::signal::unix::{SignalKind, signal};
 
 use crate::obstacles;
 
@@ -89,6 +87,7 @@ where
         Err(error) => tracing::warn!("Failed to raise the limit of open files and connections: {error}"),
     }
     let log = LogControl::new(&logging, logging_flags(&flags).external_log_file.clone());
+    let quiet = logging_flags(&flags).quiet;
     let threads = Config::from_env().ok().and_then(|config| config.num_worker_threads);
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     runtime.enable_all().worker_threads(threads.unwrap_or_else(worker_threads));
@@ -103,10 +102,18 @@ where
     };
     match ended.code {
         0 => tracing::info!("{}", ended.text),
-        code => tracing::error!(multiline = true, "EXIT with status {code}: {}", ended.text),
+        code => report_failure(code, &ended.text, quiet),
     }
     logging::flush();
     ExitCode::from(ended.code)
+}
+
+/// Logs a fatal error. It reaches standard error even with `--quiet`.
+pub fn report_failure(code: u8, text: &str, quiet: bool) {
+    tracing::error!(multiline = true, "EXIT with status {code}: {text}");
+    if quiet {
+        logging::errln!("EXIT with status {code}: {text}");
+    }
 }
 
 /// Keeps a thread for blocking work from ending idle. At the limit of processes no new one can be made, and such work would wait
@@ -121,31 +128,4 @@ async fn keep_a_thread() {
 /// As upstream: the cores of the machine, but at least 8.
 fn worker_threads() -> usize {
     std::thread::available_parallelism().map_or(8, |cores| cores.get().max(8))
-}
-
-/// SIGTERM and SIGINT, which end a daemon. From its making on they wait to be received.
-pub struct Signals {
-    terminate: tokio::signal::unix::Signal,
-    interrupt: tokio::signal::unix::Signal,
-}
-
-impl Signals {
-    /// Must be called in a runtime.
-    pub fn new() -> std::io::Result<Self> {
-        Ok(Self { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
-    }
-
-    /// Waits for one, and ends the process by it, so that who waits for the process sees that.
-    pub async fn die(&mut self) -> Ended {
-        let signal = tokio::select! {
-            _ = self.terminate.recv() => Signal::SIGTERM,
-            _ = self.interrupt.recv() => Signal::SIGINT,
-        };
-        tracing::warn!("Received signal {signal}; exiting");
-        logging::flush();
-        // SAFETY: restores the default action, which runs no code of ours.
-        let _ = unsafe { nix::sys::signal::signal(signal, nix::sys::signal::SigHandler::SigDfl) };
-        let _ = nix::sys::signal::raise(signal);
-        Ended { code: 1, text: format!("Received signal {signal}") }
-    }
 }

@@ -291,7 +291,7 @@ impl Connection {
 pub(crate) async fn prepare(
     incoming: Incoming,
     peer: SocketAddr,
-    node: &NodeInner,
+    node: &Arc<NodeInner>,
 ) -> Result<Message, Answer> {
     let from = match incoming.from {
         Sender::Known(upid) => upid,
@@ -312,6 +312,7 @@ pub(crate) async fn prepare(
         tracing::warn!("{text}");
         return Err(Answer::Text("413 Payload Too Large", text.into()));
     }
-    node.check_sender(&from, peer.ip()).map_err(|text| Answer::Text("400 Bad Request", text.into()))?;
-    Ok(Message { from, source: Some(peer.ip()), to: to.into(), name: incoming.name, body: incoming.body })
+    let message = Message { from, source: Some(peer.ip()), to: to.into(), name: incoming.name, body: incoming.body };
+    node.check_sender(&message, peer.ip()).map_err(|text| Answer::Text("400 Bad Request", text.into()))?;
+    Ok(message)
 }

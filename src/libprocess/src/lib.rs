@@ -103,5 +103,5 @@ pub use bind::BindError;
 pub use config::{Config, ConfigError};
 pub use mailbox::{DEFAULT_CAPACITY, Event, Mailbox, SharedMailbox};
 pub use message::{BODY_END, Message, encode, encode_head};
-pub use node::{LinkMode, Node, Sending, SpawnError};
+pub use node::{Challenge, LinkMode, Node, Sending, SpawnError, Verification};
 pub use upid::{Address, ParseAddressError, ParseUpidError, Upid};

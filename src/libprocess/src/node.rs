@@ -2,9 +2,11 @@
 //!
 //! Upstream: `ProcessManager` in `3rdparty/libprocess/src/process.cpp`.
 
+mod challenges;
 mod senders;
 mod sending;
 
+pub use challenges::{Challenge, Verification};
 pub use sending::Sending;
 
 use std::collections::{BTreeSet, HashMap};
@@ -54,6 +56,8 @@ pub(crate) struct NodeInner {
     pub(crate) observer: std::sync::OnceLock<Arc<dyn Observer>>,
     counters: Counters,
     senders: Mutex<senders::Senders>,
+    challenges: Mutex<challenges::Challenges>,
+    verification: std::sync::OnceLock<challenges::Rule>,
 }
 
 #[derive(Default)]
@@ -131,6 +135,8 @@ impl Node {
             observer: std::sync::OnceLock::new(),
             counters: Counters::default(),
             senders: Mutex::default(),
+            challenges: Mutex::default(),
+            verification: std::sync::OnceLock::new(),
         });
         let mut stop = inner.stop.subscribe();
         let accepting = Arc::clone(&inner);
@@ -359,7 +365,7 @@ impl NodeInner {
     /// Puts an event of this node into a mailbox, if there is one.
     pub(crate) fn push(&self, id: &str, event: Event) {
         if let Event::Exited(upid) = &event {
-            lock(&self.senders).exited(upid.address);
+            lock(&self.senders).exited(upid);
         }
         let processes = read(&self.processes);
         match processes.get(id).and_then(|process| process.mailbox.as_ref()) {

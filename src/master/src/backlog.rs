@@ -19,6 +19,7 @@ pub struct Backlog(Arc<AtomicUsize>);
 /// A record that is counted for as long as somebody has it.
 struct Counted {
     record: Bytes,
+    cost: usize,
     total: Arc<AtomicUsize>,
 }
 
@@ -30,7 +31,7 @@ impl AsRef<[u8]> for Counted {
 
 impl Drop for Counted {
     fn drop(&mut self) {
-        self.total.fetch_sub(self.record.len(), Ordering::Relaxed);
+        self.total.fetch_sub(self.cost, Ordering::Relaxed);
     }
 }
 
@@ -41,10 +42,12 @@ impl Backlog {
     }
 
     fn count_up_to(&self, record: Bytes, most: usize) -> Option<Bytes> {
-        let before = self.0.fetch_add(record.len(), Ordering::Relaxed);
-        let fits = before.saturating_add(record.len()) <= most;
+        // One record may exceed the limit, as the snapshot of a large cluster does, and leaves room for the events behind it.
+        let cost = record.len().min(most / 2);
+        let before = self.0.fetch_add(cost, Ordering::Relaxed);
+        let fits = before.saturating_add(cost) <= most;
         // Dropped at once if it does not fit.
-        let counted = Bytes::from_owner(Counted { record, total: self.0.clone() });
+        let counted = Bytes::from_owner(Counted { record, cost, total: self.0.clone() });
         fits.then_some(counted)
     }
 }
@@ -52,6 +55,13 @@ impl Backlog {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_snapshot_above_the_limit_passes_with_the_events_behind_it() {
+        let backlog = Backlog::default();
+        let waiting = [100, 1, 100].map(|size| backlog.count_up_to(vec![0; size].into(), 10));
+        assert_eq!(waiting.map(|record| record.is_some()), [true, true, false]);
+    }
 
     #[test]
     fn what_was_written_makes_room_for_more() {

@@ -7,6 +7,7 @@
 //! `src/master/master.cpp`.
 
 mod address;
+mod agent_proxy;
 mod agents;
 mod allocation;
 mod election;
@@ -20,6 +21,7 @@ mod startup;
 mod tests;
 
 pub use address::AddressFlags;
+pub use agent_proxy::ProxyCredentials;
 pub use agents::AgentFlags;
 pub use allocation::{AllocationFlags, Sorter};
 pub use election::{ElectionFlags, OnLostLeadership};

@@ -50,6 +50,9 @@ pub struct Context {
     pub registrar: Registrar,
     /// What everybody may do.
     pub authorizer: Authorizer,
+    /// Knows which agents have authenticated; `None` without `--credentials`.
+    pub authenticator: Option<security::Authenticator>,
+    pub proxy_credentials: crate::flags::ProxyCredentials,
     /// Of schedulers' calls, by stream.
     pub turns: Turns,
     pub spelling: spelling::Spelling,
@@ -109,6 +112,7 @@ pub fn install(node: &Node, context: Arc<Context>, webui: &Path) {
     router = router.route(
         "/api/v1",
         Endpoint::new(move |request| operator::api(c.clone(), request))
+            .checks_origin()
             .realm(READWRITE)
             .help(HelpText::new("The operator API, version 1: calls in JSON or protobuf.").authenticated()),
     );
@@ -135,7 +139,7 @@ pub fn install(node: &Node, context: Arc<Context>, webui: &Path) {
     node.route("allocator", Arc::new(Router::new().route("/offer_constraints_debug", constraints.realm(READONLY).help(help))));
 
     let registry = Endpoint::new(move |request| {
-        let registry = of_registry.registrar.registry();
+        let context = of_registry.clone();
         // It has all reservations, weights and quota, and the maintenance schedule.
         let needed = [Action::ViewRole, Action::GetQuota, Action::GetMaintenanceSchedule];
         let allowed = needed.into_iter().all(|action| of_registry.asker(&request).may(action));
@@ -145,7 +149,10 @@ pub fn install(node: &Node, context: Arc<Context>, webui: &Path) {
                 let cause = "The registry is for principals that may see all roles, quota and the maintenance schedule";
                 return Response::text(libprocess::http::StatusCode::FORBIDDEN, guard.refusal(cause));
             }
-            let body = match registry {
+            if leading(&context, &request).is_ok() && let Err(response) = after_recovery(&context, &request).await {
+                return response;
+            }
+            let body = match context.registrar.registry() {
                 Some(registry) => {
                     let mut out = String::new();
                     proto::json::Json::write(&proto::json::Sorted(&registry.to_proto()), &mut out);
@@ -196,6 +203,15 @@ fn recovered(context: &Context, request: &Request) -> Result<Arc<State>, Respons
         Leadership::Leading => Ok(state),
         Leadership::Follower | Leadership::Recovering => Err(Response::service_unavailable("Master has not finished recovery")),
     }
+}
+
+/// For endpoints that show or change the registry. Their clients expect no 503 from a leader, so a short recovery is awaited.
+async fn after_recovery(context: &Context, request: &Request) -> Result<Arc<State>, Response> {
+    const LONGEST_WAIT: std::time::Duration = std::time::Duration::from_secs(5);
+    leading(context, request)?;
+    let mut states = context.handle.watch();
+    let _ = tokio::time::timeout(LONGEST_WAIT, states.wait_for(|state| state.leadership == Leadership::Leading)).await;
+    recovered(context, request)
 }
 
 /// `POST` and nothing else.

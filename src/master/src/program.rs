@@ -146,7 +146,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     if let Some(authenticator) = &authenticator {
         shell.set_authenticator(authenticator.clone());
     }
-    intake::forward(mailbox, handle.clone(), authenticator);
+    intake::forward(mailbox, handle.clone(), authenticator.clone());
     let version = daemon::build_version();
     let all_metrics = Metrics::new();
     daemon::requests::measure(&all_metrics);
@@ -175,6 +175,8 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     };
     let (publish, leader) = watch::channel(None);
     let context = Context {
+        authenticator,
+        proxy_credentials: flags.security.agent_proxy_credentials,
         handle: handle.clone(),
         leader,
         identity,
@@ -225,6 +227,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
 
 async fn bind(flags: &MasterFlags) -> Result<Node, StartError> {
     let node = Node::bind(listen(&flags.address).config()?).await?;
+    node.verify_senders(daemon::senders::of_master);
     if let Some(rules) = &flags.security.firewall_rules {
         let disabled = rules.disabled_endpoints.as_ref();
         node.disable_endpoints(disabled.map(|endpoints| endpoints.paths.clone()).unwrap_or_default());

@@ -39,6 +39,11 @@ stout::flags! {
         /// that Apache Mesos 1.11.0 allows, and a refusal names its guard. See
         /// docs/operate/security.md.
         disabled_guards: Option<String>, Implemented, check known_guards, shown_when_given true;
+        /// Obey a master that sends from another address than it advertises (NAT,
+        /// a second address) only after it has answered a challenge sent to the
+        /// advertised address. Without this flag such a master is also obeyed
+        /// before it answers. Part of the guard `message_senders`.
+        require_verified_master: bool = false, Implemented, shown_when_given true;
         /// A file that gets one JSON line for each change and each refusal: call,
         /// principal, address, object, outcome. It is made anew when it was moved
         /// away. See docs/operate/logs.md.

@@ -55,6 +55,9 @@ pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
     let kind = call.r#type();
     let checked = check(call);
     describe(&request, kind.as_str_name(), checked.as_ref().ok());
+    if let Some(refusal) = daemon::hardening::origin_refusal(&request, kind.as_str_name()) {
+        return refusal;
+    }
     let call = match checked {
         Ok(call) => call,
         Err(text) => return Response::bad_request(format!("Failed to validate agent::Call: {text}")),

@@ -4,6 +4,8 @@
 use ::http::{HeaderMap, HeaderValue, Method, header};
 use guards::Guard;
 
+use super::{Request, Response, StatusCode};
+
 /// Endpoints where GET changes something.
 const CHANGED_BY_GET: [&str; 1] = ["/logging/toggle"];
 
@@ -26,13 +28,26 @@ fn is_own(origin: &str, host: &str) -> bool {
         || without_port.is_some_and(|(name, _)| name.eq_ignore_ascii_case(host))
 }
 
+/// The `host` parameters of a `Forwarded` header (RFC 7239).
+fn forwarded_hosts(headers: &HeaderMap) -> impl Iterator<Item = &str> {
+    let pairs = text(headers, "forwarded")
+        .unwrap_or_default()
+        .split([',', ';']);
+    let pairs = pairs.filter_map(|pair| pair.trim().split_once('='));
+    pairs
+        .filter(|(name, _)| name.eq_ignore_ascii_case("host"))
+        .map(|(_, host)| host.trim_matches('"'))
+}
+
 fn is_foreign(headers: &HeaderMap) -> bool {
     let hosts = ["host", "x-forwarded-host"]
         .into_iter()
-        .filter_map(|name| text(headers, name));
+        .filter_map(|name| text(headers, name))
+        .chain(forwarded_hosts(headers));
     match (text(headers, "sec-fetch-site"), text(headers, "origin")) {
         // The browser's own word holds behind any proxy, but it is said only with TLS.
-        (Some("same-origin"), _) => false,
+        // `none` means the user or a browser extension, never a page.
+        (Some("same-origin" | "none"), _) => false,
         (Some("cross-site" | "same-site"), _) => true,
         (_, Some(origin)) => !hosts
             .flat_map(|hosts| hosts.split(','))
@@ -46,6 +61,14 @@ pub(super) fn refusal(method: &Method, endpoint: &str, headers: &HeaderMap) -> O
     let changes = !method.is_safe() || CHANGED_BY_GET.contains(&endpoint);
     (changes && Guard::BrowserOrigin.is_on() && is_foreign(headers))
         .then(|| Guard::BrowserOrigin.refusal("The request comes from a page of another origin"))
+}
+
+impl Request {
+    /// The response that refuses a change, if a page of another origin asks for it.
+    pub fn foreign_origin_refusal(&self) -> Option<Response> {
+        refusal(&self.method, &self.full_path, &self.headers)
+            .map(|text| Response::text(StatusCode::FORBIDDEN, text))
+    }
 }
 
 /// Whether a request is a browser's.

@@ -51,6 +51,8 @@ pub struct EndpointOptions {
     /// ([`crate::Config::in_order_of_arrival`]). It has to hand on what they are about before it waits for anything that takes
     /// long, and must not take long itself.
     pub in_order: bool,
+    /// Some POST requests only read. The handler calls [`Request::foreign_origin_refusal`] for the others.
+    pub checks_origin: bool,
 }
 
 /// One endpoint of a [`Router`].
@@ -90,6 +92,13 @@ impl Endpoint {
     #[must_use]
     pub fn request_streaming(mut self) -> Endpoint {
         self.options.request_streaming = true;
+        self
+    }
+
+    /// See [`EndpointOptions::checks_origin`].
+    #[must_use]
+    pub fn checks_origin(mut self) -> Endpoint {
+        self.options.checks_origin = true;
         self
     }
 

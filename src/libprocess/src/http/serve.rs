@@ -109,12 +109,14 @@ async fn answer(node: &Arc<NodeInner>, peer: SocketAddr, parts: Parts, body: Inc
     }
     let Some(Some(handler)) = node.handler(&target.id) else { return Response::not_found().into() };
     // What the request reaches, however it is spelled.
-    let found = handler.options(&target.path).map(|options| options.name).filter(|name| !name.is_empty());
+    let options = handler.options(&target.path);
+    let checks_origin = options.as_ref().is_some_and(|options| options.checks_origin);
+    let found = options.map(|options| options.name).filter(|name| !name.is_empty());
     let endpoint = format!("/{}{}", target.id, found.as_ref().unwrap_or(&target.path));
     if node.is_disabled(&target.id, &endpoint) {
         return Response::text(StatusCode::FORBIDDEN, format!("Endpoint '{endpoint}' is disabled")).into();
     }
-    if let Some(text) = super::browser::refusal(&parts.method, &endpoint, &parts.headers) {
+    if !checks_origin && let Some(text) = super::browser::refusal(&parts.method, &endpoint, &parts.headers) {
         return Response::text(StatusCode::FORBIDDEN, text).into();
     }
     match request(node, peer, &target, handler.as_ref(), parts, body).await {
@@ -150,7 +152,7 @@ fn sender(parts: &Parts) -> Option<&[u8]> {
 }
 
 /// Delivers a message that came on a connection with other requests.
-async fn message(node: &NodeInner, peer: SocketAddr, from: &[u8], parts: &Parts, body: Incoming) -> Response {
+async fn message(node: &Arc<NodeInner>, peer: SocketAddr, from: &[u8], parts: &Parts, body: Incoming) -> Response {
     let body = match BodyReader::decompressed(body, &parts.headers).receive(node.config.max_body).await {
         Ok(body) => body,
         Err(error) => return error.response(),

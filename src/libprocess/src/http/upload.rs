@@ -17,6 +17,9 @@ const SMALL: usize = 256 << 10;
 /// How long a client may hold room for a body that is not complete, and how long a refused one may go on sending.
 const PATIENCE: Duration = Duration::from_secs(120);
 
+/// Each time that this many bytes arrive, the client gets one more second.
+const SLOWEST_RATE: usize = 16 << 10;
+
 static BODIES: Room = Room::new(4 * LARGEST_REQUEST);
 
 /// A body with its room.
@@ -57,17 +60,15 @@ impl BodyReader {
             }
             bytes.extend_from_slice(&data);
         }
-        let large = self.collect_large(
+        self.collect_large(
             Held {
                 bytes,
                 share: BODIES.share(),
             },
             announced,
             limit,
-        );
-        tokio::time::timeout(PATIENCE, large)
-            .await
-            .unwrap_or(Err(BodyError::TooSlow(PATIENCE.as_secs())))
+        )
+        .await
     }
 
     async fn collect_large(
@@ -76,6 +77,7 @@ impl BodyReader {
         announced: usize,
         limit: usize,
     ) -> Result<Bytes, BodyError> {
+        let began = tokio::time::Instant::now();
         let mut next = Some(Bytes::new());
         while let Some(data) = next {
             let length = held.bytes.len() + data.len();
@@ -94,7 +96,12 @@ impl BodyReader {
             held.bytes.extend_from_slice(&data);
             // Decompression waits for nothing, and other connections want their turn.
             tokio::task::yield_now().await;
-            next = self.read().await.transpose()?;
+            let earned = Duration::from_secs((length / SLOWEST_RATE) as u64);
+            let deadline = began + PATIENCE + earned.min(began.elapsed());
+            let read = tokio::time::timeout_at(deadline, self.read()).await;
+            next = read
+                .map_err(|_| BodyError::TooSlow(began.elapsed().as_secs()))?
+                .transpose()?;
         }
         Ok(Bytes::from_owner(held))
     }

@@ -16,7 +16,8 @@ pub(super) fn install(node: &Node) {
     let listed = node.clone();
     let endpoint = Endpoint::new(move |_| {
         let answer = json::array(|list| {
-            for (id, _) in listed.processes() {
+            // Whoever knows the ID of a process that awaits a reply can forge that reply.
+            for (id, _) in listed.processes().into_iter().filter(|(id, _)| !id.starts_with("__req_res__")) {
                 list.object(|process| {
                     process.array("events", |_| {});
                     process.field("id", &id);

@@ -55,6 +55,10 @@ stout::flags! {
         /// that Apache Mesos 1.11.0 allows, and a refusal names its guard. See
         /// docs/operate/security.md.
         disabled_guards: Option<String>, Implemented, check known_guards, shown_when_given true;
+        /// Which agents get a caller's credentials from `/master/agent-proxy` when
+        /// they ask for them: `authenticated` (agents that registered with
+        /// `--credential`), `all` or `none`.
+        agent_proxy_credentials: super::ProxyCredentials = super::ProxyCredentials::Authenticated, Implemented, shown_when_given true;
         /// A file that gets one JSON line for each change and each refusal: call,
         /// principal, address, object, outcome. It is made anew when it was moved
         /// away. See docs/operate/logs.md.

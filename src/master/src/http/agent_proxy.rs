@@ -1,6 +1,7 @@
 //! `/agent-proxy`: passes reads on to a registered agent, for people who cannot reach it.
 //!
-//! The master lends no credentials: the agent gets the caller's, and applies its own ACLs. Since the network may be all that protects
+//! The master lends no credentials: a trusted agent that asks for the caller's gets them, and applies its own ACLs.
+//! Since the network may be all that protects
 //! an agent, the master's ACLs apply first. The agent chooses no header that a browser would act on.
 
 use std::sync::Arc;
@@ -9,8 +10,8 @@ use std::time::Duration;
 use authorizer::Action;
 use libprocess::http::client::{Answer, Connection};
 use libprocess::http::{
-    Endpoint, HeaderMap, HeaderName, Method, Request, Response, Router, StatusCode, header,
-    percent_encode,
+    Endpoint, HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Router, StatusCode,
+    header, percent_encode,
 };
 use libprocess::processes::HelpText;
 use master_core::State;
@@ -20,6 +21,8 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
 use super::{Asker, Context, READONLY, READWRITE, leading};
+use crate::flags::ProxyCredentials;
+use crate::intake::upid_of;
 use crate::views::entities::all_tasks;
 
 const FILES: [&str; 3] = ["/files/browse", "/files/read", "/files/download"];
@@ -34,6 +37,9 @@ const PARAMETERS: [&str; 6] = [
     "show_nested",
     "show_standalone",
 ];
+
+const WITHHELD: &str = "requires credentials, and the master does not pass yours on to it. By default only agents that \
+                        registered with --credential get them: see the master's --agent_proxy_credentials";
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long an agent may be silent.
@@ -112,23 +118,40 @@ async fn respond(context: &Context, request: Request) -> Response {
     let Ok(slot) = SLOTS.try_acquire() else {
         return Response::service_unavailable("Too many reads of agents are under way");
     };
-    let mut headers = HeaderMap::new();
-    if let Some(credentials) = request.headers.get(header::AUTHORIZATION) {
-        headers.insert(header::AUTHORIZATION, credentials.clone());
-    }
+    let credentials = request.headers.get(header::AUTHORIZATION);
+    let withheld = credentials.is_some() && !may_get_credentials(context, &agent);
     let address = agent.pid.address.to_string();
     let url = url(&agent, endpoint, &request);
     let file = (endpoint == "/files/download").then(|| path.rsplit('/').next().unwrap_or_default());
-    let (status, what) = match ask(&address, &url, headers, slot).await {
+    let (status, what) = match ask(&address, &url, credentials.filter(|_| !withheld), slot).await {
         // A challenge would make a browser forget the credentials that the master accepts.
         Ok((_, answer)) if answer.status == StatusCode::UNAUTHORIZED => (
             StatusCode::FORBIDDEN,
-            "requires other credentials".to_owned(),
+            if withheld {
+                WITHHELD
+            } else {
+                "requires other credentials"
+            }
+            .to_owned(),
         ),
         Ok((link, answer)) => return relay(link, answer, file),
         Err(failure) => failure,
     };
     Response::text(status, format!("The agent at {address} {what}"))
+}
+
+fn may_get_credentials(context: &Context, agent: &Agent) -> bool {
+    let principal = || {
+        context
+            .authenticator
+            .as_ref()?
+            .principal(&upid_of(&agent.pid)?)
+    };
+    match context.proxy_credentials {
+        ProxyCredentials::None => false,
+        ProxyCredentials::Authenticated => principal().is_some(),
+        ProxyCredentials::All => true,
+    }
 }
 
 fn url(agent: &Agent, endpoint: &str, request: &Request) -> String {
@@ -228,7 +251,7 @@ fn allows_sandbox(asker: &Asker, state: &State, agent: &Agent, path: &str) -> bo
 /// A connection that is closed when its slot is given back.
 struct Link {
     connection: Connection,
-    _slot: SemaphorePermit<'static>,
+    _slot: Arc<SemaphorePermit<'static>>,
 }
 
 impl Drop for Link {
@@ -237,11 +260,29 @@ impl Drop for Link {
     }
 }
 
+/// Sends the credentials only after the agent has refused the read without them.
 async fn ask(
     address: &str,
     url: &str,
-    headers: HeaderMap,
+    credentials: Option<&HeaderValue>,
     slot: SemaphorePermit<'static>,
+) -> Result<(Link, Answer), (StatusCode, String)> {
+    let slot = Arc::new(slot);
+    let (link, answer) = get(address, url, HeaderMap::new(), slot.clone()).await?;
+    let Some(credentials) = credentials.filter(|_| answer.status == StatusCode::UNAUTHORIZED)
+    else {
+        return Ok((link, answer));
+    };
+    drop(link);
+    let headers = HeaderMap::from_iter([(header::AUTHORIZATION, credentials.clone())]);
+    get(address, url, headers, slot).await
+}
+
+async fn get(
+    address: &str,
+    url: &str,
+    headers: HeaderMap,
+    slot: Arc<SemaphorePermit<'static>>,
 ) -> Result<(Link, Answer), (StatusCode, String)> {
     let late = |_| {
         (

@@ -14,7 +14,7 @@ use proto::mesos::offer::{Operation, operation};
 use proto::mesos::quota::QuotaStatus;
 use proto::mesos;
 
-use super::{Asker, Context, READONLY, READWRITE, leading};
+use super::{Asker, Context, READONLY, READWRITE, after_recovery};
 use crate::views::maintenance;
 use crate::views::viewer::Viewer;
 
@@ -108,7 +108,7 @@ const POSTED: [(&str, &str); 6] = [
 ];
 
 async fn change(context: Arc<Context>, path: &'static str, request: Request) -> Response {
-    if let Err(response) = leading(&context, &request).and_then(|_| super::posted(&request)) {
+    if let Err(response) = after_recovery(&context, &request).await.and_then(|_| super::posted(&request)) {
         return response;
     }
     match posted(path, &request) {
@@ -125,7 +125,7 @@ fn sorted<M: Message + Name>(message: &M) -> String {
 }
 
 async fn schedule(context: Arc<Context>, request: Request) -> Response {
-    let state = match leading(&context, &request) {
+    let state = match after_recovery(&context, &request).await {
         Ok(state) => state,
         Err(response) => return response,
     };
@@ -140,7 +140,7 @@ async fn schedule(context: Arc<Context>, request: Request) -> Response {
 }
 
 async fn weights(context: Arc<Context>, request: Request) -> Response {
-    let state = match leading(&context, &request) {
+    let state = match after_recovery(&context, &request).await {
         Ok(state) => state,
         Err(response) => return response,
     };
@@ -181,7 +181,7 @@ pub(super) fn quota_status(state: &State, asker: &Asker) -> QuotaStatus {
 }
 
 async fn quota(context: Arc<Context>, request: Request) -> Response {
-    let state = match leading(&context, &request) {
+    let state = match after_recovery(&context, &request).await {
         Ok(state) => state,
         Err(response) => return response,
     };
@@ -209,12 +209,12 @@ async fn quota(context: Arc<Context>, request: Request) -> Response {
     }
 }
 
-fn status(context: &Context, request: &Request) -> Response {
-    match leading(context, request) {
+async fn status(context: Arc<Context>, request: Request) -> Response {
+    match after_recovery(&context, &request).await {
         Err(response) => response,
         Ok(_) if request.method.as_str() != "GET" => Response::method_not_allowed(&["GET"], request.method.as_str()),
         Ok(state) => {
-            let status = context.asker(request).shown(Action::GetMaintenanceStatus, || maintenance::status(&state));
+            let status = context.asker(&request).shown(Action::GetMaintenanceStatus, || maintenance::status(&state));
             Response::json(sorted(&status), request.jsonp())
         }
     }
@@ -235,7 +235,7 @@ pub fn routes(mut router: Router, context: &Arc<Context>) -> Router {
     let c = context.clone();
     let quota = Endpoint::new(move |request| quota(c.clone(), request));
     let c = context.clone();
-    let status = Endpoint::new(move |request: Request| std::future::ready(status(&c, &request)));
+    let status = Endpoint::new(move |request| status(c.clone(), request));
     router
         .route("/maintenance/schedule", schedule.realm(READWRITE).help(help("Shows or replaces the maintenance schedule.")))
         .route("/maintenance/status", status.realm(READONLY).help(help("Machines under maintenance.")))

@@ -37,6 +37,9 @@ pub async fn api(context: Arc<Context>, request: Request) -> Response {
         Err(rejection) => return refused(rejection),
     };
     let name = (Field::Call, call.r#type().as_str_name());
+    if let Some(refusal) = daemon::hardening::origin_refusal(&request, name.1) {
+        return refusal;
+    }
     let call = match check(devolve_master_call(&call)) {
         Ok(call) => call,
         Err(text) => {

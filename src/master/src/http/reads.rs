@@ -9,7 +9,7 @@ use libprocess::processes::HelpText;
 use master_core::State;
 use proto::json;
 
-use super::{Context, READONLY, base_of, leader_elsewhere, leading};
+use super::{Context, READONLY, after_recovery, base_of, leader_elsewhere, leading};
 use crate::views::viewer::Viewer;
 use crate::views::{building, cache, endpoints, offer_constraints, roles, summary, tasks};
 
@@ -59,7 +59,10 @@ pub fn routes(mut router: Router, context: &Arc<Context>) -> Router {
 
 /// Builds the view away from the loop and the tasks that move messages.
 async fn show(context: Arc<Context>, request: Request, view: View) -> Response {
-    let state = match leading(&context, &request) {
+    // The other views answer during recovery, because clients find the leader with them.
+    let shows_registry = ["roles", "slaves"].iter().any(|name| request.path.trim_start_matches('/').starts_with(name));
+    let state = if shows_registry { after_recovery(&context, &request).await } else { leading(&context, &request) };
+    let state = match state {
         Ok(state) => state,
         Err(response) => return response,
     };
