@@ -8,14 +8,15 @@
 //!
 //! Upstream: `src/local/{main,local}.cpp`.
 
+mod directory;
 mod members;
 
 use std::collections::BTreeMap;
 
-use daemon::LogControl;
+use agent_core::state::AgentState;
+use daemon::{LogControl, Signals};
 use logging::Logging;
 use stout::flags::{FlagsError, LoggingFlags, Source};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 
 stout::flags! {
@@ -23,9 +24,9 @@ stout::flags! {
     pub struct ClusterFlags {
         /// Prints this help message
         help: bool = false, Implemented;
-        /// Where the cluster keeps what it has to remember. A place that is
-        /// cleaned from time to time will do here, and nowhere else.
-        work_dir: String = temporary_work_dir(), Implemented;
+        /// Where the cluster keeps its state. The next run resumes that state,
+        /// or moves it aside if it cannot be used.
+        work_dir: String = directory::default(), Implemented;
         /// How many agents.
         num_slaves: i32 = 1, Implemented;
         /// The master's port.
@@ -45,9 +46,8 @@ stout::flag_groups! {
     }
 }
 
-fn temporary_work_dir() -> String {
-    std::env::temp_dir().join("mesos/work").to_string_lossy().into_owned()
-}
+/// How long the start waits for an agent to register.
+const REGISTRATION: std::time::Duration = std::time::Duration::from_secs(30);
 
 /// Why a cluster could not start.
 #[derive(Debug, thiserror::Error)]
@@ -67,6 +67,20 @@ pub enum LocalError {
     /// An agent.
     #[error("{0}")]
     Agent(#[from] agent::program::StartError),
+    /// The work directory is locked.
+    #[error(
+        "Another mesos-local is running in '{0}': stop it, or give this one its own --work_dir and --port"
+    )]
+    InUse(String),
+    /// The master ended during the start.
+    #[error("{0}")]
+    MasterStart(String),
+    /// An agent ended during the start.
+    #[error("{0}")]
+    AgentStart(String),
+    /// A member of the running cluster ended.
+    #[error("{0}")]
+    Ended(String),
     /// The runtime.
     #[error("Failed to initialize: {0}")]
     Runtime(#[from] std::io::Error),
@@ -76,10 +90,17 @@ pub enum LocalError {
 pub fn main() -> i32 {
     let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
     let arguments: Vec<String> = std::env::args_os().map(text).collect();
-    let environment = std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect();
+    let environment = std::env::vars_os()
+        .map(|(name, value)| (text(name), text(value)))
+        .collect();
     let read_file = |path: &str| stout::text::of_file(std::fs::read(path));
     let prefix = Some("MESOS_");
-    let source = Source { argv: &arguments, environment: &environment, prefix, read_file: &read_file };
+    let source = Source {
+        argv: &arguments,
+        environment: &environment,
+        prefix,
+        read_file: &read_file,
+    };
     let (flags, loaded) = stout::flags::load(LocalFlags::defaults(), &source);
     if flags.cluster.help {
         logging::outln!("{}", flags.usage(None));
@@ -96,38 +117,62 @@ pub fn main() -> i32 {
             return 1;
         }
     };
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let ended = match runtime {
-        Ok(runtime) => {
-            let ended = runtime.block_on(run(&flags.cluster, environment, &logging));
-            runtime.shutdown_background();
-            ended
-        }
-        Err(error) => Err(error.into()),
-    };
-    match &ended {
-        Ok(text) => tracing::warn!("{text}"),
-        Err(error) => tracing::error!("EXIT with status 1: {error}"),
+    let ended = run_in_work_dir(&flags.cluster, environment, &logging);
+    if let Err(error) = &ended {
+        daemon::report_failure(1, &error.to_string(), flags.logging.quiet);
     }
     logging::flush();
     i32::from(ended.is_err())
 }
 
-async fn run(flags: &ClusterFlags, environment: BTreeMap<String, String>, logging: &Logging) -> Result<String, LocalError> {
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut cluster = Cluster::start(flags, environment, logging).await?;
-    tokio::select! {
-        text = cluster.ended() => Ok(text),
-        _ = terminate.recv() => Ok("Received SIGTERM; exiting".to_owned()),
-        _ = interrupt.recv() => Ok("Received SIGINT; exiting".to_owned()),
+fn run_in_work_dir(
+    flags: &ClusterFlags,
+    environment: BTreeMap<String, String>,
+    logging: &Logging,
+) -> Result<(), LocalError> {
+    let directory = directory::Directory::lock(&flags.work_dir)?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .build()?;
+    let ended = runtime.block_on(run(flags, environment, logging));
+    runtime.shutdown_background();
+    if let Err(
+        failure @ (LocalError::MasterStart(_)
+        | LocalError::AgentStart(_)
+        | LocalError::Master(master::program::StartError::Log(_))),
+    ) = &ended
+        && let Err(error) = directory.retry(failure)
+    {
+        logging::errln!("Failed to start again in '{}': {error}", flags.work_dir);
     }
+    ended
+}
+
+async fn run(
+    flags: &ClusterFlags,
+    environment: BTreeMap<String, String>,
+    logging: &Logging,
+) -> Result<(), LocalError> {
+    let mut signals = Signals::new()?;
+    let serve = async {
+        let mut cluster = Cluster::start(flags, environment, logging).await?;
+        Err(LocalError::Ended(cluster.ended().await.1))
+    };
+    tokio::select! {
+        failed = serve => failed,
+        _ = signals.receive() => Ok(()),
+    }
+}
+
+enum Member {
+    Master,
+    Agent,
 }
 
 /// A cluster at work in this process.
 pub struct Cluster {
     /// Each gives its last words.
-    members: JoinSet<String>,
+    members: JoinSet<(Member, String)>,
 }
 
 impl Cluster {
@@ -146,31 +191,58 @@ impl Cluster {
         let address = master.node.address().to_string();
         members.spawn(async move {
             match master.ended.await {
-                Ok(ended) => format!("the master ended: {ended}"),
-                Err(error) => format!("the master failed: {error}"),
+                Ok(ended) => (Member::Master, format!("the master ended: {ended}")),
+                Err(error) => (Member::Master, format!("the master failed: {error}")),
             }
         });
+        let mut agents = Vec::new();
         for index in 0..flags.num_slaves {
             let agent_flags = members::agent_flags(flags, &environment, index, &address)?;
             let agent = agent::program::start(&agent_flags, log.clone()).await?;
+            agents.push(agent.handle.watch());
             members.spawn(async move {
                 match agent.ended.await {
-                    Ok(ended) => format!("agent {index} ended: {}", ended.text),
-                    Err(error) => format!("agent {index} failed: {error}"),
+                    Ok(ended) => (
+                        Member::Agent,
+                        format!("agent {index} ended: {}", ended.text),
+                    ),
+                    Err(error) => (Member::Agent, format!("agent {index} failed: {error}")),
                 }
             });
         }
+        let registered = async {
+            for mut agent in agents {
+                if agent
+                    .wait_for(|agent| agent.state == AgentState::Running)
+                    .await
+                    .is_err()
+                {
+                    // Its task is about to report why.
+                    std::future::pending::<()>().await;
+                }
+            }
+        };
+        let mut cluster = Cluster { members };
+        tokio::select! {
+            ended = cluster.ended() => return Err(match ended {
+                (Member::Master, text) => LocalError::MasterStart(text),
+                (Member::Agent, text) => LocalError::AgentStart(text),
+            }),
+            _ = tokio::time::timeout(REGISTRATION, registered) => {}
+        }
         logging::flush();
-        logging::outln!("Web UI: http://{address}/\nRun a task: mesos-execute --master={address} --name=hello --command='echo hello'");
-        Ok(Cluster { members })
+        logging::outln!(
+            "Web UI: http://{address}/\nRun a task: mesos-execute --master={address} --name=hello --command='echo hello'"
+        );
+        Ok(cluster)
     }
 
     /// Waits until the first member ends.
-    pub async fn ended(&mut self) -> String {
+    async fn ended(&mut self) -> (Member, String) {
         match self.members.join_next().await {
-            Some(Ok(text)) => text,
-            Some(Err(error)) => error.to_string(),
-            None => "there is no cluster".to_owned(),
+            Some(Ok(ended)) => ended,
+            Some(Err(error)) => (Member::Master, error.to_string()),
+            None => (Member::Master, "there is no cluster".to_owned()),
         }
     }
 }

@@ -10,7 +10,13 @@ use stout::flags::{FlagsError, Loaded, Outcome, Source};
 use super::{ClusterFlags, LocalError};
 
 /// Variables that mean the cluster and not its members.
-const OF_THE_CLUSTER: [&str; 5] = ["MESOS_WORK_DIR", "MESOS_NUM_SLAVES", "MESOS_PORT", "MESOS_IP", "MESOS_HELP"];
+const OF_THE_CLUSTER: [&str; 5] = [
+    "MESOS_WORK_DIR",
+    "MESOS_NUM_SLAVES",
+    "MESOS_PORT",
+    "MESOS_IP",
+    "MESOS_HELP",
+];
 
 /// The environment that the members read.
 pub fn environment(mut environment: BTreeMap<String, String>) -> BTreeMap<String, String> {
@@ -28,12 +34,21 @@ fn load<F>(
     environment: &BTreeMap<String, String>,
     load: impl FnOnce(&Source<'_>) -> Result<Outcome<F>, FlagsError>,
 ) -> Result<Loaded<F>, FlagsError> {
-    let arguments = arguments.iter().map(|(name, value)| format!("--{name}={value}"));
+    let arguments = arguments
+        .iter()
+        .map(|(name, value)| format!("--{name}={value}"));
     let argv: Vec<String> = [program.to_owned()].into_iter().chain(arguments).collect();
-    let source = Source { argv: &argv, environment, prefix: Some("MESOS_"), read_file: &read_file };
+    let source = Source {
+        argv: &argv,
+        environment,
+        prefix: Some("MESOS_"),
+        read_file: &read_file,
+    };
     match load(&source)? {
         Outcome::Run { flags, warnings } => {
-            warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+            warnings
+                .iter()
+                .for_each(|warning| tracing::warn!("{warning}"));
             Ok(flags)
         }
         // `MESOS_VERSION` and the like.
@@ -47,12 +62,16 @@ fn create(directory: &str) -> Result<(), LocalError> {
 }
 
 /// The master's flags; its directory is made.
-pub fn master_flags(flags: &ClusterFlags, environment: &BTreeMap<String, String>) -> Result<Loaded<MasterFlags>, LocalError> {
+pub fn master_flags(
+    flags: &ClusterFlags,
+    environment: &BTreeMap<String, String>,
+) -> Result<Loaded<MasterFlags>, LocalError> {
     let work_dir = format!("{}/master", flags.work_dir);
     create(&work_dir)?;
     let mut arguments = vec![("work_dir", work_dir), ("port", flags.port.to_string())];
     arguments.extend(flags.ip.clone().map(|ip| ("ip", ip)));
-    let loaded = load("mesos-master", &arguments, environment, MasterFlags::load).map_err(LocalError::MasterFlags)?;
+    let loaded = load("mesos-master", &arguments, environment, MasterFlags::load)
+        .map_err(LocalError::MasterFlags)?;
     loaded.check().map_err(LocalError::MasterFlags)?;
     Ok(loaded)
 }
@@ -64,25 +83,37 @@ pub fn agent_flags(
     index: i32,
     master: &str,
 ) -> Result<Loaded<AgentFlags>, LocalError> {
-    let [work_dir, runtime_dir] = ["work", "run"].map(|name| format!("{}/agents/{index}/{name}", flags.work_dir));
+    let [work_dir, runtime_dir] =
+        ["work", "run"].map(|name| format!("{}/agents/{index}/{name}", flags.work_dir));
     create(&work_dir)?;
     create(&runtime_dir)?;
     let mut arguments = vec![
         ("master", master.to_owned()),
-        ("port", "0".to_owned()),
+        (
+            "port",
+            super::directory::agent_port(&work_dir, &runtime_dir, flags.ip.as_deref()).to_string(),
+        ),
         ("work_dir", work_dir),
         ("runtime_dir", runtime_dir),
     ];
     arguments.extend(flags.ip.clone().map(|ip| ("ip", ip)));
+    if !environment.contains_key("MESOS_FETCHER_CACHE_DIR") {
+        arguments.push((
+            "fetcher_cache_dir",
+            format!("{}/agents/{index}/fetch", flags.work_dir),
+        ));
+    }
     if !environment.contains_key("MESOS_LAUNCHER_DIR") {
-        arguments.extend(helpers_beside_this_program().map(|directory| ("launcher_dir", directory)));
+        arguments
+            .extend(helpers_beside_this_program().map(|directory| ("launcher_dir", directory)));
     }
     // Agents with the Linux launcher on one machine take each other's containers for orphans.
     if flags.num_slaves > 1 {
         arguments.push(("launcher", "posix".to_owned()));
     }
     let load_agent = |source: &Source<'_>| AgentFlags::load(source, &Host::detect());
-    let loaded = load("mesos-agent", &arguments, environment, load_agent).map_err(LocalError::AgentFlags)?;
+    let loaded =
+        load("mesos-agent", &arguments, environment, load_agent).map_err(LocalError::AgentFlags)?;
     loaded.check().map_err(LocalError::AgentFlags)?;
     Ok(loaded)
 }
@@ -100,20 +131,35 @@ mod tests {
 
     fn cluster(name: &str) -> ClusterFlags {
         let work_dir = std::env::temp_dir().join(format!("local-{name}-{}", std::process::id()));
-        ClusterFlags { work_dir: work_dir.to_string_lossy().into_owned(), port: 1, ..ClusterFlags::defaults() }
+        ClusterFlags {
+            work_dir: work_dir.to_string_lossy().into_owned(),
+            port: 1,
+            ..ClusterFlags::defaults()
+        }
     }
 
     #[test]
     fn the_members_share_the_environment_but_not_ports_and_directories() {
         let flags = cluster("flags");
         let environment = environment(BTreeMap::from(
-            [("MESOS_PORT", "9"), ("MESOS_CLUSTER", "c"), ("MESOS_RESOURCES", "cpus:3")]
-                .map(|(name, value)| (name.to_owned(), value.to_owned())),
+            [
+                ("MESOS_PORT", "9"),
+                ("MESOS_CLUSTER", "c"),
+                ("MESOS_RESOURCES", "cpus:3"),
+            ]
+            .map(|(name, value)| (name.to_owned(), value.to_owned())),
         ));
         let master = master_flags(&flags, &environment).unwrap();
-        assert_eq!((master.address.port, master.operation.cluster.as_deref()), (1, Some("c")));
-        let agents = [0, 1].map(|index| agent_flags(&flags, &environment, index, "127.0.0.1:1").unwrap());
-        assert_ne!(agents[0].directories.work_dir, agents[1].directories.work_dir);
+        assert_eq!(
+            (master.address.port, master.operation.cluster.as_deref()),
+            (1, Some("c"))
+        );
+        let agents =
+            [0, 1].map(|index| agent_flags(&flags, &environment, index, "127.0.0.1:1").unwrap());
+        assert_ne!(
+            agents[0].directories.work_dir,
+            agents[1].directories.work_dir
+        );
         assert!(agents.iter().all(|agent| agent.address.port == 0));
         std::fs::remove_dir_all(&flags.work_dir).unwrap();
     }
@@ -123,7 +169,10 @@ mod tests {
         let flags = cluster("bad");
         let environment = BTreeMap::from([("MESOS_QUORUM".to_owned(), "x".to_owned())]);
         let error = master_flags(&flags, &environment).unwrap_err().to_string();
-        assert!(error.starts_with("Failed to start a local cluster while loading master flags"), "{error}");
+        assert!(
+            error.starts_with("Failed to start a local cluster while loading master flags"),
+            "{error}"
+        );
         std::fs::remove_dir_all(&flags.work_dir).unwrap();
     }
 }

@@ -1,0 +1,129 @@
+"""`mesos-local` starts whatever an earlier run left, and says why when it cannot."""
+
+import json
+import os
+import pathlib
+import pwd
+import shutil
+import signal
+import socket
+import subprocess
+import tempfile
+
+import pytest
+
+from harness import http
+from harness.cluster import BIN_DIR, Cluster, Daemon, agent_active, plain_environment
+from harness.ports import free_port
+
+pytestmark = [pytest.mark.ours_only("the oracle has no such program"), pytest.mark.needs("mesos-local", "mesos-execute")]
+WEIGHTS = [{"role": "a", "weight": 2.0}]
+
+
+def as_user(user):
+    return {"user": user, "group": pwd.getpwnam(user).pw_gid, "cwd": "/"} if user else {}
+
+
+@pytest.fixture
+def temporary():
+    """Stands for /tmp."""
+    with tempfile.TemporaryDirectory() as name:
+        os.chmod(name, 0o1777)
+        yield pathlib.Path(name)
+
+
+@pytest.fixture
+def local(daemons, temporary):
+    def start(wait=True, user=None, programs=BIN_DIR, **flags):
+        cluster = daemons(Daemon("mesos-local", free_port()))
+        environment = plain_environment() | {"TMPDIR": str(temporary), "MESOS_LAUNCHER": "posix", "MESOS_REGISTRATION_BACKOFF_FACTOR": "10ms"}
+        environment |= {f"MESOS_{name.upper()}": value for name, value in flags.items()}
+        cluster.spawn([programs / "mesos-local", "--ip=127.0.0.1", f"--port={cluster.port}", "--quiet"], environment, **as_user(user))
+        if wait:
+            cluster.until(lambda: "Web UI" in cluster.log(), 90, "is ready")
+        return cluster
+
+    return start
+
+
+@pytest.fixture
+def earlier(local):
+    """The agent of a run that set a weight and was killed."""
+    cluster = local()
+    assert http.post_json(cluster.address, "/api/v1", {"type": "UPDATE_WEIGHTS", "update_weights": {"weight_infos": WEIGHTS}}).status == 200
+    run_task(cluster)
+    agent = agent_active(cluster.address)
+    cluster.kill()
+    return agent
+
+
+def run_task(cluster, programs=BIN_DIR, user=None):
+    command = [programs / "mesos-execute", f"--master={cluster.address}", "--name=hello", "--command=true", "--resources=cpus:0.1;mem:32"]
+    done = subprocess.run(command, env=plain_environment(), **as_user(user), capture_output=True, text=True, timeout=90)
+    assert "TASK_FINISHED" in done.stdout, done
+
+
+def test_a_second_start_resumes_the_cluster(local, earlier):
+    cluster = local()
+    run_task(cluster)
+    assert agent_active(cluster.address)["id"] == earlier["id"]
+    assert http.get_json(cluster.address, "/weights") == WEIGHTS
+
+
+def test_an_agent_whose_port_is_taken_starts_with_a_new_id(local, earlier):
+    with socket.create_server(("127.0.0.1", earlier["port"])):
+        cluster = local()
+    run_task(cluster)
+    assert "with new agent IDs" in cluster.log()
+    assert http.get_json(cluster.address, "/weights") == WEIGHTS
+
+
+def test_changed_resources_take_effect(local, earlier):
+    assert agent_active(local(resources="cpus:0.5;mem:64").address)["resources"]["cpus"] == 0.5
+
+
+def test_an_agent_that_was_marked_gone_is_replaced(local, earlier):
+    cluster = local()
+    call = {"type": "MARK_AGENT_GONE", "mark_agent_gone": {"agent_id": {"value": earlier["id"]}}}
+    with http.Connection(cluster.address) as connection:
+        connection.send("POST", "/api/v1", [("Content-Type", "application/json")], json.dumps(call).encode())
+        assert cluster.process.wait(60) == 1
+    assert "agent 0 ended" in cluster.log()
+    run_task(local())
+
+
+def test_a_damaged_registry_is_moved_aside(local, earlier, temporary):
+    (temporary / "mesos/work/master/replicated_log/CURRENT").write_text("damaged")
+    cluster = local()
+    run_task(cluster)
+    (aside,) = temporary.glob("mesos/work/previous-*")
+    assert str(aside) in cluster.log()
+    assert (aside / "master/replicated_log/CURRENT").read_text() == "damaged"
+
+
+def test_a_setting_that_fails_every_start_leaves_the_registry_in_place(local, earlier, temporary):
+    (temporary / "credentials").write_text('{"credentials": [{"principal": "a", "secret": "b"}]}')
+    (temporary / "wrong").write_text('{"principal": "a", "secret": "c"}')
+    failed = local(wait=False, credentials=f"{temporary}/credentials", credential=f"{temporary}/wrong")
+    assert failed.process.wait(90) == 1
+    assert "refused authentication" in failed.log().splitlines()[-1]
+    assert http.get_json(local().address, "/weights") == WEIGHTS
+
+
+def test_a_second_cluster_in_the_same_directory_is_refused(local):
+    first, second = local(), local(wait=False)
+    assert second.process.wait(60) == 1
+    assert "Another mesos-local is running" in second.log()
+    run_task(first)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="other users need root")
+@pytest.mark.parametrize("users", [("root", "nobody"), ("nobody", "root")], ids="-".join)
+def test_two_users_take_turns(local, temporary, users):
+    for name in ["mesos-local", "mesos-execute", *Cluster.HELPERS]:
+        shutil.copy(BIN_DIR / name, temporary)
+    for user in users * 2:
+        cluster = local(user=user, programs=temporary)
+        run_task(cluster, temporary, user)
+        cluster.signal(signal.SIGTERM)
+        assert cluster.process.wait(60) == 0
