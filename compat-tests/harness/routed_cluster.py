@@ -38,7 +38,9 @@ class RoutedDriver(Driver):
 class RoutedCluster:
     """`daemons` is the fixture of that name; the lists name kinds of machines."""
 
-    def __init__(self, network: Network, daemons: Callable[[Any], Any], build: str, masters: list[str], agents: list[str], drivers: list[str]) -> None:
+    def __init__(
+        self, network: Network, daemons: Callable[[Any], Any], build: str, masters: list[str], agents: list[str], drivers: list[str]
+    ) -> None:
         self.network, self.daemons, self.rounds = network, daemons, 0
         self.master_flags = MASTER_FLAGS | {"quorum": len(masters) // 2 + 1}
         self.masters = [self.start_master(build, network.machine(kind)) for kind in masters]

@@ -31,7 +31,9 @@ class Site:
             (directory / name).write_text(json.dumps({"credentials": [{"principal": who, "secret": "s"} for who in known]}))
         acls = {"access_sandboxes": barred("barred-by-master", "users"), "access_mesos_logs": barred("only-sandboxes", "logs")}
         with mock.patch.object(http, "CREDENTIALS", "all:s"):
-            self.master = clusters.start_master("ours", credentials=directory / "master", authenticate_http="true", acls=json.dumps(acls), **master_flags)
+            self.master = clusters.start_master(
+                "ours", credentials=directory / "master", authenticate_http="true", acls=json.dumps(acls), **master_flags
+            )
         ending.callback(self.master.remove)
         flags = {"http_credentials": directory / "agent", "authenticate_http_readonly": asks, "log_dir": directory}
         if authenticated:

@@ -60,7 +60,12 @@ def test_timestamps_follow_a_clock_step_and_timers_do_not(own_master, daemons, t
         (tmp_path / "next").rename(tmp_path / "offset")
 
     set_clock(0)
-    faked = {"LD_PRELOAD": str(FAKETIME), "FAKETIME_TIMESTAMP_FILE": f"{tmp_path}/offset", "FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
+    faked = {
+        "LD_PRELOAD": str(FAKETIME),
+        "FAKETIME_TIMESTAMP_FILE": f"{tmp_path}/offset",
+        "FAKETIME_NO_CACHE": "1",
+        "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+    }
     master = own_master(allocation_interval="50ms")
     started = daemons(clusters.OurAgent(master.address, {"executor_environment_variables": "{}"}, environment=faked)).start()
     batch = Batch(master.address, "clock")

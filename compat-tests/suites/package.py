@@ -76,7 +76,7 @@ daemons=$!
 mesos-init-wrapper slave &
 daemons="$daemons $!"
 read finished
-if ! getent ahostsv4 "$(uname -n)" | grep -q '^127.0.[1-9]'; then grep -qz ^LIBPROCESS_REQUIRE_PEER_ADDRESS_IP_MATCH=true /proc/$!/environ; fi
+grep -qz ^MESOS_REQUIRE_VERIFIED_MASTER=true /proc/$!/environ
 kill $daemons
 wait || true
 dpkg --force-depends -r mesos

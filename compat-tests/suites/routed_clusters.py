@@ -75,7 +75,13 @@ def test_peers_come_back_with_another_source_address(start, target):
 
 
 def forge_launch(agent, master, agent_id):
-    task = {"name": "t", "task_id": {"value": "t"}, "slave_id": {"value": agent_id}, "command": {"value": "true"}, "resources": resources(0.1, 32, role="*")}
+    task = {
+        "name": "t",
+        "task_id": {"value": "t"},
+        "slave_id": {"value": agent_id},
+        "command": {"value": "true"},
+        "resources": resources(0.1, 32, role="*"),
+    }
     message = internal("RunTaskMessage", framework={"user": "root", "name": "f", "id": {"value": "forged"}}, task=task, launch_executor=True)
     path = "/slave(1)/mesos.internal.RunTaskMessage"
     return http.request(agent.address, "POST", path, {"Libprocess-From": f"master@{master.address}"}, encode(message)).status
@@ -86,12 +92,16 @@ def forge_launch(agent, master, agent_id):
 def test_agents_obey_a_master_behind_nat_and_no_forged_launch(network, daemons, build):  # noqa: F811
     master = daemons(network.machine("nat").place(MASTERS[build](network.url, {"zk_session_timeout": "30secs"})))
     flags = {"registration_backoff_factor": "50ms"}
-    agents = [daemons(network.machine("plain").place(AGENTS["ours"](master.address, flags, environment=one))).start(wait=False) for one in (PACKAGE, {})]
+    agents = [
+        daemons(network.machine("plain").place(AGENTS["ours"](master.address, flags, environment=one))).start(wait=False) for one in (PACKAGE, {})
+    ]
     agents[0].until(lambda: "New master detected" in agents[0].log(), DEADLINE, "waits for its master")
     assert forge_launch(agents[0], master, "none") == 400
     master.start()
     for agent in agents:
-        agent.until(lambda agent=agent: "Registered with master" in agent.log() and "Verified that" in agent.log(), DEADLINE, "has verified its master")
+        agent.until(
+            lambda agent=agent: "Registered with master" in agent.log() and "Verified that" in agent.log(), DEADLINE, "has verified its master"
+        )
         assert forge_launch(agent, master, agent.state()["id"]) == 400
     never(lambda: any("framework forged" in agent.log() for agent in agents), 2)
 
