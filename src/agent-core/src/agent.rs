@@ -301,6 +301,7 @@ impl Agent {
             Event::MarkResourceProviderGone { request, provider } => self.mark_provider_gone(request, provider),
             Event::StreamClosed { stream } => self.stream_closed(stream),
             Event::Stored { ticket, result } => self.stored(ticket, result),
+            Event::ContainerQueued { container, queued } => self.container_queued(&container, queued),
             Event::ContainerLaunched { container, result } => self.executor_launched(&container, result),
             Event::ResourcesUpdated { ticket, result } => self.resources_updated(ticket, result),
             Event::ContainerStatus { ticket, status } => self.container_status(ticket, status.map(|s| *s)),

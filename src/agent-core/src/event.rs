@@ -111,6 +111,13 @@ pub enum Event {
         /// Why not.
         result: Result<(), String>,
     },
+    /// A launch has entered or left the containerizer's queues. Every launch that enters them leaves them.
+    ContainerQueued {
+        /// Of the `Launch`.
+        container: ContainerId,
+        /// Whether it is queued now.
+        queued: bool,
+    },
     /// A launch ended. After an error the container does not exist and no `ContainerExited` follows.
     ContainerLaunched {
         /// Of the `Launch`.

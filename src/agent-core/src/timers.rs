@@ -40,6 +40,8 @@ pub(crate) struct TimerId(Time, u64);
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
     waiting: BTreeMap<TimerId, Timer>,
+    /// Registration timers of queued launches, with their remaining time.
+    paused: BTreeMap<ContainerId, (Duration, Timer)>,
     count: u64,
 }
 
@@ -54,6 +56,21 @@ impl Timers {
     pub(crate) fn cancel(&mut self, id: Option<TimerId>) {
         if let Some(id) = id {
             self.waiting.remove(&id);
+        }
+    }
+
+    pub(crate) fn pause_registration(&mut self, now: Time, queued: &ContainerId) {
+        let is_its = |timer: &Timer| matches!(timer, Timer::ExecutorRegistration { container, .. } if container == queued);
+        // It is among the latest.
+        let id = self.waiting.iter().rfind(|(_, timer)| is_its(timer)).map(|(id, _)| *id);
+        if let Some((TimerId(at, _), timer)) = id.and_then(|id| self.waiting.remove_entry(&id)) {
+            self.paused.insert(queued.clone(), (at.since(now), timer));
+        }
+    }
+
+    pub(crate) fn resume_registration(&mut self, now: Time, container: &ContainerId) {
+        if let Some((remaining, timer)) = self.paused.remove(container) {
+            self.set(now + remaining, timer);
         }
     }
 

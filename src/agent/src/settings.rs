@@ -402,6 +402,7 @@ pub fn containerizer(
         fetcher_cache_dir: absolute(&directories.fetcher_cache_dir)?,
         fetcher_cache_size: directories.fetcher_cache_size,
         fetcher_stall_timeout: directories.fetcher_stall_timeout,
+        queue_limits: flags.executors.queue_limits(),
         hadoop_home: directories.hadoop_home.clone(),
     })
 }

@@ -128,6 +128,8 @@ pub struct Config {
     pub fetcher_cache_size: Bytes,
     /// Ends a download that makes no progress.
     pub fetcher_stall_timeout: Duration,
+    /// How many downloads and unpacks run at a time.
+    pub queue_limits: crate::QueueLimits,
     /// For hdfs.
     pub hadoop_home: Option<String>,
 }

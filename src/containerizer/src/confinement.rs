@@ -33,7 +33,7 @@ pub fn apply(
     mut isolated: ContainerLaunchInfo,
     make: impl FnOnce(&ContainerConfig, ContainerLaunchInfo) -> ContainerLaunchInfo,
 ) -> Result<ContainerLaunchInfo, String> {
-    if let Some(guard) = against_setuid(config) {
+    for guard in against_setuid(config) {
         let cause = format_args!(
             "Setuid programs give no privileges to '{}' in '{}'",
             config.user(),
@@ -79,11 +79,17 @@ fn withhold(config: &mut ContainerConfig, given: &mut Vec<Variable>) -> Environm
 }
 
 /// Whoever chooses a setuid program, or the libraries and `/etc` that one sees, can become its owner.
-fn against_setuid(config: &ContainerConfig) -> Option<Guard> {
-    let volumes = &config.container_info.as_ref()?.volumes;
+pub fn against_setuid(config: &ContainerConfig) -> Vec<Guard> {
+    let volumes = config
+        .container_info
+        .as_ref()
+        .map_or(&[][..], |info| &info.volumes);
     let image = config.rootfs.is_some() || volumes.iter().any(|volume| volume.image.is_some());
-    let changes_host =
-        |volume: &Volume| volume.container_path.starts_with('/') || is_of_closed_directory(volume);
+    let changes_host = |volume: &Volume| {
+        let (source, target) = (host_path(volume), Path::new(&volume.container_path));
+        source != Some(target)
+            && (target.is_absolute() || source.is_some_and(is_of_closed_directory))
+    };
     let cases = [
         (Guard::ImageSetuid, image),
         (
@@ -91,15 +97,23 @@ fn against_setuid(config: &ContainerConfig) -> Option<Guard> {
             config.rootfs.is_none() && volumes.iter().any(changes_host),
         ),
     ];
-    let (guard, _) = cases
+    cases
         .into_iter()
-        .find(|(guard, applies)| *applies && guard.is_on())?;
-    let root = sandbox::ids(config.user.as_deref()?).is_ok_and(|(uid, _)| uid == 0);
-    (!root).then_some(guard)
+        .filter(|(guard, applies)| *applies && guard.is_on() && is_unprivileged(config))
+        .map(|(guard, _)| guard)
+        .collect()
 }
 
-/// Whether a path of the host may lead to what users cannot reach by themselves, such as the images of others.
-fn is_of_closed_directory(volume: &Volume) -> bool {
+/// Whether the agent switches to a user other than root. Blocks.
+pub fn is_unprivileged(config: &ContainerConfig) -> bool {
+    config
+        .user
+        .as_deref()
+        .is_some_and(|user| !sandbox::ids(user).is_ok_and(|(uid, _)| uid == 0))
+}
+
+/// The source of a HOST_PATH volume.
+pub fn host_path(volume: &Volume) -> Option<&Path> {
     let source = volume
         .source
         .as_ref()
@@ -108,9 +122,20 @@ fn is_of_closed_directory(volume: &Volume) -> bool {
         .host_path
         .as_ref()
         .or(source.map(|source| &source.path));
-    let Some(path) = path.map(Path::new).filter(|path| path.is_absolute()) else {
-        return false;
-    };
+    path.map(Path::new).filter(|path| path.is_absolute())
+}
+
+/// The sources of a container's HOST_PATH volumes.
+pub fn host_paths(config: &ContainerConfig) -> impl Iterator<Item = &Path> {
+    config
+        .container_info
+        .iter()
+        .flat_map(|info| &info.volumes)
+        .filter_map(host_path)
+}
+
+/// Whether a path of the host may lead to what users cannot reach by themselves, such as the images of others.
+fn is_of_closed_directory(path: &Path) -> bool {
     // Everybody can pass, and nobody but root can redirect the way.
     let open = |above: &Path| {
         above

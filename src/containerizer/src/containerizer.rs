@@ -18,6 +18,7 @@ use crate::fetcher::cache::Cache;
 use crate::isolator::{Isolators, Processes, Update};
 use crate::launcher::Launcher;
 use crate::provisioner::Provisioner;
+use crate::queues::{Job, Queues};
 use crate::switchboard::Switchboard;
 use crate::{Config, checkpoint, docker, isolators, life, paths, statistics};
 
@@ -37,6 +38,13 @@ pub struct LaunchRequest {
 /// What the agent is told, in order.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Notice {
+    /// A launch has entered or left the containerizer's queues.
+    Queued {
+        /// Which.
+        container: String,
+        /// Whether it is queued now.
+        queued: bool,
+    },
     /// A launch ended. After an error there is no container.
     Launched {
         /// Which.
@@ -127,6 +135,7 @@ pub(crate) struct Container {
     owner: Owner,
     /// If docker runs it.
     pub docker: Option<docker::Facts>,
+    pub logger_failure: crate::logger::Failure,
     facts: Mutex<Facts>,
     switchboard: Mutex<Option<Switchboard>>,
     /// True once somebody wants the container to end.
@@ -142,6 +151,7 @@ impl Container {
             name: ContainerId::parse(&id),
             id,
             owner,
+            logger_failure: Arc::default(),
             facts: Mutex::new(facts),
             switchboard: Mutex::new(None),
             doomed: watch::Sender::new(false),
@@ -211,6 +221,7 @@ pub(crate) struct Shared {
     pub provisioner: Arc<Provisioner>,
     pub counters: Counters,
     pub cache: Arc<Cache>,
+    queues: Arc<Queues>,
     containers: Mutex<HashMap<String, Arc<Container>>>,
     notices: mpsc::UnboundedSender<Notice>,
 }
@@ -231,7 +242,10 @@ impl Shared {
     }
 
     /// Tells whom it concerns that a container has ended.
-    pub(crate) fn has_ended(&self, container: &Container, termination: ContainerTermination) {
+    pub(crate) fn has_ended(&self, container: &Container, mut termination: ContainerTermination) {
+        if let Some(failure) = container.logger_failure.get() {
+            termination.message = Some(termination.message.map_or_else(|| failure.clone(), |message| format!("{message}: {failure}")));
+        }
         container.ended.send_replace(Some(termination.clone()));
         if container.owner == Owner::Agent {
             self.exited(&container.id, Some(termination));
@@ -244,6 +258,12 @@ impl Shared {
             let notice = if left { Notice::SandboxLeft { directory } } else { Notice::SandboxTaken { directory } };
             let _ = self.notices.send(notice);
         }
+    }
+
+    /// Sends [`Notice::Queued`] until the launch has ended.
+    async fn report_queueing(self: Arc<Self>, container: Arc<Container>, job: Job) {
+        let report = |queued| drop(self.notices.send(Notice::Queued { container: container.id.clone(), queued }));
+        let _ = job.observe(container.launched(), report).await;
     }
 
     /// Tells whom it concerns how a launch went.
@@ -291,6 +311,7 @@ impl Containerizer {
         let provisioner = Arc::new(provisioner.map_err(|error| failed(format!("Failed to create provisioner: {error}")))?);
         let shared = Shared {
             cache,
+            queues: Queues::new(config.queue_limits),
             launcher: Launcher::new(&config).map_err(|error| failed(format!("Failed to create launcher: {error}")))?,
             isolators: isolators::create(&config, &provisioner).map_err(failed)?,
             provisioner,
@@ -344,10 +365,14 @@ impl Containerizer {
             containers.insert(request.container.clone(), Arc::clone(&container));
         }
         let (shared, launched) = (Arc::clone(&self.shared), Arc::clone(&container));
+        let job = Job::new(&shared.queues);
+        if owner == Owner::Agent {
+            tokio::spawn(Arc::clone(&shared).report_queueing(Arc::clone(&container), job.clone()));
+        }
         if container.docker.is_some() {
-            tokio::spawn(docker::life::launch(shared, launched, request));
+            tokio::spawn(job.run(docker::life::launch(shared, launched, request)));
         } else {
-            tokio::spawn(life::launch(shared, launched, request));
+            tokio::spawn(job.run(life::launch(shared, launched, request)));
         }
         Ok(container)
     }

@@ -18,20 +18,17 @@ use proto::mesos::fetcher::FetcherInfo;
 use proto::mesos::fetcher::fetcher_info::{Item, item::Action};
 use proto::mesos::slave::ContainerConfig;
 
-use crate::lanes::Lanes;
 use crate::process::Handle;
+use crate::queues::{self, Queue};
 use crate::spawn::{Command, spawn};
 use crate::{Config, process, sandbox, store_dir};
 use cache::{Cache, Claim};
-
-/// Fetches from the same servers at a time.
-static FETCHING: Lanes = Lanes::new(32);
 
 /// Waits until the container may ask its servers; the turn lasts until the result is dropped.
 pub async fn turn(container: &ContainerConfig) -> Option<tokio::sync::OwnedSemaphorePermit> {
     let uris = container.command_info.uris.iter();
     let servers: BTreeSet<&str> = uris.filter_map(|uri| uri.value.split_once("://")?.1.split('/').next()).collect();
-    FETCHING.turn(&Vec::from_iter(servers).join(" ")).await
+    queues::enter(Queue::Fetch(&Vec::from_iter(servers).join(" "))).await
 }
 
 /// How many runs went well, and how many did not.

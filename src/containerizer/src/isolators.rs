@@ -68,7 +68,7 @@ pub fn create(config: &Config, provisioner: &Arc<Provisioner>) -> Result<Isolato
     }
     // With `filesystem/linux` volumes are mounts, which that makes.
     if has("volume/sandbox_path") && !has("filesystem/linux") {
-        isolators.push(Box::new(volume_sandbox_path::VolumeSandboxPath));
+        isolators.push(Box::new(volume_sandbox_path::VolumeSandboxPath::new(&config.work_dir)));
     }
     if let Some(first) = config.isolation.iter().find(|name| name.starts_with("cgroups/")) {
         let cgroups = cgroups::Cgroups::new(&config.isolation, config.cgroups.clone());

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// One queue for each key that is in use.
+#[derive(Debug)]
 pub struct Lanes {
     width: usize,
     lanes: Mutex<BTreeMap<String, Arc<Semaphore>>>,
@@ -25,11 +26,9 @@ impl Lanes {
         let lane = {
             let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
             lanes.retain(|_, lane| Arc::strong_count(lane) > 1);
-            Arc::clone(
-                lanes
-                    .entry(key.to_owned())
-                    .or_insert_with(|| Arc::new(Semaphore::new(self.width))),
-            )
+            Arc::clone(lanes.entry(key.to_owned()).or_insert_with(|| {
+                Arc::new(Semaphore::new(self.width.min(Semaphore::MAX_PERMITS)))
+            }))
         };
         lane.acquire_owned().await.ok()
     }

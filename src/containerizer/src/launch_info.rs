@@ -8,7 +8,7 @@ use std::path::Path;
 use proto::mesos::environment::Variable;
 use proto::mesos::environment::variable::Type;
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
-use proto::mesos::{CommandInfo, Environment};
+use proto::mesos::{CommandInfo, Environment, executor_info};
 
 pub(crate) fn variable(name: &str, value: &str) -> Variable {
     Variable { name: name.to_owned(), r#type: None, value: Some(value.to_owned()), secret: None }
@@ -85,6 +85,14 @@ pub fn make(
         task_supplementary_groups: Vec::new(),
         ..isolators
     }
+}
+
+/// The helper's flags, as variables, for processes that outlive the command. The command executor waits for those of its task itself.
+pub fn orphan_flags(config: &ContainerConfig, nested: bool) -> [(String, String); 2] {
+    let wait = config.task_info.is_none() && config.container_class() != ContainerClass::Debug;
+    let in_group = nested && config.executor_info.as_ref().is_some_and(|info| info.r#type() == executor_info::Type::Default);
+    [("WAIT_FOR_ORPHANS", wait), ("SIGTERM_ESCALATES", in_group)]
+        .map(|(name, value)| (format!("{}{name}", launch::container::ENVIRONMENT_PREFIX), value.to_string()))
 }
 
 /// Flags for the executor of a command task.

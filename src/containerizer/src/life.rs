@@ -96,7 +96,8 @@ pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce(&Shared, &Container) -> Result<T, String> + Send + 'static,
 ) -> Result<T, String> {
     let (shared, container) = (Arc::clone(shared), Arc::clone(container));
-    let done = tokio::task::spawn_blocking(move || work(&shared, &container)).await;
+    let job = crate::queues::Job::current();
+    let done = tokio::task::spawn_blocking(move || job.run_blocking(|| work(&shared, &container))).await;
     done.unwrap_or_else(|error| Err(format!("internal failure: {error}")))
 }
 
@@ -186,7 +187,8 @@ fn open_io(
     config: &ContainerConfig,
     runtime: &Path,
 ) -> Result<ContainerIo, String> {
-    let output = shared.config.logger.open(&shared.config.launcher_dir, config)?;
+    crate::guard_notes::write(&shared.config, config);
+    let output = shared.config.logger.open(&shared.config.launcher_dir, config, &container.logger_failure)?;
     if switchboard::is_needed(config) {
         let (switchboard, io) = Switchboard::start(&shared.config, runtime, config, &output)?;
         container.has_switchboard(switchboard);
@@ -219,6 +221,7 @@ fn fork(
         environment.insert("MESOS_CONTAINERIZER_NAMESPACE_MNT_TARGET".to_owned(), target.to_string());
     }
     environment.extend(crate::confinement::variables(&request.config));
+    environment.extend(launch_info::orphan_flags(&request.config, name.parent.is_some()));
     let in_image = request.config.rootfs.is_some() || info.enter_namespaces.contains(&libc::CLONE_NEWNS);
     let helper = in_image.then(|| crate::helper::Program::at(&program)).transpose().map_err(failed)?;
     let sealed = helper.as_ref().map(|helper| helper.sealed()).transpose().map_err(failed)?;

@@ -5,6 +5,7 @@
 use std::fs::File;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 
 use proto::mesos::slave::ContainerConfig;
 use stout::Bytes;
@@ -26,6 +27,9 @@ pub enum Logger {
     /// These files by way of `mesos-logrotate-logger`, which keeps them within a size.
     Logrotate(Box<LogrotateFlags>),
 }
+
+/// How the first of a container's loggers has failed, if one has.
+pub type Failure = Arc<OnceLock<String>>;
 
 fn large_enough(size: &Bytes) -> Result<(), String> {
     let text = || format!("Expected --max_stdout_size and --max_stderr_size of at least {LEAST} bytes");
@@ -96,8 +100,15 @@ impl Logger {
         Ok(Self::Logrotate(Box::new(load(LogrotateFlags::defaults(), parameters, launch::environment::read_file)?)))
     }
 
+    /// Whether one of the container's logger settings is a `file://`.
+    pub(crate) fn is_given_a_file(&self, config: &ContainerConfig) -> bool {
+        let Self::Logrotate(flags) = self else { return false };
+        let mut variables = config.command_info.environment.iter().flat_map(|environment| &environment.variables);
+        variables.any(|one| one.name.starts_with(&flags.programs.environment_variable_prefix) && one.value().starts_with("file://"))
+    }
+
     /// What the container's standard output and error are to be. Blocks, on a thread of the runtime.
-    pub fn open(&self, launcher_dir: &Path, config: &ContainerConfig) -> Result<Output, String> {
+    pub fn open(&self, launcher_dir: &Path, config: &ContainerConfig, failure: &Failure) -> Result<Output, String> {
         let (directory, user) = (Path::new(&config.directory), config.user.as_deref());
         // Made here in any case: they are there from the beginning, and belong to the user.
         let files = sandbox::open(directory, user)?;
@@ -113,7 +124,13 @@ impl Logger {
             ];
             arguments.extend(options.map(|options| format!("--logrotate_options={options}")));
             arguments.extend(user.map(|user| format!("--user={user}")));
-            start(&launcher_dir.join("mesos-logrotate-logger"), &arguments, flags.programs.libprocess_num_worker_threads)
+            let (failure, name, directory) = (Arc::clone(failure), name.to_owned(), config.directory.clone());
+            let failed = move |status| {
+                let text = format!("the container logger for '{name}' {} (see --container_logger)", launch::wait_status::describe(status));
+                tracing::error!("Output in '{directory}' is lost: {text}");
+                let _ = failure.set(text);
+            };
+            start(&launcher_dir.join("mesos-logrotate-logger"), &arguments, flags.programs.libprocess_num_worker_threads, failed)
                 .map_err(|error| format!("Failed to create logger process: {}", stout::strerror(&error)))
         };
         Ok(Output {
@@ -138,7 +155,7 @@ impl LogrotateFlags {
 }
 
 /// Starts a logger; gives what it reads. It ends when nobody has that open any more, whatever becomes of the agent.
-fn start(program: &Path, arguments: &[String], threads: usize) -> std::io::Result<File> {
+fn start(program: &Path, arguments: &[String], threads: usize, failed: impl FnOnce(i32) + Send + 'static) -> std::io::Result<File> {
     let (reader, writer) = std::io::pipe()?;
     let mut environment = launch::environment::current();
     environment.retain(|name, _| !name.starts_with("LIBPROCESS_") && !name.starts_with("MESOS_"));
@@ -158,7 +175,9 @@ fn start(program: &Path, arguments: &[String], threads: usize) -> std::io::Resul
     let handle = Handle::open(pid)?;
     tokio::spawn(async move {
         handle.ended().await;
-        handle.reap();
+        if let Some(status) = handle.reap().filter(|status| *status != 0) {
+            failed(status);
+        }
     });
     Ok(File::from(OwnedFd::from(writer)))
 }

@@ -46,6 +46,13 @@ pub fn close_disks(config: &Config, resources: &[Resource]) {
     }
 }
 
+/// Whether a host path is, or contains, a closed directory of the work directory.
+pub fn has_closed_directory(config: &Config, path: &Path) -> bool {
+    ["provisioner", "volumes", "csi"]
+        .iter()
+        .any(|name| config.work_dir.join(name).starts_with(path))
+}
+
 /// `filesystem/posix` gives volumes as links, which tasks must be able to follow.
 fn mounts_volumes(config: &Config) -> bool {
     !config.has_mesos()

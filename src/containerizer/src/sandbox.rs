@@ -97,7 +97,8 @@ fn is_of_another(made: &Held, outermost: &Held, uid: u32) -> io::Result<bool> {
 
 /// Makes the directory of a SANDBOX_PATH volume, unless something is there. It belongs to whom the sandbox belongs.
 pub fn make_volume(directory: &Path, path: &Path) -> Result<(), String> {
-    let made = hold(directory).and_then(|sandbox| match sandbox.find(path) {
+    let resolved = hold(directory).and_then(|sandbox| Ok((sandbox.resolve(path, &[])?, sandbox)));
+    let made = resolved.and_then(|(path, sandbox)| match sandbox.find(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             let (owner, volume) = (sandbox.metadata()?, sandbox.make_directories(path)?);
             // One with files in it was moved here meanwhile, and may be another user's.

@@ -83,6 +83,7 @@ impl Place {
             fetcher_cache_dir: self.root.join("cache"),
             fetcher_cache_size: stout::Bytes::gigabytes(1),
             fetcher_stall_timeout: stout::Duration::from_mins(1),
+            queue_limits: Default::default(),
             hadoop_home: None,
         };
         Containerizer::new(config).unwrap()

@@ -9,7 +9,11 @@ pub const OWN_FLAGS: &[&str] = &[
     "disabled_guards",
     "docker_unprivileged",
     "log_format",
+    "max_concurrent_fetches",
     "max_concurrent_launches",
+    "max_concurrent_layer_downloads",
+    "max_concurrent_pulls",
+    "max_concurrent_unpacks",
     "on_lost_leadership",
     "require_verified_master",
 ];

@@ -7,6 +7,8 @@
 //!                                  SIGTERM to the process tree; SIGKILL after the grace period
 //! ```
 //!
+//! The terminal status waits for processes that outlive the command: for the rest of the grace period after a kill, else for one second.
+//!
 //! [`core`] decides, [`shell`] acts; [`plan`] says what a task's process is made of.
 //!
 //! Upstream: `src/launcher/executor.cpp`.

@@ -27,6 +27,7 @@ pub mod docker;
 pub mod driver;
 pub mod environment;
 mod helper;
+mod logger;
 mod program;
 mod session;
 mod transport;

@@ -2,9 +2,11 @@
 //!
 //! A path may lead elsewhere each time it is used, so it is used once, to get a descriptor ([`Held`]), and all else is done
 //! to that descriptor. Making, writing, mounting and removing walk one name at a time and follow no link. Reading
-//! ([`Held::follow`]) follows links and then checks where the descriptor lies. Neither needs a recent kernel.
+//! ([`Held::follow`]) follows links and then checks where the descriptor lies. Neither needs a recent kernel. Paths of volumes go
+//! through [`Held::resolve`] first, which replaces the links that stay inside.
 
 mod image;
+mod links;
 mod passage;
 
 use std::ffi::OsStr;

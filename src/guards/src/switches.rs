@@ -46,7 +46,7 @@ guards! {
     PrivateDirectories = "private_directories",
     /// Images and cached downloads are not kept below a directory that another user controls.
     StoreOwner = "store_owner",
-    /// Nothing is made, written, mounted or removed through a link that a task can have made.
+    /// Nothing is made, written, mounted or removed through a link that leaves its sandbox or volume.
     SandboxLinks = "sandbox_links",
     /// An executor that runs as root for a task gets none of the task's variables.
     ExecutorEnvironment = "executor_environment",
@@ -101,6 +101,12 @@ impl Guard {
     pub fn refusal(self, cause: impl Display) -> String {
         let name = self.name();
         format!("{cause} ({REFUSED_BY} '{name}'; --disabled_guards={name} switches it off)")
+    }
+
+    /// The message for a task that starts, but under other conditions than on Apache Mesos.
+    pub fn note(self, effect: impl Display) -> String {
+        let name = self.name();
+        format!("{effect} (guard '{name}'; --disabled_guards={name} on the agent switches it off)")
     }
 }
 

@@ -9,6 +9,7 @@ mod capabilities;
 mod command;
 mod files;
 mod flags;
+mod grace;
 mod identity;
 mod launch;
 mod limits;

@@ -27,6 +27,7 @@ pub mod log;
 pub mod logrotate;
 pub mod machine;
 pub mod net;
+pub mod orphans;
 pub mod process_tree;
 pub mod recordio;
 pub mod seccomp;

@@ -78,7 +78,7 @@ fn members(group: Option<i32>, session: Option<i32>) -> std::io::Result<Vec<i32>
 }
 
 /// By the kernel's lists where it has them, else by a look at all processes.
-fn children(parent: i32) -> std::io::Result<Vec<i32>> {
+pub(crate) fn children(parent: i32) -> std::io::Result<Vec<i32>> {
     let listed = || -> std::io::Result<String> {
         let threads = std::fs::read_dir(format!("/proc/{parent}/task"))?;
         threads.map(|thread| std::fs::read_to_string(thread?.path().join("children"))).collect()

@@ -53,6 +53,20 @@ impl Agent {
         }
     }
 
+    /// Time in the containerizer's queues does not count against the registration timeout either.
+    pub(super) fn container_queued(&mut self, container: &ContainerId, queued: bool) {
+        if queued {
+            info!(
+                self,
+                [container],
+                "Container {container} is queued for a download or unpack; its registration timeout is paused (see --max_concurrent_*)"
+            );
+            self.timers.pause_registration(self.now, container);
+        } else {
+            self.timers.resume_registration(self.now, container);
+        }
+    }
+
     pub(super) fn end_turn(&mut self, container: &ContainerId) {
         self.turns.iter_mut().for_each(|turns| turns.end(container));
     }

@@ -17,9 +17,21 @@ stout::flags! {
         /// How many executors are started at a time; the others wait in
         /// TASK_STAGING. Those that need URIs or an image are counted apart. Four
         /// for each core when not given, and at least 16.
-        max_concurrent_launches: Option<usize>, Implemented, check at_least_one;
-        /// How long a new executor has to register, from its turn to start, before
-        /// its container is destroyed.
+        max_concurrent_launches: Option<usize>, Implemented, check max_concurrent_launches;
+        /// Maximum number of containers that fetch URIs from the same servers at a
+        /// time; others are queued. 128 when not given.
+        max_concurrent_fetches: Option<usize>, Implemented, check max_concurrent_fetches;
+        /// Maximum number of image pulls from one registry at a time, and of `docker
+        /// pull` commands for one image; others are queued. 8 when not given.
+        max_concurrent_pulls: Option<usize>, Implemented, check max_concurrent_pulls;
+        /// Maximum number of layers that one image pull downloads at a time. 4 when
+        /// not given.
+        max_concurrent_layer_downloads: Option<usize>, Implemented, check max_concurrent_layer_downloads;
+        /// Maximum number of image layers that are unpacked at a time, and of root
+        /// file systems that are copied; others are queued. 8 when not given.
+        max_concurrent_unpacks: Option<usize>, Implemented, check max_concurrent_unpacks;
+        /// How long a new executor has to register before its container is destroyed.
+        /// Time in the queues of the `--max_concurrent_*` flags does not count.
         executor_registration_timeout: Duration = Duration::from_mins(1), Implemented;
         /// How long executors have to come back after a restart of the agent, at
         /// most 15secs. The agent registers with the master after that.
@@ -76,9 +88,29 @@ fn only_strings(variables: &Option<JsonObject>) -> Result<(), String> {
     }
 }
 
-fn at_least_one(most: &Option<usize>) -> Result<(), String> {
-    if *most == Some(0) { Err("Expected `--max_concurrent_launches` to be at least 1".to_owned()) } else { Ok(()) }
+impl ExecutorFlags {
+    /// The limits of the containerizer's queues.
+    pub fn queue_limits(&self) -> containerizer::QueueLimits {
+        let defaults = containerizer::QueueLimits::default();
+        containerizer::QueueLimits {
+            fetches: self.max_concurrent_fetches.unwrap_or(defaults.fetches),
+            pulls: self.max_concurrent_pulls.unwrap_or(defaults.pulls),
+            layer_downloads: self.max_concurrent_layer_downloads.unwrap_or(defaults.layer_downloads),
+            unpacks: self.max_concurrent_unpacks.unwrap_or(defaults.unpacks),
+        }
+    }
 }
+
+/// Defines a check for each flag, under the flag's name.
+macro_rules! at_least_one {
+    ($($flag:ident),*) => {$(
+        fn $flag(most: &Option<usize>) -> Result<(), String> {
+            if *most == Some(0) { Err(format!("Expected `--{}` to be at least 1", stringify!($flag))) } else { Ok(()) }
+        }
+    )*};
+}
+
+at_least_one!(max_concurrent_launches, max_concurrent_fetches, max_concurrent_pulls, max_concurrent_layer_downloads, max_concurrent_unpacks);
 
 fn short_reregistration_timeout(timeout: &Duration) -> Result<(), String> {
     if *timeout > MAX_EXECUTOR_REREGISTRATION_TIMEOUT {

@@ -188,6 +188,7 @@ fn kind(container: &RecoverableContainer) -> Kind {
 
 fn forward(notice: Notice, answered: &UnboundedSender<Event>) {
     let _ = answered.send(match notice {
+        Notice::Queued { container, queued } => Event::ContainerQueued { container: ContainerId::new(container), queued },
         Notice::Launched { container, result } => {
             Event::ContainerLaunched { container: ContainerId::new(container), result }
         }

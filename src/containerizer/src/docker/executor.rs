@@ -61,7 +61,8 @@ pub fn start_program(
     let name = container.docker.as_ref().map(|facts| facts.name.as_str()).unwrap_or_default();
     let mut arguments = vec![PROGRAM.to_owned()];
     arguments.extend(program_arguments(shared, settings, config, name, &directory)?);
-    let output = shared.config.logger.open(&shared.config.launcher_dir, config)?;
+    crate::guard_notes::write(&shared.config, config);
+    let output = shared.config.logger.open(&shared.config.launcher_dir, config, &container.logger_failure)?;
     let failed = |error: std::io::Error| format!("Failed to fork executor: {}", stout::strerror(&error));
     let null = std::fs::File::open("/dev/null").map_err(failed)?;
     let pid = spawn(&Command {
@@ -132,7 +133,8 @@ pub async fn start_container(
     for text in warnings {
         tracing::warn!("Container {}: {text}", container.id);
     }
-    let output = shared.config.logger.open(&shared.config.launcher_dir, config)?;
+    crate::guard_notes::write(&shared.config, config);
+    let output = shared.config.logger.open(&shared.config.launcher_dir, config, &container.logger_failure)?;
     let mut command = cli::command(&words);
     let input = Capture::holding(&input).map_err(|error| format!("Failed to create subprocess: {}", stout::strerror(&error)))?;
     command.envs(environment).stdin(input).stdout(output.stdout).stderr(output.stderr);

@@ -91,6 +91,22 @@ impl Home {
         Ok(home)
     }
 
+    /// Names the guard in the error of a pull, if the task has fetched files that docker or a credential helper may have needed.
+    pub fn explain(&self, error: String) -> String {
+        let is_hidden =
+            |entry: std::fs::DirEntry| entry.file_name().as_encoded_bytes().starts_with(b".");
+        if !Guard::DockerHome.is_on()
+            || !self
+                .sandbox
+                .read_dir()
+                .is_ok_and(|entries| entries.flatten().any(is_hidden))
+        {
+            return error;
+        }
+        let note = Guard::DockerHome.note("docker got only registry credentials from the sandbox, which is not its home directory");
+        format!("{error}; {note}")
+    }
+
     /// Sets the command's variables. Without credentials here, a `DOCKER_CONFIG` of the agent counts.
     pub fn give_to(&self, command: &mut Command) {
         command.env(

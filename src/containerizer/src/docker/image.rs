@@ -10,10 +10,7 @@ use proto::mesos::slave::ContainerConfig;
 use super::home::Home;
 use super::user::Image;
 use super::{Settings, cli};
-use crate::lanes::Lanes;
-
-/// Pulls of one image at a time. Docker itself bounds the downloads of all.
-static PULLING: Lanes = Lanes::new(8);
+use crate::queues::{self, Queue};
 
 /// What the container is made of: an executor may be in another one than its task says.
 pub fn docker_info(config: &ContainerConfig) -> Option<&DockerInfo> {
@@ -29,12 +26,13 @@ pub async fn pull(settings: &Settings, config: &ContainerConfig) -> Result<Optio
     {
         return Ok(Some(image));
     }
-    let _turn = PULLING.turn(&info.image).await;
+    // Docker itself limits the downloads of different images.
+    let _turn = queues::enter(Queue::Pull(&info.image)).await;
     let home = Home::new(Path::new(&config.directory), settings.config.as_deref())?;
     let words = settings.docker.pull(&info.image);
     let mut command = cli::command(&words);
     home.give_to(&mut command);
-    cli::run_in(command, &words).await?.result?;
+    cli::run_in(command, &words).await?.result.map_err(|error| home.explain(error))?;
     Ok(find(settings, &info.image).await)
 }
 

@@ -101,6 +101,7 @@ async fn start(
 /// Persistent volumes are mounted in the sandbox, which docker mounts in the container with all that is in it.
 fn mount_volumes(shared: &Shared, request: &LaunchRequest) -> Result<(), String> {
     let config = &request.config;
+    crate::host_paths::Creatable::new(&shared.config).mark_writable(config);
     if config.task_info.is_none() {
         let is_volume = |one: &Resource| one.disk.as_ref().is_some_and(|disk| disk.persistence.is_some());
         if config.resources.iter().any(is_volume) {

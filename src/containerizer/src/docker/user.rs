@@ -43,7 +43,8 @@ impl Image {
     }
 }
 
-/// Gives the sandbox to whom the container runs as. `name` is the container's, which docker does not know yet.
+/// Gives the sandbox to whom the container runs as. The task's user, who runs the logger, can still write in it.
+/// `name` is the container's, which docker does not know yet.
 pub async fn give_sandbox(
     settings: &Settings,
     name: &str,
@@ -65,7 +66,9 @@ pub async fn give_sandbox(
         Ok(uid) => uid,
         Err(_) => look_up(settings, name, image, user).await?,
     };
-    std::os::unix::fs::lchown(sandbox, Some(uid), None).map_err(|error| stout::strerror(&error))
+    guards::Held::trusted(sandbox)
+        .and_then(|sandbox| sandbox.share_with(uid))
+        .map_err(|error| stout::strerror(&error))
 }
 
 /// Images do not change.

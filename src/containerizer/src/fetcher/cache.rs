@@ -16,6 +16,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::watch;
 
+use crate::queues::Job;
+
 use super::uri;
 
 /// How a download ended; `None` while it goes on.
@@ -23,6 +25,8 @@ type Done = Option<bool>;
 
 #[derive(Debug)]
 struct Entry {
+    /// The launch that downloads it.
+    job: Job,
     path: PathBuf,
     /// Bytes accounted for.
     size: u64,
@@ -74,6 +78,7 @@ pub enum Claim {
 /// Holds an entry, which is not evicted meanwhile.
 #[derive(Debug)]
 pub struct Lease {
+    job: Job,
     cache: Arc<Cache>,
     key: String,
     path: PathBuf,
@@ -88,7 +93,7 @@ impl Lease {
 
     /// Waits for the download; whether the file is there.
     pub async fn ready(&mut self) -> bool {
-        self.done.wait_for(Option::is_some).await.is_ok_and(|done| *done == Some(true))
+        self.job.join(async { self.done.wait_for(Option::is_some).await.is_ok_and(|done| *done == Some(true)) }).await
     }
 
     /// The download that this lease is for has ended.
@@ -182,7 +187,7 @@ impl Cache {
         self.make_room(state, size)?;
         state.serial += 1;
         let path = self.directory(user).join(filename(state.serial, uri));
-        let entry = Entry { path, size, references: 1, used: clock, done: watch::Sender::new(None) };
+        let entry = Entry { job: Job::current(), path, size, references: 1, used: clock, done: watch::Sender::new(None) };
         let lease = self.lease(key.clone(), &entry);
         state.size += size;
         state.entries.insert(key, entry);
@@ -190,7 +195,7 @@ impl Cache {
     }
 
     fn lease(self: &Arc<Self>, key: String, entry: &Entry) -> Lease {
-        Lease { cache: Arc::clone(self), key, path: entry.path.clone(), done: entry.done.subscribe() }
+        Lease { job: entry.job.clone(), cache: Arc::clone(self), key, path: entry.path.clone(), done: entry.done.subscribe() }
     }
 
     /// Evicts what was used longest ago until `wanted` bytes fit.

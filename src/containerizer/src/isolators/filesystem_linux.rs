@@ -16,7 +16,8 @@ use proto::mesos::volume::Mode;
 
 use super::filesystem_posix::{one_at_a_time, own, persistence_id, volume_path, volumes};
 use super::{host_volumes, rootfs};
-use crate::{Config, ContainerId, checkpoint, paths, sandbox};
+use crate::{Config, ContainerId, checkpoint, confinement, paths, sandbox};
+use crate::host_paths::Creatable;
 use crate::isolator::{Isolator, Update};
 
 /// `filesystem/linux`.
@@ -24,7 +25,7 @@ use crate::isolator::{Isolator, Update};
 pub struct FilesystemLinux {
     work_dir: PathBuf,
     /// `--host_path_volume_force_creation`
-    creatable: Vec<PathBuf>,
+    creatable: Creatable,
     runtime_dir: PathBuf,
     sandbox_directory: PathBuf,
     /// Whether nobody else gives containers their `/dev/shm`.
@@ -47,7 +48,7 @@ impl FilesystemLinux {
         let has = |name: &str| config.isolation.iter().any(|isolator| isolator == name);
         Ok(FilesystemLinux {
             work_dir: work_dir.clone(),
-            creatable: config.creatable_volumes.clone(),
+            creatable: Creatable::new(config),
             runtime_dir: config.runtime_dir.clone(),
             sandbox_directory: config.sandbox_directory.clone(),
             shared_memory: !has("namespaces/ipc"),
@@ -181,10 +182,14 @@ impl Isolator for FilesystemLinux {
             return Err("Volumes with images need the isolator 'volume/image'".to_owned());
         }
         let mut info = self.furnish(id, config)?;
-        info.mounts.extend(host_volumes::mounts(id, config, &self.sandbox_directory, &self.creatable)?);
         // The persistent volumes of a nested container are those of its parent.
         if id.parent.is_none() {
             self.change(Path::new(&config.directory), &[], &config.resources)?;
+        }
+        // After the persistent volumes: sources and mount points may be inside them.
+        info.mounts.extend(host_volumes::mounts(id, config, &self.sandbox_directory, &self.creatable)?);
+        if !self.creatable.directories.is_empty() && !confinement::is_unprivileged(config) {
+            self.creatable.mark_writable(config);
         }
         info.clone_namespaces.push(libc::CLONE_NEWNS);
         Ok(info)

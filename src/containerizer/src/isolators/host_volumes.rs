@@ -14,6 +14,7 @@ use proto::mesos::volume::Mode;
 use proto::mesos::volume::source::{Type, sandbox_path};
 
 use super::{docker_volume, rootfs, volume_csi, volume_secret};
+use crate::host_paths::Creatable;
 use crate::{ContainerId, sandbox};
 
 /// Where a volume comes from.
@@ -67,11 +68,12 @@ fn inside(path: &Path) -> Result<&Path, String> {
 
 /// Makes a mount point below `base`, which is a sandbox or a root file system.
 fn create(base: &Path, path: &Path, directory: bool) -> Result<Held, String> {
-    let made = sandbox::hold(base).and_then(|held| held.make_mount_point(path.strip_prefix(base).unwrap_or(path), directory));
+    let inside = path.strip_prefix(base).unwrap_or(path);
+    let made = sandbox::hold(base).and_then(|held| held.make_mount_point(held.resolve(inside, &[])?, directory));
     made.map_err(|error| format!("Failed to create the mount point at '{}': {}", path.display(), stout::strerror(&error)))
 }
 
-/// The result has no links below the sandbox: the helper, which mounts it, follows none.
+/// Creates the directory if nothing is there. The helper checks the path again when it mounts it.
 fn from_sandbox(directory: &Path, path: &Path) -> Result<PathBuf, String> {
     let source = directory.join(inside(path)?);
     let found = sandbox::hold(directory).and_then(|held| Ok((held.follow(path)?.location()?, held.location()?)));
@@ -83,25 +85,24 @@ fn from_sandbox(directory: &Path, path: &Path) -> Result<PathBuf, String> {
 }
 
 /// A path of the host. One that does not exist is made if it is below one of `creatable`.
-fn from_host(path: PathBuf, creatable: &[PathBuf]) -> Result<PathBuf, String> {
+fn from_host(path: PathBuf, creatable: &Creatable) -> Result<PathBuf, String> {
     if path.exists() {
         return Ok(path);
     }
     let shown = path.display();
-    if creatable.is_empty() {
+    if creatable.directories.is_empty() {
         return Err(format!("Path '{shown}' in HOST_PATH volume does not exist"));
     }
     let leaves = path.components().any(|part| matches!(part, Component::ParentDir));
-    if leaves || !creatable.iter().any(|allowed| path.starts_with(allowed)) {
+    if leaves || !creatable.directories.iter().any(|allowed| path.starts_with(allowed)) {
         return Err(format!(
             "Path '{shown}' in HOST_PATH volume does not exist and is not whitelisted for creation: Path '{shown}' is not \
              whitelisted"
         ));
     }
-    // Tasks write in the directories that were made for them before.
-    let allowed = creatable.iter().filter(|allowed| path.starts_with(allowed)).max().unwrap_or(&path);
-    std::fs::create_dir_all(allowed)
-        .and_then(|()| Held::trusted(allowed)?.make_directories(path.strip_prefix(allowed).unwrap_or(&path)))
+    let allowed = creatable.directories.iter().filter(|allowed| path.starts_with(allowed)).max().unwrap_or(&path);
+    creatable
+        .create(allowed, &path)
         .map_err(|error| format!("Failed to create the host path at '{shown}': {}", stout::strerror(&error)))?;
     Ok(path)
 }
@@ -146,16 +147,33 @@ pub fn mount_point(config: &ContainerConfig, sandbox_directory: &Path, path: &st
     rootfs.map_or(Ok(target), |rootfs| Ok(rootfs::within(rootfs, sandbox_directory)?.join(at)))
 }
 
+/// A task in a group gets its persistent volumes as volumes of its parent. If `path` is in such a volume, returns its path
+/// in the parent's sandbox and the mode of that volume.
+fn in_parent_volume(config: &ContainerConfig, path: &Path) -> Option<(PathBuf, Mode)> {
+    config.container_info.iter().flat_map(|info| &info.volumes).find_map(|volume| {
+        let Ok(Source::Parent(base)) = source(volume, true) else { return None };
+        let rest = path.strip_prefix(".").unwrap_or(path).strip_prefix(&volume.container_path).ok()?;
+        Some((base.iter().chain(rest).collect(), volume.mode()))
+    })
+}
+
 fn mount(
     volume: &Volume,
     config: &ContainerConfig,
     sandbox_directory: &Path,
     nested: bool,
-    creatable: &[PathBuf],
+    creatable: &Creatable,
 ) -> Result<Vec<ContainerMountInfo>, String> {
     let (at, sandbox) = (Path::new(&volume.container_path), Path::new(&config.directory));
     let mut mounts = Vec::new();
-    let source = match source(volume, nested)? {
+    let (mut source, mut read_only) = (source(volume, nested)?, volume.mode() == Mode::Ro);
+    if let Source::Sandbox(path) = &source
+        && let Some((path, mode)) = in_parent_volume(config, path).filter(|_| nested && at.is_absolute())
+    {
+        source = Source::Parent(path);
+        read_only |= mode == Mode::Ro;
+    }
+    let source = match source {
         Source::Host(path) => from_host(path, creatable)?,
         Source::HostBothWays(path) => {
             let path = from_host(path, creatable)?;
@@ -173,7 +191,7 @@ fn mount(
         }
     };
     let target = mount_point(config, sandbox_directory, &volume.container_path, source.is_dir())?;
-    let read_only = if volume.mode() == Mode::Ro { libc::MS_RDONLY } else { 0 };
+    let read_only = if read_only { libc::MS_RDONLY } else { 0 };
     if source != target {
         mounts.push(rootfs::bind(&source, &target, libc::MS_REC | read_only));
     }
@@ -186,7 +204,7 @@ pub fn mounts(
     id: &ContainerId,
     config: &ContainerConfig,
     sandbox_directory: &Path,
-    creatable: &[PathBuf],
+    creatable: &Creatable,
 ) -> Result<Vec<ContainerMountInfo>, String> {
     let volumes = config.container_info.iter().flat_map(|info| &info.volumes);
     let elsewhere = |volume: &Volume| {
@@ -196,5 +214,8 @@ pub fn mounts(
     let volumes = volumes.filter(|volume| !elsewhere(volume));
     let nested = id.parent.is_some();
     let mounts = volumes.map(|volume| mount(volume, config, sandbox_directory, nested, creatable));
-    Ok(mounts.collect::<Result<Vec<_>, _>>()?.concat())
+    let mut mounts = mounts.collect::<Result<Vec<_>, _>>()?.concat();
+    // Outer mounts first, so that none hides another.
+    mounts.sort_by_key(|mount| Path::new(&mount.target).components().count());
+    Ok(mounts)
 }

@@ -3,19 +3,49 @@
 //!
 //! Upstream: `src/slave/containerizer/mesos/isolators/volume/sandbox_path.cpp`.
 
-use std::path::{Component, Path};
+use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use proto::mesos::Volume;
+use proto::mesos::{Resource, Volume};
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::volume::Mode;
 use proto::mesos::volume::source::{self, SandboxPath, sandbox_path};
 
+use super::filesystem_posix::{volume_path, volumes};
 use crate::{ContainerId, sandbox};
-use crate::isolator::Isolator;
+use crate::isolator::{Isolator, Update};
 
 /// `volume/sandbox_path`.
 #[derive(Debug)]
-pub struct VolumeSandboxPath;
+pub struct VolumeSandboxPath {
+    work_dir: PathBuf,
+    /// The resources of top-level containers. They tell the agent's links to persistent volumes from links of tasks.
+    resources: Mutex<BTreeMap<ContainerId, Vec<Resource>>>,
+}
+
+impl VolumeSandboxPath {
+    /// `work_dir` is where persistent volumes are.
+    pub fn new(work_dir: &Path) -> VolumeSandboxPath {
+        VolumeSandboxPath { work_dir: work_dir.to_owned(), resources: Mutex::default() }
+    }
+
+    fn resources(&self) -> MutexGuard<'_, BTreeMap<ContainerId, Vec<Resource>>> {
+        self.resources.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn remember(&self, id: &ContainerId, resources: &[Resource]) {
+        if id.parent.is_none() {
+            self.resources().insert(id.clone(), resources.to_vec());
+        }
+    }
+
+    /// The persistent volume of the container's parent that `path` is in, and the rest of the path.
+    fn in_persistent_volume<'a>(&self, id: &ContainerId, path: &'a Path) -> Option<(PathBuf, &'a Path)> {
+        let (all, path) = (self.resources(), path.strip_prefix(".").unwrap_or(path));
+        volumes(all.get(id.parent.as_deref()?)?).find_map(|(volume, name)| volume_path(&self.work_dir, volume).zip(path.strip_prefix(name).ok()))
+    }
+}
 
 impl Isolator for VolumeSandboxPath {
     fn name(&self) -> &'static str {
@@ -23,12 +53,23 @@ impl Isolator for VolumeSandboxPath {
     }
 
     fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+        self.remember(id, &config.resources);
         for volume in config.container_info.iter().flat_map(|info| &info.volumes) {
             if let Some(path) = sandbox_path(volume)? {
-                link(id, config, volume, &path)?;
+                link(self, id, config, volume, &path)?;
             }
         }
         Ok(ContainerLaunchInfo::default())
+    }
+
+    fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), String> {
+        self.remember(id, update.resources);
+        Ok(())
+    }
+
+    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+        self.resources().remove(id);
+        Ok(())
     }
 }
 
@@ -56,7 +97,7 @@ fn stays_inside(path: &str) -> bool {
     Path::new(path).components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
 }
 
-fn link(id: &ContainerId, config: &ContainerConfig, volume: &Volume, wanted: &SandboxPath) -> Result<(), String> {
+fn link(isolator: &VolumeSandboxPath, id: &ContainerId, config: &ContainerConfig, volume: &Volume, wanted: &SandboxPath) -> Result<(), String> {
     if config.container_class() == ContainerClass::Debug {
         return Err("SANDBOX_PATH volume is not supported for DEBUG containers".to_owned());
     }
@@ -85,7 +126,9 @@ fn link(id: &ContainerId, config: &ContainerConfig, volume: &Volume, wanted: &Sa
     let source = parent.join(&wanted.path);
     // It may be a link, as a persistent volume is: the task follows it with its own rights.
     if !source.exists() {
-        sandbox::make_volume(parent, Path::new(&wanted.path))?;
+        let path = Path::new(&wanted.path);
+        let (directory, path) = isolator.in_persistent_volume(id, path).unwrap_or_else(|| (parent.to_owned(), path));
+        sandbox::make_volume(&directory, path)?;
     }
     if volume.mode == Mode::Ro as i32 {
         tracing::warn!("Allowing read-write access to read-only volume '{}' of container {id}", source.display());
@@ -109,7 +152,7 @@ mod tests {
         let info: ContainerInfo = proto::json::from_str(text.as_bytes()).unwrap();
         let directory = directory.to_string_lossy().into_owned();
         let config = ContainerConfig { container_info: Some(info), directory, ..ContainerConfig::default() };
-        VolumeSandboxPath.prepare(&ContainerId::top_level("a").child("b"), &config).map(drop)
+        VolumeSandboxPath::new(Path::new("/w")).prepare(&ContainerId::top_level("a").child("b"), &config).map(drop)
     }
 
     // upstream: VolumeSandboxPathIsolatorTest.SharedParentTypeVolume

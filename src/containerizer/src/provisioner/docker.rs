@@ -35,16 +35,14 @@ use proto::docker::spec::ImageReference;
 use proto::docker::spec::v1::ImageManifest;
 use proto::mesos::internal::slave::docker::{Image, Images};
 use stout::Duration;
-use tokio::sync::{Semaphore, broadcast, watch};
+use tokio::sync::{broadcast, watch};
 use tokio::task::AbortHandle;
 
 use super::backend::Backend;
 use super::{Layers, program};
+use crate::queues::{self, Job, Queue};
 use crate::{checkpoint, store_dir};
 pub use credentials::Credentials;
-
-/// Archives that are unpacked at a time.
-static UNPACKING: Semaphore = Semaphore::const_new(8);
 
 /// From the agent's flags.
 #[derive(Debug, Clone)]
@@ -66,6 +64,7 @@ pub struct Settings {
 struct Pull {
     result: watch::Receiver<Option<Result<Image, String>>>,
     task: AbortHandle,
+    job: Job,
 }
 
 impl Drop for Pull {
@@ -187,21 +186,22 @@ impl Store {
                     tracing::info!("Pulling image '{name}'");
                     let (sender, result) = watch::channel(None);
                     let (settings, images) = (Arc::clone(&self.settings), Arc::clone(&self.images));
-                    let task = tokio::spawn(async move {
+                    let job = Job::shared();
+                    let task = tokio::spawn(job.clone().run(async move {
                         let began = Instant::now();
                         let fetched = fetch(&settings, &images, name, reference, credentials, backend).await;
                         // Perhaps nobody does.
                         let _ = settings.pulls.send(began.elapsed());
                         sender.send_replace(Some(fetched));
-                    });
-                    let pull = Arc::new(Pull { result, task: task.abort_handle() });
+                    }));
+                    let pull = Arc::new(Pull { result, task: task.abort_handle(), job });
                     pulls.insert(key, Arc::downgrade(&pull));
                     pull
                 }
             }
         };
         let mut result = pull.result.clone();
-        let done = result.wait_for(Option::is_some).await.map(|result| result.clone());
+        let done = pull.job.join(async { result.wait_for(Option::is_some).await.map(|result| result.clone()) }).await;
         done.ok().flatten().unwrap_or_else(|| Err("internal failure: the pull ended".to_owned()))
     }
 
@@ -362,7 +362,7 @@ async fn untar(archive: &Path, directory: &Path) -> Result<(), String> {
     let options = ["--numeric-owner", "--xattrs", "--xattrs-include=security.capability", "--xattrs-include=user.*"];
     let files = ["-C", &text(directory), "-x", "-f", &text(archive)].map(str::to_owned);
     let arguments: Vec<String> = options.map(str::to_owned).into_iter().chain(files).collect();
-    let _turn = UNPACKING.acquire().await;
+    let _turn = queues::enter(Queue::Unpack).await;
     program::succeed("tar", &arguments).await
 }
 

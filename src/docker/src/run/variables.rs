@@ -3,6 +3,7 @@
 //! | variable | way |
 //! |---|---|
 //! | what Mesos says about the container | argument |
+//! | a proxy setting | argument, or docker's own environment if it has credentials |
 //! | fits a line of an `--env-file` | that file |
 //! | does not, and is named like a secret | docker's own environment |
 //! | any other | argument: under any name, it could steer docker, which runs as root |
@@ -31,6 +32,15 @@ const SECRETS: &[&str] = &[
     "XML",
     "YAML",
     "YML",
+];
+
+/// Docker sets these from `proxies` in its configuration, which overrides `--env-file` but not `-e`.
+const PROXIES: [&str; 5] = [
+    "ALL_PROXY",
+    "FTP_PROXY",
+    "HTTP_PROXY",
+    "HTTPS_PROXY",
+    "NO_PROXY",
 ];
 
 /// The variables of a container, by their way.
@@ -86,10 +96,11 @@ impl Variables {
             let of_mesos = name.starts_with("MESOS_")
                 && !is_named_like_secret(name)
                 && own().all(|one| one.name != name);
-            let hidden = run.hide_variables && !of_mesos;
-            if hidden && fits_line(name, value) {
+            let proxy = PROXIES.iter().any(|proxy| proxy.eq_ignore_ascii_case(name));
+            let hidden = run.hide_variables && !of_mesos && (!proxy || value.contains('@'));
+            if hidden && !proxy && fits_line(name, value) {
                 all.file += &format!("{name}={value}\n");
-            } else if hidden && is_named_like_secret(name) {
+            } else if hidden && (proxy || is_named_like_secret(name)) {
                 all.arguments.push(name.to_owned());
                 all.inherited.push((name.to_owned(), value.to_owned()));
             } else {

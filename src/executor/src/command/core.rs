@@ -5,6 +5,7 @@
 //! instead of one second. A kill policy that comes with a kill counts with the v0 protocol, too.
 
 mod ending;
+mod orphans;
 
 use std::time::Instant;
 
@@ -107,6 +108,8 @@ pub struct CommandExecutor {
     /// Whether any status of the task was acknowledged.
     acknowledged: bool,
     kill: Option<(Kill, Cause)>,
+    /// Set while processes outlive the command.
+    exited: Option<orphans::Exited>,
     completion: Option<(Instant, Duration)>,
     last_status: Option<TaskStatus>,
     shutting_down: bool,
@@ -125,6 +128,7 @@ impl CommandExecutor {
             task: None,
             acknowledged: false,
             kill: None,
+            exited: None,
             completion: None,
             last_status: None,
             shutting_down: false,
@@ -137,7 +141,7 @@ impl CommandExecutor {
     pub fn next_timeout(&self) -> Option<Instant> {
         let escalation = self.kill.as_ref().and_then(|(kill, _)| kill.escalation());
         let completion = self.completion.map(|(at, _)| at);
-        [self.session.next_timeout(), escalation, completion, self.give_up].into_iter().flatten().min()
+        [self.session.next_timeout(), escalation, completion, self.orphans_deadline(), self.give_up].into_iter().flatten().min()
     }
 
     /// Applies one input.
@@ -283,7 +287,7 @@ impl CommandExecutor {
 
     /// The last status, which results of checks are added to; nothing once the task is being killed.
     fn status_while_running(&self) -> Option<TaskStatus> {
-        let running = matches!(self.phase, Phase::Running { .. }) && self.kill.is_none();
+        let running = matches!(self.phase, Phase::Running { .. }) && self.kill.is_none() && self.exited.is_none();
         self.last_status.clone().filter(|_| running)
     }
 
@@ -291,6 +295,9 @@ impl CommandExecutor {
         let over = |at: Option<Instant>| at.is_some_and(|at| at <= now.instant);
         if over(self.session.next_timeout()) {
             self.subscribe(now);
+        }
+        if over(self.orphans_deadline()) {
+            self.kill_orphans(now);
         }
         if let Some((_, limit)) = self.completion.filter(|(at, _)| over(Some(*at))) {
             self.completion = None;

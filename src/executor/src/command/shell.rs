@@ -1,11 +1,11 @@
 //! The program `mesos-executor`: the loop around [`super::core`].
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::PipeWriter;
 use std::time::Instant;
 
 use launch::container::refusal;
-use launch::{error, info, log, process_tree};
+use launch::{error, info, log, orphans, process_tree};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use proto::mesos::TaskInfo;
@@ -36,6 +36,8 @@ fn run(flags: &TaskFlags, mut variables: BTreeMap<String, String>) -> Result<i32
     let executor = CommandExecutor::new(config, program::session(&environment)?);
     let settings = TaskSettings::parse(flags)?;
     let children = ChildSignals::new()?;
+    // If this fails, the task ends with its command.
+    let _ = nix::sys::prctl::set_child_subreaper(true);
     let now = Instant::now();
     let transport: Box<dyn Transport> = if http {
         Box::new(v1::Connection::start(environment, now)?)
@@ -43,7 +45,7 @@ fn run(flags: &TaskFlags, mut variables: BTreeMap<String, String>) -> Result<i32
         Box::new(v0::Driver::start(environment, now)?)
     };
     let mut shell =
-        Shell { flags, settings, variables, transport, executor, checks: Checks::default(), task: None, control: None, in_image: None, exit: None };
+        Shell { flags, settings, variables, transport, executor, checks: Checks::default(), task: None, daemons: Vec::new(), control: None, in_image: None, exit: None };
     Ok(shell.run(&children))
 }
 
@@ -65,6 +67,8 @@ struct Shell<'a> {
     checks: Checks,
     /// The task's process.
     task: Option<i32>,
+    /// Children that had left the command's process tree when it got SIGTERM. They get it once the command has exited.
+    daemons: Vec<i32>,
     /// Where its helper tells of a refusal.
     control: Option<PipeWriter>,
     /// Until its checks start.
@@ -94,6 +98,7 @@ impl Shell<'_> {
                 for (pid, status) in children.reap() {
                     self.reaped(now, pid, status);
                 }
+                self.check_orphans(now);
             }
             for report in self.checks.progress(now, &ready) {
                 self.decide(now, report.into());
@@ -116,13 +121,27 @@ impl Shell<'_> {
     }
 
     fn reaped(&mut self, now: Instant, pid: i32, status: i32) {
+        self.daemons.retain(|daemon| *daemon != pid);
         if self.task == Some(pid) {
             self.task = None;
             let refusal = self.control.take().and_then(|control| refusal::read(&control));
-            self.decide(now, refusal.map_or(Input::Reaped(status), |why| Input::Refused(status, why)));
+            self.checks.stop();
+            self.executor.command_exited(program::now(now), status, refusal.or_else(crate::logger::failure));
         } else {
             let reports = self.checks.reaped(now, pid, status);
             reports.into_iter().for_each(|report| self.decide(now, report.into()));
+        }
+    }
+
+    fn check_orphans(&mut self, now: Instant) {
+        if !self.executor.waits_for_orphans() {
+            return;
+        }
+        orphans::signal(&std::mem::take(&mut self.daemons), Signal::SIGTERM);
+        if orphans::list().is_empty() {
+            for effect in self.executor.last_process_exited(program::now(now)) {
+                self.act(now, effect);
+            }
         }
     }
 
@@ -150,10 +169,14 @@ impl Shell<'_> {
             }
             Effect::StopChecks => self.checks.stop(),
             Effect::Terminate(pid) => {
-                signal(pid, Signal::SIGTERM);
+                self.daemons = orphans::list();
+                let signalled = signal(pid, Signal::SIGTERM);
+                self.daemons.retain(|child| !signalled.contains(child));
                 return Some(Input::Terminating);
             }
-            Effect::Kill(pid) => signal(pid, Signal::SIGKILL),
+            // The command's process ID may have been reused.
+            Effect::Kill(_) if self.task.is_none() => orphans::signal(&orphans::list(), Signal::SIGKILL),
+            Effect::Kill(pid) => drop(signal(pid, Signal::SIGKILL)),
             Effect::Exit(status) => self.exit = Some(self.exit.unwrap_or(status)),
         }
         None
@@ -177,18 +200,21 @@ impl Shell<'_> {
     }
 }
 
-fn signal(pid: i32, signal: Signal) {
+/// Returns the processes that got the signal.
+fn signal(pid: i32, signal: Signal) -> BTreeSet<i32> {
     match process_tree::signal(pid, signal) {
         Ok(trees) => {
-            let trees = process_tree::draw(&trees);
+            let (signalled, trees) = (orphans::pids(&trees), process_tree::draw(&trees));
             match signal {
                 Signal::SIGKILL => info!("Killed the following process trees:\n{trees}"),
                 signal => info!("Sent {signal} to the following process trees:\n{trees}"),
             }
+            signalled
         }
         Err(error) => {
             error!("Failed to kill the process tree rooted at pid {pid}: {error}");
             let _ = kill(Pid::from_raw(pid), signal);
+            BTreeSet::from([pid])
         }
     }
 }

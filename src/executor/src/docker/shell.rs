@@ -239,7 +239,7 @@ impl Shell<'_> {
 
     fn act(&mut self, now: Instant, effect: Effect) -> Option<Input> {
         match effect {
-            Effect::Send(call) => self.transport.send(now, &call),
+            Effect::Send(call) => self.transport.send(now, &crate::logger::with_failure(*call)),
             Effect::Log(severity, text) => log::write(severity, file!(), line!(), format_args!("{text}")),
             Effect::Run(task) => {
                 self.complaints = Complaints::new();

@@ -1,4 +1,4 @@
-//! Lets one user pass through a directory of another, by an entry in its POSIX access control list.
+//! Lets one user pass through or write in a directory of another, by an entry in its POSIX access control list.
 
 use std::collections::BTreeMap;
 use std::ffi::{CStr, CString};
@@ -23,12 +23,13 @@ const MASK: u16 = 0x10;
 const OTHERS: u16 = 0x20;
 const NO_ID: u32 = u32::MAX;
 const PASS: u16 = 1;
+const ALL: u16 = 7;
 
 /// The tasks of a group are launched at the same time, and each adds to the same list.
 static CHANGING: Mutex<()> = Mutex::new(());
 
 /// `list`, which is empty where `mode` says everything, with an entry for `uid`.
-fn with_passage(list: &[u8], mode: u32, uid: u32) -> Vec<u8> {
+fn with_entry(list: &[u8], mode: u32, uid: u32, rights: u16) -> Vec<u8> {
     let of_mode = [(OWNER, 6), (GROUP, 3), (MASK, 3), (OTHERS, 0)];
     let mut entries =
         BTreeMap::from(of_mode.map(|(kind, shift)| ((kind, NO_ID), ((mode >> shift) & 7) as u16)));
@@ -44,7 +45,7 @@ fn with_passage(list: &[u8], mode: u32, uid: u32) -> Vec<u8> {
         );
     }
     for key in [(USER, uid), (MASK, NO_ID)] {
-        *entries.entry(key).or_default() |= PASS;
+        *entries.entry(key).or_default() |= rights;
     }
     let mut bytes = VERSION.to_vec();
     for ((kind, id), rights) in entries {
@@ -59,12 +60,27 @@ impl Held {
     /// Lets a user reach what is in this directory by name, without listing it. On a file system without access control
     /// lists everybody gets that right.
     pub fn let_pass(&self, uid: u32, gid: u32) -> io::Result<()> {
-        let _alone = CHANGING.lock().unwrap_or_else(PoisonError::into_inner);
         let metadata = self.metadata()?;
         let needed = if metadata.gid() == gid { 0o010 } else { 0o001 };
         if uid == 0 || uid == metadata.uid() || metadata.mode() & needed != 0 {
             return Ok(());
         }
+        self.grant(uid, PASS, needed)
+    }
+
+    /// Gives this directory to `uid`. The previous owner keeps full access; without access control lists, by the group's mode.
+    pub fn share_with(&self, uid: u32) -> io::Result<()> {
+        let previous = self.metadata()?;
+        if previous.uid() != 0 && previous.uid() != uid {
+            self.grant(previous.uid(), ALL, 0o070)?;
+        }
+        self.chown(uid, previous.gid())
+    }
+
+    /// `fallback_mode` is added to the mode on a file system without access control lists.
+    fn grant(&self, uid: u32, rights: u16, fallback_mode: u32) -> io::Result<()> {
+        let _alone = CHANGING.lock().unwrap_or_else(PoisonError::into_inner);
+        let metadata = self.metadata()?;
         let path = CString::new(self.path().into_os_string().into_vec())?;
         let mut list = vec![0u8; LARGEST];
         // SAFETY: both texts end with NUL, and the buffer has the size that is told.
@@ -77,7 +93,7 @@ impl Held {
             )
         };
         list.truncate(usize::try_from(length).unwrap_or(0));
-        let list = with_passage(&list, metadata.mode(), uid);
+        let list = with_entry(&list, metadata.mode(), uid, rights);
         // SAFETY: as above.
         let set = unsafe {
             libc::setxattr(
@@ -89,7 +105,7 @@ impl Held {
             )
         };
         match Errno::result(set) {
-            Err(Errno::EOPNOTSUPP) => self.chmod(metadata.mode() | needed),
+            Err(Errno::EOPNOTSUPP) => self.chmod(metadata.mode() | fallback_mode),
             set => Ok(set.map(drop)?),
         }
     }
@@ -101,6 +117,7 @@ mod tests {
 
     #[test]
     fn a_second_user_joins_the_first_in_either_order() {
+        let with_passage = |list: &[u8], mode, uid| with_entry(list, mode, uid, PASS);
         let both = |first, second| with_passage(&with_passage(&[], 0o750, first), 0o750, second);
         assert_eq!(both(7, 9), both(9, 7));
         assert_eq!(

@@ -75,6 +75,34 @@ fn reading_follows_links_that_end_inside_and_writing_follows_none() {
 }
 
 #[test]
+fn links_are_resolved_only_while_they_stay_inside() {
+    let scratch = Scratch::new("resolve");
+    scratch.held.make_directories("releases/1").unwrap();
+    let links = [
+        ("current", "./releases/1"),
+        ("releases/1/log", "../../shared"),
+        ("alias", "/srv/current"),
+        ("up", "current/../../.."),
+        ("escape", "/srv/../etc"),
+        ("prefix", "/srv2"),
+        ("loop", "loop"),
+    ];
+    for (name, target) in links {
+        symlink(target, scratch.inside.join(name)).unwrap();
+    }
+    let resolve = |path: &str| scratch.held.resolve(Path::new(path), &["/srv".into()]);
+    assert_eq!(resolve("current/log/new").unwrap(), Path::new("shared/new"));
+    assert_eq!(resolve("alias").unwrap(), Path::new("releases/1"));
+    for path in ["up", "escape", "prefix", "../outside"] {
+        assert!(is_refusal(&resolve(path).unwrap_err()), "{path}");
+    }
+    assert_eq!(
+        resolve("loop").unwrap_err().raw_os_error(),
+        Some(libc::ELOOP)
+    );
+}
+
+#[test]
 fn hard_links_and_fifos_are_not_opened() {
     let scratch = Scratch::new("special");
     std::fs::hard_link(scratch.outside.join("a"), scratch.inside.join("hard")).unwrap();
@@ -118,6 +146,9 @@ fn no_sequence_of_operations_and_links_reaches_outside() {
         let mut path = PathBuf::from(["a", "b", "c", ".", "../outside"][draw(5)]);
         path.extend((0..draw(3)).map(|_| ["a", "b", "."][draw(3)]));
         let held = &scratch.held;
+        if draw(2) == 0 {
+            path = held.resolve(&path, &[]).unwrap_or(path);
+        }
         let result = match draw(7) {
             0 | 1 => held.link(&path, &targets[draw(targets.len())]),
             2 => held.make_mount_point(&path, draw(2) == 0).map(drop),

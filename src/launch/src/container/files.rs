@@ -34,10 +34,13 @@ pub fn cover_host(info: &ContainerLaunchInfo, mut untrusted: Untrusted) -> Resul
     let mut covering = Vec::new();
     for one in info.mounts.iter().chain(of_operations).filter(|one| covers_host(one, &untrusted)) {
         // Before any of them can cover the way to it.
-        let source = untrusted.find(one.source()).and_then(|found| found.map_or_else(|| Held::trusted(one.source()), Ok));
+        let found = untrusted.resolve(one.source()).and_then(|source| untrusted.find(&source));
+        let source = found.and_then(|found| found.map_or_else(|| Held::trusted(one.source()), Ok));
         covering.push((one, source.map_err(not_mounted(one))?));
     }
-    for (one, source) in covering {
+    for (named, source) in covering {
+        let target = untrusted.resolve(&named.target).map_err(not_mounted(named))?;
+        let one = &ContainerMountInfo { target, ..named.clone() };
         if info.mounts.iter().any(|other| flags(other).contains(MsFlags::MS_SHARED)) {
             stay_inside(one)?;
         }
@@ -45,9 +48,16 @@ pub fn cover_host(info: &ContainerLaunchInfo, mut untrusted: Untrusted) -> Resul
             create_target(one, &untrusted)?;
         }
         make_from(Some(source), one, &untrusted).map_err(not_mounted(one))?;
-        untrusted.add(&one.target);
+        untrusted.add(one.source(), &named.target, &one.target);
     }
     Ok(())
+}
+
+/// The same mount without the links that stay inside their sandbox or volume.
+fn resolve(one: &ContainerMountInfo, untrusted: &Untrusted) -> Result<ContainerMountInfo, Failure> {
+    let source = one.source.as_deref().map(|source| untrusted.resolve(source)).transpose().map_err(not_mounted(one))?;
+    let target = untrusted.resolve(&one.target).map_err(not_mounted(one))?;
+    Ok(ContainerMountInfo { source, target, ..one.clone() })
 }
 
 fn not_mounted(one: &ContainerMountInfo) -> impl FnOnce(io::Error) -> Failure {
@@ -55,7 +65,7 @@ fn not_mounted(one: &ContainerMountInfo) -> impl FnOnce(io::Error) -> Failure {
 }
 
 /// Makes the mounts of a container that has a mount namespace of its own.
-pub fn prepare_mounts(info: &ContainerLaunchInfo, untrusted: &Untrusted) -> Result<(), Failure> {
+pub fn prepare_mounts(info: &ContainerLaunchInfo, untrusted: &mut Untrusted) -> Result<(), Failure> {
     if !info.clone_namespaces.contains(&libc::CLONE_NEWNS) {
         if info.mounts.is_empty() {
             return Ok(());
@@ -64,7 +74,9 @@ pub fn prepare_mounts(info: &ContainerLaunchInfo, untrusted: &Untrusted) -> Resu
     }
     let (shared, mounts): (Vec<_>, Vec<_>) = info.mounts.iter().partition(|one| flags(one).contains(MsFlags::MS_SHARED));
     hide_changes(&shared)?;
-    for one in mounts.into_iter().filter(|one| !covers_host(one, untrusted)) {
+    let mounts: Vec<_> = mounts.into_iter().filter(|one| !covers_host(one, untrusted)).collect();
+    for named in mounts {
+        let one = &resolve(named, untrusted)?;
         // Parts of `/proc` that are made read-only; not every kernel has them all.
         if one.source.as_ref() == Some(&one.target) && !Path::new(&one.target).exists() {
             continue;
@@ -74,6 +86,9 @@ pub fn prepare_mounts(info: &ContainerLaunchInfo, untrusted: &Untrusted) -> Resu
         }
         create_target(one, untrusted)?;
         make(one, untrusted)?;
+        if flags(one).contains(MsFlags::MS_BIND) {
+            untrusted.add(one.source(), &named.target, &one.target);
+        }
     }
     Ok(())
 }
@@ -185,7 +200,7 @@ pub fn execute(operation: &ContainerFileOperation, untrusted: &Untrusted) -> Res
             linked.map_err(|error| Failure::io(what(), &error))
         }
         Some(Parameters::Mount(one)) if covers_host(one, untrusted) => Ok(()),
-        Some(Parameters::Mount(one)) => make(one, untrusted),
+        Some(Parameters::Mount(one)) => make(&resolve(one, untrusted)?, untrusted),
         Some(Parameters::Rename(names)) => match untrusted.split(names.target()) {
             Some((base, rest)) => move_file(names.source(), base, rest)
                 .map_err(|error| Failure::io(format!("Failed to rename '{}' to '{}'", names.source(), names.target()), &error)),

@@ -19,6 +19,11 @@ stout::flags! {
         /// Exit with 100 instead of 0 if no process of the container is left
         /// when its status has been written.
         report_nothing_left: bool = false, Implemented;
+        /// Give processes that outlive the command up to one second to exit.
+        wait_for_orphans: bool = false, Implemented;
+        /// The sender of a SIGTERM follows it with SIGKILL. Until then, processes
+        /// that outlive the command may shut down. Needs --wait_for_orphans.
+        sigterm_escalates: bool = false, Implemented;
         /// The process whose mount namespace the command is to run in.
         namespace_mnt_target: Option<i32>, Implemented;
         /// Whether the command gets a mount namespace of its own.

@@ -73,7 +73,11 @@ fn try_execute(flags: &LaunchFlags, control: &mut Option<OwnedFd>) -> Result<std
         Some(profile) => Some(filter(profile, capabilities.as_ref())?),
         None => None,
     };
-    prepare(flags, &info)?;
+    prepare(flags, &info).inspect_err(|Failure(text)| {
+        if let Some(control) = control.take() {
+            refusal::report(&control, text);
+        }
+    })?;
     if supervise::stays() {
         close_on_exec();
     }
@@ -180,8 +184,8 @@ fn prepare(flags: &LaunchFlags, info: &ContainerLaunchInfo) -> Result<(), Failur
         eprintln!("Preparing rootfs at '{directory}'");
         root::validate(directory)?;
     }
-    let untrusted = Untrusted::inherited();
-    files::prepare_mounts(info, &untrusted).map_err(|Failure(why)| Failure(format!("Failed to prepare mounts: {why}")))?;
+    let mut untrusted = Untrusted::inherited();
+    files::prepare_mounts(info, &mut untrusted).map_err(|Failure(why)| Failure(format!("Failed to prepare mounts: {why}")))?;
     for target in &info.masked_paths {
         if let Err(Failure(why)) = files::mask(target, &untrusted) {
             eprintln!("Failed to mask container paths: {why}");
@@ -253,7 +257,7 @@ fn forbid_new_privileges(value: bool) -> Result<(), Failure> {
 fn start(flags: &LaunchFlags, executable: &Executable) -> Result<std::convert::Infallible, Failure> {
     if supervise::stays() {
         match supervise::fork_container(executable).map_err(|errno| Failure::errno("Failed to fork() the command", errno))? {
-            ForkResult::Parent { child } => supervise::wait_for(child, flags.report_nothing_left),
+            ForkResult::Parent { child } => supervise::wait_for(child, flags),
             ForkResult::Child => {}
         }
     }

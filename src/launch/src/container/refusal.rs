@@ -1,6 +1,6 @@
-//! How a guard's refusal gets from `mesos-containerizer launch` into a task's status.
+//! How a guard's refusal or a failed mount gets from `mesos-containerizer launch` into a task's status.
 //!
-//! A parent that wants to know makes the control pipe a pair of sockets. The helper answers on it if a guard stops the
+//! A parent that wants to know makes the control pipe a pair of sockets. The helper answers on it if either stops the
 //! launch, and closes it before the command starts, so no task can write there. The programs of Apache Mesos work at either end.
 
 use std::io::{self, PipeReader, PipeWriter};
@@ -21,14 +21,19 @@ pub fn pipe() -> io::Result<(PipeReader, PipeWriter)> {
 /// Tells the parent of a failure, if it is a refusal.
 pub(super) fn answer(control: &impl AsRawFd, failure: &str) {
     if guards::names_a_guard(failure) {
-        let end = &failure.as_bytes()[failure.len().saturating_sub(LONGEST)..];
-        // It fails on a plain pipe, and when the parent is gone; standard error has the text, too.
-        let _ = send(
-            control.as_raw_fd(),
-            end,
-            MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL,
-        );
+        report(control, failure);
     }
+}
+
+/// Tells the parent of any failure.
+pub(super) fn report(control: &impl AsRawFd, failure: &str) {
+    let end = &failure.as_bytes()[failure.len().saturating_sub(LONGEST)..];
+    // It fails on a plain pipe, and when the parent is gone; standard error has the text, too.
+    let _ = send(
+        control.as_raw_fd(),
+        end,
+        MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL,
+    );
 }
 
 /// What the helper has answered. Does not wait.

@@ -15,8 +15,9 @@ use nix::errno::Errno;
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, SigmaskHow, Signal, sigaction, sigprocmask};
 use nix::unistd::{ForkResult, Pid, fork};
 
-use super::Failure;
 use super::command::Executable;
+use super::flags::LaunchFlags;
+use super::{Failure, grace};
 use crate::{process_tree, wait_status};
 
 /// The exit code, with `--report_nothing_left`, of a launcher that was the last process of its container.
@@ -177,24 +178,39 @@ fn kill_orphans() -> bool {
     true
 }
 
-/// Waits for the container, reaping whatever else ends, writes its status down and ends this process.
-pub fn wait_for(container: Pid, report_nothing_left: bool) -> ! {
+/// Forwards signals to the container and reaps children until it ends. Returns its wait status, and whether it got SIGTERM.
+fn forward_signals(container: Pid) -> (i32, bool) {
+    let signals: SigSet = Signal::iterator().filter(is_taken).chain([Signal::SIGCHLD]).collect();
+    let _ = signals.thread_block();
+    let mut terminated = false;
     loop {
         let mut status = 0;
         // SAFETY: `status` is a live local.
-        let pid = unsafe { libc::waitpid(-1, &mut status, 0) };
-        if pid < 0 {
-            if Errno::last() == Errno::EINTR {
-                continue;
+        match unsafe { libc::waitpid(-1, &mut status, libc::WNOHANG) } {
+            -1 => {
+                eprintln!("Failed to os::waitpid(): {}", Errno::last().desc());
+                exit(1);
             }
-            eprintln!("Failed to os::waitpid(): {}", Errno::last().desc());
-            exit(1);
-        }
-        if pid == container.as_raw() && !libc::WIFSTOPPED(status) {
-            write_status(status);
-            let code = if !kill_orphans() && report_nothing_left && has_all() { NOTHING_LEFT } else { 0 };
-            // SAFETY: ends the process.
-            unsafe { libc::_exit(code) }
+            0 => {
+                if let Some(signal) = signals.wait().ok().filter(is_taken) {
+                    terminated |= signal == Signal::SIGTERM;
+                    let _ = nix::sys::signal::kill(container, signal);
+                }
+            }
+            pid if pid == container.as_raw() && !libc::WIFSTOPPED(status) => return (status, terminated),
+            _ => {}
         }
     }
+}
+
+/// Waits for the container, reaping whatever else ends, writes its status down and ends this process.
+pub fn wait_for(container: Pid, flags: &LaunchFlags) -> ! {
+    let (status, terminated) = forward_signals(container);
+    write_status(status);
+    if flags.wait_for_orphans {
+        grace::wait_for_orphans(status, terminated && flags.sigterm_escalates);
+    }
+    let code = if !kill_orphans() && flags.report_nothing_left && has_all() { NOTHING_LEFT } else { 0 };
+    // SAFETY: ends the process.
+    unsafe { libc::_exit(code) }
 }

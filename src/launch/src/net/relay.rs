@@ -7,7 +7,7 @@ use std::os::unix::net::UnixStream;
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
-const PROGRAM: &str = "mesos-tls-relay";
+pub(crate) const PROGRAM: &str = "mesos-tls-relay";
 
 /// Whether the environment of this program asks for TLS.
 pub fn is_wanted() -> bool {

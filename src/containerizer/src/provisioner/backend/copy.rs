@@ -7,13 +7,11 @@ use guards::Held;
 
 use super::super::docker::whiteout::{self, Whiteout};
 use super::super::program;
-
-/// Root file systems that are copied at a time.
-static COPYING: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(8);
+use crate::queues::{self, Queue};
 
 /// Copies `layers`, the lowest first, into an empty directory.
 pub async fn copy(layers: &[PathBuf], rootfs: &Path) -> Result<(), String> {
-    let _turn = COPYING.acquire().await;
+    let _turn = queues::enter(Queue::Copy).await;
     for layer in layers {
         let failed = |error: io::Error| format!("Failed to copy layer '{}': {}", layer.display(), stout::strerror(&error));
         let whiteouts = {

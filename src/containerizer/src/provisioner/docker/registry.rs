@@ -18,17 +18,11 @@ use super::client::Client;
 use super::credentials::is_hub;
 use super::request::read_short;
 use super::{Credentials, Place, digest, is_plain, reference, signed};
-use crate::lanes::Lanes;
+use crate::queues::{self, Job, Queue};
 
 const ACCEPT: &str = "application/vnd.docker.distribution.manifest.v2+json,application/vnd.oci.image.manifest.v1+json,\
                       application/vnd.docker.distribution.manifest.list.v2+json,application/vnd.oci.image.index.v1+json,\
                       application/vnd.docker.distribution.manifest.v1+json,application/vnd.docker.distribution.manifest.v1+prettyjws";
-
-/// How many blobs are fetched at once.
-const AT_ONCE: usize = 4;
-
-/// Images that are pulled from one registry at a time.
-static PULLING: Lanes = Lanes::new(8);
 
 /// Refuses a `--docker_registry` that nothing can be fetched from.
 pub fn check(registry: &str) -> Result<(), String> {
@@ -72,7 +66,7 @@ fn locate(default: &str, reference: &ImageReference) -> (String, String) {
 /// Fetches an image.
 pub async fn fetch(place: &Place, reference: &ImageReference, credentials: &Credentials) -> Result<Image, String> {
     let (address, name) = locate(&place.settings.registry, reference);
-    let _turn = PULLING.turn(&address).await;
+    let _turn = queues::enter(Queue::Pull(&address)).await;
     let url = format!("{address}/v2/{name}");
     let client = Client::new(name, credentials.clone(), place.settings.stall_timeout);
     let mut repository = Repository { place: place.clone(), url, client };
@@ -156,11 +150,11 @@ impl Repository {
             if stored && (self.place.granted.contains(&id) || !Guard::ImageSecrets.is_on()) {
                 continue;
             }
-            if tasks.len() >= AT_ONCE {
-                done(tasks.join_next().await)?;
+            if tasks.len() >= queues::layer_downloads() {
+                done(queues::wait(tasks.join_next()).await)?;
             }
             let mut this = self.clone();
-            tasks.spawn(async move {
+            tasks.spawn(Job::current().run(async move {
                 // Ids of the first schema may share an archive.
                 this.place.staging = this.place.staging.join(format!("{id}-blob"));
                 let made = std::fs::create_dir(&this.place.staging);
@@ -172,7 +166,7 @@ impl Repository {
                 }
                 let _ = std::fs::remove_file(archive);
                 Ok(())
-            });
+            }));
         }
         while !tasks.is_empty() {
             done(tasks.join_next().await)?;

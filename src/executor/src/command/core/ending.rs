@@ -59,6 +59,10 @@ impl CommandExecutor {
             }
             return;
         }
+        // The command has exited by itself, and its own status is about to be sent.
+        if self.exited.is_some() {
+            return;
+        }
         if let Some(task) = self.task.clone()
             && cause != Cause::TooLong
             && status::knows_killing(self.framework.as_ref())

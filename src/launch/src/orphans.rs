@@ -1,0 +1,48 @@
+//! Processes that outlive a command. A subreaper adopts them, so each is its child or a descendant of one.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use nix::sys::wait::{Id, WaitPidFlag, waitid};
+use nix::unistd::Pid;
+
+use crate::net::relay;
+use crate::process_tree::{self, Process, Tree};
+
+/// How long they may run after the command has exited by itself, for example to flush its output.
+pub const EXIT_GRACE_PERIOD: Duration = Duration::from_secs(1);
+
+/// The children of this process, including zombies, except for TLS relays. Reads no file if there is no child.
+pub fn list() -> Vec<i32> {
+    let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+    if waitid(Id::All, peek) == Err(nix::errno::Errno::ECHILD) {
+        return Vec::new();
+    }
+    let mut children = process_tree::children(Pid::this().as_raw()).unwrap_or_default();
+    children.retain(|pid| {
+        Process::read(*pid).is_some_and(|child| !child.command.contains(relay::PROGRAM))
+    });
+    children
+}
+
+/// The IDs of all processes in `trees`.
+pub fn pids(trees: &[Tree]) -> BTreeSet<i32> {
+    trees
+        .iter()
+        .flat_map(|tree| pids(&tree.children).into_iter().chain([tree.process.pid]))
+        .collect()
+}
+
+/// Signals the process trees of `orphans`. Orphans that share a session are signalled once.
+pub fn signal(orphans: &[i32], signal: Signal) {
+    let mut signalled = BTreeSet::new();
+    for orphan in orphans {
+        if !signalled.contains(orphan) {
+            // The agent kills whatever is missed here when it destroys the container.
+            signalled.extend(pids(
+                &process_tree::signal(*orphan, signal).unwrap_or_default(),
+            ));
+        }
+    }
+}
