@@ -41,6 +41,22 @@ def sandbox_path(kind: str, path: str, at: str) -> Json:
     return {"mode": "RW", "container_path": at, "source": {"type": "SANDBOX_PATH", "sandbox_path": {"type": kind, "path": path}}}
 
 
+def mapped(source: object, at: str, mode: str = "RW") -> Json:
+    """A volume of the host, or of the sandbox if `source` is relative."""
+    return {"mode": mode, "host_path": str(source), "container_path": at}
+
+
+def variables(**values: str) -> Json:
+    return {"environment": {"variables": [{"name": name, "value": value} for name, value in values.items()]}}
+
+
+def logrotate(**parameters: object) -> Json:
+    """The agent's flags for the logrotate container logger."""
+    name = "org_apache_mesos_LogrotateContainerLogger"
+    module = {"name": name, "parameters": [{"key": key, "value": str(value)} for key, value in parameters.items()]}
+    return {"container_logger": name, "modules": json.dumps({"libraries": [{"file": "liblogrotate_container_logger.so", "modules": [module]}]})}
+
+
 def with_volumes(*volumes: Json) -> Json:
     return {"type": "MESOS", "volumes": list(volumes)}
 
@@ -64,14 +80,14 @@ def archive(entries: dict[str, bytes | pathlib.Path]) -> bytes:
 class Guarded:
     """`private` is root's, and has one file, `file`."""
 
-    def __init__(self, launcher: str, master_flags: Json, flags: Json) -> None:
+    def __init__(self, launcher: str, master_flags: Json, flags: Json, target: str = "ours") -> None:
         self.master = clusters.OurMaster(flags={"allocation_interval": "20ms"} | master_flags)
-        self.agent = under("unshare", "--mount")(self.master.address)
+        self.agent = under("unshare", "--mount", kind=clusters.OracleAgent if target == "upstream" else clusters.OurAgent)(self.master.address)
         self.directory, self.launcher = self.agent.directory, launcher
         self.directory.chmod(0o755)
         self.private, self.names = self.directory / "private", (f"n{number}" for number in itertools.count())
         self.restore()
-        self.agent.flags = {"isolation": "posix/cpu,volume/sandbox_path", "registration_backoff_factor": "10ms"}
+        self.agent.flags |= {"isolation": "posix/cpu,volume/sandbox_path", "registration_backoff_factor": "10ms"}
         self.agent.flags |= {"resources": "cpus:64;mem:65536;disk:1000;disk(dev):100", "launcher_dir": self.helpers()}
         if launcher == "linux":
             self.agent.flags |= {"launcher": "linux", "isolation": ISOLATORS, "cgroups_root": self.directory.name, "image_providers": "docker"}
@@ -137,6 +153,28 @@ class Guarded:
         self.accept({"type": "LAUNCH_GROUP", "launch_group": {"executor": info, "task_group": {"tasks": [task]}}})
         return task["name"]
 
+    def volume(self, place: Json | None = None, **more: Any) -> tuple[Json, pathlib.Path]:
+        """A new persistent volume at `data`, and its directory on the host."""
+        name = next(self.names)
+        disk = {"persistence": {"id": name}, "volume": {"mode": "RW", "container_path": "data"}} | (place or {})
+        made = messages.scalar("disk", 1.0, reservations=[{"type": "STATIC", "role": "dev"}], allocation_info={"role": "dev"}, disk=disk, **more)
+        self.accept({"type": "CREATE", "create": {"volumes": [made]}})
+        return made, self.agent.work_dir / "volumes/roles/dev" / name
+
+    def start(self, executor: str, command: str | Json, **more: Any) -> str:
+        """Launches a task with the "command" or the "default" executor."""
+        return self.launch(command, **more) if executor == "command" else self.launch_group(self.task(command, **more))
+
+    def read(self, name: str, file: str = "stdout") -> str:
+        """A file in the sandbox of a task of either executor."""
+        nested = self.sandbox(name) / "tasks" / name
+        return ((nested if nested.exists() else self.sandbox(name)) / file).read_text()
+
+    def finish(self, name: str) -> str:
+        """The output of a task that must succeed."""
+        assert self.end(name)["state"] == "TASK_FINISHED", (self.end(name), self.read(name, "stderr"))
+        return self.read(name).strip()
+
     def end(self, name: str) -> Json:
         return next(status for status in self.scheduler.acknowledged(name, seconds=60) if status["state"] in ENDS)
 
@@ -145,9 +183,7 @@ class Guarded:
 
     def output(self, command: str | Json, **more: Any) -> str:
         """Of a task that ends well."""
-        name = self.launch(command, **more)
-        assert self.end(name)["state"] == "TASK_FINISHED", (self.end(name), (self.sandbox(name) / "stderr").read_text())
-        return (self.sandbox(name) / "stdout").read_text().strip()
+        return self.finish(self.launch(command, **more))
 
     def running(self, first: str = "true", command: Json | None = None, **more: Any) -> pathlib.Path:
         """The sandbox of a task that has done `first`, and stays."""
@@ -188,8 +224,8 @@ def is_child(status: pathlib.Path, parent: str) -> bool:
 
 
 @contextlib.contextmanager
-def started(launcher: str, master_flags: Json | None = None, **flags: Any) -> Iterator[Guarded]:
-    site = Guarded(launcher, master_flags or {}, flags)
+def started(launcher: str, master_flags: Json | None = None, target: str = "ours", **flags: Any) -> Iterator[Guarded]:
+    site = Guarded(launcher, master_flags or {}, flags, target)
     with contextlib.ExitStack() as ending:
         ending.callback(remove_cgroups, site.directory.name)
         for daemon in (site.master, site.agent):
@@ -200,6 +236,8 @@ def started(launcher: str, master_flags: Json | None = None, **flags: Any) -> It
         site.scheduler.subscribe().offers()
         yield site
         site.scheduler.call("TEARDOWN")
+        if target == "upstream":
+            eventually(lambda: not site.agent.state()["frameworks"], 30, "all executors have ended")
         eventually(lambda: not list(site.directory.glob("run/containers/*")), 30, "all containers have ended")
 
 

@@ -11,10 +11,10 @@ from .batch import Batch
 FLAGS = {"resources": "cpus:64;mem:65536;disk:10000;ports:[31000-32000]", "registration_backoff_factor": "10ms"}
 
 
-def under(*prefix: str) -> Any:
-    """Our agent, started by way of this command."""
+def under(*prefix: str, kind: Any = clusters.OurAgent) -> Any:
+    """An agent, started by way of this command."""
 
-    class Wrapped(clusters.OurAgent):
+    class Wrapped(kind):
         def spawn(self, command: list[str], environment: dict[str, str], **popen: Any) -> Any:
             return super().spawn([*prefix, *command], environment, **popen)
 

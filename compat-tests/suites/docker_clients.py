@@ -87,3 +87,27 @@ def test_with_docker_unprivileged_a_container_is_no_more_than_its_user(tmp_path:
         look, labelled = "id -u; grep NoNewPrivs /proc/self/status", container(parameters=[{"key": "label", "value": "a=b"}])
         assert site.run(look, labelled, user="nobody").split() == ["65534", "NoNewPrivs:", "1"]
         assert site.run(look, refused["the docker parameter 'user'"], user="root").split() == ["0", "NoNewPrivs:", "0"]
+
+
+@pytest.mark.skipif(not shutil.which("logrotate"), reason="needs logrotate")
+def test_the_user_of_a_container_and_the_logger_both_write_in_the_sandbox() -> None:
+    with linux_agent(None, docker_kill_orphans="false", **guarded.logrotate(max_stderr_size="16KB", logrotate_stderr_options="rotate 9"), **DOCKER) as site:
+        assert site.run("seq 10000 >&2; id -u", container(parameters=[{"key": "user", "value": "1000"}]), user="nobody") == "1000\n"
+        site.agent.until(lambda: list(site.agent.work_dir.glob("slaves/**/stderr.2")), 30, "the log is rotated")
+
+
+def test_proxy_variables_of_a_task_override_the_docker_configuration(tmp_path: pathlib.Path) -> None:
+    proxies = dict.fromkeys(["httpProxy", "httpsProxy", "ftpProxy", "noProxy"], "machine.invalid")
+    (tmp_path / "config.json").write_text(json.dumps({"proxies": {"default": proxies}}))
+    own = guarded.variables(no_proxy="own", HTTP_PROXY="", HTTPS_PROXY="http://me:hush@own.invalid")
+    environment = json.dumps({"DOCKER_CONFIG": str(tmp_path)})
+    with linux_agent(None, docker_kill_orphans="false", docker=dockerd.COMMAND, executor_environment_variables=environment, **DOCKER) as site:
+        printed = site.run("echo $no_proxy,$HTTP_PROXY,$HTTPS_PROXY,$FTP_PROXY", container(), **own)
+    assert printed == "own,,http://me:hush@own.invalid,machine.invalid\n"
+    assert "hush" not in str(dockerd.calls("run"))
+
+
+def test_a_failed_pull_with_fetched_settings_names_the_guard(site: LinuxAgent, registry: Registry, tmp_path: pathlib.Path) -> None:
+    (tmp_path / ".dockercfg").write_text("{}")
+    task = site.launch("true", container(image=f"{registry.address}/missing"), uris=[{"value": str(tmp_path / ".dockercfg")}])
+    assert "--disabled_guards=docker_home" in site.reaches(task, "TASK_FAILED")["message"]

@@ -33,7 +33,7 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
 @pytest.fixture(scope="module")
 def site(store: pathlib.Path) -> Iterator[LinuxAgent]:
     flags = {"enforce_container_disk_quota": "true", "container_disk_watch_interval": "100ms", "max_concurrent_launches": 64}
-    with linux_agent(None, docker_store_dir=store, **flags, **IMAGES) as made:
+    with linux_agent(None, docker_store_dir=store, max_concurrent_fetches=32, **flags, **IMAGES) as made:
         yield made
 
 

@@ -45,15 +45,6 @@ def refused(response):
     return response.status >= 400 and REFUSAL in response.text
 
 
-def volume(site, place=None, **more):
-    """A new persistent volume at `data`, and where it lies."""
-    name = next(site.names)
-    disk = {"persistence": {"id": name}, "volume": {"mode": "RW", "container_path": "data"}} | (place or {})
-    made = scalar("disk", 1.0, reservations=[{"type": "STATIC", "role": "dev"}], allocation_info={"role": "dev"}, disk=disk, **more)
-    site.accept({"type": "CREATE", "create": {"volumes": [made]}})
-    return made, site.agent.work_dir / "volumes/roles/dev" / name
-
-
 def test_a_task_in_a_group_of_another_user_reaches_its_sandbox_and_lists_no_other(site):
     task = site.task("echo text > $MESOS_SANDBOX/file && ! ls $MESOS_SANDBOX/../..")
     assert site.end(site.launch_group(task))["state"] == "TASK_FINISHED"
@@ -181,7 +172,7 @@ def mounts(site):
 
 @linux
 def test_a_nested_container_that_is_named_like_anothers_leaves_its_volumes(site):
-    other, own = site.running(disks=(volume(site)[0],)), site.running()
+    other, own = site.running(disks=(site.volume()[0],)), site.running()
     assert nested(site, own, other.name).status == site.call("WAIT_CONTAINER", own, other.name).status == 200
     assert f"{other}/data" in mounts(site)
 
@@ -192,12 +183,12 @@ def test_a_volume_for_a_running_executor_is_not_mounted_where_a_link_leads(site)
     site.scheduler.update_to(first, "TASK_RUNNING")
     (site.sandbox(first) / "data").symlink_to(site.private)
     os.lchown(site.sandbox(first) / "data", NOBODY, NOBODY)
-    status = site.end(site.launch_group(site.task("true", disks=(volume(site)[0],)), executor_id={"value": first}))
+    status = site.end(site.launch_group(site.task("true", disks=(site.volume()[0],)), executor_id={"value": first}))
     assert REFUSAL in status["message"] and str(site.private) not in mounts(site)
 
 
 def test_a_shared_volume_keeps_its_owner_while_it_is_used(site):
-    shared, path = volume(site, shared={})
+    shared, path = site.volume(shared={})
     sandbox = site.running(": > data/file", disks=(shared,))
     other = site.running("ls data/file", user="daemon", disks=(shared,))
     assert path.stat().st_uid == NOBODY
@@ -214,7 +205,7 @@ def test_a_mount_point_whose_name_is_no_text_stops_no_launch(site):
     os.mkdir(point)
     subprocess.run([*inside, "mount", "-t", "tmpfs", "none", point], check=True)
     try:
-        assert site.output("echo text > data/file; cat data/file", disks=(volume(site)[0],)) == "text"
+        assert site.output("echo text > data/file; cat data/file", disks=(site.volume()[0],)) == "text"
     finally:
         subprocess.run([*inside, "umount", point], check=True)
 
@@ -245,7 +236,7 @@ def test_volumes_on_a_path_disk_are_closed_to_users_while_tasks_get_them_by_moun
     disk = scalar("disk", 1.0, reservations=[{"type": "STATIC", "role": "dev"}], disk={"source": source})
     resources = json.dumps([scalar("cpus", 64.0), scalar("mem", 65536.0), disk])
     with guarded.started("linux", resources=resources) as site:
-        site.output(": > data/file", disks=(volume(site, {"source": source})[0],))
+        site.output(": > data/file", disks=(site.volume({"source": source})[0],))
     assert list(tmp_path.glob("volumes/roles/dev/*/file")) and (tmp_path / "volumes/roles").stat().st_mode & 0o777 == 0o700
     with guarded.started("posix", resources=resources):
         assert (tmp_path / "volumes/roles").stat().st_mode & 0o777 == 0o755

@@ -1,0 +1,49 @@
+"""Processes that outlive a task's command get time to finish.
+
+The command executor of 1.11.0 stays for one second after its command (src/launcher/executor.cpp). Genuine agents here run ours.
+"""
+
+import pytest
+
+from harness import guarded
+from harness.waiting import eventually
+from suites.task_files import REASON
+
+pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
+executors = pytest.mark.parametrize("executor", ["command", pytest.param("default", marks=pytest.mark.ours_only("1.11.0 destroys the container"))])
+SERVER = """sh -c 'trap "sleep 1.5; echo saved; exit" TERM; echo up; while :; do sleep 0.1; done'"""
+HOUR = 3600
+
+
+@pytest.fixture(scope="module", params=["posix", "linux"])
+def site(request, target):
+    with guarded.started(request.param, target=target) as site:
+        yield site
+
+
+def kill(site, executor, command, seconds):
+    name = site.start(executor, command, kill_policy={"grace_period": {"nanoseconds": seconds * 10**9}})
+    site.scheduler.update_to(name, "TASK_RUNNING", seconds=60)
+    eventually(lambda: "up" in site.read(name), 60)
+    site.scheduler.kill(name)
+    assert site.end(name)["state"] == "TASK_KILLED"
+    return name
+
+
+@executors
+@pytest.mark.parametrize("command", [f"{SERVER}; true", f"(setsid {SERVER} &); sleep 1000"], ids=["script", "daemon"])
+def test_a_killed_task_ends_when_its_server_has_shut_down(site, executor, command):
+    assert site.read(kill(site, executor, command, HOUR)).split() == ["up", "saved"]
+
+
+@executors
+def test_a_process_that_ignores_sigterm_is_killed_after_the_grace_period(site, executor):
+    name = kill(site, executor, """sh -c 'trap "" TERM; echo up; sleep 1000'; true""", 1)
+    assert site.end(name)["message"] == "Command terminated with signal Terminated"
+
+
+@executors
+def test_an_output_filter_writes_its_last_line_and_a_daemon_does_not_keep_the_task(site, executor):
+    name = site.start(executor, "sleep 1000 & mkfifo pipe; (read line; read end; sleep 0.1; echo $line) < pipe & exec > pipe; echo last; exit 3")
+    assert site.end(name)["message"] == "Command exited with status 3"
+    assert site.read(name) == "last\n"
