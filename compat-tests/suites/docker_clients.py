@@ -91,7 +91,9 @@ def test_with_docker_unprivileged_a_container_is_no_more_than_its_user(tmp_path:
 
 @pytest.mark.skipif(not shutil.which("logrotate"), reason="needs logrotate")
 def test_the_user_of_a_container_and_the_logger_both_write_in_the_sandbox() -> None:
-    with linux_agent(None, docker_kill_orphans="false", **guarded.logrotate(max_stderr_size="16KB", logrotate_stderr_options="rotate 9"), **DOCKER) as site:
+    with linux_agent(
+        None, docker_kill_orphans="false", **guarded.logrotate(max_stderr_size="16KB", logrotate_stderr_options="rotate 9"), **DOCKER
+    ) as site:
         assert site.run("seq 10000 >&2; id -u", container(parameters=[{"key": "user", "value": "1000"}]), user="nobody") == "1000\n"
         site.agent.until(lambda: list(site.agent.work_dir.glob("slaves/**/stderr.2")), 30, "the log is rotated")
 

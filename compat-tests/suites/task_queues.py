@@ -33,9 +33,13 @@ def test_launches_that_are_queued_for_longer_than_the_timeout_succeed(target):
             queued = [site.launch(fetching("quick", cache)) for cache in (False, True, True)]
             if target != "upstream":
                 queued += [site.launch("true", container=container("quick")) for _ in range(2)]
+            silent = site.launch_group(site.task("true"), type="CUSTOM", command=fetching("quick") | {"value": "sleep 1000"})
             not_queued = site.launch(fetching("slow", address=other.address))
-            assert site.end(not_queued)["reason"] == "REASON_EXECUTOR_REGISTRATION_TIMEOUT"
+            assert site.end(not_queued)["state"] == "TASK_FAILED"
+            eventually(lambda: "did not register within" in site.agent.log())
             assert any("quick" in request.path for request in server.requests) == (target == "upstream")
             gate.set()
             for name in holders + queued:
                 site.finish(name)
+            # The timeout resumes after the queue.
+            assert site.end(silent)["reason"] == "REASON_EXECUTOR_REGISTRATION_TIMEOUT"
