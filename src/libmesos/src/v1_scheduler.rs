@@ -24,7 +24,7 @@ use crate::message::{from_java, string_from_java};
 use crate::native::{Failure, native};
 
 /// How long a TEARDOWN may take, which is waited for: the object is often forgotten right after it.
-const TEARDOWN: Duration = Duration::from_mins(10);
+const TEARDOWN: Duration = Duration::from_secs(600);
 
 static ADAPTERS: Handles<Adapter> = Handles::new();
 static CLIENTS: Handles<Client> = Handles::new();
