@@ -15,7 +15,7 @@ from harness.election import agent, enter, path, zookeeper  # noqa: F401
 
 FAKETIME = next(pathlib.Path("/usr/lib").glob("*/faketime/libfaketime.so.1"), None)
 DAY = 86400
-REGISTRY_VIEWS = ["/quota", "/weights", "/maintenance/schedule", "/maintenance/status", "/roles", "/slaves", "/registrar(1)/registry"]
+REGISTRY_VIEWS = ["/quota", "/weights", "/maintenance/schedule", "/maintenance/status", "/roles", "/registrar(1)/registry"]
 
 
 @pytest.mark.ours_only("Apache Mesos shows an empty registry")

@@ -60,7 +60,7 @@ pub fn routes(mut router: Router, context: &Arc<Context>) -> Router {
 /// Builds the view away from the loop and the tasks that move messages.
 async fn show(context: Arc<Context>, request: Request, view: View) -> Response {
     // The other views answer during recovery, because clients find the leader with them.
-    let shows_registry = ["roles", "slaves"].iter().any(|name| request.path.trim_start_matches('/').starts_with(name));
+    let shows_registry = request.path.trim_start_matches('/').starts_with("roles");
     let state = if shows_registry { after_recovery(&context, &request).await } else { leading(&context, &request) };
     let state = match state {
         Ok(state) => state,
