@@ -137,3 +137,8 @@ def test_the_leader_is_found_and_other_programs_are_run(cluster, mesos):
     assert mesos("config", "show").stdout.startswith("[master]")
     late = mesos("resolve", "--timeout=100ms", "zk://127.0.0.1:1/mesos")
     assert late.returncode == 1 and "Failed to detect master from 'zk://127.0.0.1:1/mesos'" in late.stderr
+
+
+@pytest.mark.needs("mesos-resolve")
+def test_mesos_resolve_is_a_program_of_its_own_for_cargo_install(cluster, mesos):
+    assert mesos(cluster.master.address, program="mesos-resolve").stdout == f"{cluster.master.address}\n"
