@@ -10,7 +10,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from harness import cluster as clusters, deaths, golden as golden_facts, guest, http, identity  # noqa: E402
 from harness.sim_agent import SimAgent  # noqa: E402
 from harness.v1_scheduler import V1Scheduler  # noqa: E402
-from kit import masters  # noqa: E402
+from kit import masters, restrictions  # noqa: E402
 from report import shares  # noqa: E402
 
 # A cluster that somebody else runs cannot give a test these fixtures.
@@ -33,6 +33,14 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "not_guest(reason): an exception among tests marked so")
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_runtestloop(session):
+    with pytest.MonkeyPatch.context() as patch:
+        if is_guest(session.config):
+            patch.setattr(http.Connection, "receive", restrictions.skipping_refusals(http.Connection.receive))
+        return (yield)
+
+
 def is_guest(config):
     return config.getoption("--target") not in guest.OWN
 
@@ -50,7 +58,7 @@ def why_not_as_guest(item):
         return "needs masters and agents of its own"
     if identity.READ_ONLY and not marker.kwargs.get("read_only"):
         return "--read-only"
-    if (identity.CREDENTIALS or http.TLS or "COMPAT_DRIVERS_AUTHENTICATE" in os.environ) and not marker.kwargs.get("credentials", True):
+    if (identity.CREDENTIALS or identity.FRAMEWORK_CREDENTIALS or http.TLS or "COMPAT_DRIVERS_AUTHENTICATE" in os.environ) and not marker.kwargs.get("credentials", True):
         return "its schedulers present no credentials and have no TLS"
     exception = item.get_closest_marker("not_guest")
     if exception or hasattr(item.module, "MASTER_FLAGS") and "master" in item.fixturenames:
@@ -258,6 +266,13 @@ def here(cluster):
         pytest.skip("the executors of the tests have no TLS")
     if not cluster.here:
         pytest.skip("the agents of the cluster are on other machines, without the programs and files of the tests")
+
+
+@pytest.fixture
+def own_executors(cluster, here):
+    """For tests that run the executors in programs/."""
+    if cluster.kind == "guest" and (reason := restrictions.why_no_test_executors(cluster.agent_address)):
+        pytest.skip(reason)
 
 
 def schedulers_of(master, agent_id=None):

@@ -7,7 +7,7 @@ import re
 import socket
 import ssl
 
-from .identity import CREDENTIALS, READ_ONLY
+from .identity import AGENT_CREDENTIALS, CREDENTIALS, FRAMEWORK_CREDENTIALS, READ_ONLY
 
 
 def guest_tls():
@@ -72,7 +72,7 @@ class Connection:
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if TLS:
             self.socket = TLS.wrap_socket(self.socket, server_hostname=host if "COMPAT_TLS" in os.environ else "localhost")
-        self.buffer = b""
+        self.address, self.buffer = address, b""
 
     def close(self):
         try:
@@ -93,7 +93,7 @@ class Connection:
         self.socket.sendall(data)
 
     def send(self, method, path, headers=(), body=None):
-        self.send_raw(encode_request(method, path, headers, body))
+        self.send_raw(encode_request(method, path, headers, body, self.address))
 
     def _fill(self):
         data = self.socket.recv(65536)
@@ -150,7 +150,15 @@ class Connection:
         return response
 
 
-def encode_request(method, path, headers=(), body=None):
+def credentials_for(address: str, path: str) -> str:
+    if path.endswith("/api/v1/scheduler"):
+        return FRAMEWORK_CREDENTIALS or CREDENTIALS
+    if address == os.environ.get("COMPAT_AGENT_ADDRESS"):
+        return AGENT_CREDENTIALS or CREDENTIALS
+    return CREDENTIALS
+
+
+def encode_request(method, path, headers=(), body=None, address=""):
     """The bytes of a request; Host, Content-Length and Authorization are added unless given."""
     if READ_ONLY and not only_reads(method, path, body):
         import pytest
@@ -159,8 +167,8 @@ def encode_request(method, path, headers=(), body=None):
     names = {n.lower() for n, _ in headers}
     if "host" not in names:
         headers.insert(0, ("Host", "localhost"))
-    if CREDENTIALS and "authorization" not in names:
-        headers.append(("Authorization", f"Basic {base64.b64encode(CREDENTIALS.encode()).decode()}"))
+    if (credentials := credentials_for(address, path)) and "authorization" not in names:
+        headers.append(("Authorization", f"Basic {base64.b64encode(credentials.encode()).decode()}"))
     if body is not None and not names & {"content-length", "transfer-encoding"}:
         headers.append(("Content-Length", str(len(body))))
     head = f"{method} {path} HTTP/1.1\r\n" + "".join(f"{n}: {v}\r\n" for n, v in headers) + "\r\n"

@@ -6,6 +6,9 @@ import os
 
 HOST = os.environ.get("COMPAT_HOST", "127.0.0.1")
 CREDENTIALS = os.environ.get("COMPAT_CREDENTIALS", "")
+FRAMEWORK_CREDENTIALS = os.environ.get("COMPAT_FRAMEWORK_CREDENTIALS", "")  # if frameworks have another principal
+AGENT_CREDENTIALS = os.environ.get("COMPAT_AGENT_CREDENTIALS", "")  # if agents have another HTTP password
+USER = os.environ.get("COMPAT_USER", "root")
 NAME = os.environ.get("COMPAT_NAME", "")
 READ_ONLY = "COMPAT_READ_ONLY" in os.environ
 VERSION = os.environ.get("COMPAT_VERSION", "1.11.0")  # of a cluster or a build of others
@@ -14,5 +17,6 @@ CLUSTER = ["127.0.0.1", "localhost", *os.environ.get("COMPAT_CLUSTER", "").split
 
 def framework_info(**fields):
     """A FrameworkInfo as a dictionary; its name begins with NAME."""
-    own = {"principal": CREDENTIALS.partition(":")[0]} if CREDENTIALS else {}
-    return dict(dict(own, user=os.environ.get("COMPAT_USER", "root")), **dict(fields, name=NAME + fields["name"]))
+    principal = (FRAMEWORK_CREDENTIALS or CREDENTIALS).partition(":")[0]
+    own = {"principal": principal} if principal else {}
+    return dict(dict(own, user=USER), **dict(fields, name=NAME + fields["name"]))

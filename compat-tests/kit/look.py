@@ -11,7 +11,7 @@ from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI
 
-from . import masters
+from . import masters, restrictions
 from .target import CannotPlay
 
 OFFER_SECONDS, TASK_SECONDS = 20, 60
@@ -33,6 +33,7 @@ def look() -> tuple[str, str]:
     row("leader", f"{address}, version {version}")
     flags = masters.read(address, "/flags")["flags"]
     remember(address, info, flags)
+    restrictions.record(address, flags)
     others = os.environ["COMPAT_MASTERS"].split()[1:]
     row("other masters", ", ".join(others) or ("unknown: name them all in --target, for the clean-up" if "zk" in flags else "none"))
     agents = masters.agents(address)
@@ -50,7 +51,8 @@ def look() -> tuple[str, str]:
             raise CannotPlay("COMPAT_AGENT names no active agent")
         os.environ["COMPAT_AGENT"] = chosen[0]["id"]
         row("agent under test", f"{guest.address_of(chosen[0])}, version {chosen[0]['version']}")
-        masters.read(guest.address_of(chosen[0]), "/slave(1)/flags")
+        agent = os.environ["COMPAT_AGENT_ADDRESS"] = guest.address_of(chosen[0])
+        restrictions.record(agent, masters.read(agent, "/slave(1)/flags")["flags"])
     print(flush=True)
     return address, version
 
@@ -108,6 +110,9 @@ def run_true(address: str, agents: list[dict]) -> str:
             scheduler.launch([offer], [command_task("true", offer, "true")])
             end = next(status for status in scheduler.acknowledged("true", seconds=TASK_SECONDS) if status["state"] in TERMINAL)
         except (AssertionError, *masters.UNANSWERED):
+            if is_reader(scheduler):
+                os.environ["COMPAT_READ_ONLY"] = "1"
+                return "NOT RUN: the ACLs refuse the framework. Continuing as with --read-only; set COMPAT_FRAMEWORK_CREDENTIALS to run tasks"
             raise CannotPlay(masters.trouble(address) or obstacle(scheduler, offer)) from None
     if end["state"] != "TASK_FINISHED":
         user = scheduler.framework["user"]
@@ -115,12 +120,18 @@ def run_true(address: str, agents: list[dict]) -> str:
     return f"finished on {offer['hostname']}"
 
 
+def is_reader(scheduler: V1Scheduler) -> bool:
+    """Whether the ACLs refused the framework, and the user named no principal for frameworks."""
+    refused = any(event["error"]["message"].startswith("Not authorized") for event in scheduler.of_type("ERROR"))
+    return refused and restrictions.has(scheduler.address, "acls") and not identity.FRAMEWORK_CREDENTIALS
+
+
 def obstacle(scheduler: V1Scheduler, offer: dict | None) -> str:
     if errors := scheduler.of_type("ERROR"):
         return f"The master refuses the tests' framework: {errors[0]['error']['message']}"
     if not scheduler.framework_id:
         answer = f"{scheduler.response.status} {scheduler.response.reason}" if scheduler.response else "nothing"
-        return f"The master answers a framework's SUBSCRIBE with {answer}: COMPAT_CREDENTIALS=principal:secret may be missing"
+        return f"The master answers a framework's SUBSCRIBE with {answer}: COMPAT_FRAMEWORK_CREDENTIALS=principal:secret may be missing"
     if not offer:
         return f"No offer with room came within {OFFER_SECONDS} s; offers are held by {holders(scheduler.address)}"
     return f"`true` did not end on {offer['hostname']} within {TASK_SECONDS} s"

@@ -30,7 +30,10 @@ def ask(address: str, path: str, call: str = "") -> http.Response:
     except OSError as error:
         raise CannotPlay(f"{address} does not answer ({error.strerror or error})") from None
     if answer.status == 401:
-        raise CannotPlay(f"{address} {'refuses the' if identity.CREDENTIALS else 'asks for a'} password: set COMPAT_CREDENTIALS=principal:secret")
+        setting = "COMPAT_AGENT_CREDENTIALS" if path.startswith("/slave(") else "COMPAT_CREDENTIALS"
+        raise CannotPlay(f"{address} {'refuses the' if identity.CREDENTIALS else 'asks for a'} password: set {setting}=principal:secret")
+    if answer.status == 403:
+        raise CannotPlay(f"{address} forbids {call or path}: COMPAT_CREDENTIALS must name a principal that may read it")
     if answer.status not in (200, 307):
         raise CannotPlay(f"{address} answers {call or path} with {answer.status}: {' '.join(answer.text.split())[:200] or answer.reason}")
     return answer

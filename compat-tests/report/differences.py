@@ -47,12 +47,18 @@ def read_report(path: pathlib.Path) -> dict[str, tuple[str, str]]:
 
 
 def compare(old_path: pathlib.Path, new_path: pathlib.Path) -> bool:
-    """Prints the cases whose outcomes differ, new failures first; false when there is one."""
+    """Prints the cases whose outcomes differ, new failures first; false when there is one, or a case that passed did not run."""
     old, new = read_report(old_path), read_report(new_path)
+    for path, cases in ((old_path, old), (new_path, new)):
+        if not any(outcome in ("passed", "failed") or reason.startswith(ACCEPTED) for outcome, reason in cases.values()):
+            raise CannotPlay(f"No case ran in {path}")
     rows = [(name, old.get(name, ("absent", ""))[0], *new.get(name, ("absent", ""))) for name in sorted(old | new)]
     changed = sorted((row for row in rows if row[1] != row[2]), key=lambda row: row[2] != "failed")
     for name, before, now, reason in changed:
         print(f"{before} -> {now}: {name}" + (f": {headline(reason)}" if now in ("failed", "skipped") else ""))
     broken = sum(now == "failed" for _, _, now, _ in changed)
     print(f"{broken} newly failed, {len(changed) - broken} changed otherwise, {len(rows) - len(changed)} the same")
-    return not broken
+    lost = sum(before == "passed" and now in ("absent", "not run") for _, before, now, _ in changed)
+    if lost:
+        print(f"{lost} passed before and have no result now")
+    return not (broken or lost)

@@ -3,13 +3,16 @@
 import contextlib
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
+import tomllib
 
 import pytest
 
 from harness import cluster as clusters, http, zookeeper as election
+from harness.conformance import NAME, ended, run, started
 from harness.ports import free_port
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
@@ -19,34 +22,9 @@ from kit import target as targets
 pytestmark = pytest.mark.skipif("COMPAT_FORK" in os.environ, reason="tests the tests")
 LONG = bool(os.environ.get("COMPAT_LONG"))
 long = pytest.mark.skipif(not LONG, reason="long: set COMPAT_LONG=1, as scripts/compat does")
-RUN = [sys.executable, clusters.REPOSITORY / "compat-tests/run"]
 SHORT = "probe or protobuf_subscriber or every_view or agents_state or registered"
 WAITING = ["--suite=operator_api", "-k", "heartbeats"]  # a case that stays subscribed for 15 seconds
-NAME = "compat-inner-"
 DOMAIN = json.dumps({"fault_domain": {"region": {"name": "here"}, "zone": {"name": "a"}}})
-
-
-@contextlib.contextmanager
-def started(*arguments, program=RUN, **variables):
-    environment = dict(os.environ, COMPAT_NAME=NAME, **variables)
-    with subprocess.Popen(
-        [*program, "--no-download", *arguments], env=environment, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
-    ) as kit:
-        try:
-            yield kit
-        finally:
-            kit.terminate()
-
-
-def ended(kit, status):
-    output = kit.communicate(timeout=1800 if LONG else 300)[0]
-    assert kit.returncode == status and "Traceback" not in output, output[-6000:]
-    return output
-
-
-def run(*arguments, status=0, **more):
-    with started(*arguments, **more) as kit:
-        return ended(kit, status)
 
 
 def tenant(address, name):
@@ -202,6 +180,25 @@ def test_a_fork_is_told_its_difference_and_may_accept_it(tmp_path):
     assert "accepted difference: a short history" in run(*chosen, f"--accept={tmp_path}/meant", f"--report-dir={tmp_path}/old")
     assert difference in run("--compare", tmp_path / "old", tmp_path / "new/report.json", status=1)
     assert "0 newly failed, 1 changed otherwise" in run("--compare", tmp_path / "new", tmp_path / "old")
+
+
+@pytest.mark.parametrize("outcomes, status", [([], 3), (["skipped"] * 2, 3), (["passed"], 1), (["passed", "not run"], 1), (["passed"] * 3, 0)])
+def test_a_report_that_lacks_results_does_not_compare_as_good(tmp_path, outcomes, status):
+    for name, results in {"old": ["passed"] * 2, "new": outcomes}.items():
+        cases = [{"name": f"test_{number}", "outcome": outcome, "reason": "why"} for number, outcome in enumerate(results)]
+        (tmp_path / name).write_text(json.dumps({"suites": {"s": {"cases": cases}}}))
+    run("--compare", tmp_path / "old", tmp_path / "new", status=status)
+
+
+@pytest.mark.ours_only("no master takes part")
+def test_every_suite_loads_from_the_files_of_the_package(tmp_path):
+    source = clusters.REPOSITORY / "compat-tests"
+    wheel = tomllib.loads((source / "pyproject.toml").read_text())["tool"]["hatch"]["build"]["targets"]["wheel"]
+    for name, place in wheel["force-include"].items():
+        (shutil.copytree if (source / name).is_dir() else shutil.copy)(source / name, tmp_path / place)
+    program = [sys.executable, tmp_path / "mesos_conformance/compat-tests/run"]
+    output = run(f"--target={clusters.BIN_DIR}", "--workers=1", "-k", "default_values", program=program, COMPAT_INSTALLED="1")
+    assert int(output.splitlines()[-1].split()[0]) > 0
 
 
 @long

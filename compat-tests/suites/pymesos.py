@@ -72,7 +72,7 @@ def test_a_killed_pymesos_scheduler_is_replaced_under_its_id(cluster, pymesos):
     second.update("kept", "TASK_RUNNING", since)
 
 
-def test_messages_pass_between_a_pymesos_scheduler_and_an_executor(cluster, here, pymesos):
+def test_messages_pass_between_a_pymesos_scheduler_and_an_executor(cluster, own_executors, pymesos):
     scheduler = pymesos()
     offer = scheduler.launch(lambda o: [custom_task("e", o, scheduler.framework_id, "v0_executor.py")])
     scheduler.update("e", "TASK_RUNNING")

@@ -1,10 +1,14 @@
 """Tasks that really run. Target upstream: a genuine 1.11.0 master and agent with our launcher directory (executor, containerizer,
 fetcher). Target ours: our master and agent ("ours"), and our agent registered with a genuine 1.11.0 master ("mixed")."""
+import contextlib
 import json
 import os
 import pathlib
+import shutil
 import tarfile
+import tempfile
 import threading
+import uuid
 import zipfile
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 
@@ -117,7 +121,8 @@ def test_the_environment_of_a_command_is_upstreams(cluster, here, v1, golden):
     run(scheduler, {"value": "env > environment", "environment": {"variables": [{"name": "OWN", "value": "it's $HOME"}]}},
         "TASK_STARTING", "TASK_RUNNING", "TASK_FINISHED")
     variables = dict(l.split("=", 1) for l in cluster.read(scheduler.framework_id, "t", "environment").splitlines() if "=" in l)
-    golden.check("environment of a command", sorted(k for k in variables if k.startswith(("MESOS_", "LIBPROCESS_"))))
+    by_flags = {"MESOS_EXECUTOR_AUTHENTICATION_TOKEN", "MESOS_DOMAIN_SOCKET"} if cluster.kind == "guest" else set()
+    golden.check("environment of a command", sorted(k for k in variables if k.startswith(("MESOS_", "LIBPROCESS_")) and k not in by_flags))
     assert variables["OWN"] == "it's $HOME"
     assert os.path.realpath(variables["MESOS_SANDBOX"]) == os.path.realpath(cluster.sandbox(scheduler.framework_id, "t"))
 
@@ -173,14 +178,24 @@ def test_a_task_killed_right_after_its_launch_ends_killed(cluster, v1):
     scheduler.update_to("t", "TASK_KILLED")
 
 
+def is_running(argument):
+    """By the command line: a task in a PID namespace does not know its PID on the host."""
+    for path in pathlib.Path("/proc").glob("[0-9]*/cmdline"):
+        with contextlib.suppress(OSError):
+            if argument.encode() in path.read_bytes().split(b"\0"):
+                return True
+    return False
+
+
 def test_teardown_ends_the_processes_of_the_tasks(cluster, here, v1):
+    seconds = f"1000.{uuid.uuid4().int}"
     scheduler = start(v1)
     offers = scheduler.offers()
-    scheduler.launch(offers, [command_task("t", offers[0], "echo $$ > pid; exec sleep 1000")])
+    scheduler.launch(offers, [command_task("t", offers[0], f"exec sleep {seconds}")])
     follow(scheduler, "t", "TASK_STARTING", "TASK_RUNNING")
-    pid = int(eventually(lambda: (sandbox_has(cluster, scheduler, "t", "pid") or "").strip(), what="pid"))
+    eventually(lambda: is_running(seconds), what="the process runs")
     scheduler.call("TEARDOWN")
-    eventually(lambda: not pathlib.Path(f"/proc/{pid}").exists(), 10, "the process is gone")
+    eventually(lambda: not is_running(seconds), 10, "the process is gone")
 
 
 def test_fifty_tasks_at_once_all_finish(cluster, v1):
@@ -250,9 +265,10 @@ def test_a_check_tells_its_result(cluster, v1, golden):
 # --- fetching
 
 @pytest.fixture(scope="module")
-def artifacts(tmp_path_factory):
+def artifacts():
     """A directory with files to fetch, and an HTTP server of it."""
-    directory = tmp_path_factory.mktemp("artifacts")
+    directory = pathlib.Path(tempfile.mkdtemp(prefix="compat-artifacts-"))
+    directory.chmod(0o755)  # files are fetched as the task's user
     (directory / "plain.txt").write_text("plain\n")
     (directory / "script.sh").write_text("#!/bin/sh\necho ran\n")
     os.chmod(directory / "script.sh", 0o644)
@@ -279,6 +295,7 @@ def artifacts(tmp_path_factory):
     threading.Thread(target=server.serve_forever, daemon=True).start()
     yield {"file": str(directory), "uri": f"file://{directory}", "http": f"http://127.0.0.1:{server.server_port}", "downloads": downloads}
     server.shutdown()
+    shutil.rmtree(directory)
 
 
 FETCHES = {
@@ -337,7 +354,7 @@ def test_a_task_whose_uri_cannot_be_fetched_fails_as_upstream(cluster, here, v1,
 # --- what the endpoints say about running tasks
 
 @pytest.fixture
-def watched(cluster, here, v1):
+def watched(cluster, own_executors, v1):
     """A running command task and one on a custom executor."""
     scheduler = start(v1)
     offers = scheduler.offers()
@@ -431,7 +448,7 @@ def test_the_sandbox_is_browsed_read_and_downloaded(cluster, watched, golden):
 # --- custom executors
 
 @pytest.mark.parametrize("program", ["v1_executor.py", "v0_executor.py"])
-def test_a_custom_executor_runs_tasks_messages_kills_and_exits(cluster, here, v1, golden, program):
+def test_a_custom_executor_runs_tasks_messages_kills_and_exits(cluster, own_executors, v1, golden, program):
     # upstream: SchedulerTest.Message
     scheduler = start(v1)
     offers = scheduler.offers()
@@ -459,7 +476,7 @@ def test_a_custom_executor_runs_tasks_messages_kills_and_exits(cluster, here, v1
 
 
 @pytest.mark.parametrize("program", ["v1_executor.py", "v0_executor.py"])
-def test_a_custom_executor_is_shut_down_when_the_scheduler_says(cluster, here, v1, golden, program):
+def test_a_custom_executor_is_shut_down_when_the_scheduler_says(cluster, own_executors, v1, golden, program):
     scheduler = start(v1)
     offers = scheduler.offers()
     scheduler.launch(offers, [custom_task("one", offers[0], scheduler.framework_id, program)])

@@ -92,6 +92,7 @@ def test_the_v1_scheduler_follows_the_leader_by_zookeeper_and_by_redirects(elect
         assert before == after
 
 
+@pytest.mark.ours_only("no master takes part")
 def test_the_page_states_the_version_and_features_of_the_crate():
     manifest = tomllib.loads((REPOSITORY / "src/mesos-sdk/Cargo.toml").read_text())
     assert f"**{manifest['package']['version']}**" in PAGE

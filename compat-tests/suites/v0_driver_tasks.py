@@ -53,7 +53,7 @@ def test_a_hundred_command_tasks_run_to_their_end_in_order(cluster, drivers):
     eventually(lambda: len(framework(cluster, driver)["completed_tasks"]) == 100, what="all completed on the master")
 
 
-def test_a_custom_v0_executor_runs_tasks_and_messages(cluster, here, drivers):
+def test_a_custom_v0_executor_runs_tasks_and_messages(cluster, own_executors, drivers):
     driver = drivers().start()
     offers = driver.offers()
     driver.launch(offers, [custom_task(f"c{n}", offers[0], driver.framework_id, "v0_executor.py") for n in range(5)], filters=NO_FILTER)

@@ -329,4 +329,5 @@ def test_an_update_of_the_framework_gets_upstreams_answer(schedulers, golden, na
     # upstream: UpdateFrameworkTest.PrincipalChangeFails
     scheduler = dev(schedulers).subscribe()
     response = update_framework(scheduler, **UPDATES[name])
-    golden.check(f"update with {name}", [response.status, steady(response.text, id=scheduler.framework_id)])
+    text = response.text.replace(f"from '{identity.USER}'", "from 'root'")
+    golden.check(f"update with {name}", [response.status, steady(text, id=scheduler.framework_id)])
