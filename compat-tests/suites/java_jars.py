@@ -109,6 +109,7 @@ def test_an_update_renames_the_framework_and_roles_are_suppressed_and_revived_by
     rename(cluster, driver, "after", BOTH_ROLES)
     mark = driver.mark()
     assert driver.raw("reviveOffers", "[String:b]") == RUNNING
+    assert driver.raw("suppressOffers", "[]") == RUNNING  # An empty list means no role.
     assert next_role(driver, held) == "b"
     assert driver.raw("suppressOffers", "[String:b]") == RUNNING
     assert driver.raw("reviveOffers", "[String:a]") == RUNNING

@@ -7,9 +7,10 @@
 //!
 //! Upstream: `MesosExecutorDriver` in `src/exec/exec.cpp`.
 
+use std::collections::BTreeMap;
 use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use proto::mesos::executor::{Call, Event, call, event};
@@ -80,9 +81,15 @@ impl Driver {
     /// Registers with the agent that the environment names, once. When that cannot be, the driver is aborted, after
     /// [`Executor::error`] was called on this thread.
     pub fn start(&self) -> Status {
+        let variables = std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
+        self.start_with(&variables.collect())
+    }
+
+    /// Like [`Driver::start`], with `variables` in place of the process's environment.
+    pub fn start_with(&self, variables: &BTreeMap<String, String>) -> Status {
         let mut executor = self.0.executor.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(mut waiting) = executor.take() else { return self.life().status };
-        match connect() {
+        match connect(variables) {
             Ok((agent, notices)) => {
                 *self.life() = Life { status: Status::DriverRunning, over: false, agent: Some(agent) };
                 let shared = Arc::downgrade(&self.0);
@@ -115,6 +122,13 @@ impl Driver {
             life = self.0.ended.wait(life).unwrap_or_else(PoisonError::into_inner);
         }
         life.status
+    }
+
+    /// Like [`Driver::join`], but returns RUNNING if the driver has not finished within `timeout`.
+    pub fn join_timeout(&self, timeout: Duration) -> Status {
+        let waited = self.0.ended.wait_timeout_while(self.life(), timeout, |life| !life.over);
+        let (life, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        if life.over { life.status } else { Status::DriverRunning }
     }
 
     /// Ends the driver.
@@ -167,9 +181,8 @@ impl Driver {
     }
 }
 
-fn connect() -> Result<(Agent, Receiver<Notice>), Failed> {
-    let variables = std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
-    let environment = Environment::parse(&variables.collect())?;
+fn connect(variables: &BTreeMap<String, String>) -> Result<(Agent, Receiver<Notice>), Failed> {
+    let environment = Environment::parse(variables)?;
     let framework_id = FrameworkId { value: environment.framework_id.clone() };
     let executor_id = ExecutorId { value: environment.executor_id.clone() };
     let driver = v0::Driver::start(environment, Instant::now())?;

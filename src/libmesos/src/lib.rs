@@ -10,7 +10,9 @@
 //! * [`process`]: the libprocess of this JVM.
 //! * [`waiting`]: how Java threads wait for what runs there.
 //!
-//! Does not answer for: what drivers do (crates `scheduler`, `executor`); the C++ API of upstream's library.
+//! [`c_api`] is the C interface, used by the C++ headers in `include/` and the Python package in `python/`.
+//!
+//! Does not answer for: what drivers do (crates `scheduler`, `executor`); the C++ symbols of upstream's library.
 //!
 //! Upstream: `src/java/jni`.
 
@@ -20,12 +22,14 @@ pub mod callback;
 pub mod handles;
 pub mod message;
 pub mod native;
+mod c_api;
 mod driver;
 mod executor_driver;
 mod log;
 mod log_lines;
 mod native_library;
 mod process;
+mod roles;
 mod scheduler_driver;
 mod state;
 mod v1_scheduler;

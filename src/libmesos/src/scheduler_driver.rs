@@ -16,6 +16,7 @@ use crate::driver;
 use crate::handles::Handles;
 use crate::message::{all_from_java, bytes_from_java, from_java, string_from_java, strings_from_java};
 use crate::native::Failure;
+use crate::roles::for_roles;
 
 static DRIVERS: Handles<Driver> = Handles::new();
 
@@ -237,7 +238,7 @@ pub extern "system" fn Java_org_apache_mesos_MesosSchedulerDriver_reviveOffers__
     this: JObject<'a>,
     roles: JObject<'a>,
 ) -> JObject<'a> {
-    driver::call(env, &this, &DRIVERS, |env, driver| Ok(driver.revive_offers(strings_from_java(env, &roles)?)))
+    driver::call(env, &this, &DRIVERS, |env, driver| Ok(for_roles(driver, strings_from_java(env, &roles)?, Driver::revive_offers)))
 }
 
 #[unsafe(no_mangle)]
@@ -254,7 +255,7 @@ pub extern "system" fn Java_org_apache_mesos_MesosSchedulerDriver_suppressOffers
     this: JObject<'a>,
     roles: JObject<'a>,
 ) -> JObject<'a> {
-    driver::call(env, &this, &DRIVERS, |env, driver| Ok(driver.suppress_offers(strings_from_java(env, &roles)?)))
+    driver::call(env, &this, &DRIVERS, |env, driver| Ok(for_roles(driver, strings_from_java(env, &roles)?, Driver::suppress_offers)))
 }
 
 #[unsafe(no_mangle)]

@@ -22,6 +22,7 @@ pub mod message;
 mod process;
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use proto::mesos::offer::{Operation, operation};
 use proto::mesos::scheduler::OfferConstraints;
@@ -152,6 +153,18 @@ impl Driver {
             life = self.0.ended.wait(life).unwrap_or_else(PoisonError::into_inner);
         }
         life.status
+    }
+
+    /// Like [`Driver::join`], but returns RUNNING if the driver has not finished within `timeout`.
+    pub fn join_timeout(&self, timeout: Duration) -> Status {
+        let waited = self.0.ended.wait_timeout_while(self.0.life(), timeout, |life| !life.over);
+        let (life, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        if life.over { life.status } else { Status::DriverRunning }
+    }
+
+    /// The current status.
+    pub fn status(&self) -> Status {
+        self.0.life().status
     }
 
     /// Ends the driver, and the framework unless another scheduler takes over.
