@@ -10,6 +10,11 @@ Requires(pre): coreutils, findutils
 %define __os_install_post %{nil}
 # Libraries of Apache Mesos that other programs need stay when this takes the place of its package.
 %define kept /usr/lib64/mesos-kept
+%define libraries /usr/lib /usr/lib64 /usr/local/lib
+# Each Python 3 release has its own directory.
+%define add_to_python3 for site in /usr/lib/python3.*/site-packages; do [ ! -d $site ] || cp -p /usr/share/mesos/python/zz-mesos.pth $site; done
+# Agents do not need pkg-config, protobuf's headers or Python.
+%define __requires_exclude_from /(pkgconfig|python[^/]*)/
 
 %description
 Masters, agents, executors and the command line, in Rust.
@@ -17,9 +22,14 @@ Masters, agents, executors and the command line, in Rust.
 %install
 cp -a %{tree}/etc %{tree}/usr %{tree}/var %{buildroot}
 cd %{buildroot}
-rm -r usr/local usr/lib/libmesos-1.11.0.so
+rm -rf usr/lib/libmesos-1.11.0.so usr/lib/python*
 mv usr/lib usr/lib64
 cp -a %{tree}/lib usr/lib
+# MESOS_NATIVE_JAVA_LIBRARY often names this path, or the link to it in /usr/local/lib.
+ln -s ../lib64/libmesos.so usr/lib
+find usr/share/mesos -name '*.pth' -exec install -D -m 644 -t usr/lib/python2.7/site-packages {} +
+find usr -name mesos.pc -exec sed -i '/^libdir=/s/lib$/lib64/' {} +
+find usr \( -path usr/include/mesos -o -name mesos.pc -o -path 'usr/lib/*.pth' -o -name libmesos.so \) -printf '/%%p\n' >%{_builddir}/bindings
 mv usr/share/zsh/vendor-completions usr/share/zsh/site-functions
 
 %pre
@@ -27,31 +37,51 @@ if [ "$1" -gt 1 ] && [ ! -e %{kept} ]; then
   mkdir -p %{kept}
   find /usr/lib*/libmesos-[0-9]*.so /usr/lib*/python*/site-packages/mesos* /usr/share/java/mesos-*.jar -type f \
     -exec cp -al --parents -t %{kept} {} + 2>/dev/null || true
+  # Apache's Python modules need these. They may belong to another package, so they are restored but never removed.
+  mkdir -p %{kept}.python
+  for name in google protobuf six; do cp -al --parents -t %{kept}.python /usr/lib/python2*/site-packages/$name* 2>/dev/null || true; done
 fi
 
 %posttrans
 mkdir -p %{kept}
 (cd %{kept} && find . -type f -exec cp -aln --parents -t / {} +) || true
-[ -e /usr/lib64/libmesos-1.11.0.so ] || ln -s libmesos.so /usr/lib64/libmesos-1.11.0.so
+(cd %{kept}.python && find . -type f -exec cp -aln --parents -t / {} +) 2>/dev/null || true
+rm -rf %{kept}.python
+# In every directory, a versioned name leads to Apache's library if that was kept, and otherwise to ours.
+for directory in %{libraries}; do
+  for library in $(find %{kept} -name 'libmesos-[0-9]*.so' -printf '/%%P\n'); do
+    link=$directory/${library##*/}
+    if [ -L $link ] || [ ! -e $link ]; then ln -sfn $library $link; fi
+  done
+  [ -e $directory/libmesos-1.11.0.so ] || ln -sfn libmesos.so $directory/libmesos-1.11.0.so
+done
+%{add_to_python3}
 /sbin/ldconfig
 if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 
+%triggerin -- python3-libs
+%{add_to_python3}
+
+%preun
+find /usr/share/mesos/python \( -name '*.py[co]' -o -name __pycache__ \) -delete || true
+
 %postun
 if [ "$1" -eq 0 ]; then
-  find %{kept} -type f -printf '/%%P\0' | xargs -0 rm -f /usr/lib64/libmesos-1.11.0.so
+  find %{kept} -type f -printf '/%%P\0' | xargs -0 rm -f
 fi
+find %{libraries} -maxdepth 1 -name 'libmesos-[0-9]*.so' -xtype l -delete
+[ -e /usr/share/mesos/python/zz-mesos.pth ] || rm -f /usr/lib/python3.*/site-packages/zz-mesos.pth
 # Unless another one of these packages has taken its place.
 [ -e /usr/bin/mesos-preflight ] || rm -rf %{kept}
 /sbin/ldconfig
 
-%files
+%files -f %{_builddir}/bindings
 %defattr(-,root,root)
 %config(noreplace) /etc/mesos*
 %config(noreplace) /etc/default/mesos*
 /usr/bin/mesos*
 /usr/sbin/mesos*
 /usr/lib/systemd/system/mesos*
-/usr/lib64/libmesos.so
 /usr/libexec/mesos
 /usr/share/mesos
 /usr/share/doc/mesos
