@@ -48,6 +48,24 @@ def virtual_environment(name, minors, *packages, first=()):
         (target / "complete").touch()
 
 
+def python2_environment(name: str, *packages: object) -> None:
+    """<name>-venv with the Python 2.7 that the oracle uses, and these packages from PyPI."""
+    target = CACHE / f"{name}-venv"
+    if not (target / "complete").exists():
+        virtual_environment("virtualenv", (sys.version_info.minor,), "virtualenv==20.21.1")
+        run(CACHE / "virtualenv-venv/bin/virtualenv", "-q", "--clear", "-p", CACHE / "oracle/bin/python", target)
+        run(target / "bin/pip", "install", "-q", *packages)
+        (target / "complete").touch()
+
+
+def python2_protobuf() -> None:
+    python2_environment("python2", "protobuf==3.17.3")
+
+
+def airflow_1() -> None:
+    python2_environment("airflow-1", "--no-deps", "-r", HERE / "oracle/airflow-1.txt")
+
+
 def drivers():
     for release in RELEASES:
         run(sys.executable, HERE / "oracle/install.py", CACHE / "oracle", release, CACHE / f"driver-{release}")
@@ -149,6 +167,8 @@ CLIENTS = {
     "mesoshttp": (mesoshttp, ["mesoshttp", "election_clients", "crowd"]),
     "PySpark": (pyspark, ["java_driver", "java_driver_calls", "java_state", "spark", "zookeeper_releases"]),
     "pymesos": (pymesos, ["pymesos", "pymesos_operator", "agent_clients", "election_clients", "crowd"]),
+    "Python 2.7 without Apache Mesos": (python2_protobuf, ["python_driver", "python_driver_calls", "python_driver_tasks", "python_package",
+                                                           "native_frameworks"]),
     "toil": (toil, ["toil"]),
     "OpenSSL 1.0": (openssl, ["tls", "executor_tokens"]),
 }
@@ -157,6 +177,7 @@ if os.environ.get("COMPAT_LONG"):
         "DPark": (dpark, ["dpark"]),
         "task-processing": (task_processing, ["task_processing"]),
         "Airflow": (airflow, ["airflow"]),
+        "Airflow 1": (airflow_1, ["airflow_1"]),
         "Kubernetes": (kubernetes, ["kubernetes"]),
         "Mesos-DNS": (mesos_dns, ["mesos_dns"]),
     }

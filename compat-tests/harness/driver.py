@@ -90,13 +90,18 @@ class Driver(Scheduler):
     def __init__(self, master, implicit=True, release=None, agent_id=None, **framework):
         self.agent_id = agent_id
         self.framework = framework_info(**dict(dict(name="driver"), **framework))
-        command = [ORACLE / "bin/python", REPOSITORY / "compat-tests/oracle/driver.py", master, json.dumps(self.framework), int(implicit)]
-        environment = oracle_environment(GLOG_minloglevel="3")
+        python, environment = self.interpreter()
+        command = [python, REPOSITORY / "compat-tests/oracle/driver.py", master, json.dumps(self.framework), int(implicit)]
         if release:
             eggs = CACHE / f"driver-{release}"
             environment.update(MESOS_DRIVER_EGGS=str(eggs), LD_LIBRARY_PATH=str(eggs / "openssl-stub"))
         super().__init__(command, environment)
         self.framework_id = None
+
+    @staticmethod
+    def interpreter():
+        """The Python that runs the scheduler, and its environment."""
+        return ORACLE / "bin/python", oracle_environment(GLOG_minloglevel="3")
 
     def start(self, wait=True):
         self.call("start")

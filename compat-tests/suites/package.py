@@ -10,46 +10,17 @@ import pytest
 
 from harness import http
 from harness.cluster import BIN_DIR, REPOSITORY, plain_environment
+from harness.packages import PROGRAMS, can_copy, make, start
 from harness.ports import free_port
 from harness.waiting import eventually
-
-PROGRAMS = ["mesos-master", "mesos-agent", "mesos", "mesos-execute", "mesos-local", "mesos-log", "mesos-preflight", "mesos-executor",
-            "mesos-default-executor", "mesos-docker-executor", "mesos-containerizer", "mesos-fetcher", "mesos-io-switchboard",
-            "mesos-cni-port-mapper", "mesos-tls-relay", "mesos-logrotate-logger", "mesos-tcp-connect", "libmesos.so"]
-# A copy of / that forgets what is written to it. The kernel's file systems are those of the machine.
-COPY = """set -e
-mount -t tmpfs none {root}
-mkdir {root}/new {root}/work {root}/all
-mount -t overlay overlay -o lowerdir=/,upperdir={root}/new,workdir={root}/work {root}/all
-for directory in proc dev sys; do mount --rbind /$directory {root}/all/$directory; done
-exec chroot {root}/all sh -ec "$0"
-"""
-
-
-def can_copy():
-    return os.geteuid() == 0 and shutil.which("dpkg-deb") and "overlay" in open("/proc/filesystems").read()
-
 
 pytestmark = [pytest.mark.ours_only("the package is ours"), pytest.mark.needs(*PROGRAMS),
               pytest.mark.skipif(not can_copy(), reason="needs root, overlayfs and dpkg")]
 
 
-def make(directory, programs, formats="deb"):
-    made = subprocess.run([REPOSITORY / "scripts/package", directory], capture_output=True, text=True,
-                          env=dict(os.environ, MESOS_BIN_DIR=str(programs), PACKAGE_COMPRESSION="none", PACKAGE_FORMATS=formats))
-    assert made.returncode == 0, made
-    return made.stdout.split()[-1]
-
-
 @pytest.fixture(scope="module")
 def package(tmp_path_factory):
     return make(tmp_path_factory.mktemp("package"), BIN_DIR)
-
-
-def start(tmp_path, script):
-    (tmp_path / "root").mkdir()
-    return subprocess.Popen(["unshare", "--mount", "sh", "-c", COPY.format(root=tmp_path / "root"), script], text=True, env=plain_environment(),
-                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True)
 
 
 def test_it_runs_with_the_settings_of_packages_and_leaves_them(package, tmp_path):

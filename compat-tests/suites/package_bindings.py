@@ -1,0 +1,101 @@
+"""What the Debian package and the RPM give to frameworks on a new machine, and what they keep of Apache's on an upgraded one."""
+
+import os
+import shutil
+
+import pytest
+from harness.cluster import BIN_DIR
+from harness.long import long
+from harness.packages import PROGRAMS, can_copy, make, start
+
+pytestmark = [pytest.mark.ours_only("the package is ours"), pytest.mark.needs(*PROGRAMS),
+              pytest.mark.skipif(not can_copy(), reason="needs root, overlayfs and dpkg"),
+              pytest.mark.skipif(not shutil.which("rpmbuild"), reason="not installed: rpm")]
+SITE = "/usr/lib/python2.7/site-packages"
+#: Builds apache.deb and apache.rpm with the layout of Mesosphere's packages.
+APACHE = f"""
+for file in /usr/lib/libmesos-1.11.0.so {SITE}/mesos/__init__.py {SITE}/google/protobuf/__init__.py /usr/include/mesos/scheduler.hpp; do
+  echo '# apache' | install -D -m 644 /dev/stdin tree$file
+done
+mkdir -p tree/usr/local/lib tree/DEBIAN
+install -D /dev/null tree/usr/include/mesos/agent/agent.proto
+ln -s agent tree/usr/include/mesos/slave
+ln -s libmesos-1.11.0.so tree/usr/lib/libmesos.so
+ln -s ../../lib/libmesos.so ../../lib/libmesos-1.11.0.so tree/usr/local/lib
+control() {{ printf '%s\\n' 'Version: 1.11.0-2' 'Architecture: all' 'Maintainer: none <none@localhost>' 'Description: none' "$@"; }}
+control 'Package: mesos' >tree/DEBIAN/control
+dpkg-deb -Znone --build tree apache.deb
+printf '%s\\n' 'Name: mesos' 'Version: 1.11.0' 'Release: 2' 'Summary: none' 'License: none' %description %install \\
+  "cp -a $PWD/tree/usr %{{buildroot}}" %files $(cd tree; find usr ! -type d -printf '/%p ') >apache.spec
+rpmbuild --quiet -bb -D "_rpmdir $PWD" -D '_rpmfilename apache.rpm' -D '__os_install_post %{{nil}}' apache.spec
+"""
+TOOLS = {
+    "deb": "add() { dpkg --force-depends --force-confold --force-unsafe-io --no-triggers -i $1.deb; }; remove() { dpkg --no-triggers -r mesos; }",
+    "rpm": "add() { rpm -U --nodeps --oldpackage --replacepkgs $1.rpm; }; remove() { rpm -e mesos; }",
+}
+both_formats = pytest.mark.parametrize("kind", TOOLS)
+
+
+@pytest.fixture(scope="module")
+def packages(tmp_path_factory):
+    """Only paths matter here, so a small program replaces all but those that write the man pages and bring the OpenSSL dependency."""
+    directory = tmp_path_factory.mktemp("packages")
+    for name in PROGRAMS:
+        os.symlink(BIN_DIR / (name if name in ("mesos", "mesos-tls-relay") else "mesos-tcp-connect"), directory / name)
+    make(directory, directory, "deb,rpm")
+    return directory
+
+
+@pytest.fixture
+def run(packages, tmp_path):
+    def on_a_copy_of_this_machine(kind, script):
+        process = start(tmp_path, f"set -x; cd $(mktemp -d); ln -s {packages}/*.{kind} ours.{kind}\n{TOOLS[kind]}\n{script}")
+        output = process.communicate(timeout=300)[0]
+        assert process.returncode == 0, output[-3000:]
+
+    return on_a_copy_of_this_machine
+
+
+@both_formats
+def test_a_new_machine_gets_modules_headers_and_the_schema(run, kind):
+    sites = [SITE, "/usr/lib/python3.9/site-packages"] if kind == "rpm" else [f"/usr/lib/python{version}/dist-packages" for version in ("2.7", "3")]
+    run(kind, f"""
+mkdir -p /usr/lib/python3.9/site-packages
+add ours
+for site in {" ".join(sites)}; do /usr/bin/python3 -ESc "import site; site.addsitedir('$site'); import mesos.interface"; done
+export PKG_CONFIG_PATH=/usr/lib64/pkgconfig
+test -f $(pkg-config --variable=libdir mesos)/libmesos.so
+test -f $(pkg-config --variable=includedir mesos)/mesos/executor.hpp
+protoc -I/usr/include -o /dev/null mesos/scheduler/scheduler.proto mesos/v1/master/master.proto mesos/slave/containerizer.proto
+cmp /usr/lib/libmesos-1.11.0.so /usr/local/lib/libmesos.so
+remove
+test -z "$(find /usr/lib /usr/lib64 /usr/local/lib /usr/share /usr/include -maxdepth 3 -name mesos -o -name '*mesos.p*' -o -name 'libmesos*')"
+""")
+
+
+@both_formats
+def test_an_upgrade_and_a_rollback_keep_apaches_files_and_library_paths(run, kind):
+    run(kind, f"""{APACHE}
+for package in apache ours ours apache; do
+  add $package
+  for file in /usr/lib*/libmesos-1.11.0.so /usr/local/lib/libmesos-1.11.0.so {SITE}/google/protobuf/__init__.py; do grep -qx '# apache' $file; done
+  cmp /usr/lib/libmesos.so /usr/local/lib/libmesos.so
+  grep -qx '# apache' $(/usr/bin/python3 -BSc "import site; site.addsitedir('{SITE}'); import mesos; print(mesos.__file__)")
+done
+grep -qx '# apache' /usr/include/mesos/scheduler.hpp
+""")
+
+
+@long
+def test_autoremove_leaves_the_java_runtime_that_apaches_package_brought(run):
+    run("deb", f"""{APACHE}
+mkdir -p java/DEBIAN
+control 'Package: some-jre' 'Provides: java-runtime-headless' >java/DEBIAN/control
+dpkg-deb --build java java.deb
+add java
+apt-mark auto some-jre
+apt-get --simulate autoremove | grep 'Remv some-jre'
+add ours
+apt-get --simulate autoremove >plan
+test -z "$(grep some-jre plan)"
+""")
