@@ -5,6 +5,7 @@ import uuid
 import pytest
 
 from harness import http, messages
+from harness.v1_tasks import dev, task as task_info
 
 
 def operator(master, call):
@@ -57,3 +58,25 @@ def test_the_ports_of_two_frameworks_add_up_in_their_role_and_the_api_shows_the_
     assert shown["allocated"] == shown["quota"]["consumed"] == {"apples": 2, "cpus": 2, "disk": 20, "mem": 256, "ports": 20}
     [shown] = [found for found in operator(master, "GET_ROLES")["roles"] if found["name"] == role]
     assert [resource["name"] for resource in shown["resources"]] == ["cpus", "disk", "mem"]
+
+
+def unsorted_resources(**more):
+    ports = {"name": "ports", "type": "RANGES", "ranges": {"range": [{"begin": port, "end": port} for port in (31005, 31001, 31002)]}}
+    return [dict(one, **more) for one in (messages.scalar("cpus", 0.5), ports, messages.scalar("mem", 32.0), messages.scalar("cpus", 0.25))]
+
+
+def resources_shown(master, framework):
+    return [task["resources"] for task in operator(master, "GET_TASKS")["tasks"] if task["framework_id"]["value"] == framework]
+
+
+def test_resources_of_a_returning_task_are_neither_sorted_nor_merged(master, comes_back, role):
+    given = unsorted_resources(allocation_info={"role": role})
+    assert resources_shown(master, comes_back(resources=given)) == [given]
+
+
+def test_resources_of_a_launched_task_are_neither_sorted_nor_merged(master, agents, schedulers):
+    agent, scheduler = agents(), dev(schedulers).subscribe()
+    offers, given = scheduler.offers(), unsorted_resources(allocation_info={"role": "dev"})
+    scheduler.launch(offers, [task_info("t", offers[0], resources=given)])
+    agent.wait("RunTaskMessage")
+    assert resources_shown(master, scheduler.framework_id) == [given]

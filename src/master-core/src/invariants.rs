@@ -148,7 +148,7 @@ fn check_framework(master: &Master, framework: &Framework) -> Check {
         let known = agent.tasks.get(&framework.id).is_some_and(|tasks| tasks.contains(id));
         ensure(known, || format!("task {id} is unknown to agent {}", task.agent_id))?;
         let record: proto::mesos::Task = task.fields().decode();
-        let agrees = record.state() == task.state && record.resources == task.resources.to_proto();
+        let agrees = record.state() == task.state && Resources::from_proto(&record.resources) == task.resources;
         ensure(agrees, || format!("task {id} differs from its record"))?;
         if !is_over(task.state) {
             add(&mut used, task.agent_id.clone(), &task.resources);

@@ -2,7 +2,7 @@
 
 use proto::{Fields, Writer, mesos};
 
-use crate::{Form, Resources};
+use crate::Resources;
 
 const SLOTS: usize = 251;
 
@@ -18,7 +18,7 @@ pub struct Pool(Vec<List>);
 pub struct List {
     told: Box<[u8]>,
     pub resources: Resources,
-    /// What [`Resources::encode`] writes of them in [`Form::Refined`].
+    /// The list in [`crate::Form::Refined`], otherwise as given: nothing is sorted or merged.
     pub refined: Box<[u8]>,
 }
 
@@ -34,7 +34,7 @@ impl Pool {
         let told = message.all(number);
         let slot = &mut self.0[slot_of(told)];
         if *slot.told != *told {
-            let messages: Vec<mesos::Resource> = Fields::new(told)
+            let mut messages: Vec<mesos::Resource> = Fields::new(told)
                 .messages(number)
                 .map(Fields::decode)
                 .collect();
@@ -43,7 +43,10 @@ impl Pool {
                 Resources::from_proto(&messages),
                 Writer::with_capacity(told.len()),
             );
-            resources.encode(&mut refined, number, Form::Refined);
+            crate::upgrade_resources(&mut messages);
+            for message in &messages {
+                refined.made(number, message);
+            }
             *slot = List {
                 told: told.into(),
                 resources,

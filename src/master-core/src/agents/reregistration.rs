@@ -11,10 +11,10 @@ use proto::numbers::mesos::internal::reregister_slave_message::{COMPLETED_FRAMEW
 use proto::{DecodeError, Fields, Member};
 
 use super::add::NewAgent;
+use crate::IncomingMessage;
 use crate::ids::{AgentId, FrameworkId};
 use crate::master::Master;
 use crate::state::{Task, roles_of};
-use crate::{IncomingMessage, Resources};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reregistration {
@@ -93,13 +93,13 @@ impl Master {
                     .allocation_role()
                     .is_none_or(|role| role.is_empty())
             }) {
-                let mut resources = task.resources.to_proto();
+                let mut resources = task.fields().decode::<proto::mesos::Task>().resources;
                 allocate(
                     &mut resources,
                     task.framework_id.as_str(),
                     &told.message.frameworks,
                 );
-                task.set_resources(Resources::from_proto(&resources));
+                task.set_resources(&resources);
             }
             tasks.push(Arc::new(task));
         }

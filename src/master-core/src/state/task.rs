@@ -4,7 +4,7 @@ use prost::Message as _;
 use proto::mesos::{self, TaskState, TaskStatus};
 use proto::numbers::mesos::{task as number, task_id, task_status};
 use proto::{Fields, Writer};
-use resources::{Form, Pool};
+use resources::Pool;
 use validation::secrets::Redact;
 
 use crate::Resources;
@@ -122,9 +122,9 @@ impl Task {
         self.set(number::STATE, |writer, number| writer.enumeration(number, state as i32));
     }
 
-    pub(crate) fn set_resources(&mut self, resources: Resources) {
-        self.set(number::RESOURCES, |writer, number| resources.encode(writer, number, Form::Refined));
-        self.resources = resources;
+    pub(crate) fn set_resources(&mut self, resources: &[mesos::Resource]) {
+        self.set(number::RESOURCES, |writer, number| resources.iter().for_each(|resource| writer.made(number, resource)));
+        self.resources = Resources::from_proto(resources);
     }
 
     /// Notes that this status was forwarded to the framework.
