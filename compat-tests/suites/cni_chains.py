@@ -35,6 +35,9 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
         "single.conf": bridge(1),
         "chained.conflist": {"plugins": [bridge(2), tuning, portmap]},
         "mapper.conflist": {"plugins": [{"type": "mesos-cni-port-mapper", "chain": "MAPPED", "delegate": bridge(3)}, tuning]},
+        "versions.conflist": {"cniVersion": "9.0.0", "cniVersions": ["0.4.0", "1.0.0", "1.1.0", "9.0.0"], "plugins": [bridge(5), tuning]},
+        "higher.conflist": {"cniVersion": "0.2.0", "cniVersions": ["0.4.0", "0.3.1"], "plugins": [bridge(6), tuning]},
+        "future.conflist": {"cniVersion": "9.0.0", "cniVersions": ["8.0.0"], "plugins": [bridge(7)]},
         "broken.conflist": {"plugins": [bridge(4), tuning | {"sysctl": {"net.no.such": "1"}}]},
     }
     for file, network in networks.items():
@@ -80,6 +83,20 @@ def test_every_plugin_of_a_list_attaches_and_after_a_restart_detaches(site: Linu
     site.kill(task)
     site.until_idle()
     assert "31007" not in nat() and not (files / network / address).exists()
+
+
+@pytest.mark.parametrize(("network", "listed"), [("versions", {"1.0.0", "1.1.0"}), ("higher", {"0.4.0"})])
+def test_the_highest_listed_version_that_the_plugins_support_is_used(site: LinuxAgent, network: str, listed: set[str]) -> None:
+    supported = json.loads(subprocess.check_output([PLUGINS / "bridge"], env={"CNI_COMMAND": "VERSION"}, input=b"{}"))["supportedVersions"]
+    task = site.launch("sleep 1000", container(network))
+    site.reaches(task, "TASK_RUNNING")
+    (result,) = site.agent.directory.glob(f"run/isolators/network/cni/*/{network}/eth0/network.info")
+    assert json.loads(result.read_text())["cniVersion"] == max(listed.intersection(supported))
+    site.kill(task)
+
+
+def test_a_network_without_a_supported_version_says_so(site: LinuxAgent) -> None:
+    assert "No version in 'cniVersion' or 'cniVersions' is supported by the agent" in site.refusal(container("future"))
 
 
 def test_a_list_that_fails_halfway_gives_its_address_back(site: LinuxAgent, files: pathlib.Path) -> None:

@@ -1,4 +1,4 @@
-//! Programs that attach containers to networks, by versions 0.1 to 1.0 of the Container Network Interface: the network's
+//! Programs that attach containers to networks, by versions 0.1 to 1.1 of the Container Network Interface: the network's
 //! configuration comes in on standard input, the addresses or an error go out on standard output.
 //!
 //! The agent runs them, and [`port_mapper`], which is one itself, runs others.
@@ -29,6 +29,8 @@ pub enum Action {
     Add,
     /// Detach it, and free its addresses.
     Del,
+    /// List the versions that it supports.
+    Version,
 }
 
 impl Action {
@@ -36,6 +38,7 @@ impl Action {
         match self {
             Action::Add => "ADD",
             Action::Del => "DEL",
+            Action::Version => "VERSION",
         }
     }
 }

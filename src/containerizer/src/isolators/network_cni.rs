@@ -9,6 +9,7 @@ mod attachment;
 mod chain;
 mod names;
 mod networks;
+mod version;
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};

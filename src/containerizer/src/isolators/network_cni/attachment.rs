@@ -20,7 +20,7 @@ use proto::mesos::NetworkInfo;
 use proto::mesos::internal::slave::cni::spec;
 
 use super::networks::{self, Configuration, Networks};
-use super::{Network, chain};
+use super::{Network, chain, version};
 use crate::{ContainerId, checkpoint};
 
 const CONFIGURATION: &str = "network.conf";
@@ -66,7 +66,8 @@ impl Attachment<'_> {
 
     /// The configurations of the network's plugins, as its file is now.
     fn configurations(&self, Network { name, asked, .. }: &Network) -> Result<Vec<Configuration>, String> {
-        let plugins = self.networks.configuration(name).and_then(|network| chain::plugins(&network)).map_err(|error| {
+        let network = self.networks.configuration(name).and_then(|network| version::select(network, &self.networks.plugins));
+        let plugins = network.and_then(|network| chain::plugins(&network)).map_err(|error| {
             format!("Could not get valid CNI configuration for network '{name}': {error}")
         })?;
         plugins.into_iter().map(|plugin| Self::configuration(plugin, name, asked)).collect()
