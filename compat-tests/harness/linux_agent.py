@@ -1,4 +1,4 @@
-"""A master and an agent of ours with the Linux launcher, and a framework that runs one task after the other."""
+"""A master and an agent with the Linux launcher, and a framework that runs one task after the other."""
 
 import base64
 import contextlib
@@ -91,12 +91,13 @@ def remove_cgroup(group: pathlib.Path) -> None:
 
 
 @contextlib.contextmanager
-def linux_agent(environment: dict[str, str] | None = None, **flags: object) -> Iterator[LinuxAgent]:
-    """Leaves no process, mount or cgroup behind."""
+def linux_agent(environment: dict[str, str] | None = None, target: str = "ours", **flags: object) -> Iterator[LinuxAgent]:
+    """The agent is of `target`. Leaves no process, mount or cgroup behind."""
     root = f"compat-linux-{os.getpid()}-{next(NUMBERS)}"
     usual = {"launcher": "linux", "isolation": "filesystem/linux", "cgroups_root": root, "registration_backoff_factor": "10ms"}
     master = clusters.OurMaster({"allocation_interval": "50ms"}).start()
-    agent = clusters.OurAgent(master.address, usual | flags, environment=environment)
+    kind = clusters.OracleAgent if target == "upstream" else clusters.OurAgent
+    agent = kind(master.address, usual | {"resources": clusters.Cluster.RESOURCES} | flags, environment=environment)
     agent.flags.setdefault("fetcher_cache_dir", agent.directory / "cache")
     agent.directory.chmod(0o755)
     try:

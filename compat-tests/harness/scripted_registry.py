@@ -40,6 +40,15 @@ def layer(files: dict[str, bytes], mode: int = 0o755, attributes: dict[str, str]
     return archive.getvalue()
 
 
+def special(name: str, kind: bytes, **attributes: object) -> bytes:
+    """A tar entry without content, such as a link or a device. Entries can be joined, and put before a `layer`."""
+    entry = tarfile.TarInfo(name)
+    entry.type, entry.mode = kind, 0o755
+    for key, value in attributes.items():
+        setattr(entry, key, value)
+    return entry.tobuf()
+
+
 def programs(*names: str) -> dict[str, bytes]:
     return {name: pathlib.Path(BUSYBOX).read_bytes() for name in names}
 
@@ -60,7 +69,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.server.requests.append(request)
         status, headers, body = self.server.script(request) or self.server.stored(self.path)
         self.send_response(status)
-        for name, value in [*headers, ("Content-Length", str(len(body)))]:
+        for name, value in headers if "Content-Length" in dict(headers) else [*headers, ("Content-Length", str(len(body)))]:
             self.send_header(name, value)
         self.end_headers()
         self.wfile.write(b"" if self.command == "HEAD" else body)
@@ -103,6 +112,13 @@ class Registry(http.server.ThreadingHTTPServer):
         config = {"os": "linux", "config": {"Env": ["PATH=/bin"]}, "rootfs": {"type": "layers", "diff_ids": list(map(digest, layers))}}
         described = self.put(json.dumps(config).encode(), "application/vnd.oci.image.config.v1+json")
         return {"schemaVersion": 2, "mediaType": MANIFEST, "config": described, "layers": list(map(self.put, layers))}
+
+    def docker_manifest(self, *more: bytes, **config: object) -> Json:
+        """As `manifest`, in Docker's schema 2, which 1.11.0 reads. `config` goes into the image's configuration."""
+        kind = "application/vnd.docker"
+        described = self.put(json.dumps({"config": {"Env": ["PATH=/bin"], **config}}).encode(), f"{kind}.container.image.v1+json")
+        layers = [one | {"mediaType": f"{kind}.image.rootfs.diff.tar.gzip"} for one in self.manifest(*more)["layers"]]
+        return {"schemaVersion": 2, "mediaType": f"{kind}.distribution.manifest.v2+json", "config": described, "layers": layers}
 
     def publish(self, name: str, manifest: Json | None = None) -> str:
         """Returns the whole name."""

@@ -96,6 +96,15 @@ def test_a_mounted_volume_needs_its_secrets_and_is_closed_to_users_of_the_host(s
     site.kill(task)
 
 
+def test_a_volume_takes_a_new_secret_after_a_failed_mount_and_after_its_last_user(site: LinuxAgent, plugin: pathlib.Path) -> None:
+    (plugin / "NodePublishVolume.once").write_text("PERMISSION_DENIED")
+    assert "PERMISSION_DENIED" in site.refusal(using(node_publish_secrets={"password": secret("mistyped")}))
+    for word in ("old", "new"):
+        site.run("true", using(node_publish_secrets={"password": secret(word)}))
+        assert (plugin / "secrets").read_text() == word
+        site.until_idle()
+
+
 def test_names_of_unknown_plugins_are_not_kept(site: LinuxAgent) -> None:
     container = using()
     container["volumes"][0]["source"]["csi_volume"]["plugin_name"] = "made-up"

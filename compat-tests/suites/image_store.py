@@ -100,7 +100,7 @@ def test_an_image_pulled_with_a_secret_is_not_given_to_others(site: LinuxAgent, 
     right, wrong = (secret(json.dumps({"auths": {registry.address: {"auth": auth}}})) for auth in (AUTH, "YTpi"))
     site.run("true", container(name, config=right))
     assert "authentication required" in site.refusal(container(name))
-    assert "authentication required" in site.refusal(container(name, config=wrong))
+    assert "--disabled_guards=image_secrets" in site.refusal(container(name, config=wrong))
     registry.requests.clear()
     site.run("true", container(name, config=right))
     assert not registry.requests

@@ -514,6 +514,7 @@ impl Containerizer {
         for path in configs {
             let config: Option<ContainerConfig> = checkpoint::read_message(&path).map_err(|error| error.to_string())?;
             let info = config.and_then(|config| config.container_info);
+            kept.extend(info.iter().flat_map(|info| &info.volumes).filter_map(|volume| volume.image.clone()));
             kept.extend(info.and_then(|info| info.mesos).and_then(|mesos| mesos.image));
         }
         self.shared.provisioner.prune(&kept).await

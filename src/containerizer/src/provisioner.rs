@@ -114,8 +114,12 @@ impl Provisioner {
 
         let directory = self.directory(id);
         let text = |path: &PathBuf| path.to_string_lossy().into_owned();
-        let used = ContainerLayers { paths: layers.paths.iter().map(text).collect(), config: layers.config.as_ref().map(text) };
+        let mut used = ContainerLayers { paths: layers.paths.iter().map(text).collect(), config: layers.config.as_ref().map(text) };
         let path = directory.join("layers");
+        // A container with image volumes has several images, and pruning must spare them all.
+        if let Ok(Some(earlier)) = checkpoint::read_message::<ContainerLayers>(&path) {
+            used.paths.extend(earlier.paths);
+        }
         checkpoint::write_message(&path, &used)
             .map_err(|error| format!("Failed to checkpoint layers to '{}': {}", path.display(), stout::strerror(&error)))?;
 
@@ -136,6 +140,8 @@ impl Provisioner {
         // First what is mounted: the layers below it are of others, too.
         let removed = mounts::detach_below(&directory, false).and_then(|()| {
             backend::remove_links(&directory);
+            // Before `layers`: a root file system without that file disables pruning. The next call reports errors.
+            let _ = guards::Held::trusted(&directory).and_then(|container| container.remove_all("backends"));
             std::fs::remove_dir_all(&directory)
         });
         removed.map_err(|error| {
@@ -173,6 +179,10 @@ impl Provisioner {
             let path = paths::container(&self.root, &id).join("layers");
             let layers: Option<ContainerLayers> = checkpoint::read_message(&path)
                 .map_err(|error| format!("Failed to recover layers for container '{id}': {error}"))?;
+            // Agents before 1.5 did not record which layers a container uses.
+            if layers.is_none() && path.with_file_name("backends").exists() {
+                return Err(format!("Container {id} does not have ContainerConfig checkpointed. Image pruning is disabled"));
+            }
             let layers = layers.unwrap_or_default();
             used.extend(layers.paths.into_iter().chain(layers.config).map(PathBuf::from));
         }

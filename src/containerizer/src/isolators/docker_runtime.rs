@@ -25,11 +25,14 @@ impl Isolator for DockerRuntime {
         "docker/runtime"
     }
 
-    fn prepare(&self, _: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
         let Some(manifest) = config.docker.as_ref().and_then(|docker| docker.manifest.as_ref()) else {
             return Ok(ContainerLaunchInfo::default());
         };
         let image = manifest.config.clone().unwrap_or_default();
+        if !image.user().is_empty() {
+            tracing::warn!(container = %id, "Container user '{}' is not supported yet for container {id}", image.user());
+        }
         let environment = Some(environment(&image)).filter(|environment| !environment.variables.is_empty());
         let directory = image.working_dir.clone().filter(|directory| !directory.is_empty());
         let own = config.task_info.as_ref().and_then(|task| task.command.as_ref()).unwrap_or(&config.command_info);

@@ -23,7 +23,9 @@ pub mod reference;
 mod registry;
 pub mod request;
 pub mod signed;
+mod sync;
 pub(super) mod whiteout;
+mod zstd;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
@@ -43,6 +45,7 @@ use super::{Layers, program};
 use crate::queues::{self, Job, Queue};
 use crate::{checkpoint, store_dir};
 pub use credentials::Credentials;
+use layer::Condition;
 
 /// From the agent's flags.
 #[derive(Debug, Clone)]
@@ -136,6 +139,9 @@ impl Store {
         let own = secret.map_or_else(|| reference.clone(), |secret| reference::for_secret(&reference, &secret.data));
         make_directories(&self.settings.store_dir, &self.work_dir)?;
         let stored = [&reference::text(&own), &name].into_iter().find_map(|name| lock(&self.images).get(name).cloned());
+        let of_any_secret = || lock(&self.images).values().find(|image| reference::without_secret(&image.reference) == reference).cloned();
+        let stored = if Guard::ImageSecrets.is_on() { stored } else { stored.or_else(of_any_secret) };
+        let was_cached = stored.is_some();
         let stored = match self.if_whole(stored.filter(|_| image.cached()), backend).await {
             Some(stored) => {
                 tracing::info!("Using cached image '{name}'");
@@ -146,7 +152,8 @@ impl Store {
                 if let Some(secret) = &docker.config {
                     credentials.extend(Credentials::from_secret(secret)?);
                 }
-                self.pull(name, own, credentials, backend).await?
+                let pulled = self.pull(name, own, credentials, backend).await;
+                pulled.map_err(|error| if image.cached() { self.explain_pull(error, &reference, was_cached) } else { error })?
             }
         };
         let directory = self.settings.store_dir.clone();
@@ -154,11 +161,22 @@ impl Store {
         read.map_err(|error| format!("internal failure: {error}"))?
     }
 
+    /// Adds to the error of a pull why a cached copy was not used.
+    fn explain_pull(&self, error: String, asked: &ImageReference, damaged: bool) -> String {
+        if damaged {
+            format!("{error}; the copy in --docker_store_dir has lost files")
+        } else if Guard::ImageSecrets.is_on() && lock(&self.images).values().any(|image| reference::without_secret(&image.reference) == *asked) {
+            Guard::ImageSecrets.refusal(format!("{error}; the cached copy was pulled with a secret that this task does not have"))
+        } else {
+            error
+        }
+    }
+
     async fn if_whole(&self, image: Option<Image>, backend: Backend) -> Option<Image> {
         let (image, layers) = (image?, self.settings.store_dir.join("layers"));
         let check = move || {
-            let config = image.config_digest.as_ref().filter(|digest| !layers.join(digest).exists());
-            let hole = config.or_else(|| image.layer_ids.iter().find(|id| !layer::is_whole(&layers.join(id), backend)));
+            let config = image.config_digest.as_ref().filter(|digest| !layer::has_content(&layers.join(digest)));
+            let hole = config.or_else(|| image.layer_ids.iter().find(|id| layer::check(&layers.join(id), backend) == Condition::Damaged));
             let Some(hole) = hole else { return Some(image) };
             tracing::warn!(
                 "Files of '{}' are missing, so its image is pulled again. Keep --docker_store_dir where no cleaner removes files",
@@ -227,7 +245,8 @@ impl Store {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
         for entry in std::fs::read_dir(directory.join("layers")).map_err(failed)? {
             let (path, name) = entry.map(|entry| (entry.path(), entry.file_name().to_string_lossy().into_owned())).map_err(failed)?;
-            if !retained.contains(&name) && !used.iter().any(|used| used.starts_with(&path)) {
+            // By name: an earlier agent may have reached the store by another path.
+            if !retained.contains(&name) && !used.iter().flatten().any(|part| part == name.as_str()) {
                 std::fs::rename(&path, directory.join("gc").join(format!("{name}.{now}"))).map_err(failed)?;
             }
         }
@@ -303,10 +322,16 @@ async fn fetch(
     Ok(image)
 }
 
-/// The layers of the images that are cached for everybody, or for the secret that `asked` is pulled with.
+/// The layers of the images that are cached for everybody, or for the secret that `asked` is pulled with, and those
+/// from the same repository: its registry has sent them before, and decides who gets a manifest that names them.
 fn granted_layers(images: &BTreeMap<String, Image>, asked: &ImageReference) -> BTreeSet<String> {
     let own = reference::secret(asked);
-    let granted = images.values().filter(|image| reference::secret(&image.reference).is_none_or(|secret| Some(secret) == own));
+    let repository = |of: &ImageReference| (of.registry.clone(), reference::without_secret(of).repository);
+    // Such a version could make the manifest's URL that of another repository.
+    let escapes = reference::version(asked).contains(['/', '%']);
+    let granted = images.values().filter(|image| {
+        reference::secret(&image.reference).is_none_or(|secret| Some(secret) == own) || (!escapes && repository(&image.reference) == repository(asked))
+    });
     granted.flat_map(|image| image.layer_ids.clone()).collect()
 }
 
@@ -324,7 +349,7 @@ impl Place {
     /// Whether the store has a layer already.
     async fn has(&self, id: &str) -> bool {
         let (path, backend) = (self.settings.store_dir.join("layers").join(id), self.backend);
-        tokio::task::spawn_blocking(move || layer::is_whole(&path, backend)).await.unwrap_or(false)
+        tokio::task::spawn_blocking(move || layer::check(&path, backend) == Condition::Whole).await.unwrap_or(false)
     }
 
     /// Unpacks the files of a layer. `id` must be [`is_plain`].
@@ -341,6 +366,8 @@ impl Place {
     /// Moves what was fetched into the store.
     fn keep(&self, image: &Image) -> Result<(), String> {
         let layers = self.settings.store_dir.join("layers");
+        let pulled = image.layer_ids.iter().chain(&image.config_digest).map(|id| self.staging.join(id)).filter(|path| path.exists());
+        sync::trees(&self.staging, pulled.collect()).map_err(|error| format!("Failed to sync the image: {}", stout::strerror(&error)))?;
         for id in image.layer_ids.iter().chain(&image.config_digest) {
             let (source, target) = (self.staging.join(id), layers.join(id));
             if !source.exists() {
@@ -360,10 +387,11 @@ async fn untar(archive: &Path, directory: &Path) -> Result<(), String> {
     let text = |path: &Path| path.to_string_lossy().into_owned();
     // Not `trusted.*`: those steer overlay file systems.
     let options = ["--numeric-owner", "--xattrs", "--xattrs-include=security.capability", "--xattrs-include=user.*"];
-    let files = ["-C", &text(directory), "-x", "-f", &text(archive)].map(str::to_owned);
+    let piped = zstd::is_compressed(archive);
+    let files = ["-C", &text(directory), "-x", "-f", &text(if piped { Path::new("-") } else { archive })].map(str::to_owned);
     let arguments: Vec<String> = options.map(str::to_owned).into_iter().chain(files).collect();
     let _turn = queues::enter(Queue::Unpack).await;
-    program::succeed("tar", &arguments).await
+    if piped { zstd::pipe_to_tar(archive, &arguments).await } else { program::succeed("tar", &arguments).await }
 }
 
 /// Whether a layer's id or a digest, which strangers choose, is a file name and nothing else.

@@ -11,10 +11,14 @@ const MEMORY: u32 = 4 << 20;
 
 /// Runs a program to its end, with `input` on its standard input. What it prints must be short.
 pub async fn run(program: &str, arguments: &[String], input: &str) -> Result<Output, String> {
+    run_reading(program, arguments, Stdio::piped(), input).await
+}
+
+async fn run_reading(program: &str, arguments: &[String], stdin: Stdio, input: &str) -> Result<Output, String> {
     let failed = |error: std::io::Error| format!("Failed to execute '{program}': {}", stout::strerror(&error));
     let mut command = Command::new("sh");
     command.args(["-c", &format!("ulimit -v {MEMORY}; exec \"$@\""), "sh", program]).args(arguments);
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+    command.stdin(stdin).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
     launch::fetcher::without_options(command.as_std_mut());
     descriptors::as_given(command.as_std_mut());
     let mut child = command.spawn().map_err(failed)?;
@@ -27,7 +31,12 @@ pub async fn run(program: &str, arguments: &[String], input: &str) -> Result<Out
 
 /// As [`run`]; anything but success is an error with what the program says.
 pub async fn succeed(program: &str, arguments: &[String]) -> Result<(), String> {
-    let output = run(program, arguments, "").await?;
+    succeed_reading(program, arguments, Stdio::null()).await
+}
+
+/// As [`succeed`], with the given standard input.
+pub async fn succeed_reading(program: &str, arguments: &[String], stdin: Stdio) -> Result<(), String> {
+    let output = run_reading(program, arguments, stdin, "").await?;
     if output.status.success() {
         return Ok(());
     }

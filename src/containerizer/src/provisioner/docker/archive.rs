@@ -14,7 +14,7 @@ use proto::json::Value;
 use proto::mesos::internal::slave::docker::Image;
 
 use super::request::read_short;
-use super::{Place, digest, is_plain, untar};
+use super::{Place, digest, is_plain, layer, untar};
 
 /// Unpacks an image.
 pub async fn fetch(place: &Place, name: &str, reference: &ImageReference) -> Result<Image, String> {
@@ -121,7 +121,7 @@ async fn by_manifest(place: &Place, contents: &Contents, reference: &ImageRefere
     let invalid = || "Failed to parse 'manifest.json'".to_owned();
     let name = format!("{}:{tag}", reference.repository);
     let is_asked_for = |image: &&std::collections::BTreeMap<String, Value>| match image.get("RepoTags") {
-        Some(Value::Array(tags)) => tags.iter().any(|tag| matches!(tag, Value::String(tag) if tag.ends_with(&name))),
+        Some(Value::Array(tags)) => tags.iter().any(|tag| matches!(tag, Value::String(tag) if *tag == name || tag.ends_with(&format!("/{name}")))),
         _ => false,
     };
     let Value::Array(images) = contents.json("manifest.json")? else { return Err(invalid()) };
@@ -142,9 +142,8 @@ async fn by_manifest(place: &Place, contents: &Contents, reference: &ImageRefere
             verified.map_err(|error| format!("internal failure: {error}"))??;
             place.unpack(&file, &id).await?;
         }
-        if !layer_ids.contains(&id) {
-            layer_ids.push(id);
-        }
+        layer_ids.push(id);
     }
+    let layer_ids = layer::without_repeats(layer_ids);
     Ok(Image { reference: reference.clone(), layer_ids, config_digest: Some(config) })
 }

@@ -12,10 +12,10 @@ use proto::json::Value;
 use super::challenge::Challenge;
 use super::credentials::{Credentials, Login};
 use super::registry::member;
-use super::request::{self, Answer, read_short};
+use super::request::{self, Answer, Failure, read_short};
 
 const MOST_REDIRECTIONS: usize = 10;
-/// How often a busy server is asked again.
+/// How often a request is repeated.
 const RETRIES: u32 = 5;
 /// The first wait when it names none; doubled each time.
 const BACKOFF: Duration = Duration::from_millis(500);
@@ -105,8 +105,13 @@ impl Client {
         for _ in 0..MOST_REDIRECTIONS {
             let known = self.authorizations.get(origin(&url)).map(String::as_str);
             let mut answer = self.send(&url, accept, known, None, to).await?;
+            // Object storage behind the registry's own address refuses a signed URL that also has credentials.
+            if url != first && known.is_some() && matches!(answer.status, 400 | 403) {
+                answer = self.send(&url, accept, None, None, to).await?;
+            }
             // Some registries hide a private repository from strangers and send no challenge.
-            if answer.status == 401 || (known.is_none() && matches!(answer.status, 403 | 404)) {
+            if answer.status == 401 || (known.is_none() && matches!(answer.status, 400 | 403 | 404))
+            {
                 let login = if downgrades(first, &url) {
                     None
                 } else {
@@ -206,7 +211,13 @@ impl Client {
                 .send(&url, "*/*", basic.as_deref(), form.as_deref(), to)
                 .await?;
             let Some(location) = answer.location.take() else {
-                succeeded(answer, &format!("GET '{url}'"), to)?;
+                let withheld = login.is_some() && downgrades(challenger, realm);
+                let note = if withheld {
+                    " without credentials, because it has no TLS"
+                } else {
+                    ""
+                };
+                succeeded(answer, &format!("GET '{url}'{note}"), to)?;
                 return read_token(to);
             };
             if origin(&location) != origin(realm) {
@@ -238,7 +249,7 @@ impl Client {
         pairs.collect::<Vec<_>>().join("&")
     }
 
-    /// One request, repeated while the server is busy.
+    /// One request, repeated while the server is busy or the connection breaks.
     async fn send(
         &self,
         url: &str,
@@ -251,9 +262,19 @@ impl Client {
         headers.extend(authorization.map(|value| ("Authorization", value)));
         let mut retries = 0;
         loop {
-            let answer = request::send(url, &headers, form, to, self.stall_timeout).await?;
-            let wait = answer.retry_after.unwrap_or(BACKOFF * 2u32.pow(retries));
-            if !matches!(answer.status, 429 | 502..=504)
+            let backoff = BACKOFF * 2u32.pow(retries);
+            let answer = match request::send(url, &headers, form, to, self.stall_timeout).await {
+                Ok(answer) => answer,
+                Err(Failure::Transient(error)) if retries < RETRIES => {
+                    tracing::warn!("{error}; retrying in {backoff:?}");
+                    tokio::time::sleep(backoff).await;
+                    retries += 1;
+                    continue;
+                }
+                Err(Failure::Transient(error) | Failure::Permanent(error)) => return Err(error),
+            };
+            let wait = answer.retry_after.unwrap_or(backoff);
+            if !matches!(answer.status, 408 | 429 | 500 | 502..=504)
                 || retries == RETRIES
                 || wait > LONGEST_WAIT
             {

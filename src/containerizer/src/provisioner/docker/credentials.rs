@@ -47,7 +47,7 @@ pub fn is_old_format(config: &BTreeMap<String, Value>) -> bool {
 }
 
 /// Whether `host` or `host:443` is one of Docker Hub.
-pub fn is_hub(host: &str) -> bool {
+fn is_hub(host: &str) -> bool {
     let host = host.strip_suffix(":443").unwrap_or(host);
     let plain = host.bytes().all(|letter| letter.is_ascii_alphanumeric() || b".-".contains(&letter));
     plain && (host == "docker.io" || host.ends_with(".docker.io"))
@@ -155,7 +155,8 @@ impl Credentials {
                 Err(error) => tracing::warn!("'{helper}' of --docker_config gave no credentials for '{registry}': {error}"),
             }
         }
-        self.logins.get(&registry).cloned()
+        let with_default_port = format!("{registry}:{}", if origin.starts_with("https://") { 443 } else { 80 });
+        self.logins.get(&registry).or_else(|| self.logins.get(&with_default_port)).cloned()
     }
 }
 

@@ -1,9 +1,11 @@
-//! Whether a layer in the store still has all its files, and its repair: cleaners of /tmp remove single old files.
+//! Whether a layer in the store is complete, and its repair. Cleaners of /tmp remove single old files, and a power cut
+//! empties files that an older agent did not sync.
 //!
-//! The number of entries is an extended attribute of the layer's directory, which a cleaner cannot remove by itself.
+//! The numbers of entries and bytes are extended attributes of the layer's directory, which a cleaner cannot remove.
 
 use std::ffi::CStr;
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use guards::Held;
@@ -11,53 +13,113 @@ use linux::attributes;
 
 use super::Backend;
 
-fn attribute(backend: Backend) -> &'static CStr {
+/// The result of [`check`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Condition {
+    /// Nothing is missing.
+    Whole,
+    /// Its size was never recorded and it has unusual empty files. It is used, but the next pull fetches it again.
+    Doubtful,
+    /// Files or their content are missing.
+    Damaged,
+}
+
+/// The attributes for the numbers of entries and of bytes.
+fn attribute_names(backend: Backend) -> [&'static CStr; 2] {
     match backend {
-        Backend::Overlay => c"trusted.mesos.entries.overlay",
-        Backend::Copy | Backend::Bind => c"trusted.mesos.entries",
+        Backend::Overlay => [
+            c"trusted.mesos.entries.overlay",
+            c"trusted.mesos.bytes.overlay",
+        ],
+        Backend::Copy | Backend::Bind => [c"trusted.mesos.entries", c"trusted.mesos.bytes"],
     }
 }
 
-/// Reads directories only, and follows no link.
-fn count(directory: PathBuf) -> io::Result<u64> {
-    let (mut queue, mut entries) = (vec![directory], 0);
+#[derive(Default)]
+struct Totals {
+    entries: u64,
+    bytes: u64,
+    has_empty_file: bool,
+    has_empty_program: bool,
+}
+
+/// Opens no file, and follows no link.
+fn measure(directory: PathBuf) -> io::Result<Totals> {
+    let (mut queue, mut totals) = (vec![directory], Totals::default());
     while let Some(directory) = queue.pop() {
         for entry in std::fs::read_dir(directory)? {
             let entry = entry?;
-            entries += 1;
-            if entry.file_type()?.is_dir() {
+            let kind = entry.file_type()?;
+            totals.entries += 1;
+            if kind.is_dir() {
                 queue.push(entry.path());
+            } else if kind.is_file() && !entry.file_name().as_encoded_bytes().starts_with(b".wh.") {
+                let file = entry.metadata()?;
+                totals.bytes = totals.bytes.saturating_add(file.len());
+                totals.has_empty_file |= file.len() == 0;
+                totals.has_empty_program |= file.len() == 0 && file.mode() & 0o111 != 0;
             }
         }
     }
-    Ok(entries)
+    Ok(totals)
 }
 
-/// Notes how many entries the layer has now. Blocks.
+/// Records how many entries and bytes the layer has now. Blocks.
 pub fn note_whole(layer: &Path, backend: Backend) {
+    let [entries, bytes] = attribute_names(backend);
     // On a file system without such attributes holes go unnoticed.
-    let _ = count(layer.join(backend.layer_directory()))
-        .and_then(|entries| attributes::write(layer, attribute(backend), entries));
+    let _ = measure(layer.join(backend.layer_directory())).and_then(|found| {
+        attributes::write(layer, entries, found.entries)?;
+        attributes::write(layer, bytes, found.bytes)
+    });
 }
 
-/// A layer that Apache Mesos has pulled counts as whole when it is first seen. Blocks.
-pub fn is_whole(layer: &Path, backend: Backend) -> bool {
-    let Ok(found) = count(layer.join(backend.layer_directory())) else {
-        return false;
+/// Whether a file exists and is not empty.
+pub fn has_content(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| file.len() > 0)
+}
+
+/// Compares a layer with its record. One that an older agent pulled is judged by its empty files. Blocks.
+pub fn check(layer: &Path, backend: Backend) -> Condition {
+    let Ok(found) = measure(layer.join(backend.layer_directory())) else {
+        return Condition::Damaged;
     };
-    let expected = attributes::read(layer, attribute(backend)).unwrap_or_else(|| {
-        note_whole(layer, backend);
-        found
+    let [entries, bytes] = attribute_names(backend);
+    let expected_entries = attributes::read(layer, entries).unwrap_or_else(|| {
+        let _ = attributes::write(layer, entries, found.entries);
+        found.entries
     });
     // Layers that are not named by a digest describe themselves.
     let by_digest = layer
         .file_name()
         .is_some_and(|name| name.as_encoded_bytes().contains(&b':'));
-    found >= expected && (by_digest || layer.join("json").exists())
+    if found.entries < expected_entries || !(by_digest || has_content(&layer.join("json"))) {
+        return Condition::Damaged;
+    }
+    let all_empty = found.has_empty_file && found.bytes == 0;
+    match attributes::read(layer, bytes) {
+        Some(expected) if found.bytes < expected => Condition::Damaged,
+        Some(_) => Condition::Whole,
+        None if all_empty && found.has_empty_program => Condition::Damaged,
+        None if all_empty || found.has_empty_program => Condition::Doubtful,
+        None => {
+            let _ = attributes::write(layer, bytes, found.bytes);
+            Condition::Whole
+        }
+    }
 }
 
-/// Moves `name` from `staging` to `layers`. Of a layer that is there only what is missing moves: containers may be running
-/// on the rest. Blocks.
+/// Keeps only the topmost occurrence of each layer, which redoes all that the lower ones did. Overlayfs refuses repeats.
+pub fn without_repeats(mut ids: Vec<String>) -> Vec<String> {
+    let mut seen = std::collections::BTreeSet::new();
+    ids.reverse();
+    ids.retain(|id| seen.insert(id.clone()));
+    ids.reverse();
+    ids
+}
+
+/// Moves `name` from `staging` to `layers`. Of a layer that is there only what is missing or truncated moves: containers may
+/// be running on the rest. Blocks.
 pub fn fill_in(staging: &Path, layers: &Path, name: &str) -> io::Result<()> {
     let (staging, layers) = (Held::trusted(staging)?, Held::trusted(layers)?);
     let mut queue = vec![(PathBuf::new(), vec![name.into()])];
@@ -65,15 +127,19 @@ pub fn fill_in(staging: &Path, layers: &Path, name: &str) -> io::Result<()> {
         let (fresh, stored) = (staging.find(&directory)?, layers.find(&directory)?);
         for name in names {
             let (source, target) = (fresh.path().join(&name), stored.path().join(&name));
+            let pulled = source.symlink_metadata()?;
+            let truncated = |file: std::fs::Metadata| {
+                file.is_file() && pulled.is_file() && file.len() < pulled.len()
+            };
             // Another pull may bring the same layer at this moment.
-            if target.symlink_metadata().is_err() {
+            if target.symlink_metadata().ok().is_none_or(truncated) {
                 match std::fs::rename(&source, &target) {
                     Ok(()) => continue,
                     Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => {}
                     Err(error) => return Err(error),
                 }
             }
-            if source.symlink_metadata()?.is_dir() {
+            if pulled.is_dir() {
                 let inside = fresh
                     .find(&name)?
                     .list()?

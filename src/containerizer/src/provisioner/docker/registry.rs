@@ -15,14 +15,16 @@ use proto::mesos::internal::slave::docker::Image;
 use tokio::task::JoinSet;
 
 use super::client::Client;
-use super::credentials::is_hub;
 use super::request::read_short;
-use super::{Credentials, Place, digest, is_plain, reference, signed};
+use super::{Credentials, Place, digest, is_plain, layer, reference, signed};
 use crate::queues::{self, Job, Queue};
 
 const ACCEPT: &str = "application/vnd.docker.distribution.manifest.v2+json,application/vnd.oci.image.manifest.v1+json,\
                       application/vnd.docker.distribution.manifest.list.v2+json,application/vnd.oci.image.index.v1+json,\
                       application/vnd.docker.distribution.manifest.v1+json,application/vnd.docker.distribution.manifest.v1+prettyjws";
+
+/// How often a blob with a wrong digest is downloaded again.
+const CORRUPT_RETRIES: u32 = 2;
 
 /// Refuses a `--docker_registry` that nothing can be fetched from.
 pub fn check(registry: &str) -> Result<(), String> {
@@ -59,7 +61,8 @@ fn locate(default: &str, reference: &ImageReference) -> (String, String) {
     if matches!(address.trim_end_matches(":443"), "https://docker.io" | "https://index.docker.io") {
         address = "https://registry-1.docker.io".to_owned();
     }
-    let official = address.split_once("://").is_some_and(|(_, host)| is_hub(host)) && !name.contains('/');
+    // Mirrors such as `docker.io.example.com` count, as in 1.11.0.
+    let official = address.contains("docker.io") && !name.contains('/');
     (address, if official { format!("library/{name}") } else { name.clone() })
 }
 
@@ -131,11 +134,17 @@ impl Repository {
     /// Fetches a blob, and gives its file.
     async fn blob(&mut self, digest: &str) -> Result<PathBuf, String> {
         let path = self.place.staging.join(format!("{digest}-archive"));
-        self.client.get(&format!("{}/blobs/{digest}", self.url), "*/*", &path, &format!("download the blob '{digest}'")).await?;
-        let (checked, expected) = (path.clone(), digest.to_owned());
-        let verified = tokio::task::spawn_blocking(move || digest::verify(&checked, &expected)).await;
-        verified.map_err(|error| format!("internal failure: {error}"))??;
-        Ok(path)
+        let mut retries = 0;
+        loop {
+            self.client.get(&format!("{}/blobs/{digest}", self.url), "*/*", &path, &format!("download the blob '{digest}'")).await?;
+            let (checked, expected) = (path.clone(), digest.to_owned());
+            let verified = tokio::task::spawn_blocking(move || digest::verify(&checked, &expected)).await;
+            match verified.map_err(|error| format!("internal failure: {error}"))? {
+                Err(error) if retries < CORRUPT_RETRIES => tracing::warn!("{error}; retrying"),
+                result => return result.map(|()| path),
+            }
+            retries += 1;
+        }
     }
 
     /// Fetches and unpacks layers, each by its id and the digest of its archive.
@@ -178,13 +187,8 @@ impl Repository {
         let invalid = |what: &str| format!("Failed to parse the manifest: {what}");
         let config = digest_in(member(manifest, "config")).ok_or_else(|| invalid("'config' has no digest"))?;
         let Some(Value::Array(layers)) = member(manifest, "layers") else { return Err(invalid("it has no layers")) };
-        let mut layer_ids: Vec<String> = Vec::new();
-        for layer in layers {
-            let id = digest_in(Some(layer)).ok_or_else(|| invalid("a layer has no digest"))?;
-            if !layer_ids.contains(&id) {
-                layer_ids.push(id);
-            }
-        }
+        let layer_ids: Option<Vec<String>> = layers.iter().map(|layer| digest_in(Some(layer))).collect();
+        let layer_ids = layer::without_repeats(layer_ids.ok_or_else(|| invalid("a layer has no digest"))?);
         if layer_ids.is_empty() {
             return Err(invalid("'layers' field size must be at least one"));
         }
@@ -243,7 +247,7 @@ mod tests {
         for name in ["busybox", "docker.io/busybox", "docker.io/library/busybox", "index.docker.io/busybox:1"] {
             assert_eq!(found(name), ("https://registry-1.docker.io".to_owned(), "library/busybox".to_owned()));
         }
-        assert_eq!(found("docker.io.test/busybox"), ("https://docker.io.test".to_owned(), "busybox".to_owned()));
+        assert_eq!(found("docker.io.test/busybox"), ("https://docker.io.test".to_owned(), "library/busybox".to_owned()));
     }
 
     // upstream: DockerSpecTest.GetRegistrySpec

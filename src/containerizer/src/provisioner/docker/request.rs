@@ -25,10 +25,22 @@ pub struct Answer {
     pub retry_after: Option<std::time::Duration>,
 }
 
+/// Why a request has no response.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Failure {
+    /// The connection was refused or broke: a retry may succeed.
+    Transient(String),
+    /// Any other cause.
+    Permanent(String),
+}
+
+/// Exit codes of `curl`: no connection, HTTP/2 framing, partial body, TLS handshake, empty reply, send, receive, HTTP/2 stream.
+const TRANSIENT: [i32; 8] = [7, 16, 18, 35, 52, 55, 56, 92];
+
 /// Gets `url` into the file `to`, or posts a percent-encoded `form` to it. Neither they nor headers appear in the list of processes.
-pub async fn send(url: &str, headers: &[(&str, &str)], form: Option<&str>, to: &Path, stall_timeout: Duration) -> Result<Answer, String> {
+pub async fn send(url: &str, headers: &[(&str, &str)], form: Option<&str>, to: &Path, stall_timeout: Duration) -> Result<Answer, Failure> {
     if url.contains(|letter: char| letter.is_control() || "\"\\".contains(letter)) {
-        return Err(format!("Invalid URL {url:?}"));
+        return Err(Failure::Permanent(format!("Invalid URL {url:?}")));
     }
     let mut config = format!("url = \"{url}\"\n");
     config.extend(form.map(|form| format!("data = \"{form}\"\n")));
@@ -36,25 +48,29 @@ pub async fn send(url: &str, headers: &[(&str, &str)], form: Option<&str>, to: &
     let url = url.split('?').next().unwrap_or(url);
     for (name, value) in headers {
         if value.contains(|letter: char| letter.is_control()) {
-            return Err(format!("Invalid value of header '{name}'"));
+            return Err(Failure::Permanent(format!("Invalid value of header '{name}'")));
         }
         config += &format!("header = \"{name}: {}\"\n", value.replace('\\', "\\\\").replace('"', "\\\""));
     }
     let heads = to.with_extension("head");
     let seconds = (stall_timeout.as_nanos() / 1_000_000_000).to_string();
     let text = |path: &Path| path.to_string_lossy().into_owned();
+    // The agent's `.curlrc` applies (CA, proxy), except for options that would hide responses or follow redirections.
     let arguments = [
-        "-q", "-s", "-S", "-g", "--proto", "=http,https", "-w", "%{redirect_url}", "-y", &seconds, "-K", "-",
+        "--no-location", "--no-fail", "--no-include", "--no-verbose",
+        "-s", "-S", "-g", "--proto", "=http,https", "-w", "%{redirect_url}", "-y", &seconds, "-K", "-",
         "-D", &text(&heads), "-o", &text(to),
     ];
-    let output = program::run("curl", &arguments.map(str::to_owned), &config).await?;
+    let output = program::run("curl", &arguments.map(str::to_owned), &config).await.map_err(Failure::Permanent)?;
     if !output.status.success() {
-        return Err(format!("Failed to perform 'curl' for '{url}': {}", String::from_utf8_lossy(&output.stderr).trim()));
+        let message = format!("Failed to perform 'curl' for '{url}': {}", String::from_utf8_lossy(&output.stderr).trim());
+        let transient = output.status.code().is_some_and(|code| TRANSIENT.contains(&code));
+        return Err(if transient { Failure::Transient(message) } else { Failure::Permanent(message) });
     }
-    let answer = parse(&read_short(&heads)?);
+    let answer = parse(&read_short(&heads).map_err(Failure::Permanent)?);
     let _ = std::fs::remove_file(heads);
     let location = String::from_utf8(output.stdout).ok().filter(|location| !location.is_empty());
-    answer.map(|answer| Answer { location, ..answer }).ok_or_else(|| format!("Unexpected answer for '{url}'"))
+    answer.map(|answer| Answer { location, ..answer }).ok_or_else(|| Failure::Permanent(format!("Unexpected answer for '{url}'")))
 }
 
 /// Reads a file that nobody has reason to make long.
@@ -111,6 +127,6 @@ mod tests {
     #[tokio::test]
     async fn a_header_cannot_smuggle_options() {
         let answer = send("http://127.0.0.1:1/", &[("A", "b\"\noutput = \"/x")], None, Path::new("/tmp/x"), Duration::ZERO).await;
-        assert_eq!(answer, Err("Invalid value of header 'A'".to_owned()));
+        assert_eq!(answer, Err(Failure::Permanent("Invalid value of header 'A'".to_owned())));
     }
 }

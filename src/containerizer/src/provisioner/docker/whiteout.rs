@@ -57,7 +57,13 @@ pub fn tidy(layer: &Path, overlay: bool) -> io::Result<()> {
             if kind.is_dir() {
                 queue.push(below.join(name));
             } else if kind.is_block_device() || kind.is_char_device() {
-                if !is_harmless(kind, entry.metadata()?.rdev()) {
+                let device = entry.metadata()?.rdev();
+                // Some builders pack the whiteouts of overlayfs as they are.
+                let is_whiteout = kind.is_char_device() && device == 0;
+                if is_whiteout && !overlay {
+                    directory.remove(&name)?;
+                    directory.create([OsStr::new(".wh."), &name].into_iter().collect::<OsString>(), 0o600)?;
+                } else if !is_whiteout && !is_harmless(kind, device) {
                     directory.remove(name)?;
                 }
             } else if let (Some(whiteout), true) = (parse(&name, kind)?, overlay) {

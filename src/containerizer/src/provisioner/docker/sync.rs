@@ -1,0 +1,43 @@
+//! Flushes pulled files to disk before they get their names in the store, so that a power cut leaves none of them empty.
+
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// Above this many entries one `syncfs` is faster than an `fsync` for each, although it also waits for other programs' data.
+const MAX_SINGLE_SYNCS: usize = 512;
+
+/// Flushes `paths`, which are in `staging`, and all below them. Follows no link. Blocks.
+pub fn trees(staging: &Path, mut paths: Vec<PathBuf>) -> io::Result<()> {
+    let whole_file_system = || Ok(nix::unistd::syncfs(File::open(staging)?)?);
+    let mut found = Vec::new();
+    while let Some(path) = paths.pop() {
+        let kind = path.symlink_metadata()?.file_type();
+        if kind.is_dir() {
+            for entry in std::fs::read_dir(&path)? {
+                paths.push(entry?.path());
+            }
+        }
+        if kind.is_dir() || kind.is_file() {
+            found.push(path);
+        }
+        if found.len() > MAX_SINGLE_SYNCS {
+            return whole_file_system();
+        }
+    }
+    match found
+        .iter()
+        .try_for_each(|path| File::open(path)?.sync_all())
+    {
+        // A file that the agent's user cannot read, or a file system that cannot sync directories.
+        Err(error)
+            if matches!(
+                error.kind(),
+                io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidInput
+            ) =>
+        {
+            whole_file_system()
+        }
+        result => result,
+    }
+}
