@@ -50,10 +50,19 @@ def outcomes(request, target, docker_images, tmp_path_factory):
     agents = collections.defaultdict(list)
     for kind in {target, "upstream"} if (ORACLE / "bin/python").exists() else {target}:
         for case in selected:
-            agents[kind, str(runner.agent_flags(kind, case))].append(case)
+            if kind == "ours" or not expected.fails_upstream(case):
+                agents[kind, str(runner.agent_flags(kind, case))].append(case)
     with ThreadPoolExecutor(3 if LONG else 6) as pool:
         runs = [(kind, pool.submit(runner.run, kind, group, tmp_path_factory.mktemp("store"))) for (kind, _), group in agents.items()]
     return {(kind, case): outcome for kind, run in runs for case, outcome in run.result().items()}
+
+
+def outcome(outcomes, target, case):
+    if target == "upstream":
+        oracle_environment()
+        if expected.fails_upstream(case):
+            pytest.skip("accepted difference: 1.11.0 cannot run this task to its end")
+    return outcomes[target, case]
 
 
 def test_the_covering_set_contains_every_possible_pair():
@@ -62,7 +71,7 @@ def test_the_covering_set_contains_every_possible_pair():
 
 @each_case
 def test_executor_fetcher_and_logger_do_what_the_source_of_1_11_says(outcomes, target, case):
-    seen = outcomes[target, case]
+    seen = outcome(outcomes, target, case)
     print(seen.statuses, seen.whole_stderr)
     assert seen.statuses[-1:] == [expected.terminal(case)]
     assert [(status["state"], status.get("healthy")) for status in seen.statuses[:-1]] == expected.statuses(case)
@@ -86,8 +95,7 @@ def test_executor_fetcher_and_logger_do_what_the_source_of_1_11_says(outcomes, t
 @each_case
 @pytest.mark.ours_only("both builds take part")
 def test_statuses_output_and_files_are_those_of_a_genuine_agent(outcomes, case):
-    oracle_environment()
-    ours, genuine = outcomes["ours", case], outcomes["upstream", case]
+    ours, genuine = outcomes["ours", case], outcome(outcomes, "upstream", case)
     print(ours.whole_stderr, "On 1.11.0:", genuine.statuses, genuine.whole_stderr, sep="\n")
     assert ours.statuses == genuine.statuses
     assert ours.stderr == genuine.stderr

@@ -26,7 +26,6 @@ class Case(NamedTuple):
 USERS = {"root": ("root", None, 0), "nobody": ("nobody", None, 65534), "command_user": ("root", "daemon", 1)}
 #: The USER of each image.
 IMAGE_USERS = {"image": 0, "image_of_nobody": 65534, "image_of_4321": 4321}
-SPONTANEOUS_ENDS = ("exit_0", "exit_3", "signal")
 #: In the order of Case. No value occurs twice.
 FACTORS = (
     tuple(USERS),
@@ -37,7 +36,7 @@ FACTORS = (
     ("sandbox_logger", "logrotate"),
     ("no_uri", "file", "executable", "archive", "cached_archive"),
     ("no_check", "command_check", "http_check", "tcp_check"),
-    (*SPONTANEOUS_ENDS, "kill", "kill_ignored", "unhealthy"),
+    ("exit_0", "exit_3", "signal", "kill", "kill_ignored", "unhealthy"),
     ("no_restart", "restart", "ends_while_down"),
 )
 #: Values that exclude each other, in Mesos or in the test's own executor and server.

@@ -14,8 +14,15 @@ def is_locked_out_upstream(case: Case) -> bool:
     return uid(case) not in (0, USERS[case.user][2])
 
 
+def fails_upstream(case: Case) -> bool:
+    """Tasks that 1.11.0 cannot run to their end: see docs/compatibility.md."""
+    cannot_reach_sandbox = (case.executor, case.user) == ("group", "command_user") and (case.uris != "no_uri" or case.image == "no_image")
+    is_not_recovered = (case.containerizer, case.executor) == ("docker", "custom") and case.restart != "no_restart"
+    return cannot_reach_sandbox or is_not_recovered
+
+
 def statuses(case: Case) -> list[tuple[str, bool | None]]:
-    """State and health. Only changes of health are reported (src/checks/health_checker.cpp). The last status has `terminal`."""
+    """State and health. Only changes of health are reported (src/checks/health_checker.cpp). Without the terminal status."""
     found: list[tuple[str, bool | None]] = [] if case.executor == "custom" else [("TASK_STARTING", None)]
     found.append(("TASK_RUNNING", None))
     if case.check != "no_check":

@@ -16,7 +16,7 @@ from ..linux_agent import linux_agent
 from ..living_agent import ENDED
 from ..scripted_registry import Registry, Request, Response, container
 from ..waiting import Timeout, eventually
-from .cases import IMAGE_USERS, SPONTANEOUS_ENDS, USERS, Case
+from .cases import IMAGE_USERS, USERS, Case
 from .workload import Workload, publish
 
 MAX_LOG_SIZE = 16 << 10
@@ -76,6 +76,7 @@ class Run:
         self.frameworks = {user: Batch(agent.master, user, user=user) for user in ("root", "nobody")}
         self.released = {task.name: threading.Event() for task in self.tasks}
         self.heard: set[str] = set()
+        self.statuses_before_end: dict[str, int] = {}
         server.script = self.respond
 
     def respond(self, request: Request) -> Response | None:
@@ -92,7 +93,10 @@ class Run:
         return self.frameworks[USERS[task.case.user][0]]
 
     def statuses(self, task: Workload) -> list[Json]:
-        return self.framework(task).statuses[task.name]
+        """A check can fail because its task is just ending, so health updates from then on are left out."""
+        received = self.framework(task).statuses[task.name]
+        count = self.statuses_before_end.get(task.name, len(received))
+        return received[:count] + [status for status in received[count:] if status["state"] != "TASK_RUNNING"]
 
     def has_ended(self, task: Workload) -> bool:
         return any(status["state"] in ENDED for status in self.statuses(task))
@@ -129,7 +133,9 @@ class Run:
         tasks = [task for task in self.tasks if task.case.restart == restart]
         for task in tasks:
             self.released[task.name].set()
-            if task.case.end not in (*SPONTANEOUS_ENDS, "unhealthy") and not self.has_ended(task):
+            if task.case.end != "unhealthy":
+                self.statuses_before_end[task.name] = len(self.statuses(task))
+            if task.case.end in ("kill", "kill_ignored") and not self.has_ended(task):
                 self.framework(task).scheduler.kill(task.name, self.agent_id)
         return tasks
 

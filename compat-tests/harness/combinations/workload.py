@@ -111,7 +111,8 @@ class Workload:
             "http_check": {"type": "HTTP", "http": {"port": port, "path": path}},
             "tcp_check": {"type": "TCP", "tcp": {"port": port}},
         }
-        timing = {"delay_seconds": 0, "interval_seconds": 4, "timeout_seconds": 120, "grace_period_seconds": 600, "consecutive_failures": 1}
+        timing = {"delay_seconds": 0, "interval_seconds": 4, "timeout_seconds": 120, "grace_period_seconds": 600}
+        timing["consecutive_failures"] = 1 if self.case.end == "unhealthy" else 100
         return kinds[self.case.check] | timing if self.case.check in kinds else None
 
     def operations(self, offer: Json) -> list[Json]:
