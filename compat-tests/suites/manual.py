@@ -104,7 +104,10 @@ def test_five_fresh_machines_become_a_cluster_that_is_mended_upgraded_and_locked
     steps = follow("docs/operate/tls-and-acls.md", hosts)
     next(steps)
     for host in hosts[1:]:
-        shutil.copytree(hosts[0].root / "etc/mesos/private", host.root / "etc/mesos/private")
+        (host.root / "etc/mesos/private").mkdir(0o700)
+        row = re.search(rf"^\| {host.name[:-1]}s \|.*", (REPOSITORY / "docs/operate/tls-and-acls.md").read_text(), re.M)[0]
+        for name in re.findall("`(.*?)`", row):
+            shutil.copy(hosts[0].root / "etc/mesos/private" / name, host.root / "etc/mesos/private")
     list(steps)
 
 

@@ -131,6 +131,12 @@ def test_alerts_fire_for_trouble_that_lasts(tmp_path: Path) -> None:
     falls, rises = "1+0x5 0+0x10", "0+0x5 1+0x10"
     cases = [
         case("MesosNoLeader", {'mesos_master_elected{instance="a"}': falls, 'mesos_master_elected{instance="b"}': "0+0x16"}),
+        case("MesosNoLeader", {'mesos_master_elected{instance="a"}': "1+0x5 stale", 'mesos_master_elected{job="other"}': "1+0x16"}),
+        case("MesosQuorumLost", {
+            'mesos_registrar_log_quorum{instance="a"}': "2+0x16",
+            'mesos_registrar_log_recovered{instance="a"}': "1+0x16",
+            'mesos_registrar_log_recovered{instance="b"}': "1+0x5 stale",
+        }),
         case("MesosSeveralLeaders", {'mesos_master_elected{instance="a"}': rises, 'mesos_master_elected{instance="b"}': "1+0x16"}),
         case("MesosAgentsUnreachable", {"mesos_master_slave_unreachable_completed": rises}),
         case("MesosReloadFailed", {"mesos_config_last_reload_successful": falls}),

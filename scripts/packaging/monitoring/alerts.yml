@@ -9,11 +9,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer scrapes."
       - alert: MesosNoLeader
-        expr: max without (instance) (mesos_master_elected) == 0
+        # Dead masters have no series: a cluster counts for a day after its last sample, and for good if it is the only one.
+        expr: >-
+          (max without (instance) (max_over_time(mesos_master_elected[1d])) unless max without (instance) (mesos_master_elected) == 1)
+          or (absent_over_time(mesos_master_elected[1d]) and on () up{job=~"mesos.*"} == 0)
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "No master leads. Tasks run on, but none starts. Check ZooKeeper and the quorum."
+      - alert: MesosQuorumLost
+        expr: sum without (instance) (mesos_registrar_log_recovered) < max without (instance) (mesos_registrar_log_quorum)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Fewer masters vote than the quorum. Run mesos doctor."
       - alert: MesosSeveralLeaders
         expr: sum without (instance) (mesos_master_elected) > 1
         for: 2m

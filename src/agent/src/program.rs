@@ -196,6 +196,11 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     let version = daemon::build_version();
     let all_metrics = Metrics::new();
     daemon::requests::measure(&all_metrics);
+    let follower = handle.clone();
+    daemon::vitals::serve(&node, Some(work_dir.clone().into()), move |asker| {
+        let leader = follower.state().master.as_ref()?.pid.to_string();
+        leader.ends_with(&format!("@{asker}")).then(Default::default)
+    })?;
     metrics::install(&all_metrics, &handle, &containerizer, flags.directories.fetcher_cache_size, began.1);
     series::install(&all_metrics, &handle, &containerizer, &authorizer);
     for (name, pulls) in pulls {

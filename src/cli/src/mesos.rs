@@ -10,15 +10,19 @@
 //!
 //! Upstream: `src/cli/mesos.cpp`, `src/cli/mesos-{ps,cat,tail,scp}`, `src/cli/resolve.cpp`, `src/python/cli_new`.
 
+mod acl_names;
 mod agent;
+mod candidates;
 mod client;
 mod cluster;
 mod commands;
 mod copy;
+mod doctor;
 mod drain;
 mod events;
 mod failure;
 mod files;
+mod forgotten;
 mod framework;
 mod history;
 mod lists;
@@ -39,6 +43,7 @@ mod sandbox;
 mod session;
 mod settings;
 mod settings_file;
+mod stale_orders;
 mod table;
 mod task;
 mod terminal;

@@ -22,6 +22,7 @@ pub mod series;
 pub mod signals;
 pub mod requests;
 mod version;
+pub mod vitals;
 
 pub use acls::Acls;
 pub use files::files;

@@ -8,6 +8,7 @@ pub const OWN_FLAGS: &[&str] = &[
     "cleanup_log_files",
     "disabled_guards",
     "docker_unprivileged",
+    "framework_principals",
     "log_format",
     "max_concurrent_fetches",
     "max_concurrent_launches",

@@ -12,6 +12,7 @@
 //! Upstream: `3rdparty/libprocess/src/openssl.cpp`, `src/ssl/openssl_socket.cpp`, `src/posix/libevent`.
 
 mod config;
+mod expiry;
 mod reload;
 mod verify;
 

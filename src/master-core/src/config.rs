@@ -68,6 +68,8 @@ pub struct Config {
     pub has_authenticator: bool,
     pub authenticate_frameworks: bool,
     pub authenticate_agents: bool,
+    /// Principals by framework ID.
+    pub framework_principals: BTreeMap<String, String>,
     /// `--acls`.
     pub authorizer: Authorizer,
     pub publish_per_framework_metrics: bool,
@@ -117,6 +119,7 @@ impl Config {
             has_authenticator: false,
             authenticate_frameworks: false,
             authenticate_agents: false,
+            framework_principals: BTreeMap::new(),
             authorizer: Authorizer::default(),
             publish_per_framework_metrics: true,
             heartbeat_interval: Duration::from_secs(15),

@@ -20,6 +20,7 @@ use tokio::task::JoinHandle;
 use zookeeper::{Candidacy, Contender, Group, MasterDetector};
 
 use crate::flags::OnLostLeadership;
+use crate::membership::{Membership, follow_candidates};
 use crate::registrar::Registrar;
 use crate::shell::{Input, Inputs};
 
@@ -113,6 +114,9 @@ pub struct Election {
     pub registrar: Registrar,
     pub leader: watch::Sender<Option<Arc<MasterInfo>>>,
     pub on_lost: OnLostLeadership,
+    pub membership: Membership,
+    /// Asks this master to give up its candidacy, so that the next one need not wait for the session to expire.
+    pub resign: Arc<tokio::sync::Notify>,
 }
 
 /// How a term ended.
@@ -151,6 +155,7 @@ async fn failed(term: Option<&mut Term>) -> String {
 impl Election {
     /// Contends until this master has to exit; gives the reason.
     pub async fn run(mut self) -> String {
+        let _ = self.membership.subscribe().wait_for(|members| !members.held).await;
         loop {
             let mut term = None;
             let ended = self.contend(&mut term).await;
@@ -179,6 +184,7 @@ impl Election {
     async fn contend(&self, term: &mut Option<Term>) -> End {
         let group = Group::start(self.url.clone(), self.session_timeout);
         let mut detector = MasterDetector::in_group(&group);
+        let mut candidates = Box::pin(follow_candidates(group.clone(), &self.membership));
         let contender = Contender::new(group, &self.config.info);
         let mut standing = Standing::new(self.config.info.clone());
         let mut candidacy: Option<Candidacy> = None;
@@ -193,6 +199,14 @@ impl Election {
                     }
                     Err(error) => return End::Exit(format!("Failed to contend: {error}")),
                 },
+                never = &mut candidates => match never {},
+                () = self.resign.notified() => {
+                    self.leader.send_replace(None);
+                    if let Some(candidacy) = candidacy.take() {
+                        let _ = candidacy.withdraw().await;
+                    }
+                    return End::Exit("Resigned".to_owned());
+                }
                 reason = failed(term.as_mut()) => Step::Lost(reason),
                 () = lost(candidacy.as_mut()) => {
                     candidacy = None;

@@ -12,6 +12,7 @@ mod agents;
 mod allocation;
 mod election;
 mod operation;
+pub(crate) mod principals;
 mod process;
 mod registry;
 mod security;

@@ -5,6 +5,7 @@ mod agent_proxy;
 mod calls;
 mod changes;
 mod check;
+mod diagnosis;
 mod operator;
 mod reads;
 mod scheduler;
@@ -43,6 +44,7 @@ pub struct Context {
     /// Who leads.
     pub leader: Leader,
     pub identity: Identity,
+    pub doctor: Arc<crate::doctor::Doctor>,
     pub version: Version,
     pub metrics: Metrics,
     pub logging: Logging,
@@ -106,6 +108,7 @@ pub fn install(node: &Node, context: Arc<Context>, webui: &Path) {
     let mut router = Router::new();
     router = reads::routes(router, &context);
     router = changes::routes(router, &context);
+    router = diagnosis::routes(router, &context);
     router = agent_proxy::routes(router, &context);
     let with = |context: &Arc<Context>| context.clone();
     let c = with(&context);

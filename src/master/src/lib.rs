@@ -5,17 +5,19 @@
 //! * [`shell`]: the loop that feeds the core and carries out its effects; [`intake`] decodes messages before they
 //!   reach it, [`registrar`] is where the registry is kept, [`streams`] are the schedulers' event streams,
 //!   [`subscribers`] the operators', [`backlog`] says how much may wait on them.
-//! * [`election`]: who leads, and what that means for this master.
+//! * [`election`]: who leads, and what that means for this master; [`membership`]: the other masters; [`doctor`]: what is wrong.
 //! * [`http`]: the endpoints and APIs; [`views`]: what they show, built from snapshots; [`metrics`];
 //!   [`webui`]: the pages for people.
 //!
 //! Upstream: src/master/{main,master,http}.cpp.
 
 pub mod backlog;
+pub mod doctor;
 pub mod election;
 pub mod flags;
 pub mod http;
 pub mod intake;
+pub mod membership;
 pub mod memory;
 pub mod metrics;
 pub mod obstacles;

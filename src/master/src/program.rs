@@ -17,16 +17,21 @@ use security::Authenticator;
 use state_store::{Log, LogConfig};
 use stout::flags::Loaded;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
 
+use crate::doctor::Doctor;
 use crate::election::Election;
 use crate::flags::{AddressFlags, MasterFlags, Registry, SecurityFlags};
 use crate::http::{self, Context};
+use crate::membership::{self, Membership};
 use crate::registrar::{Registrar, Storage, Timers};
 use crate::shell::{AllocationTimers, Ended, Handle, Input, Shell};
 use crate::subscribers::Subscribers;
 use crate::views::endpoints::Identity;
 use crate::{intake, metrics, obstacles, reload, series, settings, whitelist};
+
+/// How long a terminated master waits for ZooKeeper to remove its candidacy.
+const RESIGN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// Why a master could not start.
 #[derive(Debug, thiserror::Error)]
@@ -82,12 +87,18 @@ pub fn main() -> ExitCode {
 async fn run(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<String, StartError> {
     let mut signals = Signals::new()?;
     let hangups = signal(SignalKind::hangup())?;
-    let running = start(flags, log).await?;
+    let mut running = start(flags, log).await?;
     tokio::spawn(crate::memory::release());
     tokio::spawn(running.reload.on(hangups));
     tokio::select! {
-        ended = running.ended => Ok(ended.unwrap_or(Ended::Stopped).to_string()),
-        ended = signals.die() => Ok(ended.text),
+        ended = &mut running.ended => Ok(ended.unwrap_or(Ended::Stopped).to_string()),
+        signal = signals.receive() => {
+            if let Some(resign) = running.resign {
+                resign.notify_one();
+                let _ = tokio::time::timeout(RESIGN_TIMEOUT, running.ended).await;
+            }
+            Ok(daemon::signals::die_of(signal).text)
+        }
     }
 }
 
@@ -99,6 +110,8 @@ pub struct Running {
     pub handle: Handle,
     /// What SIGHUP reads again.
     pub reload: Reload,
+    /// See [`Election::resign`]; `None` without `--zk`.
+    pub resign: Option<Arc<Notify>>,
     /// Completes when the loop ends.
     pub ended: tokio::task::JoinHandle<Ended>,
 }
@@ -150,11 +163,12 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     let version = daemon::build_version();
     let all_metrics = Metrics::new();
     daemon::requests::measure(&all_metrics);
-    let storage = storage(flags, &node).await?;
+    let membership = Membership::default();
+    let storage = storage(flags, &node, &membership).await?;
     let registrar = Registrar::new(storage.clone(), registrar_timers(&all_metrics));
     shell.set_registrar(registrar.clone());
     metrics::install(&all_metrics, &handle, &subscribers, &registrar, flags.operation.publish_per_framework_metrics);
-    series::install(&all_metrics, handle.clone());
+    series::install(&all_metrics, handle.clone(), membership.borrow().quorum);
     allocation_timers(&all_metrics).into_iter().for_each(|timers| shell.set_allocation_timers(timers));
     processes::install(&node, Standard {
         readonly_realm: Some(http::READONLY.to_owned()),
@@ -174,12 +188,18 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
         version: version.clone(),
     };
     let (publish, leader) = watch::channel(None);
+    let work_dir = match flags.registry.storage(flags.election.zk.is_some())? {
+        Registry::ReplicatedLog { work_dir, .. } => Some(work_dir.into()),
+        _ => None,
+    };
+    let doctor = Doctor::start(&node, handle.clone(), leader.clone(), membership.clone(), config.agent_ping_timeout, work_dir)?;
     let context = Context {
         authenticator,
         proxy_credentials: flags.security.agent_proxy_credentials,
         handle: handle.clone(),
         leader,
         identity,
+        doctor,
         version,
         metrics: all_metrics,
         logging: log.verbosity,
@@ -207,12 +227,13 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
             let (url, inputs) = (zookeeper::Url::for_election(&zk.value)?, handle.inputs().clone());
             let session_timeout = flags.election.zk_session_timeout.to_std();
             if let Storage::Log { log, .. } = storage {
-                tokio::spawn(replicate(log, url.clone(), session_timeout, inputs.clone()));
+                tokio::spawn(replicate(log, url.clone(), session_timeout, inputs.clone(), membership.clone()));
             }
             let on_lost = flags.election.on_lost_leadership;
-            Some(Election { url, session_timeout, config, inputs, registrar, leader: publish, on_lost })
+            Some(Election { url, session_timeout, config, inputs, registrar, leader: publish, on_lost, membership, resign: Arc::default() })
         }
     };
+    let resign = election.as_ref().map(|election| election.resign.clone());
     let ended = tokio::spawn(async move {
         match election {
             None => shell.await.unwrap_or(Ended::Stopped),
@@ -222,7 +243,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
             },
         }
     });
-    Ok(Running { node, handle, reload, ended })
+    Ok(Running { node, handle, reload, resign, ended })
 }
 
 async fn bind(flags: &MasterFlags) -> Result<Node, StartError> {
@@ -272,7 +293,7 @@ pub(crate) fn realms(security: &SecurityFlags) -> Vec<&'static str> {
 }
 
 /// Opens what keeps the registry, which then answers the replicas of other masters.
-async fn storage(flags: &MasterFlags, node: &Node) -> Result<Storage, StartError> {
+async fn storage(flags: &MasterFlags, node: &Node, membership: &Membership) -> Result<Storage, StartError> {
     let Registry::ReplicatedLog { work_dir, quorum } = flags.registry.storage(flags.election.zk.is_some())? else {
         return Ok(Storage::Memory);
     };
@@ -280,7 +301,13 @@ async fn storage(flags: &MasterFlags, node: &Node) -> Result<Storage, StartError
     tokio::fs::create_dir_all(&work_dir).await.map_err(failed)?;
     let path = std::path::Path::new(&work_dir).join("replicated_log");
     let config = LogConfig { path, quorum, auto_initialize: flags.registry.log_auto_initialize };
-    let log = Log::start(node.clone(), config).await?;
+    let (release, released) = oneshot::channel();
+    let log = Log::start_held(node.clone(), config, flags.election.zk.is_some().then_some(released)).await?;
+    let (held, alone) = (!release.is_closed(), flags.election.zk.is_none().then(|| log.replica().clone()));
+    membership.send_modify(|members| (members.quorum, members.held, members.replicas) = (Some(quorum), held, alone.into_iter().collect()));
+    if held {
+        tokio::spawn(membership::admit(node.clone(), log.replica().clone(), membership.clone(), release));
+    }
     let (fetch_timeout, store_timeout) = (flags.registry.registry_fetch_timeout, flags.registry.registry_store_timeout);
     Ok(Storage::Log { log, fetch_timeout, store_timeout })
 }
@@ -297,9 +324,9 @@ fn allocation_timers(metrics: &Metrics) -> Option<AllocationTimers> {
 }
 
 /// Lets the replicas of all masters find each other. When that is over, this master is, too.
-async fn replicate(log: Log, url: zookeeper::Url, session_timeout: std::time::Duration, inputs: mpsc::Sender<Input>) {
+async fn replicate(log: Log, url: zookeeper::Url, session_timeout: std::time::Duration, inputs: mpsc::Sender<Input>, membership: Membership) {
     let group = zookeeper::ReplicaGroup::start(&url, session_timeout);
-    let reason = format!("Failed to participate in ZooKeeper group: {}", log.join(&group).await);
+    let reason = format!("Failed to participate in ZooKeeper group: {}", membership::replicate(&log, &group, &membership).await);
     let _ = inputs.send(Input::Failed(reason)).await;
 }
 

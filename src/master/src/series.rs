@@ -18,7 +18,17 @@ const RESOURCES: [(&str, &str, f64, &str); 4] = [
 const KIB: &str = "in KiB despite the name, as from mesos_exporter";
 
 /// Adds them, and those of every daemon.
-pub(crate) fn install(metrics: &Metrics, handle: Handle) {
+pub(crate) fn install(metrics: &Metrics, handle: Handle, quorum: Option<usize>) {
+    if let Some(quorum) = quorum {
+        metrics.collector(None, move |_, all| {
+            all.family(
+                "mesos_registrar_log_quorum",
+                Kind::Gauge,
+                "The master's --quorum.",
+            )
+            .set(Labels::default(), quorum as f64);
+        });
+    }
     daemon::series::install(metrics);
     metrics.collector(Some(("master", "/state")), move |request, all| {
         if request.query.get("details") == Some("false") {

@@ -76,6 +76,8 @@ pub fn config(flags: &MasterFlags, info: MasterInfo) -> Result<Config, SettingsE
         Some(text) => weights(text, config.roles.as_ref()).map_err(refuse)?,
         None => BTreeMap::new(),
     };
+    let assigned = flags.security.framework_principals.as_deref().unwrap_or_default();
+    config.framework_principals = crate::flags::principals::parse(assigned).map_err(refuse)?;
     config.has_authenticator = flags.security.credentials.is_some();
     config.authenticate_frameworks = flags.security.authenticate_frameworks;
     config.authenticate_agents = flags.security.authenticate_agents;

@@ -16,6 +16,7 @@ use zookeeper::{GroupError, ReplicaGroup};
 use crate::leveldb::{Storage, StorageError};
 
 mod actor;
+mod hold;
 mod senders;
 mod wire;
 
@@ -93,6 +94,11 @@ pub struct Log {
 impl Log {
     /// Opens the log and begins to join the others. Waits for the disk, not for the others.
     pub async fn start(node: Node, config: LogConfig) -> Result<Self, LogError> {
+        Self::start_held(node, config, None).await
+    }
+
+    /// Like [`Log::start`], but an empty replica stays silent until `release` completes. Any other replica drops `release` at once.
+    pub async fn start_held(node: Node, config: LogConfig, release: Option<oneshot::Receiver<()>>) -> Result<Self, LogError> {
         let (stored, done) = mpsc::unbounded_channel();
         let path = config.path.clone();
         let open = move || Storage::open(&path, move |result| drop(stored.send(result)));
@@ -100,7 +106,7 @@ impl Log {
         let (storage, restored) = opened.map_err(|error| LogError::Storage(Arc::new(error)))?;
         let (commands, inbox) = mpsc::unbounded_channel();
         let (published, status) = watch::channel(LogStatus { recovered: false, ensemble_size: 1 });
-        let replica = actor::spawn(node, &config, storage, restored, inbox, done, published)
+        let replica = actor::spawn(node, &config, storage, restored, (inbox, release), done, published)
             .map_err(|error| LogError::Process(Arc::new(error)))?;
         Ok(Self { commands, status, replica })
     }

@@ -15,6 +15,7 @@
 //!
 //! Upstream: src/zookeeper, src/master/contender, src/master/detector.
 
+pub mod candidates;
 pub mod client;
 pub mod contender;
 pub mod detector;

@@ -234,6 +234,7 @@ impl Server {
             .credential
             .as_ref()
             .map(|(principal, _)| principal);
+        let acl = super::acl_names::hint(what);
         let (kind, text) = match (status.as_u16(), principal) {
             (401, Some(who)) => (
                 Kind::Denied,
@@ -248,9 +249,9 @@ impl Server {
             }
             (403, Some(who)) => (
                 Kind::Denied,
-                format!("does not allow {what} for '{who}'{detail}"),
+                format!("does not allow {what} for '{who}'{detail}{acl}"),
             ),
-            (403, None) => (Kind::Denied, format!("does not allow {what}{detail}")),
+            (403, None) => (Kind::Denied, format!("does not allow {what}{detail}{acl}")),
             (404, _) => (Kind::NotFound, format!("has no {what} (404){detail}")),
             (501, _) => (Kind::Other, format!("does not implement {what}")),
             (502..=504, _) => (Kind::Unreachable, format!("cannot serve {what}{detail}")),

@@ -106,15 +106,19 @@ impl Cluster {
         Ok(agents)
     }
 
-    /// With the removed ones, for those who may read the registry.
+    /// With the removed ones, if they can be read.
     pub async fn all_agents(&self) -> Result<Vec<Agent>, Failure> {
         let mut agents = self.admitted_agents(None).await?;
         agents.extend(self.removed_agents().await.unwrap_or_default());
         Ok(agents)
     }
 
-    /// Those that are unreachable or gone, of which the leader keeps only the id.
+    /// Those that are unreachable or gone. Apache Mesos keeps only their IDs, in the registry.
     pub async fn removed_agents(&self) -> Result<Vec<Agent>, Failure> {
+        match self.master.get("/master/removed-agents").await {
+            Err(failure) if failure.kind == Kind::NotFound => {}
+            listed => return listed,
+        }
         let registry: Value = self.master.get(REGISTRY).await?;
         let mut agents = Vec::new();
         for state in ["unreachable", "gone"] {
@@ -183,6 +187,10 @@ impl Cluster {
         let mut tasks = self.tasks(Some(typed)).await?;
         if !tasks.iter().any(wanted) {
             tasks = self.tasks(None).await?;
+        }
+        let begins = |task: &Task| wanted(task) && (task.id.starts_with(typed) || task.name.starts_with(typed));
+        if matches!(prefix, Prefix::Accept) && !tasks.iter().any(begins) {
+            tasks.extend(super::forgotten::search(self, typed).await?);
         }
         let mut seen = HashSet::new();
         tasks.reverse();

@@ -7,7 +7,7 @@ use clap::{Parser, Subcommand};
 use super::options::Options;
 use super::output::{print, say};
 use super::{
-    Failure, agent, copy, events, framework, lists, maintenance, manual, master, registry,
+    Failure, agent, copy, doctor, events, framework, lists, maintenance, manual, master, registry,
     reservation, role, sandbox, settings, task,
 };
 
@@ -45,6 +45,10 @@ pub enum Command {
     /// Inspect the leading master; with flags alone, start a master
     #[command(subcommand, after_help = "Example: mesos master status")]
     Master(master::Command),
+    /// List the masters and what is wrong with the cluster, with remedies
+    #[command(after_help = "Example: mesos doctor -o json\n\n\
+        Exit status: 0 healthy, 1 warnings, 2 critical findings, 3 could not examine.")]
+    Doctor(doctor::Doctor),
     /// Roles and what they hold
     #[command(after_help = "Example: mesos role")]
     Role {
@@ -170,6 +174,7 @@ impl Command {
     pub async fn run(self, options: &Options) -> Result<u8, Failure> {
         match self {
             Self::Task(command) => return command.run(options).await,
+            Self::Doctor(doctor) => return doctor.run(options).await,
             Self::Agent(command) => command.run(options).await,
             Self::Framework(command) => command.run(options).await,
             Self::Master(command) => command.run(options).await,

@@ -13,6 +13,7 @@ use super::{Failure, Kind, time};
 
 /// The wait between two looks at a draining agent doubles from the first to the second.
 const INTERVALS: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(3));
+const REMOVE: &str = "Remove";
 const GONE: &str = "it can never register again, and its reservations and volumes are lost";
 const STILL_DRAINING: &str = "The agent is still draining, and a drain cannot be cancelled: \
     'mesos agent undrain --wait' reactivates it when its tasks have ended";
@@ -62,6 +63,17 @@ impl Target {
     ) -> Result<Option<Agent>, Failure> {
         let snapshot = cluster.snapshot().await?;
         let agent = self.preview.find(&snapshot.agents, &self.agent)?;
+        // The name of a reinstalled machine could mean its dead agent or its new one.
+        let namesake = snapshot.agents.iter().find(|other| {
+            other.state == "unreachable" && other.hostname == agent.hostname && other.id != agent.id
+        });
+        if let Some(dead) = namesake.filter(|_| verb == REMOVE && !agent.id.ends_with(&self.agent))
+        {
+            return Err(Kind::NotFound.because(format!(
+                "'{}' names the {} agent {} and the unreachable agent {}: give the ID",
+                self.agent, agent.state, agent.id, dead.id
+            )));
+        }
         let change = format!(
             "{verb} agent {}: {effect}.",
             name_and_id(&agent.hostname, &agent.id)
@@ -151,7 +163,7 @@ pub async fn reactivate(
 pub async fn gone(cluster: &Cluster, target: &Target) -> Result<(), Failure> {
     let effect = format!("its tasks end, {GONE}");
     let Some(agent) = target
-        .chosen(cluster, "Remove", &effect, Undo::Impossible)
+        .chosen(cluster, REMOVE, &effect, Undo::Impossible)
         .await?
     else {
         return Ok(());

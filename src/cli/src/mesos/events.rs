@@ -1,5 +1,7 @@
 //! `mesos events`: the past as the times in the master's state tell it, then the operator API's event stream.
 
+mod agents;
+
 use std::collections::HashMap;
 use std::time::Duration;
 
@@ -247,11 +249,23 @@ impl Query {
                 .await?
                 .get_state
                 .unwrap_or_default();
-            return self.print_past(Reader::default().past(state), None, cluster.format);
+            let past = agents::merge(Reader::default().past(state), agents::read(&cluster).await?);
+            return self.print_past(past, None, cluster.format);
         }
-        let mut heard = None;
+        let (mut heard, mut printed) = (None, 0.0);
         loop {
-            let Err(failure) = self.stream(&cluster, &mut heard).await;
+            let Err(failure) = async {
+                let mut listed = agents::read(&cluster).await?;
+                let after = listed.as_deref().map(agents::latest);
+                if let Some(listed) = &mut listed {
+                    listed.retain(|entry| entry.step.timestamp > printed);
+                }
+                tokio::select! {
+                    ended = self.stream(&cluster, listed, &mut heard) => ended,
+                    ended = agents::follow(&self, &cluster, after, &mut printed) => ended,
+                }
+            }
+            .await;
             if heard.is_none() {
                 return Err(failure);
             }
@@ -298,6 +312,7 @@ impl Query {
     async fn stream(
         &self,
         cluster: &Cluster,
+        mut listed: Option<Vec<Entry>>,
         heard: &mut Option<f64>,
     ) -> Result<std::convert::Infallible, Failure> {
         let master = &cluster.master;
@@ -317,11 +332,8 @@ impl Query {
                 let mut event: Event = master.message(&record)?;
                 let before = heard.replace(time::now());
                 if let Some(subscribed) = event.subscribed.take() {
-                    self.print_past(
-                        reader.past(subscribed.get_state.unwrap_or_default()),
-                        before,
-                        cluster.format,
-                    )?;
+                    let past = reader.past(subscribed.get_state.unwrap_or_default());
+                    self.print_past(agents::merge(past, listed.take()), before, cluster.format)?;
                 } else if let Some(entry) = reader.live(event).filter(|entry| self.wants(entry)) {
                     entry.print(cluster.format)?;
                 }

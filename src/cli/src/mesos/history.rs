@@ -1,5 +1,6 @@
 //! `mesos task show`: the life of one task.
 
+use libprocess::http::percent_encode;
 use proto::mesos::v1::{self, TaskStatus};
 use serde::Serialize;
 
@@ -12,6 +13,7 @@ use super::{Failure, Kind, sandbox, time};
 
 const STDERR_LINES: usize = 15;
 const STDERR_BYTES: u64 = 8192;
+const NO_COMMAND: &str = "(not available from this master)";
 
 /// One state of a task.
 #[derive(Default, Serialize)]
@@ -74,6 +76,7 @@ impl Step {
 struct Life {
     #[serde(flatten)]
     task: Task,
+    command: Option<String>,
     history: Vec<Step>,
     exit_status: Option<u8>,
     stderr: Option<String>,
@@ -81,13 +84,20 @@ struct Life {
 
 pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(), Failure> {
     let (agents, frameworks, history) = tokio::try_join!(
-        cluster.admitted_agents(Some(&task.slave_id)),
+        async {
+            let admitted = cluster.admitted_agents(Some(&task.slave_id)).await?;
+            if admitted.is_empty() {
+                return Ok(cluster.removed_agents().await.unwrap_or_default());
+            }
+            Ok(admitted)
+        },
         cluster.frameworks(),
         history(cluster, &task)
     )?;
     add_names(std::slice::from_mut(&mut task), &agents, &frameworks);
     let exit_status = history.last().and_then(|step| step.exit_status);
     let mut life = Life {
+        command: command(cluster, &task).await,
         task,
         history,
         exit_status,
@@ -120,6 +130,7 @@ fn print(life: &Life) -> Result<(), Failure> {
     output::fields(&[
         ("ID", &task.id),
         ("Name", &task.name),
+        ("Command", &life.command.as_deref().unwrap_or(NO_COMMAND)),
         ("State", &task.state),
         ("Health", &task.health()),
         (
@@ -187,6 +198,32 @@ async fn end_of_stderr(cluster: &Cluster, task: &Task, route: Route) -> Result<S
         )
         .await?;
     let end = String::from_utf8_lossy(&end);
-    let lines: Vec<_> = end.lines().collect();
+    let lines: Vec<_> = end.lines().filter(|line| !is_executor_info(line)).collect();
     Ok(lines[lines.len().saturating_sub(STDERR_LINES)..].join("\n"))
+}
+
+async fn command(cluster: &Cluster, task: &Task) -> Option<String> {
+    let (framework, id) = (percent_encode(&task.framework_id), percent_encode(&task.id));
+    let path = format!("/master/task-command?framework_id={framework}&task_id={id}");
+    let response: serde_json::Value = cluster.master.get(&path).await.ok()?;
+    response["command"].as_str().map(str::to_owned)
+}
+
+/// Whether this is an INFO line of Mesos's own programs, which share the task's stderr.
+fn is_executor_info(line: &str) -> bool {
+    const SOURCES: [&str; 6] = [
+        "exec.cpp",
+        "executor.cpp",
+        "default_executor.cpp",
+        "fetcher.cpp",
+        "logging.cpp",
+        "process.cpp",
+    ];
+    let mut words = line.split_whitespace();
+    let date = words.next().and_then(|word| word.strip_prefix('I'));
+    let source = words
+        .nth(2)
+        .and_then(|word| word.strip_suffix(']')?.split(':').next());
+    date.is_some_and(|date| date.parse::<u32>().is_ok())
+        && source.is_some_and(|file| SOURCES.contains(&file) || file.ends_with(".rs"))
 }

@@ -130,7 +130,15 @@ impl Target {
             .machines
             .iter()
             .map(|typed| match typed.split_once('=') {
-                Some((hostname, ip)) => Ok(Machine::new(hostname, ip)),
+                Some((hostname, ip)) => {
+                    let machine = Machine::new(hostname, ip);
+                    if !known.contains(&machine) {
+                        super::output::note(&format!(
+                            "Warning: no agent has the host name and IP address '{typed}'"
+                        ));
+                    }
+                    Ok(machine)
+                }
                 None => self
                     .preview
                     .find(&known, &typed.to_ascii_lowercase())

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, follow_leader};
+use super::doctor::Report;
 use super::files::{Extent, Remote};
 use super::model::name_or;
 use super::options::Options;
@@ -101,6 +102,11 @@ async fn status(cluster: &Cluster) -> Result<(), Failure> {
         cluster.master.get::<Leader>("/master/state"),
         cluster.snapshot()
     )?;
+    let health = Report::of(cluster.master.clone()).await;
+    let (masters, verdict) = match &health {
+        Ok(report) => (report.masters(), report.verdict()),
+        Err(failure) => (format!("unknown. {failure}"), String::new()),
+    };
     let agents = tally(snapshot.agents.iter().map(|agent| &agent.state));
     let frameworks = tally(snapshot.frameworks.iter().map(|framework| &framework.state));
     let tasks = tally(snapshot.tasks.iter().map(|task| &task.state));
@@ -127,6 +133,7 @@ async fn status(cluster: &Cluster) -> Result<(), Failure> {
             "cluster": leader.cluster, "version": leader.version,
             "start_time": leader.start_time, "elected_time": leader.elected_time,
             "agents": agents, "frameworks": frameworks, "tasks": tasks, "resources": resources,
+            "doctor": health.ok(),
         }));
     }
     let listed = |counts: BTreeMap<String, usize>| {
@@ -147,6 +154,8 @@ async fn status(cluster: &Cluster) -> Result<(), Failure> {
         ("Version", &leader.version),
         ("Started", &since(leader.start_time)),
         ("Elected", &since(leader.elected_time)),
+        ("Masters", &masters),
+        ("Doctor", &verdict),
         ("Agents", &listed(agents)),
         ("Frameworks", &listed(frameworks)),
         ("Tasks", &listed(tasks)),

@@ -227,7 +227,8 @@ impl Named for Agent {
         short_hostname(&self.hostname)
     }
     fn is_current(&self) -> bool {
-        self.state != "gone"
+        // A reinstalled machine has the host name of its unreachable predecessor.
+        !["gone", "unreachable"].contains(&self.state.as_str())
     }
     fn detail(&self) -> String {
         format!("{}  {}", self.hostname, self.state)

@@ -34,6 +34,9 @@ pub enum Command {
         /// The master's --work_dir on this machine
         #[arg(long, alias = "work_dir", value_name = "DIRECTORY")]
         work_dir: PathBuf,
+        /// Also restore drains and machines that are down, which kills the tasks now on them
+        #[arg(long)]
+        keep_drains: bool,
         #[command(flatten)]
         preview: Preview,
     },
@@ -46,8 +49,9 @@ impl Command {
             Self::Restore {
                 file,
                 work_dir,
+                keep_drains,
                 preview,
-            } => restore(&file, &work_dir, preview, options.output),
+            } => restore(&file, &work_dir, keep_drains, preview, options.output),
         }
     }
 }
@@ -117,9 +121,15 @@ fn save(path: &Path, bytes: &[u8]) -> io::Result<()> {
     saved.inspect_err(|_| drop(fs::remove_file(&partial)))
 }
 
-fn restore(file: &Path, work_dir: &Path, preview: Preview, format: Format) -> Result<(), Failure> {
+fn restore(
+    file: &Path,
+    work_dir: &Path,
+    keep_drains: bool,
+    preview: Preview,
+    format: Format,
+) -> Result<(), Failure> {
     let json = fs::read(file).map_err(|error| Failure::of_file(file, &error))?;
-    let registry = parse(&json).map_err(|cause| {
+    let mut registry = parse(&json).map_err(|cause| {
         Failure::new(format!(
             "{} is not a registry backup: {cause}",
             file.display()
@@ -127,7 +137,24 @@ fn restore(file: &Path, work_dir: &Path, preview: Preview, format: Format) -> Re
     })?;
     let log = work_dir.join("replicated_log");
     let what = format!("{} to {}", summary(&registry), log.display());
-    let change = format!("Restore {what}: changes since the backup are lost.");
+    let mut remarks = super::stale_orders::review(&mut registry, keep_drains);
+    let replaces = log.exists();
+    if !replaces {
+        let directory = work_dir.display();
+        remarks.push(format!(
+            "{directory} has no replicated log: check that it is the master's --work_dir."
+        ));
+    }
+    if preview.yes && !preview.plan {
+        for remark in &remarks {
+            note(&format!("Warning: {remark}"));
+        }
+    }
+    remarks.insert(
+        0,
+        format!("Restore {what}: changes since the backup are lost."),
+    );
+    let change = remarks.join(" ");
     if !preview.confirms(&change, &Touched::default(), format)? {
         return Ok(());
     }
@@ -152,8 +179,13 @@ fn restore(file: &Path, work_dir: &Path, preview: Preview, format: Format) -> Re
     fs::rename(&new, &log)
         .and_then(|()| File::open(work_dir)?.sync_all())
         .map_err(failed)?;
+    let outcome = if replaces {
+        format!("Restored {what}")
+    } else {
+        format!("Wrote {what}, a new log that replaces none")
+    };
     format.done(&format!(
-        "Restored {what}. Restore every master before you start any."
+        "{outcome}. Restore every master before you start any."
     ))
 }
 

@@ -185,6 +185,9 @@ impl Filter {
             None => agents.iter().flat_map(of).collect(),
         };
         found.retain(|one| self.role.as_ref().is_none_or(|role| one.role == *role));
+        if let Some(role) = self.role.as_ref().filter(|_| found.is_empty()) {
+            super::output::note(&format!("Warning: no reservation has the role '{role}'"));
+        }
         Ok(found)
     }
 }

@@ -1,5 +1,7 @@
 //! `mesos role`, `mesos quota` and `mesos weight`. A change takes the role's whole name, since it may be a new role.
 
+mod checks;
+
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -274,6 +276,7 @@ impl Quota {
                 (target, new, force)
             }
         };
+        checks::quota(cluster, &target, &roles, &new, force).await?;
         let scalars = |amounts: &Amounts| {
             Value::from_iter(
                 amounts
@@ -323,6 +326,7 @@ impl Weight {
         let cluster = &Cluster::find(options).await?;
         let roles = roles(cluster).await?;
         if let Self::Set { target, weight } = self {
+            checks::role(cluster, &target, &roles).await?;
             let name = &target.role;
             let before = roles
                 .iter()

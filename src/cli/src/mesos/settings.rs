@@ -188,6 +188,19 @@ impl Settings {
         Ok(Self { place, master: file.master.access(options, given, tls)?, agent })
     }
 
+    /// Every master that the settings or ZooKeeper name, whether or not one leads.
+    pub async fn masters(&self) -> Result<Vec<Server>, Failure> {
+        let mut place = self.place.as_deref().unwrap_or(DEFAULT_MASTER).to_owned();
+        if let Some(file) = place.strip_prefix("file://").map(Path::new) {
+            let text = std::fs::read_to_string(file).map_err(|error| Failure::of_file(file, &error))?;
+            place = text.trim_start_matches('\u{feff}').trim().to_owned();
+        }
+        if place.starts_with("zk://") {
+            return super::candidates::at(&place, &self.master).await;
+        }
+        place.split(',').map(|one| Ok(Server::new(&address(one)?, self.master.clone()))).collect()
+    }
+
     /// The leader, or a master that will redirect to it.
     pub async fn master(&self) -> Result<Server, Failure> {
         let server = |address: &str| Server::new(address, self.master.clone());

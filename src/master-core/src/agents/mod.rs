@@ -13,6 +13,7 @@ mod applied;
 mod executors;
 mod exited;
 mod gc;
+mod history;
 pub(crate) mod observer;
 mod reconcile;
 mod recover;

@@ -31,6 +31,12 @@ impl Master {
                 self.invalid_acknowledgement(format!("no update of task {task_id} was sent by this master"));
                 return;
             };
+            if self.framework(id).is_some_and(|framework| framework.unacknowledged.contains(&task_id))
+                && task.status_update_uuid() == Some(&call.uuid)
+                && let Some(framework) = self.framework_mut(id)
+            {
+                framework.unacknowledged.remove(&task_id);
+            }
             if is_terminal(state) && task.status_update_uuid() == Some(&call.uuid) {
                 self.remove_task(id, &task_id, false);
                 self.check_drained(&agent_id);

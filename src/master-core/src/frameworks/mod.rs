@@ -4,6 +4,7 @@ mod disconnect;
 mod failover;
 mod heartbeat;
 mod message;
+mod principals;
 mod recover;
 mod remove;
 mod roles;

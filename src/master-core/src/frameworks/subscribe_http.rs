@@ -7,7 +7,6 @@ use proto::mesos::scheduler::{Event, call, event};
 use record::{Field, info};
 
 use super::Subscription;
-use crate::authorization;
 use crate::effect::Effect;
 use crate::event::NewStream;
 use crate::ids::RequestId;
@@ -26,7 +25,7 @@ impl Master {
             .validate_framework(&call.framework_info, &call.suppressed_roles)
             .and_then(|()| self.offer_constraints(stated))
             .and_then(|constraints| {
-                authorization::framework(&self.config.authorizer, &call.framework_info)?;
+                self.authorize_subscription(&call.framework_info)?;
                 Ok(constraints)
             });
         let constraints = match valid {
@@ -63,7 +62,7 @@ impl Master {
         if let Some(framework) = self.framework(&id).cloned() {
             let warnings = validation::framework::preserve_immutable(&framework.info, &mut subscription.info);
             warnings.into_iter().for_each(|text| self.warn(text));
-            if let Err(text) = validation::framework::validate_update(&framework.info, &subscription.info) {
+            if let Err(text) = self.validate_resubscription(&framework.info, &subscription.info) {
                 info!(
                     self,
                     [subscription.info.id, (Field::Object, &subscription.info.name), self.refusal("SUBSCRIBE", &text)],

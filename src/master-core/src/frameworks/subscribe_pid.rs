@@ -6,7 +6,6 @@ use proto::mesos::scheduler::call;
 use record::{Field, error, info, warning};
 
 use super::{FrameworkMessage, Subscription};
-use crate::authorization;
 use crate::ids::{FrameworkId, Pid, Principal};
 use crate::master::Master;
 use crate::records::abilities;
@@ -75,7 +74,7 @@ impl Master {
             warning!(self, [from], "Framework at {from} has no principal: it gets the authenticated one, '{name}'");
             call.framework_info.principal = Some(name);
         }
-        if let Err(text) = authorization::framework(&self.config.authorizer, &call.framework_info) {
+        if let Err(text) = self.authorize_subscription(&call.framework_info) {
             info!(
                 self,
                 [call.framework_info.id, (Field::Object, &call.framework_info.name), self.refusal("SUBSCRIBE", &text)],
@@ -143,7 +142,7 @@ impl Master {
         let Some(framework) = self.framework(id).cloned() else { return };
         let warnings = validation::framework::preserve_immutable(&framework.info, &mut subscription.info);
         warnings.into_iter().for_each(|text| self.warn(text));
-        if let Err(text) = validation::framework::validate_update(&framework.info, &subscription.info) {
+        if let Err(text) = self.validate_resubscription(&framework.info, &subscription.info) {
             info!(
                 self,
                 [subscription.info.id, (Field::Object, &subscription.info.name), self.refusal("SUBSCRIBE", &text)],

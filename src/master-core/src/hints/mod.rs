@@ -91,6 +91,11 @@ impl Master {
         if !agent.is_some_and(|agent| self.could_acknowledge(id, &agent)) {
             return;
         }
+        if let Some(framework) = self.framework_mut(id) {
+            framework
+                .unacknowledged
+                .insert((&update.status.task_id).into());
+        }
         let cure = match self.framework(id).and_then(|framework| framework.pid()) {
             Some(_) => {
                 "Return from the callback, or call acknowledgeStatusUpdate if acknowledgements are explicit"

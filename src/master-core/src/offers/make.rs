@@ -88,6 +88,7 @@ impl Master {
             agent_id: allocation.agent,
             resources: allocation.resources,
             role: allocation.role.to_string(),
+            made: self.now.wall,
             unavailability,
             deadline: self.config.offer_timeout.map(|timeout| self.now.instant + timeout),
         }

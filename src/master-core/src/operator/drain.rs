@@ -52,6 +52,7 @@ impl Master {
 
     pub(super) fn draining(&mut self, id: &AgentId, config: DrainConfig) -> Result<(), Refusal> {
         info!(self, in HTTP, [id], "Transitioning agent {id} to the DRAINING state");
+        self.note_agent_event(id, "draining");
         if let Some(agent) = self.agent(id).cloned() {
             self.record_holders(&agent);
         }
@@ -74,6 +75,7 @@ impl Master {
     }
 
     pub(super) fn deactivated(&mut self, id: &AgentId) -> Result<(), Refusal> {
+        self.note_agent_event(id, "deactivated");
         let drain_info = self.decisions.get(id).and_then(|decision| decision.drain_info);
         self.decide(id, Decision { drain_info, deactivated: true });
         if self.agent(id).is_some() {
@@ -95,6 +97,7 @@ impl Master {
     }
 
     pub(super) fn reactivated(&mut self, id: &AgentId) -> Result<(), Refusal> {
+        self.note_agent_event(id, "reactivated");
         self.decide(id, Decision::default());
         let Some(agent) = self.agent_mut(id) else {
             return Err((409, "Agent removed while processing the call".to_owned()));
@@ -154,6 +157,7 @@ impl Master {
         if let Some(info) = &mut decision.drain_info {
             info.state = DrainState::Drained as i32;
             info!(self, [id], "Agent {id} successfully marked as DRAINED");
+            self.note_agent_event(id, "drained");
             self.decide(id, decision);
         }
     }

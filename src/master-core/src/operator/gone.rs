@@ -53,6 +53,7 @@ impl Master {
 
     pub(super) fn gone(&mut self, id: &AgentId, since: TimeInfo) -> Result<(), Refusal> {
         self.pending.marking_gone.remove(id);
+        self.note_agent_event(id, "gone");
         self.state.gone_agents.insert(id.clone(), since);
         self.decisions.remove(id);
         self.state.recovered_agents.remove(id);

@@ -118,6 +118,8 @@ pub struct Framework {
 
     /// Live tasks, and terminal ones whose last update is not acknowledged.
     pub tasks: OrdMap<TaskId, Arc<Task>>,
+    /// Tasks whose latest update an agent had to repeat, until it is acknowledged.
+    pub unacknowledged: OrdSet<TaskId>,
     pub unreachable_tasks: BoundedMap<TaskId, Arc<Task>>,
     pub completed_tasks: BoundedVec<Arc<Task>>,
     pub executors: OrdMap<AgentId, OrdMap<ExecutorId, Arc<ExecutorInfo>>>,
@@ -155,6 +157,7 @@ impl Framework {
             reregistered_time: WallTime::default(),
             unregistered_time: None,
             tasks: OrdMap::new(),
+            unacknowledged: OrdSet::new(),
             unreachable_tasks: BoundedMap::new(config.max_unreachable_tasks_per_framework),
             completed_tasks: BoundedVec::new(config.max_completed_tasks_per_framework),
             executors: OrdMap::new(),

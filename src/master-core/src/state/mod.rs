@@ -45,6 +45,16 @@ pub struct UnreachableAgent {
     pub deactivated: bool,
 }
 
+/// A drain, deactivation, reactivation or removal of an agent.
+#[derive(Clone, Debug)]
+pub struct AgentEvent {
+    pub time: WallTime,
+    pub agent: AgentId,
+    pub what: &'static str,
+}
+
+const MOST_AGENT_EVENTS: usize = 1000;
+
 /// Whether this master leads, and whether it knows the registry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Leadership {
@@ -73,6 +83,10 @@ pub struct State {
     pub gone_agents: OrdMap<AgentId, TimeInfo>,
     /// Agents that were removed in this master's life (bounded).
     pub removed_agents: BoundedMap<AgentId, ()>,
+    /// The latest ones, oldest first.
+    pub agent_events: BoundedVec<AgentEvent>,
+    /// The host names of the agents that had such an event.
+    pub hostnames: BoundedMap<AgentId, Arc<str>>,
 
     /// Frameworks that are not completed: subscribed, disconnected, recovered.
     pub frameworks: OrdMap<FrameworkId, Arc<Framework>>,
@@ -111,6 +125,8 @@ impl State {
             unreachable_agents: OrdMap::new(),
             gone_agents: OrdMap::new(),
             removed_agents: BoundedMap::new(config.max_removed_agents),
+            agent_events: BoundedVec::new(MOST_AGENT_EVENTS),
+            hostnames: BoundedMap::new(config.max_removed_agents),
             frameworks: OrdMap::new(),
             completed_frameworks: BoundedMap::new(config.max_completed_frameworks),
             roles: OrdMap::new(),

@@ -4,7 +4,7 @@ use proto::mesos::Unavailability;
 
 use crate::Resources;
 use crate::ids::{AgentId, FrameworkId, OfferId};
-use crate::time::Instant;
+use crate::time::{Instant, WallTime};
 
 /// Resources of one agent, offered to one framework under one role.
 #[derive(Clone, Debug)]
@@ -17,6 +17,7 @@ pub struct Offer {
     /// The role of `allocation_info`.
     pub role: String,
     pub unavailability: Option<Unavailability>,
+    pub made: WallTime,
     /// `--offer_timeout`.
     pub deadline: Option<Instant>,
 }

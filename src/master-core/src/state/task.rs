@@ -43,6 +43,8 @@ pub struct Task {
     pub state: TaskState,
     /// With allocation info set.
     pub resources: Resources,
+    /// Known only to the master that launched the task. A thin pointer keeps the other tasks small.
+    pub command: Option<std::sync::Arc<String>>,
     record: Box<[u8]>,
 }
 
@@ -71,7 +73,7 @@ impl Task {
         let head = &message.rest()[..message.rest().len() - fields.rest().len()];
         let list = pool.read(&mut fields, number::RESOURCES).map_err(|text| format!("Task uses invalid resources: {text}"))?;
         let record = [head, &list.refined, fields.below(number::CONTAINER), &redacted(fields)].concat().into();
-        Ok(Self { id, framework_id, agent_id, state, resources: list.resources.clone(), record })
+        Ok(Self { id, framework_id, agent_id, state, resources: list.resources.clone(), command: None, record })
     }
 
     /// Its `mesos.Task`.

@@ -33,6 +33,7 @@ impl Master {
         }
         if let Some(entry) = self.framework_mut(framework) {
             entry.tasks.remove(id);
+            entry.unacknowledged.remove(id);
             if unreachable {
                 entry.unreachable_tasks.set(id.clone(), task.clone());
             } else {

@@ -45,12 +45,26 @@ fn staging_task(info: &TaskInfo, framework: &FrameworkId) -> mesos::Task {
     }
 }
 
+/// The start of the task's own command, for `mesos task show`.
+fn command_line(info: &TaskInfo) -> Option<String> {
+    const LONGEST: usize = 300;
+    let command = info.command.as_ref()?;
+    let mut line = command.value().to_owned();
+    if !command.shell() {
+        line += &format!(" {:?}", command.arguments);
+    }
+    Some(if line.chars().nth(LONGEST).is_some() { format!("{line:.LONGEST$}...") } else { line })
+}
+
 impl Master {
     /// Enters a valid task with its framework and its agent.
     pub(crate) fn add_task(&mut self, info: &TaskInfo, framework: &FrameworkId, agent: &AgentId) {
         let message = staging_task(info, framework).encode_to_vec();
         let task = match Task::read(Fields::new(&message), &mut self.pool, Some(framework), agent) {
-            Ok(task) => Arc::new(task),
+            Ok(mut task) => {
+                task.command = command_line(info).map(Arc::new);
+                Arc::new(task)
+            }
             Err(text) => return error!(self, [info.task_id, framework, agent], "Failed to add task {}: {text}", info.task_id.value),
         };
         info!(
@@ -104,7 +118,15 @@ impl Master {
         }
         if !is_over(before) && is_over(after) {
             self.free_task_resources(framework, &agent, &resources);
-            self.count_end(&update.status);
+            if update.status.state() == after {
+                self.count_end(&update.status);
+            } else {
+                // The terminal status, which has the reason, is still queued on the agent.
+                self.state.counters.task_ended(after, update.status.source(), None);
+            }
+        } else if news && is_terminal(before) && update.status.state() == before && update.status.reason.is_some() {
+            let key = (before as i32, update.status.source() as i32, update.status.reason() as i32);
+            *self.state.counters.reasons.entry(key).or_insert(0) += 1;
         }
     }
 

@@ -16,6 +16,10 @@ stout::flags! {
         root_submissions: bool = true, Implemented;
         /// Whether frameworks of the scheduler driver have to authenticate.
         authenticate_frameworks: bool = false, Implemented, deprecated "authenticate";
+        /// Assigns principals to running frameworks, so that they keep their tasks when
+        /// authentication is turned on: `FRAMEWORK_ID=PRINCIPAL,...`, or `file://PATH`
+        /// with one entry a line. No other principal may subscribe with such an ID.
+        framework_principals: Option<String>, Implemented;
         /// Whether agents have to authenticate.
         authenticate_agents: bool = false, Implemented, deprecated "authenticate_slaves";
         /// How long an authentication of an agent or of a scheduler driver may

@@ -60,10 +60,12 @@ export const agents = () => need('agents', async () => {
 
 export const metrics = () => need('metrics', async () => ({ ...await master('metrics/snapshot'), time: Date.now() / 1000 }))
 
-// Those that the master has given up waiting for; it keeps their ids and nothing else.
+// Those that the master has given up waiting for. Apache Mesos keeps only their ids, in the registry.
 export function unreachableAgents() {
   if (!metrics()['master/slaves_unreachable']) return []
-  return read('registrar(1)/registry').unreachable?.slaves ?? []
+  const { value = [], error } = want('removed', () => master('removed-agents'))
+  if (error?.status === 404) return (read('registrar(1)/registry').unreachable?.slaves ?? []).map(({ id, timestamp }) => ({ id: id.value, unreachable: timestamp.nanoseconds / 1e9 }))
+  return value.filter(({ state }) => state === 'unreachable').map(({ id, hostname, timestamp }) => ({ id, hostname: hostname || undefined, unreachable: timestamp }))
 }
 
 export function registeredAgent(id) {

@@ -3,6 +3,7 @@
 import { AnotherLeads, call } from './api.js'
 import { flags, isLive, mayCall, watch } from './cluster.js'
 import { drawDialog } from './dialog.js'
+import { health } from './doctor.js'
 import { button, h, note, patch } from './dom.js'
 import { agent, agents } from './pages/agents.js'
 import { executor, sandboxOf } from './pages/executor.js'
@@ -57,7 +58,6 @@ function say(problem) {
   place.hidden = !problem
   if (problem instanceof AnotherLeads) patch(place, 'Another master leads. ', h('a', { href: `master/redirect${location.hash}` }, 'Go there'))
   else patch(place, problem?.message, problem?.status === 401 ? [' ', button('Sign in', outdate)] : problem && ' (trying again)')
-  main.classList.toggle('stale', Boolean(problem))
 }
 
 function drawHeader(problem) {
@@ -81,9 +81,12 @@ function draw() {
   const { made, problem } = attempt(() => page(parameters))
   if (made) {
     document.title = `${made.title} - Mesos`
-    patch(main, h('h1', {}, made.title), made.body)
+    patch(main, h('h1', {}, made.title), page === home && health(), made.body)
+  } else if (problem instanceof AnotherLeads || problem?.status === 503) {
+    patch(main, h('h1', {}, 'Masters'), health())
   }
   say(problem)
+  main.classList.toggle('stale', Boolean(problem && made))
   drawHeader(problem)
   drawDialog()
   dropUnused()

@@ -64,12 +64,12 @@ pub fn spawn(
     config: &LogConfig,
     storage: Storage,
     restored: Restored,
-    commands: mpsc::UnboundedReceiver<Command>,
+    (commands, release): (mpsc::UnboundedReceiver<Command>, Option<oneshot::Receiver<()>>),
     done: mpsc::UnboundedReceiver<Result<Ticket, StorageError>>,
     published: watch::Sender<LogStatus>,
 ) -> Result<Upid, SpawnError> {
     let (replica, network) = (node.generate_id("log-replica"), node.generate_id("log-network"));
-    let (mailbox, ignored) = (node.spawn_process(&replica)?, node.spawn_process(&network)?);
+    let (mut mailbox, ignored) = (node.spawn_process(&replica)?, node.spawn_process(&network)?);
     let address = node.upid(&replica);
     let mut peers = Addresses::default();
     let own = Peer(peers.number(&address));
@@ -99,7 +99,16 @@ pub fn spawn(
         published,
         origin: Instant::now(),
     };
-    tokio::spawn(actor.run(mailbox, ignored, commands, done, answered));
+    let release = release.filter(|_| actor.core.replica().status() == proto::mesos::internal::log::metadata::Status::Empty);
+    tokio::spawn(async move {
+        let mut actor = actor;
+        if let Some(release) = release {
+            for message in super::hold::until(release, &mut mailbox).await {
+                actor.senders.hold(Instant::now(), message);
+            }
+        }
+        actor.run(mailbox, ignored, commands, done, answered).await;
+    });
     Ok(address)
 }
 

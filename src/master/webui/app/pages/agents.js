@@ -23,7 +23,7 @@ export function life(agent) {
 const shownLife = (agent) => h('span', { class: life(agent) === 'active' ? 'good' : 'bad' }, life(agent))
 
 export const everyAgent = () => [...known().values(),
-  ...(attempt(unreachableAgents).made ?? []).filter(({ id }) => !known().has(id.value)).map(({ id, timestamp }) => ({ id: id.value, unreachable: seconds(timestamp) }))]
+  ...(attempt(unreachableAgents).made ?? []).filter(({ id }) => !known().has(id))]
 
 export function agents() {
   const running = tally(model().tasks.filter(isActive), (task) => task.slave_id)

@@ -1,0 +1,120 @@
+"""The manual's recovery procedures, and mistakes in them, while a task runs."""
+
+import shutil
+import signal
+
+import pytest
+
+from harness import http
+from harness.election import path, zookeeper  # noqa: F401
+from harness.ensemble import Ensemble, manual_blocks, run, wait_finding
+from harness.waiting import eventually, never
+
+pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs("mesos", "mesos-master", "mesos-agent")]
+
+
+@pytest.fixture
+def start(daemons, zookeeper, path, tmp_path):  # noqa: F811
+    return lambda **flags: Ensemble(daemons, zookeeper.url(path), tmp_path, **flags)
+
+
+def test_masters_are_replaced_with_a_wrong_quorum_then_the_right_one_and_grow_to_five(start):
+    site = start()
+    site.start_agent()
+    site.start_task()
+    site.mesos("quota set dev --limit cpus:3")
+    new = site.followers()[0]
+    others = [master for master in site.masters if master is not new]
+    new.stop()
+    shutil.rmtree(new.work_dir / "replicated_log")
+    new.flags["quorum"] = 1
+    new.start()
+    wait_finding(site.mesos, "quorum_wrong", f"({new.address}) has --quorum=1")
+    eventually(lambda: "neither votes nor contends" in new.log())
+    for master in others:
+        master.stop()
+    eventually(lambda: len(http.get_json(new.address, "/doctor")["masters"]) == 1, 60)
+    never(new.points_to, 1, "the empty master leads")
+    assert http.get_json(new.address, "/metrics/snapshot")["registrar/log/recovered"] == 0
+
+    new.stop()
+    new.flags["quorum"] = 2
+    for master in [*others, new]:
+        master.start()
+    site.check_task()
+
+    for master in site.masters:
+        master.stop()
+        master.flags["quorum"] = 3
+        master.start()
+    site.add(quorum=3)
+    site.add(quorum=3)
+    site.check_task()
+    assert site.mesos.json("doctor --ignore disk_filling")["failure_tolerance"] == 2
+    assert "cpus:3" in site.mesos("quota")
+
+
+def test_a_replacement_at_a_new_address_joins_once_the_old_master_has_left(start):
+    site = start()
+    site.start_agent()
+    site.start_task()
+    old, new = site.leader(), site.add()
+    eventually(lambda: "ZooKeeper lists 4 masters" in old.log())
+    eventually(lambda: "neither votes nor contends" in new.log())
+    old.stop()
+    site.check_task()
+
+
+@pytest.mark.parametrize("order", ["drain", "down"])
+def test_a_restore_brings_back_no_order_that_kills_tasks(start, tmp_path, order):
+    site = start()
+    mesos, backup = site.mesos, tmp_path / "registry.json"
+    if order == "drain":
+        site.start_agent()
+        mesos("agent drain localhost --yes --wait=60s")
+        mesos(f"registry backup {backup}")
+        mesos("agent undrain localhost")
+    else:
+        mesos("maintenance schedule localhost=127.0.0.1")
+        mesos("maintenance down localhost --yes")
+        mesos(f"registry backup {backup}")
+        mesos("maintenance up localhost")
+        site.start_agent()
+    site.start_task()
+    for master in site.masters:
+        master.stop()
+    plan = f"registry restore {backup} --plan --work-dir {site.masters[0].work_dir}"
+    assert "keeps its tasks" in mesos(plan)
+    assert "KILLS the tasks" in mesos(plan, "--keep-drains")
+    assert "has no replicated log" not in mesos(plan)
+    assert "has no replicated log" in mesos(plan + "-typo")
+    mistyped = run(mesos, f"mesos registry restore {backup} --yes --work-dir {tmp_path}/typo")
+    assert "has no replicated log" in mistyped.stderr
+    assert "Restored" not in mistyped.stdout
+    (restore,) = (block for block in manual_blocks("backup.md") if "registry restore" in block)
+    for master in site.masters:
+        shutil.copy(backup, master.work_dir)
+        run(mesos, restore.replace("/var/lib/mesos", str(master.work_dir))).check_returncode()
+    for master in site.masters:
+        master.start()
+    site.leader()
+    eventually(lambda: mesos.json("task list"), 60, interval=0.2)
+    site.check_task()
+    assert mesos.json("agent show localhost")["state"] == {"drain": "deactivated", "down": "active"}[order]
+
+
+def test_a_terminated_leader_resigns_and_ended_tasks_are_still_found(start):
+    site = start(zk_session_timeout="60secs")
+    site.start_agent()
+    site.start_task()
+    site.batch.launch(["crash"], "echo why; exit 7")
+    site.batch.wait(["crash"])
+    old, followers = site.leader(), site.followers()
+    old.signal(signal.SIGTERM)
+    assert old.wait_ended() == -signal.SIGTERM
+    eventually(lambda: any(master.leads() for master in followers), 30, "a leader before the session expires")
+    old.start()
+    eventually(lambda: site.mesos.json("task list"), 60, interval=0.2)
+    assert "why\n" in site.mesos("task logs crash")
+    assert site.mesos.json("task show crash")["state"] == "TASK_FAILED"
+    site.mesos("task logs nonsense", status=2)

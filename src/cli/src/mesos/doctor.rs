@@ -1,0 +1,250 @@
+//! `mesos doctor`: prints the report of the leader, or of any master that still answers.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::task::JoinSet;
+
+use super::client::Server;
+use super::options::Options;
+use super::output::{self, Format, counted, say};
+use super::settings::Settings;
+use super::table::Table;
+use super::{Failure, Kind};
+
+/// Default limit for one master's report.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The exit statuses of monitoring plugins.
+const HEALTHY: u8 = 0;
+const WARNING: u8 = 1;
+const CRITICAL: u8 = 2;
+const UNKNOWN: u8 = 3;
+
+#[derive(clap::Args)]
+pub struct Doctor {
+    /// Leave out the findings with these IDs
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = [
+        "no_leader", "quorum_lost", "quorum_wrong", "masters_missing", "dead_agents", "version_skew",
+        "certificate_expiring", "disk_filling", "crash_loop", "quota_unmet", "offers_hoarded",
+        "updates_unacknowledged", "reservations_unusable", "volumes_unusable",
+    ])]
+    ignore: Vec<String>,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Master {
+    address: String,
+    hostname: String,
+    version: String,
+    state: String,
+    replica: String,
+    quorum: Option<usize>,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Finding {
+    id: String,
+    severity: String,
+    summary: String,
+    evidence: Vec<String>,
+    remedy: String,
+}
+
+#[derive(Default, Deserialize, Serialize)]
+pub struct Report {
+    leader: Option<String>,
+    complete: bool,
+    quorum: Option<usize>,
+    failure_tolerance: usize,
+    masters: Vec<Master>,
+    findings: Vec<Finding>,
+    not_checked: Vec<String>,
+}
+
+impl Report {
+    pub async fn of(mut master: Server) -> Result<Self, Failure> {
+        master.access.timeout.get_or_insert(TIMEOUT);
+        master
+            .get("/master/doctor")
+            .await
+            .map_err(|failure| match failure.kind {
+                Kind::NotFound => failure.and(
+                    "Apache Mesos and earlier builds cannot examine a cluster: upgrade this master",
+                ),
+                _ => failure,
+            })
+    }
+
+    /// One line about the masters.
+    pub fn masters(&self) -> String {
+        let voting = self
+            .masters
+            .iter()
+            .filter(|master| master.replica == "voting")
+            .count();
+        let tolerance = self.failure_tolerance;
+        match self.quorum {
+            Some(quorum) if voting < quorum => {
+                format!("{voting} voting, quorum {quorum}: THE QUORUM IS LOST")
+            }
+            Some(quorum) => format!("{voting} voting, quorum {quorum}, {tolerance} more may fail"),
+            None => format!(
+                "{} without a replicated log, {tolerance} more may fail",
+                self.masters.len()
+            ),
+        }
+    }
+
+    /// One line about the findings.
+    pub fn verdict(&self) -> String {
+        let ids: Vec<_> = self
+            .findings
+            .iter()
+            .map(|finding| finding.id.as_str())
+            .collect();
+        if ids.is_empty() {
+            "no findings".to_owned()
+        } else {
+            format!("{} (see 'mesos doctor')", ids.join(", "))
+        }
+    }
+
+    fn add_silence(&mut self, summary: &str, failures: &[Failure]) {
+        let finding = Finding {
+            id: "no_leader".to_owned(),
+            severity: "critical".to_owned(),
+            summary: summary.to_owned(),
+            evidence: failures.iter().map(ToString::to_string).collect(),
+            remedy: "Check --master and the network, then start ZooKeeper and a quorum of the masters. Tasks keep running meanwhile.".to_owned(),
+        };
+        self.findings.insert(0, finding);
+    }
+
+    fn print(&self, format: Format) -> Result<(), Failure> {
+        if format == Format::Json {
+            return output::json(self);
+        }
+        if !self.masters.is_empty() {
+            let mut table = Table::new(&["Master", "Address", "State", "Replica", "Version"], &[]);
+            for one in &self.masters {
+                table.row(&[
+                    &one.hostname,
+                    &one.address,
+                    &one.state,
+                    &one.replica,
+                    &one.version,
+                ]);
+            }
+            table.print(format)?;
+            say(&format!("Masters: {}.", self.masters()))?;
+        }
+        for finding in &self.findings {
+            output::heading(&format!(
+                "{} {}: {}",
+                finding.severity.to_uppercase(),
+                finding.id,
+                finding.summary
+            ))?;
+            finding
+                .evidence
+                .iter()
+                .try_for_each(|line| say(&format!("  - {line}")))?;
+            say(&format!("  Remedy: {}", finding.remedy))?;
+        }
+        output::heading(&format!("{}.", counted(self.findings.len(), "finding")))?;
+        self.not_checked
+            .iter()
+            .try_for_each(|text| say(&format!("Not checked: {text}")))
+    }
+}
+
+/// Asks all known masters at once, and the leader that they name.
+async fn examine(options: &Options) -> Result<Report, Failure> {
+    let (mut failures, mut partial) = (Vec::new(), None::<Report>);
+    let masters = Settings::new(options)?
+        .masters()
+        .await
+        .unwrap_or_else(|failure| {
+            failures.push(failure);
+            Vec::new()
+        });
+    let access = masters
+        .first()
+        .map(|master| master.access.clone())
+        .unwrap_or_default();
+    let mut addresses: Vec<_> = masters.iter().map(Server::address).collect();
+    let mut asked: JoinSet<_> = masters.into_iter().map(Report::of).collect();
+    while let Some(Ok(response)) = asked.join_next().await {
+        match response {
+            Ok(report) if report.complete => return Ok(report),
+            Ok(report) => {
+                if let Some(leader) = report
+                    .masters
+                    .iter()
+                    .find(|one| one.state == "leader" && !addresses.contains(&one.address))
+                {
+                    addresses.push(leader.address.clone());
+                    asked.spawn(Report::of(
+                        Server::new(&leader.address, access.clone())
+                            .with_hostname(&leader.hostname),
+                    ));
+                }
+                if partial
+                    .as_ref()
+                    .is_none_or(|other| other.findings.len() < report.findings.len())
+                {
+                    partial = Some(report);
+                }
+            }
+            Err(failure) => failures.push(failure),
+        }
+    }
+    if let Some(mut report) = partial {
+        report
+            .not_checked
+            .extend(failures.iter().map(ToString::to_string));
+        return Ok(report);
+    }
+    if let Some(index) = failures
+        .iter()
+        .position(|failure| failure.kind != Kind::Unreachable)
+    {
+        return Err(failures.swap_remove(index));
+    }
+    let mut report = Report::default();
+    report.add_silence("No master answers.", &failures);
+    Ok(report)
+}
+
+impl Doctor {
+    /// Returns the exit status.
+    pub async fn run(self, options: &Options) -> Result<u8, Failure> {
+        let mut report = match examine(options).await {
+            Ok(report) => report,
+            Err(failure) => {
+                output::note(&format!("Error: {failure}"));
+                return Ok(UNKNOWN);
+            }
+        };
+        report
+            .findings
+            .retain(|finding| !self.ignore.contains(&finding.id));
+        match report.print(options.output) {
+            Err(failure) if failure.kind != Kind::OutputClosed => return Err(failure),
+            _ => {}
+        }
+        let worst = report
+            .findings
+            .iter()
+            .map(|finding| {
+                if finding.severity == "critical" {
+                    CRITICAL
+                } else {
+                    WARNING
+                }
+            })
+            .max();
+        Ok(worst.unwrap_or(if report.complete { HEALTHY } else { UNKNOWN }))
+    }
+}

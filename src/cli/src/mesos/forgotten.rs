@@ -1,0 +1,84 @@
+//! Ended tasks that only their agents remember, as after a change of leader.
+
+use std::time::Duration;
+
+use libprocess::http::percent_encode;
+use serde_json::Value;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout_at};
+
+use super::client::Server;
+use super::cluster::Cluster;
+use super::model::Task;
+use super::output::{counted, note};
+use super::{Failure, Kind};
+
+const PARALLEL: usize = 32;
+/// Default limit for the whole search.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A mistyped name must not send the master's password to every agent. The master's proxy knows which agents may have it.
+async fn state(mut agent: Server, master: Server, id: String) -> Result<Value, Failure> {
+    agent
+        .access
+        .credential
+        .take_if(|own| Some(&*own) == master.access.credential.as_ref());
+    agent.access.timeout.get_or_insert(TIMEOUT / 3);
+    match agent.get(&format!("/{}/state", agent.process)).await {
+        Err(failure) if matches!(failure.kind, Kind::Denied | Kind::Unreachable) => {
+            master
+                .get(&format!(
+                    "/master/agent-proxy?agent_id={}&endpoint=/state",
+                    percent_encode(&id)
+                ))
+                .await
+        }
+        answered => answered,
+    }
+}
+
+fn children<'a>(parent: &'a Value, key: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
+    [&parent[key], &parent[format!("completed_{key}")]]
+        .into_iter()
+        .filter_map(Value::as_array)
+        .flatten()
+}
+
+/// The agents' tasks whose ID or name has this prefix, the newest last.
+pub async fn search(cluster: &Cluster, prefix: &str) -> Result<Vec<Task>, Failure> {
+    let agents = cluster.agents().await?;
+    let deadline = Instant::now() + cluster.master.access.timeout.unwrap_or(TIMEOUT);
+    let (mut waiting, mut unanswered) = (agents.iter(), agents.len());
+    let (mut asked, mut found) = (JoinSet::new(), Vec::<Task>::new());
+    loop {
+        for agent in waiting.by_ref().take(PARALLEL - asked.len()) {
+            asked.spawn(state(
+                cluster.agent(agent),
+                cluster.master.clone(),
+                agent.id.clone(),
+            ));
+        }
+        let Ok(Some(response)) = timeout_at(deadline, asked.join_next()).await else {
+            break;
+        };
+        let Ok(Ok(state)) = response else { continue };
+        unanswered -= 1;
+        let executors =
+            children(&state, "frameworks").flat_map(|framework| children(framework, "executors"));
+        let tasks = executors
+            .flat_map(|executor| children(executor, "tasks"))
+            .filter_map(|task| serde::Deserialize::deserialize(task).ok());
+        found
+            .extend(tasks.filter(|task: &Task| {
+                task.id.starts_with(prefix) || task.name.starts_with(prefix)
+            }));
+    }
+    if found.is_empty() && unanswered > 0 {
+        note(&format!(
+            "Warning: {} could not be searched for ended tasks",
+            counted(unanswered, "agent")
+        ));
+    }
+    found.sort_by(|a, b| a.started().total_cmp(&b.started()));
+    Ok(found)
+}

@@ -1,0 +1,109 @@
+//! What a daemon tells masters about its machine, for `mesos doctor`.
+//!
+//! These are libprocess messages, so no operator's password travels to other machines. A reply goes only to the advertised address of
+//! a known master, and there to a process with a random name. Apache Mesos has no such process and drops the request.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use libprocess::{Address, Event, Node, SpawnError, Upid};
+use serde::{Deserialize, Serialize};
+
+pub const PROCESS: &str = "vitals";
+/// Its body is the name of the process that awaits the reply.
+pub const REQUEST: &str = "mesos.doctor.VitalsRequest";
+const REPLY: &str = "mesos.doctor.Vitals";
+/// Prefix of the processes that await replies.
+pub const ASKER: &str = "doctor-";
+
+/// The reply, as JSON.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub struct Vitals {
+    /// The Git revision.
+    pub build: Option<String>,
+    /// In seconds since 1970.
+    pub certificate_expiry: Option<i64>,
+    /// The file system of the work directory.
+    pub disk: Option<Disk>,
+    /// A master's `--quorum`.
+    pub quorum: Option<usize>,
+    /// The host names of removed agents that a master knows, by agent ID.
+    pub hostnames: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+pub struct Disk {
+    pub used_percent: f64,
+    pub inodes_percent: f64,
+    pub free_bytes: f64,
+}
+
+impl Disk {
+    /// Percentages are those of `df`.
+    fn of(path: &Path) -> Option<Self> {
+        let found = nix::sys::statvfs::statvfs(path).ok()?;
+        let percent = |used: f64, free: f64| 100.0 * used / (used + free).max(1.0);
+        let free = found.blocks_available() as f64;
+        Some(Self {
+            used_percent: percent(
+                found.blocks().saturating_sub(found.blocks_free()) as f64,
+                free,
+            ),
+            inodes_percent: percent(
+                found.files().saturating_sub(found.files_free()) as f64,
+                found.files_available() as f64,
+            ),
+            free_bytes: free * found.fragment_size() as f64,
+        })
+    }
+}
+
+/// Answers requests. `for_master` returns the daemon's own part of the reply, or `None` if the address is not a master's.
+pub fn serve(
+    node: &Node,
+    work_dir: Option<PathBuf>,
+    for_master: impl Fn(Address) -> Option<Vitals> + Send + 'static,
+) -> Result<(), SpawnError> {
+    let (mut mailbox, node) = (node.spawn_process(PROCESS)?, node.clone());
+    tokio::spawn(async move {
+        // A hung disk must neither fill the mailbox nor use up threads.
+        let slots = std::sync::Arc::new(tokio::sync::Semaphore::new(8));
+        while let Some(event) = mailbox.recv().await {
+            let Event::Message(message) = event else {
+                continue;
+            };
+            let to = Upid {
+                id: String::from_utf8_lossy(&message.body).into_owned(),
+                address: message.from.address,
+            };
+            if &*message.name != REQUEST
+                || to
+                    .id
+                    .strip_prefix(ASKER)
+                    .is_none_or(|number| number.parse::<u128>().is_err())
+            {
+                continue;
+            }
+            let (Some(mut vitals), Ok(slot)) =
+                (for_master(to.address), slots.clone().try_acquire_owned())
+            else {
+                continue;
+            };
+            let (node, work_dir) = (node.clone(), work_dir.clone());
+            tokio::task::spawn_blocking(move || {
+                vitals.build = crate::build_version().git_sha;
+                vitals.certificate_expiry = node.certificate_expiry();
+                vitals.disk = work_dir.as_deref().and_then(Disk::of);
+                node.send(
+                    PROCESS,
+                    &to,
+                    REPLY,
+                    serde_json::to_vec(&vitals).unwrap_or_default(),
+                );
+                drop(slot);
+            });
+        }
+    });
+    Ok(())
+}

@@ -1,0 +1,149 @@
+//! Endpoints for troubleshooting, which Apache Mesos does not have.
+
+use std::sync::Arc;
+
+use authorizer::Action;
+use libprocess::http::{Endpoint, Request, Response, Router};
+use libprocess::processes::HelpText;
+use master_core::State;
+use master_core::ids::{AgentId, FrameworkId, TaskId};
+use serde_json::{Value, json};
+
+use super::{Context, READONLY, READWRITE, recovered};
+use crate::views::building;
+
+type View = fn(&Context, &State, &Request) -> Value;
+
+const VIEWS: [(&str, &str, &str, View); 3] = [
+    (
+        "/removed-agents",
+        READONLY,
+        "Unreachable and gone agents, with their host names.",
+        removed_agents,
+    ),
+    (
+        "/agent-events",
+        READONLY,
+        "Recent drains, deactivations and removals of agents.",
+        agent_events,
+    ),
+    // Commands often contain secrets, so this needs the credentials of the operator API.
+    (
+        "/task-command",
+        READWRITE,
+        "The command of a task that this leader launched.",
+        task_command,
+    ),
+];
+
+pub fn routes(mut router: Router, context: &Arc<Context>) -> Router {
+    for (path, realm, help, view) in VIEWS {
+        let context = context.clone();
+        let endpoint = Endpoint::new(move |request| show(context.clone(), request, view));
+        router = router.route(
+            path,
+            endpoint
+                .realm(realm)
+                .help(HelpText::new(help).authenticated()),
+        );
+    }
+    let context = context.clone();
+    let help = HelpText::new("The masters and what is wrong with the cluster. Any master answers.")
+        .authenticated();
+    router.route(
+        "/doctor",
+        Endpoint::new(move |request| doctor(context.clone(), request))
+            .realm(READONLY)
+            .help(help),
+    )
+}
+
+async fn respond(work: impl FnOnce() -> Value + Send + 'static) -> Response {
+    match building::build(move || bytes::Bytes::from(work().to_string())).await {
+        Ok(body) => Response::json(body, None),
+        Err(error) => Response::internal_server_error(error.to_string()),
+    }
+}
+
+async fn doctor(context: Arc<Context>, request: Request) -> Response {
+    let viewer = context.asker(&request).viewer();
+    let survey = context.doctor.survey().await;
+    respond(move || json!(context.doctor.report(&survey, &viewer))).await
+}
+
+async fn show(context: Arc<Context>, request: Request, view: View) -> Response {
+    match recovered(&context, &request) {
+        Ok(state) => respond(move || view(&context, &state, &request)).await,
+        Err(response) => response,
+    }
+}
+
+fn entry(
+    context: &Context,
+    state: &State,
+    (id, what, nanoseconds): (&AgentId, &str, i64),
+) -> Value {
+    let hostname = context.doctor.hostname(state, id).unwrap_or_default();
+    json!({ "id": id.to_string(), "hostname": hostname, "state": what, "timestamp": nanoseconds as f64 / 1e9 })
+}
+
+fn removed_agents(context: &Context, state: &State, _: &Request) -> Value {
+    let unreachable = state
+        .unreachable_agents
+        .iter()
+        .map(|(id, agent)| (id, "unreachable", agent.since.nanoseconds));
+    let gone = state
+        .gone_agents
+        .iter()
+        .map(|(id, since)| (id, "gone", since.nanoseconds));
+    unreachable
+        .chain(gone)
+        .map(|agent| entry(context, state, agent))
+        .collect()
+}
+
+fn agent_events(context: &Context, state: &State, _: &Request) -> Value {
+    state
+        .agent_events
+        .iter()
+        .map(|event| entry(context, state, (&event.agent, event.what, event.time.0)))
+        .collect()
+}
+
+/// `command` is null unless the caller may view the task and read its sandbox.
+fn task_command(context: &Context, state: &State, request: &Request) -> Value {
+    let find = || {
+        let (framework, id) = (
+            FrameworkId::from(request.query.get("framework_id")?),
+            TaskId::from(request.query.get("task_id")?),
+        );
+        let framework = state
+            .frameworks
+            .get(&framework)
+            .or(state.completed_frameworks.get(&framework))?;
+        let ended = || {
+            framework
+                .completed_tasks
+                .iter()
+                .filter(|task| task.id == id)
+                .last()
+        };
+        let task = framework
+            .tasks
+            .get(&id)
+            .or(framework.unreachable_tasks.get(&id))
+            .or_else(ended)?;
+        let (asker, user) = (
+            context.asker(request),
+            task.user().unwrap_or(&framework.info.user),
+        );
+        let allowed = [Action::ViewTask, Action::AccessSandbox]
+            .into_iter()
+            .all(|action| asker.approves(action, Some(user)));
+        task.command
+            .as_deref()
+            .filter(|_| allowed && asker.viewer().sees_framework(&framework.info))
+            .cloned()
+    };
+    json!({ "command": find() })
+}

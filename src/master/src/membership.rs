@@ -1,0 +1,106 @@
+//! The masters that ZooKeeper lists, and when an empty replica may join them.
+//!
+//! With more than 2 x quorum - 1 replicas, two quorums need not overlap. An empty replica with too small a quorum would initialize a
+//! log of its own and later lead with an empty registry, so it neither votes nor contends until the numbers fit.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+
+use libprocess::{Node, Upid};
+use proto::mesos::MasterInfo;
+use state_store::Log;
+use tokio::sync::{oneshot, watch};
+use zookeeper::{Group, GroupError, ReplicaGroup};
+
+use crate::doctor::probe;
+
+#[derive(Clone, Debug, Default)]
+pub struct Members {
+    /// `None` without a replicated log.
+    pub quorum: Option<usize>,
+    pub replicas: BTreeSet<Upid>,
+    pub candidates: Vec<MasterInfo>,
+    /// This master's replica is empty and not admitted yet.
+    pub held: bool,
+}
+
+pub type Membership = watch::Sender<Members>;
+
+/// The most masters that a quorum allows.
+pub fn ensemble(quorum: usize) -> usize {
+    quorum.saturating_mul(2).saturating_sub(1)
+}
+
+pub async fn follow_candidates(group: Group, membership: &Membership) -> Infallible {
+    let mut changes = group.watch();
+    while let Some(Ok(members)) = changes.recv().await {
+        let candidates = zookeeper::candidates::read(&group, &members).await;
+        membership.send_modify(|members| members.candidates = candidates);
+    }
+    // The detector reports the group's failure.
+    std::future::pending().await
+}
+
+/// Announces this replica and follows the others until the group fails.
+pub async fn replicate(log: &Log, group: &ReplicaGroup, membership: &Membership) -> GroupError {
+    let mut changes = group.watch();
+    let follow = async {
+        while let Some(found) = changes.recv().await {
+            let replicas = match found {
+                Ok(replicas) => replicas,
+                Err(error) => return error,
+            };
+            let (count, quorum) = (replicas.len(), membership.borrow().quorum.unwrap_or(1));
+            if count > ensemble(quorum) {
+                tracing::warn!(
+                    "ZooKeeper lists {count} masters, but --quorum={quorum} allows {}: the registry can be lost. \
+                     Set --quorum={} on all masters, or stop the surplus ones",
+                    ensemble(quorum),
+                    count / 2 + 1
+                );
+            }
+            log.set_peers(replicas.clone());
+            membership.send_modify(|members| members.replicas = replicas);
+        }
+        std::future::pending().await
+    };
+    tokio::select! {
+        error = group.join(log.replica()) => error,
+        error = follow => error,
+    }
+}
+
+/// Releases an empty replica once ZooKeeper lists it among no more masters than the quorum allows.
+pub async fn admit(node: Node, own: Upid, membership: Membership, release: oneshot::Sender<()>) {
+    let mut changes = membership.subscribe();
+    let mut saw_larger_cluster = false;
+    loop {
+        let Members {
+            quorum,
+            mut replicas,
+            ..
+        } = changes.borrow_and_update().clone();
+        let quorum = quorum.unwrap_or(1);
+        if replicas.remove(&own) {
+            // An outage of the other masters must not make a wrong quorum look right.
+            if replicas.len() < ensemble(quorum)
+                && (!saw_larger_cluster || replicas.len() >= quorum)
+            {
+                break;
+            }
+            tracing::error!(
+                "This master's replica is empty and --quorum={quorum} is too small for the masters it has seen, \
+                 so it neither votes nor contends. Restart it with the --quorum of the other masters"
+            );
+            if replicas.len() > ensemble(quorum) && !saw_larger_cluster {
+                saw_larger_cluster =
+                    probe::replicas(&node, &replicas).await.len() > ensemble(quorum);
+            }
+        }
+        if changes.changed().await.is_err() {
+            return;
+        }
+    }
+    let _ = release.send(());
+    membership.send_modify(|members| members.held = false);
+}
