@@ -3,6 +3,8 @@
 The command executor of 1.11.0 stays for one second after its command (src/launcher/executor.cpp). Genuine agents here run ours.
 """
 
+import subprocess
+
 import pytest
 
 from harness import guarded
@@ -38,8 +40,9 @@ def test_a_killed_task_ends_when_its_server_has_shut_down(site, executor, comman
 
 @executors
 def test_a_process_that_ignores_sigterm_is_killed_after_the_grace_period(site, executor):
-    name = kill(site, executor, """sh -c 'trap "" TERM; echo up; sleep 1000'; true""", 1)
+    name = kill(site, executor, """setsid flock lock sh -c 'trap "" TERM; echo up; sleep 1000'; true""", 1)
     assert site.end(name)["message"] == "Command terminated with signal Terminated"
+    assert subprocess.run(["flock", "--wait=30", next(site.sandbox(name).rglob("lock")), "true"]).returncode == 0
 
 
 @executors

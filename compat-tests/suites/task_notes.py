@@ -1,5 +1,6 @@
 """Ordinary tasks work beside the guards. Where a guard or a failed logger changes something, the task's stderr or status says so."""
 
+import json
 import os
 import re
 import shutil
@@ -48,6 +49,15 @@ def test_a_log_shipper_in_an_image_has_its_variables_and_its_check(site, target,
     name = site.launch(command, user=user, health_check=check, container=image(volumes=[mapped(site.agent.work_dir, "/agent", "RO")]))
     assert site.finish(name) == "2"
     assert named_guards(site, name) == (set() if target == "upstream" else guards | {"executor_environment"})
+
+
+def test_a_group_with_a_secret_and_a_check_runs_under_acls_that_forbid_root(target):
+    acls = {"run_tasks": [{"principals": {"type": "ANY"}, "users": users} for users in ({"values": ["nobody"]}, {"type": "NONE"})]}
+    secret = {"environment": {"variables": [{"name": "KEY", "type": "SECRET", "secret": guarded.secret("text")}]}}
+    check = {"type": "COMMAND", "command": {"value": "echo $KEY $(id -un) > checked"}, "delay_seconds": 0}
+    with guarded.started("posix", {"acls": json.dumps(acls)}, target) as site:
+        name = site.start("default", {"value": "until grep . checked; do sleep 0.1; done"} | secret, health_check=check)
+        assert site.finish(name) == "text nobody"
 
 
 @logger

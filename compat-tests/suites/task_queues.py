@@ -26,7 +26,7 @@ def test_launches_that_are_queued_for_longer_than_the_timeout_succeed(target):
 
         with guarded.started("linux", target=target, docker_registry=f"http://{server.address}", **flags) as site:
             # Tasks in groups have no timeout, so they hold the only slots until the gate opens.
-            holders = [site.start("default", fetching("slow"))]
+            holders = [site.start("default", fetching("slow"), user="root")]
             if target != "upstream":
                 holders.append(site.start("default", "true", container=container("slow")))
             eventually(lambda: len(server.requests) >= len(holders), 60)

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import guarded
+from harness import guarded, http
 from harness.guarded import image, mapped, sandbox_path, with_volumes
 from harness.waiting import eventually
 from suites.task_files import REASON
@@ -63,7 +63,9 @@ def test_a_new_directory_of_a_persistent_volume_is_shared_without_mounts(target)
 @executors
 def test_a_fetched_link_is_the_source_of_a_volume(site, container, executor):
     command = with_archive(site, "cat /opt/version", {"app-1.2/version": b"1.2", "app": Path("app-1.2")})
-    assert site.finish(site.start(executor, command, container=container | {"volumes": [mapped("app", "/opt")]})) == "1.2"
+    # On 1.11.0 a task in a group can fetch only as its executor's user.
+    user = "root" if executor == "default" else "nobody"
+    assert site.finish(site.start(executor, command, user=user, container=container | {"volumes": [mapped("app", "/opt")]})) == "1.2"
 
 
 @pytest.mark.parametrize("link", ["releases/1", pytest.param("/srv/releases/1", marks=pytest.mark.ours_only("1.11.0 follows it on the host"))])
@@ -74,6 +76,23 @@ def test_a_mount_point_lies_behind_a_link_in_another_volume(site, tmp_path, link
     volumes = [mapped(tmp_path / "site", "/srv"), mapped(tmp_path / "logs", "/srv/current/log")]
     site.output(": > /srv/current/log/file", user="root", container=image(volumes=volumes))
     assert (tmp_path / "logs/file").exists()
+
+
+@containers
+@pytest.mark.parametrize("path", [".", "./new/", "containers/new"])
+def test_a_sandbox_path_is_spelled_in_any_way(site, container, path):
+    assert site.output(f"echo text > /opt/file; cat {path}/file", container=container | {"volumes": [mapped(path, "/opt")]}) == "text"
+
+
+@containers
+def test_a_secret_is_mounted_and_a_file_is_downloaded_behind_a_link_in_a_persistent_volume(site, container):
+    disk, path = site.volume()
+    eventually(path.exists)
+    (path / "v1").mkdir()
+    (path / "current").symlink_to("v1")
+    secret = {"mode": "RO", "container_path": "data/current/key", "source": {"type": "SECRET", "secret": guarded.secret("text")}}
+    sandbox = site.running("cat data/v1/key > data/v1/copy", user="root", disks=(disk,), container=container | {"volumes": [secret]})
+    assert http.get(site.agent.address, f"/files/download?path={sandbox}/data/current/copy").text == "text"
 
 
 def test_a_host_volume_is_listed_before_the_sandbox_volume_around_it(site, tmp_path):

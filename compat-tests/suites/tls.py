@@ -123,8 +123,13 @@ def test_a_task_runs_where_everything_is_encrypted(target, start, daemons, certi
         daemons(clusters.OurAgent(master.address, flags=flags, environment=start.variables())).start()
     scheduler = V1Scheduler(master.address, name="f", roles=["dev"], capabilities=MULTI).subscribe()
     offer = scheduler.offers()[0]
-    scheduler.launch([offer], [task("t", offer, cpus=0.1, command={"value": "true"})])
+    server = task("server", offer, cpus=0.1, command={"value": "exec sleep 1000"}) | {"kill_policy": {"grace_period": {"nanoseconds": 3600 * 10**9}}}
+    scheduler.launch([offer], [task("t", offer, cpus=0.1, command={"value": "true"}), server])
     scheduler.update_to("t", "TASK_FINISHED")
+    # The executor's TLS relays are not processes of the task, so the grace period does not wait for them.
+    scheduler.update_to("server", "TASK_RUNNING")
+    scheduler.kill("server")
+    scheduler.update_to("server", "TASK_KILLED")
     scheduler.call("TEARDOWN")
     scheduler.close()
 

@@ -106,6 +106,8 @@ impl Containerizer {
             // Everything in it is being killed.
             (_, State::Destroying) => {}
             (None, _) => container.doom(),
+            // The posix launcher finds the container's daemons only while the helper that adopted them is alive.
+            (_, State::Running) if signal == libc::SIGKILL => container.doom(),
             // SAFETY: takes integers only. The process is there, at least as a zombie, until the state changes.
             (Some(pid), _) => Errno::result(unsafe { libc::kill(pid, signal) })
                 .map(drop)
