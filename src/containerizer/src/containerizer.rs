@@ -184,6 +184,14 @@ impl Container {
         result.ok().flatten().unwrap_or_else(|| Err("The agent is shutting down".to_owned()))
     }
 
+    /// Names a failed logger in the message.
+    pub(crate) fn with_logger_failure(&self, mut termination: ContainerTermination) -> ContainerTermination {
+        if let Some(failure) = self.logger_failure.get() {
+            termination.message = Some(termination.message.map_or_else(|| failure.clone(), |message| format!("{message}: {failure}")));
+        }
+        termination
+    }
+
     /// For whoever waits for the end of a container whose launch failed.
     pub(crate) fn never_was(&self, termination: ContainerTermination) {
         self.ended.send_replace(Some(termination));
@@ -242,10 +250,8 @@ impl Shared {
     }
 
     /// Tells whom it concerns that a container has ended.
-    pub(crate) fn has_ended(&self, container: &Container, mut termination: ContainerTermination) {
-        if let Some(failure) = container.logger_failure.get() {
-            termination.message = Some(termination.message.map_or_else(|| failure.clone(), |message| format!("{message}: {failure}")));
-        }
+    pub(crate) fn has_ended(&self, container: &Container, termination: ContainerTermination) {
+        let termination = container.with_logger_failure(termination);
         container.ended.send_replace(Some(termination.clone()));
         if container.owner == Owner::Agent {
             self.exited(&container.id, Some(termination));

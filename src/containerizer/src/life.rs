@@ -419,7 +419,7 @@ pub(crate) async fn clean_up(shared: &Arc<Shared>, container: &Arc<Container>, t
     if let Some(switchboard) = container.switchboard() {
         switchboard.end(&paths::container(&shared.config.runtime_dir, &container.id)).await;
     }
-    let termination = termination.clone();
+    let termination = container.with_logger_failure(termination.clone());
     let removed = blocking(shared, container, move |shared, container| {
         remove(shared, &container.id, &termination);
         Ok(())
