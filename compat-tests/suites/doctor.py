@@ -10,12 +10,14 @@ import pytest
 from harness import browser, http
 from harness.batch import Batch
 from harness.cli import Mesos
-from harness.cluster import OurAgent, OurMaster
+from harness.cluster import OracleAgent, OurAgent, OurMaster
 from harness.election import path, zookeeper  # noqa: F401
 from harness.ensemble import Ensemble, findings, run, wait_finding, wait_healthy
+from harness.long import long
 from harness.messages import scalar
 from harness.v1_tasks import dev, task
 from harness.waiting import eventually
+from harness.zookeeper import GenuineMaster
 
 pytestmark = pytest.mark.needs("mesos")
 ours = pytest.mark.ours_only("Apache Mesos has no such report")
@@ -44,13 +46,14 @@ def test_masters_die_one_by_one_and_a_dead_agent_keeps_its_name(daemons, zookeep
     # A follower's fresh report also copies the host names from the leader.
     eventually(lambda: http.get_json(second.address, "/doctor")["failure_tolerance"] == 0)
     third.start()
-    site.leader().stop()
+    (old := site.leader()).stop()
     assert site.leader() is second
     assert mesos.json("agent show localhost")["state"] == "unreachable"
     mesos("agent gone localhost --yes")
     mesos("agent gone localhost --yes")
     third.kill()
     assert "1 of 3" in wait_finding(mesos, "quorum_lost")
+    wait_finding(mesos, "quorum_lost", f"({old.address}) has left ZooKeeper")
     assert "THE QUORUM IS LOST" in mesos("master status")
     assert http.get(second.address, "/health").status == 200
     second.stop()
@@ -78,6 +81,22 @@ def test_the_front_page_shows_the_findings_also_on_a_follower(daemons, zookeeper
         window.picture("doctor-quorum")
     for master in followers:
         master.start()
+
+
+@ours
+@long
+def test_daemons_of_apache_mesos_count_as_healthy_and_not_checked(daemons, zookeeper, path, tmp_path):  # noqa: F811
+    site = Ensemble(daemons, zookeeper.url(path), tmp_path)
+    site.followers()[0].stop()
+    wait_finding(site.mesos, "masters_missing")
+    theirs = [daemons(GenuineMaster(site.url, site.flags)).start(), daemons(OracleAgent(site.url)).start(wait=False)]
+    eventually(lambda: site.mesos.json("agent list"), 60, interval=0.3)
+    wait_healthy(site.mesos)
+    report = site.mesos.json("doctor --ignore disk_filling")
+    assert [master["replica"] for master in report["masters"]] == ["voting"] * 3
+    for daemon in theirs:
+        assert daemon.address in report["not_checked"][0]
+        daemon.check_alive()
 
 
 @ours

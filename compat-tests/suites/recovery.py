@@ -8,6 +8,7 @@ import pytest
 from harness import http
 from harness.election import path, zookeeper  # noqa: F401
 from harness.ensemble import Ensemble, manual_blocks, run, wait_finding
+from harness.long import long
 from harness.waiting import eventually, never
 
 pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs("mesos", "mesos-master", "mesos-agent")]
@@ -54,6 +55,7 @@ def test_masters_are_replaced_with_a_wrong_quorum_then_the_right_one_and_grow_to
     assert "cpus:3" in site.mesos("quota")
 
 
+@long
 def test_a_replacement_at_a_new_address_joins_once_the_old_master_has_left(start):
     site = start()
     site.start_agent()
@@ -65,7 +67,7 @@ def test_a_replacement_at_a_new_address_joins_once_the_old_master_has_left(start
     site.check_task()
 
 
-@pytest.mark.parametrize("order", ["drain", "down"])
+@pytest.mark.parametrize("order", ["drain", pytest.param("down", marks=long)])
 def test_a_restore_brings_back_no_order_that_kills_tasks(start, tmp_path, order):
     site = start()
     mesos, backup = site.mesos, tmp_path / "registry.json"

@@ -20,8 +20,27 @@ pub struct Members {
     pub quorum: Option<usize>,
     pub replicas: BTreeSet<Upid>,
     pub candidates: Vec<MasterInfo>,
+    /// Candidates that have left since the ensemble was last complete, the latest first.
+    pub departed: Vec<MasterInfo>,
     /// This master's replica is empty and not admitted yet.
     pub held: bool,
+}
+
+impl Members {
+    fn set_candidates(&mut self, candidates: Vec<MasterInfo>) {
+        let earlier = std::mem::replace(&mut self.candidates, candidates);
+        self.departed.splice(..0, earlier);
+        self.departed.retain(|left| {
+            self.candidates
+                .iter()
+                .all(|present| present.pid != left.pid)
+        });
+        self.departed.truncate(
+            self.quorum
+                .map_or(0, ensemble)
+                .saturating_sub(self.candidates.len()),
+        );
+    }
 }
 
 pub type Membership = watch::Sender<Members>;
@@ -35,7 +54,7 @@ pub async fn follow_candidates(group: Group, membership: &Membership) -> Infalli
     let mut changes = group.watch();
     while let Some(Ok(members)) = changes.recv().await {
         let candidates = zookeeper::candidates::read(&group, &members).await;
-        membership.send_modify(|members| members.candidates = candidates);
+        membership.send_modify(|members| members.set_candidates(candidates));
     }
     // The detector reports the group's failure.
     std::future::pending().await

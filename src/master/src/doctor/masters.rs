@@ -2,6 +2,7 @@
 
 use libprocess::Address;
 use master_core::State;
+use proto::mesos::MasterInfo;
 use serde::Serialize;
 
 use super::report::Report;
@@ -89,13 +90,13 @@ pub(super) fn check(report: &mut Report, doctor: &Doctor, survey: &Survey, state
         Some(_) if survey.members.replicas.is_empty() => report
             .not_checked
             .push("The quorum: ZooKeeper has listed no replicas.".to_owned()),
-        Some(quorum) => check_quorum(report, &masters, quorum),
+        Some(quorum) => check_quorum(report, &masters, &survey.members.departed, quorum),
         None => report.failure_tolerance = masters.len().saturating_sub(1),
     }
     report.masters = masters;
 }
 
-fn check_quorum(report: &mut Report, masters: &[Master], quorum: usize) {
+fn check_quorum(report: &mut Report, masters: &[Master], departed: &[MasterInfo], quorum: usize) {
     let (voting, idle): (Vec<_>, Vec<_>) = masters
         .iter()
         .partition(|master| master.replica == "voting");
@@ -108,6 +109,13 @@ fn check_quorum(report: &mut Report, masters: &[Master], quorum: usize) {
         idle.iter()
             .map(|master| format!("the replica of {master} is {}", master.replica)),
     );
+    let evidence = evidence.chain(departed.iter().filter_map(|info| {
+        Some(format!(
+            "master {} ({}) has left ZooKeeper",
+            info.hostname(),
+            master_address(info)?
+        ))
+    }));
     if voting < quorum {
         let remedy = "Start the missing masters with their work directories. If those are lost, use 'mesos registry restore'.";
         report.add(

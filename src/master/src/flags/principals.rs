@@ -30,3 +30,32 @@ pub fn parse(text: &str) -> Result<BTreeMap<String, String>, String> {
     }
     Ok(assigned)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::parse;
+
+    #[test]
+    fn a_saved_file_reads_like_the_plain_list() {
+        assert_eq!(
+            parse("\u{feff}a = x\r\n\r\nb=y\r\n").unwrap(),
+            parse("a=x,b=y").unwrap()
+        );
+    }
+
+    #[test]
+    fn whatever_is_accepted_has_ids_and_principals() {
+        let pieces = ["a", "ß", "=", ",", "\n", " ", "\r", "\u{feff}"];
+        for number in 0..8_usize.pow(5) {
+            let text: String = (0..5)
+                .map(|place| pieces[(number >> (3 * place)) & 7])
+                .collect();
+            for (id, principal) in parse(&text).unwrap_or_default() {
+                assert!(
+                    !id.trim().is_empty() && !principal.trim().is_empty(),
+                    "{text:?}"
+                );
+            }
+        }
+    }
+}
