@@ -4,8 +4,6 @@
 use ::http::{HeaderMap, HeaderValue, Method, header};
 use guards::Guard;
 
-use super::{Request, Response, StatusCode};
-
 /// Endpoints where GET changes something.
 const CHANGED_BY_GET: [&str; 1] = ["/logging/toggle"];
 
@@ -61,14 +59,6 @@ pub(super) fn refusal(method: &Method, endpoint: &str, headers: &HeaderMap) -> O
     let changes = !method.is_safe() || CHANGED_BY_GET.contains(&endpoint);
     (changes && Guard::BrowserOrigin.is_on() && is_foreign(headers))
         .then(|| Guard::BrowserOrigin.refusal("The request comes from a page of another origin"))
-}
-
-impl Request {
-    /// The response that refuses a change, if a page of another origin asks for it.
-    pub fn foreign_origin_refusal(&self) -> Option<Response> {
-        refusal(&self.method, &self.full_path, &self.headers)
-            .map(|text| Response::text(StatusCode::FORBIDDEN, text))
-    }
 }
 
 /// Whether a request is a browser's.

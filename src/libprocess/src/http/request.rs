@@ -42,6 +42,11 @@ impl Request {
         self.headers.get(name).and_then(|value| value.to_str().ok())
     }
 
+    /// The response that refuses a change, if a page of another origin asks for it.
+    pub fn foreign_origin_refusal(&self) -> Option<super::Response> {
+        super::browser::refusal(&self.method, &self.full_path, &self.headers).map(|text| super::Response::text(super::StatusCode::FORBIDDEN, text))
+    }
+
     /// Whether `Accept` allows this media type. Without the header everything is allowed.
     pub fn accepts(&self, media_type: &str) -> bool {
         accepts_media_type(&self.headers, &header::ACCEPT, media_type)
