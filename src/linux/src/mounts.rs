@@ -2,56 +2,15 @@
 //!
 //! Upstream: `src/linux/fs.cpp`.
 
+mod table;
+
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::statvfs::{FsFlags, statvfs};
 
-/// One line of `/proc/self/mountinfo`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Mount {
-    /// Where.
-    pub target: PathBuf,
-    /// Whether mounts below it appear in other namespaces, too.
-    pub shared: bool,
-}
-
-/// Blanks and the like are written as a backslash and three octal digits.
-fn unescape(mut rest: &[u8]) -> PathBuf {
-    use std::os::unix::ffi::OsStringExt;
-    let mut bytes = Vec::with_capacity(rest.len());
-    while let Some((&first, after)) = rest.split_first() {
-        let digits = after.get(..3).filter(|_| first == b'\\');
-        let code = digits.and_then(|digits| u8::from_str_radix(str::from_utf8(digits).ok()?, 8).ok());
-        bytes.push(code.unwrap_or(first));
-        rest = if code.is_some() { &after[3..] } else { after };
-    }
-    std::ffi::OsString::from_vec(bytes).into()
-}
-
-/// Reads a `mountinfo`. Tasks name directories above mount points, so it need not be UTF-8.
-pub fn parse(table: impl AsRef<[u8]>) -> Vec<Mount> {
-    let mounts = table.as_ref().split(|byte| *byte == b'\n').filter_map(|line| {
-        let mut fields = line.split(|byte| *byte == b' ');
-        let target = unescape(fields.nth(4)?);
-        let shared = fields.find(|field| *field == b"-" || field.starts_with(b"shared:"))? != b"-";
-        Some(Mount { target, shared })
-    });
-    mounts.collect()
-}
-
-/// All mounts, in the order in which they were made.
-pub fn table() -> io::Result<Vec<Mount>> {
-    Ok(parse(std::fs::read("/proc/self/mountinfo")?))
-}
-
-/// The mount that a path is in; `path` has no symbolic links.
-pub fn around<'a>(table: &'a [Mount], path: &Path) -> Option<&'a Mount> {
-    let above = table.iter().filter(|mount| path.starts_with(&mount.target));
-    // Of several at one place the last one is seen.
-    above.max_by_key(|mount| mount.target.components().count())
-}
+pub use self::table::{Mount, around, parse, table};
 
 /// Makes a directory appear at another place, too.
 pub fn bind(source: &Path, target: &Path, read_only: bool) -> io::Result<()> {
@@ -133,17 +92,6 @@ pub fn allow_devices(directory: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_table_says_where_and_whether_it_is_shared() {
-        let table = "36 35 98:0 /mnt1 /a\\040b rw,noatime master:1 - ext3 /dev/root rw\n\
-                     37 35 98:0 / /c\\134 rw shared:7 master:1 - ext3 /dev/root rw\n";
-        let mount = |target: &str, shared| Mount { target: target.into(), shared };
-        let table = parse(table);
-        assert_eq!(table, [mount("/a b", false), mount("/c\\", true)]);
-        assert_eq!(around(&table, Path::new("/a b/c")), Some(&table[0]));
-        assert_eq!(around(&table, Path::new("/a bc")), None);
-    }
 
     #[test]
     fn a_directory_can_be_removed_without_what_is_mounted_in_it() {

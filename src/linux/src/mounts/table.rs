@@ -1,0 +1,138 @@
+//! The project's only parser of mount tables.
+//!
+//! It works on bytes: tasks choose the names of directories above mount points, so a table need not be UTF-8.
+
+use std::ffi::OsString;
+use std::io;
+use std::os::unix::ffi::OsStringExt;
+use std::path::{Path, PathBuf};
+
+/// One line of `/proc/PID/mountinfo`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Mount {
+    /// The directory of the file system that is mounted. It is not `/` for a bind mount.
+    pub root: PathBuf,
+    /// The mount point.
+    pub target: PathBuf,
+    /// Whether mounts below it propagate to other namespaces.
+    pub shared: bool,
+    /// The type of the file system, such as `cgroup2`.
+    pub filesystem: String,
+    /// The options of the file system. For cgroups v1 they name the controllers.
+    pub options: Vec<String>,
+}
+
+/// The kernel writes separators and backslashes as a backslash and three octal digits.
+fn unescape(mut rest: &[u8]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(rest.len());
+    loop {
+        rest = match rest {
+            [
+                b'\\',
+                high @ b'0'..=b'3',
+                middle @ b'0'..=b'7',
+                low @ b'0'..=b'7',
+                after @ ..,
+            ] => {
+                bytes.push((high - b'0') << 6 | (middle - b'0') << 3 | (low - b'0'));
+                after
+            }
+            [byte, after @ ..] => {
+                bytes.push(*byte);
+                after
+            }
+            [] => return bytes,
+        };
+    }
+}
+
+fn parse_line(line: &[u8]) -> Option<Mount> {
+    let path = |field| PathBuf::from(OsString::from_vec(unescape(field)));
+    let text = |field| String::from_utf8_lossy(&unescape(field)).into_owned();
+    // Runs of blanks are not merged, because the source can be empty.
+    let mut fields = line.split(|byte| *byte == b' ');
+    let (root, target) = (path(fields.nth(3)?), path(fields.next()?));
+    let tags = fields.by_ref().skip(1).take_while(|field| *field != b"-");
+    let shared = tags.filter(|tag| tag.starts_with(b"shared:")).count() > 0;
+    let filesystem = text(fields.next()?);
+    let options = fields
+        .nth(1)?
+        .split(|byte| *byte == b',')
+        .map(text)
+        .collect();
+    Some(Mount {
+        root,
+        target,
+        shared,
+        filesystem,
+        options,
+    })
+}
+
+/// Parses the content of a `mountinfo` file. Incomplete lines are skipped.
+pub fn parse(table: impl AsRef<[u8]>) -> Vec<Mount> {
+    table
+        .as_ref()
+        .split(|byte| *byte == b'\n')
+        .filter_map(parse_line)
+        .collect()
+}
+
+/// The mounts of this process, in the order in which they were made.
+pub fn table() -> io::Result<Vec<Mount>> {
+    Ok(parse(std::fs::read("/proc/self/mountinfo")?))
+}
+
+/// The mount that contains `path`, which must have no symbolic links.
+pub fn around<'a>(table: &'a [Mount], path: &Path) -> Option<&'a Mount> {
+    let above = table.iter().filter(|mount| path.starts_with(&mount.target));
+    // Of several mounts on one mount point, the last one is visible.
+    above.max_by_key(|mount| mount.target.components().count())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::ffi::OsStrExt;
+
+    use super::*;
+
+    #[test]
+    fn a_line_gives_its_paths_propagation_type_and_options() {
+        let table = parse(
+            "37 35 0:9 /a\\040b /c\\134 rw master:1 shared:7 - cgroup none rw,cpu,name=x\\054y\n",
+        );
+        let expected = Mount {
+            root: "/a b".into(),
+            target: "/c\\".into(),
+            shared: true,
+            filesystem: "cgroup".to_owned(),
+            options: ["rw", "cpu", "name=x,y"].map(str::to_owned).to_vec(),
+        };
+        assert_eq!(table, [expected]);
+    }
+
+    #[test]
+    fn a_mount_point_can_have_any_bytes() {
+        let table = parse(b"2 1 0:1 / /\xff\\012\\011\r\\134040 rw - tmpfs none rw\n");
+        assert_eq!(table[0].target.as_os_str().as_bytes(), b"/\xff\n\t\r\\040");
+    }
+
+    #[test]
+    fn the_source_is_not_mistaken_for_another_field() {
+        for source in ["", "-", "shared:1"] {
+            let table = parse(format!("2 1 0:1 / /a rw - tmpfs {source} ro\n"));
+            assert_eq!(
+                (table[0].shared, table[0].options.join(",")),
+                (false, "ro".to_owned())
+            );
+        }
+    }
+
+    #[test]
+    fn a_path_is_in_the_deepest_mount_above_it() {
+        let table = parse("2 1 0:1 / /a rw - tmpfs none rw\n3 2 0:2 / /a/b rw - tmpfs none rw\n");
+        assert_eq!(around(&table, Path::new("/a/b/c")), Some(&table[1]));
+        assert_eq!(around(&table, Path::new("/a/bc")), Some(&table[0]));
+        assert_eq!(around(&table, Path::new("/b")), None);
+    }
+}
