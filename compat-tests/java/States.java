@@ -178,8 +178,12 @@ public class States {
     hasVariables(state);
     check(race(state, state, state) == 30, "an addition was lost, or counted twice");
     Variable variable = state.fetch("number").get();
-    Future<Variable> future = state.fetch("number");
     fails(ExecutionException.class, "lock", () -> new LevelDBState(directory + "/leveldb").names().get());
+    // A backlog, so that the last fetch is still queued when its state is finalized.
+    for (int count = 0; count < 200; count++) {
+      state.names();
+    }
+    Future<Variable> future = state.fetch("number");
     // In an order that Java does not choose, and twice, as it may.
     finish(state);
     check(text(future.get()).equals("30") && text(variable).equals("30"), "lost with the state");

@@ -25,15 +25,27 @@ mod variable;
 
 static STATES: Handles<Task> = Handles::new();
 
-/// What works for a Java state, until that is finalized. What waits then is a failure.
+/// What works for a Java state, until that is finalized.
 struct Task {
     requests: mpsc::UnboundedSender<Request>,
     running: AbortHandle,
+    unanswered: Unanswered,
+}
+
+/// What happens to queued requests when their state is finalized, which the JVM may do while a thread waits for one.
+#[derive(PartialEq)]
+enum Unanswered {
+    /// For local storage, which always answers.
+    Complete,
+    /// For storage on other machines, which may never answer.
+    Fail,
 }
 
 impl Drop for Task {
     fn drop(&mut self) {
-        self.running.abort();
+        if self.unanswered == Unanswered::Fail {
+            self.running.abort();
+        }
     }
 }
 
@@ -68,11 +80,12 @@ async fn serve<S: Storage>(storage: S, mut requests: mpsc::UnboundedReceiver<Req
 fn keep<F: Future<Output = ()> + Send + 'static>(
     env: &mut Env<'_>,
     state: &JObject<'_>,
+    unanswered: Unanswered,
     work: impl FnOnce(mpsc::UnboundedReceiver<Request>) -> F,
 ) -> Result<(), Failure> {
     let (requests, inbox) = mpsc::unbounded_channel();
     let running = program().map_err(Failure::state)?.runtime.spawn(work(inbox)).abort_handle();
-    let task = Task { requests, running };
+    let task = Task { requests, running, unanswered };
     Ok(env.set_field(state, jni_str!("__state"), jni_sig!("J"), JValue::Long(STATES.put(task)))?)
 }
 
@@ -104,7 +117,7 @@ pub extern "system" fn Java_org_apache_mesos_state_LevelDBState_initialize<'a>(
 ) {
     native(env, |env| {
         let storage = LevelDbStorage::open(string_from_java(env, &path)?.into());
-        keep(env, &this, |requests| serve(storage, requests))
+        keep(env, &this, Unanswered::Complete, |requests| serve(storage, requests))
     })
 }
 
@@ -118,7 +131,7 @@ fn zookeeper<'a>(
 ) -> Result<(), Failure> {
     let session_timeout = duration(env, timeout, unit)?;
     let storage = ZooKeeperStorage::new(place(env, servers, znode, authentication)?, session_timeout);
-    keep(env, this, |requests| serve(storage, requests))
+    keep(env, this, Unanswered::Fail, |requests| serve(storage, requests))
 }
 
 #[unsafe(no_mangle)]
@@ -169,7 +182,7 @@ pub extern "system" fn Java_org_apache_mesos_state_LogState_initialize<'a>(
         let log = Log::open(string_from_java(env, &path)?, quorum, Others::ZooKeeper { place, session_timeout })?;
         let diffs = usize::try_from(diffs_between_snapshots).unwrap_or(0);
         let storage = LogStorage::with_diffs(log.log().clone(), diffs);
-        keep(env, &this, |requests| async move {
+        keep(env, &this, Unanswered::Fail, |requests| async move {
             // What waits when this ends hears that it was given up.
             tokio::select! {
                 () = serve(storage, requests) => {}
