@@ -33,7 +33,7 @@ def text(about, cases, areas):
         lines.append(f"{suite:24}{n['passed']:8}{n['failed']:8}{n['skipped']:8}{sum(c.seconds for c in mine):9.1f}")
     reasons = collections.Counter(c.reason for c in cases if c.outcome == "skipped")
     lines += [""] + [f"SKIPPED {n}: {shortened(reason)}" for reason, n in reasons.most_common()]
-    lines += [f"UNSTEADY: failed among the others, passed alone: {c.id}" for c in cases if c.unsteady]
+    lines += [f"UNSTEADY {c.id} passed only when retried: {headline(c.reason)}" for c in cases if c.unsteady]
     lines += [f"FAILED {c.id}" + " (a program of ours died)" * c.died + f": {headline(c.reason)}" for c in cases if c.outcome == "failed"]
     if areas:
         lines += ["", f"{'rows of ledger.toml':44}{'covered':>8}{'of':>5}{'passed':>8}{'failed':>8}{'skipped':>8}{'not run':>8}"]
@@ -96,6 +96,9 @@ def junit(about, cases):
             found = xml.SubElement(element, "testcase", classname=suite, name=printable(case.name), time=f"{case.seconds:.3f}")
             if case.outcome == "failed":
                 xml.SubElement(found, "failure", message=printable(headline(case.reason))).text = printable(case.reason)
+            elif case.unsteady:  # Maven Surefire's element for a test that passed when retried
+                flaky = xml.SubElement(found, "flakyFailure", message=printable(headline(case.reason)), type="retried")
+                xml.SubElement(flaky, "stackTrace").text = printable(case.reason)
             elif case.outcome == "skipped":
                 xml.SubElement(found, "skipped", message=printable(case.reason))
     xml.indent(root)
