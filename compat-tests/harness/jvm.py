@@ -45,8 +45,6 @@ class ElectedCluster:
         ports = ",".join(f"{port}-{port}" for port in sorted(free_port() for _ in range(12)))
         flags = dict(resources=f"cpus:8;mem:8192;disk:10000;ports:[{ports}]", registration_backoff_factor="50ms", zk_session_timeout=self.SESSION)
         self.agent = daemons(AGENTS[target](self.url, flags, port=agent_port))
-        # Any other agent that starts on this machine empties the default one.
-        self.agent.flags["fetcher_cache_dir"] = self.agent.directory / "fetch"
         self.agent.start(wait=False)
         self.start_master()
 

@@ -12,6 +12,7 @@ from .golden import differences, steady
 from .messages import decode, internal
 from .sim_agent import SimAgent
 from .v1_scheduler import V1Scheduler
+from .waiting import PATIENCE
 
 KEEPALIVE = "oracle-keepalive"
 # What no two masters have in common.
@@ -19,6 +20,7 @@ OWN = {"uuid", "resource_version_uuid", "status_update_uuid", "operation_uuid", 
        "log_dir"}
 # Lists whose order is a fact; that of others is a hash map's.
 IN_ORDER = {"statuses", "arguments", "windows"}
+UNLIMITED = {"LIBPROCESS_METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT": ""}
 JSON = [("Content-Type", "application/json"), ("Accept", "application/json")]
 SHOWN = ["/roles", "/frameworks", "/slaves", "/state-summary", "/quota", "/weights", "/maintenance/status", "/registrar(1)/registry"]
 # Resources as error texts list them.
@@ -152,8 +154,8 @@ class Twins:
 
     def __init__(self, target, **flags):
         genuine = dict(registry="in_memory", **flags)
-        second = OracleMaster(flags=genuine) if target == "upstream" else OurMaster(flags=flags)
-        self.sides = [Side(OracleMaster(flags=genuine)), Side(second)]
+        second = OracleMaster(flags=genuine, environment=UNLIMITED) if target == "upstream" else OurMaster(flags=flags, environment=UNLIMITED)
+        self.sides = [Side(OracleMaster(flags=genuine, environment=UNLIMITED)), Side(second)]
         for side in self.sides:
             side.master.start()
         if target != "upstream":  # takes the number that the oracle's own framework has there
@@ -172,7 +174,7 @@ class Twins:
         results = [json.loads(json.dumps(result)) for result in self.each(act)]
         return results[0], list(differences(*results))
 
-    def settled(self, act, seconds=3.0):
+    def settled(self, act, seconds=PATIENCE):
         """The differences that stay."""
         deadline = time.monotonic() + seconds
         while (lines := self.compare(act)[1]) and time.monotonic() < deadline:

@@ -289,10 +289,10 @@ def populated(master, agents, schedulers):
         tasks = [task(f"{name}-{kind}", offer, cpus=0.1, command={"value": "true", "user": owner}) for kind, owner in (("seen", "root"), ("hidden", "daemon"))]
         tasks[1] = {k: v for k, v in tasks[1].items() if k != "command"} | {"executor": {
             "executor_id": {"value": f"{name}-executor"}, "framework_id": {"value": scheduler.framework_id}, "command": {"value": "true", "user": "daemon"}}}
+        scheduler.call("SUPPRESS")  # before the launch, or it could be offered the remainder and keep it from the next framework
         scheduler.launch([offer], tasks, filters={"refuse_seconds": 0.0})
         for t in tasks:
             scheduler.acknowledge(scheduler.update(t["name"], "TASK_RUNNING"))
-        scheduler.call("SUPPRESS")
         made.append(scheduler)
     assert call(master, "boss", "UPDATE_WEIGHTS", update_weights={"weight_infos": [{"role": "open", "weight": 2}, {"role": "closed", "weight": 3}]}).status == 200
     return agent, made
@@ -443,9 +443,9 @@ def test_readers_of_an_agent_see_what_they_may_see(own_agent, golden):
         scheduler = V1Scheduler(master.address, name=name, user=user, principal="boss", roles=["open"], capabilities=MULTI).subscribe()
         schedulers.append(scheduler)
         offer = scheduler.offers()[0]
+        scheduler.call("SUPPRESS")  # before the launch, as in `populated`
         scheduler.launch([offer], [task(name, offer, cpus=0.1)], filters={"refuse_seconds": 0.0})
         scheduler.update_to(name, "TASK_RUNNING")
-        scheduler.call("SUPPRESS")
         sandboxes[name] = f"/frameworks/{scheduler.framework_id}/executors/{name}/runs/latest"
 
     def get(path, who="guest"):

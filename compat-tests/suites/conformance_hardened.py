@@ -42,7 +42,6 @@ def start(target, daemons):
     def make(master, agent, environment=None):
         cluster = clusters.Cluster(clusters.Cluster.kinds(target)[0], cgroups_root=root, **agent)
         cluster.master.flags.update(master)
-        cluster.daemons()[0].flags["fetcher_cache_dir"] = cluster.master.directory / "fetch"  # any agent that starts empties the default one
         for daemon in cluster.daemons():
             daemons(daemon).extra = environment or {}
             daemon.directory.chmod(0o755)

@@ -78,6 +78,8 @@ def test_twenty_frameworks_account_for_every_task_while_leaders_die(world, zooke
         next_leader(masters)
         deaths += 1
         time.sleep(min(BETWEEN, max(0, until - time.monotonic())) / 2)
+    # Some schedulers never learn of tasks that a dying leader lost. They finish one in their next run.
+    eventually(lambda: all("TASK_FINISHED" in list(f.states.values()) or not f.is_alive() for f in frameworks), 150, "each has finished a task")
     for framework in frameworks:
         framework.over.set()
     for framework in frameworks:

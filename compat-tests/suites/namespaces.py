@@ -152,4 +152,6 @@ def test_a_task_of_a_group_runs_out_of_its_own_memory(cluster, v1):
     scheduler, _, _ = group_of(cluster, v1, hungry=hungry)
     status = scheduler.update_to("hungry", "TASK_FAILED")
     assert status["reason"] == "REASON_CONTAINER_LIMITATION_MEMORY", status
-    assert status["message"].startswith("Command terminated with signal Killed: Memory limit exceeded: Requested: 32MB"), status
+    # The shell may see its child killed before the agent kills the shell.
+    ends = ("terminated with signal Killed", "exited with status 137")
+    assert status["message"].startswith(tuple(f"Command {end}: Memory limit exceeded: Requested: 32MB" for end in ends)), status

@@ -45,7 +45,9 @@ def test_messages_wait_for_their_turn_and_what_exceeds_the_capacity_ends_the_fra
     master = limited({"limits": [{"principal": "slow", "qps": SLOW, "capacity": 2}, {"principal": "free"}]})
     slow, free = pids(master, principal="slow"), pids(master, principal="free")
     assert counts(master, "slow") == [0, 0], "a subscription is not yet a framework's message"
-    suppress(slow, 3)
+    suppress(slow, 1)
+    eventually(lambda: counts(master, "slow") == [1, 1], 5, "the first is processed, and no longer counts against the capacity")
+    suppress(slow, 2)
     eventually(lambda: counts(master, "slow") == [3, 1], 5, "one is processed, two wait")
     suppress(free, 10)
     eventually(lambda: counts(master, "free") == [10, 10], 5, "all are processed")

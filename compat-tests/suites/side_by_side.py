@@ -118,7 +118,7 @@ READS = ["/slaves?slave_id=$a1", "/slaves?slave_id=", "/frameworks?framework_id=
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_what_operators_call_is_answered_alike_and_does_the_same(twins, seed):
-    r, both = random.Random(seed), twins(furnish)
+    r, both = random.Random(seed), twins(furnish, allocation_interval="50ms")
     varied = NearlyRight(r, messages.message_class("mesos.v1.master.Call"))
     for _ in range(200):
         type, part = operator_call(r)
@@ -132,11 +132,20 @@ def test_what_operators_call_is_answered_alike_and_does_the_same(twins, seed):
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_old_endpoints_answer_alike_and_do_the_same(twins, seed):
-    r, both = random.Random(seed), twins(furnish)
+    r, both = random.Random(seed), twins(furnish, allocation_interval="50ms")
     for _ in range(200):
         method, path, body = old_request(r)
         headers = r.choice([[], [], [("Content-Type", "application/json")], [("Accept", "text/html")]])
         compare(both, [method, path, headers, body], lambda side: side.ask(method, path, headers, body))
+
+
+def send_inverse_offers(side):
+    """Waits for a whole allocation while maintenance is scheduled. Otherwise the next request could precede an inverse offer on one side only."""
+    def runs():
+        return http.get_json(side.address, "/metrics/snapshot")["allocator/mesos/allocation_runs"]
+    if http.get_json(side.address, "/maintenance/schedule").get("windows"):
+        before = runs()
+        eventually(lambda: runs() >= before + 2, what="two allocations")
 
 
 def compare(both, request, act):
@@ -144,5 +153,6 @@ def compare(both, request, act):
     answer, lines = both.compare(act)
     assert not lines, f"{json.dumps(request)}\n" + "\n".join(lines[:12])
     if answer["status"].startswith("2"):
+        both.each(send_inverse_offers)
         lines = both.state_differs()
         assert not lines, f"after {json.dumps(request)}\n" + "\n".join(lines[:12])

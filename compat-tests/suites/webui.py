@@ -128,7 +128,8 @@ ours = pytest.mark.ours_only("the pages are ours")
 def test_a_failed_task_shows_its_life_and_its_last_words(busy, window):
     window.open(f"http://{busy.master.address}/")
     window.see("live")
-    command = "mkdir -p a/b; seq 5000 >&2; echo out of luck >&2; exit 3"
+    # One write, because the executor logs to the same file and could come between two.
+    command = "mkdir -p a/b; (seq 5000; echo out of luck) >a/last; dd if=a/last bs=1M status=none >&2; rm a/last; exit 3"
     subprocess.run([BIN_DIR / "mesos-execute", f"--master={busy.master.address}", "--name=unlucky", f"--command={command}"],
                    env=plain_environment(), capture_output=True, timeout=60)
     window.click("unlucky")
