@@ -17,7 +17,8 @@ PROGRAMS = {
     "mesos-local": (1, "runs a master and agents in one process"),
     "mesos-execute": (1, "runs a task on a cluster"),
 }
-RULES = "A flag is also read from the variable MESOS_NAME; the command line wins. A value file://PATH stands for the content of that file."
+RULES = ("Each flag can also be set as an environment variable MESOS_NAME; the command line overrides it. "
+         "A value file://PATH is replaced by that file's contents.")
 #: Their defaults depend on who asks, and where.
 BY_MACHINE = {"launcher", "runtime_dir"}
 
@@ -39,7 +40,7 @@ def declared(program: pathlib.Path) -> list[Flag]:
         forms, text = re.split(r"\s{2,}", entry, maxsplit=1)
         flag = Flag(forms.split(", "), " ".join(text.split()).replace(" (default: )", ""))
         if flag.name in BY_MACHINE:
-            flag.text = re.sub(r"\(default: [^)]*\)", "(default: by machine and user, see `--help`)", flag.text)
+            flag.text = re.sub(r"\(default: [^)]*\)", "(default: depends on the machine and user, see `--help`)", flag.text)
         flags.append(flag)
     return flags
 
@@ -51,9 +52,9 @@ def markdown(programs: pathlib.Path) -> str:
         "mesos-master": [flag for flag in master if flag not in agent],
         "mesos-agent": [flag for flag in agent if flag not in master],
     }
-    lines = ["# Flags", "", RULES, "`scripts/packaging/reference.py` makes this page from the declarations."]
+    lines = ["# Flags", "", RULES, "`scripts/packaging/reference.py` generates this page from `--help`."]
     for title, flags in parts.items():
-        lines += ["", f"## {title}", "", "| flag | meaning |", "|---|---|"]
+        lines += ["", f"## {title}", "", "| Flag | Description |", "|---|---|"]
         for flag in flags:
             forms = ", ".join(f"`{form.removesuffix('=VALUE')}`" for form in flag.forms)
             lines.append("| {} | {} |".format(forms, flag.text.replace("|", r"\|")))

@@ -34,17 +34,17 @@ stout::flags! {
     pub struct LoggerFlags {
         /// Prints this help message
         help: bool = false, Implemented;
-        /// The size that the file does not exceed. At least one page of memory.
+        /// Maximum size of the log file. Must be at least one memory page.
         max_size: Bytes = Bytes::megabytes(10), Implemented, check at_least_a_page;
-        /// Lines for the file's part of the configuration of `logrotate`. The size is
-        /// set by this program.
+        /// Additional `logrotate` configuration for the log file. The size comes from
+        /// --max_size.
         logrotate_options: Option<String>, Implemented;
-        /// The absolute path of the file. Two others beside it are for `logrotate`:
-        /// one ends with `.logrotate.conf`, one with `.logrotate.state`.
+        /// Absolute path of the log file. `logrotate` uses two more files, with the
+        /// suffixes `.logrotate.conf` and `.logrotate.state`.
         log_filename: Option<String>, Implemented, check absolute;
-        /// The program `logrotate`, if it is not the one on the path.
+        /// Path or name of the `logrotate` program.
         logrotate_path: String = "logrotate", Implemented;
-        /// The user to become.
+        /// User to run as.
         user: Option<String>, Implemented;
     }
 }

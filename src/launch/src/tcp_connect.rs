@@ -18,7 +18,7 @@ stout::flags! {
     pub struct TcpConnectFlags {
         /// Prints this help message
         help: bool = false, Implemented;
-        /// Address of the server: IPv4 or IPv6, no name.
+        /// IPv4 or IPv6 address of the server. Host names are not accepted.
         ip: Option<String>, Implemented;
         /// Port of the server.
         port: Option<i32>, Implemented;

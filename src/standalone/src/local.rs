@@ -24,10 +24,10 @@ stout::flags! {
     pub struct ClusterFlags {
         /// Prints this help message
         help: bool = false, Implemented;
-        /// Where the cluster keeps its state. The next run resumes that state,
-        /// or moves it aside if it cannot be used.
+        /// Directory for the cluster's state. The next run recovers that state, or moves
+        /// it aside if it cannot be used.
         work_dir: String = directory::default(), Implemented;
-        /// How many agents.
+        /// Number of agents to start.
         num_slaves: i32 = 1, Implemented;
         /// The master's port.
         port: u16 = 5050u16, Implemented;

@@ -23,12 +23,12 @@ const USAGE: &str = "\
 Usage: mesos-preflight PID
        mesos-preflight master|agent [FLAGS]
 
-Tells whether mesos-master or mesos-agent of this build would start on this machine, and changes nothing.
+Checks whether this build's mesos-master or mesos-agent would start on this machine. Changes nothing.
 
-PID is a master or an agent that runs: its flags, environment and directory are used. FLAGS are those of the
-daemon; variables that begin with MESOS_ count, too.
+With a PID, uses the flags, environment and working directory of that running master or agent.
+Otherwise, uses FLAGS and the MESOS_* environment variables as the daemon would.
 
-Exit status: 0 if it would start, 1 if there are problems, 2 if nothing can be said.
+Exit status: 0 if it would start, 1 if there are problems, 2 if the check could not be run.
 ";
 
 /// What was found, in order.

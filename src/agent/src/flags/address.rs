@@ -3,29 +3,30 @@
 stout::flags! {
     /// Where the agent listens, and what it calls itself.
     pub struct AddressFlags {
-        /// The IPv4 address to bind.
-        /// Excludes `--ip_discovery_command`.
+        /// IPv4 address to listen on. Cannot be used with `--ip_discovery_command`.
         ip: Option<String>, Implemented;
-        /// The IPv6 address that frameworks are told for containers on the host
-        /// network; it is not bound. Excludes `--ip6_discovery_command`.
+        /// IPv6 address reported to frameworks for containers on the host network. The
+        /// agent does not listen on it. Cannot be used with `--ip6_discovery_command`.
         ip6: Option<String>, Implemented;
-        /// The TCP port to bind.
+        /// TCP port to listen on.
         port: u16 = 5051u16, Implemented;
-        /// The address that others are told to reach this agent at, where it
-        /// differs from the one that is bound.
+        /// IP address that peers use to reach this daemon, if it differs from the
+        /// listening address, as with NAT.
         advertise_ip: Option<String>, Implemented;
-        /// The port that others are told, together with `--advertise_ip`.
+        /// Port that peers use to reach this daemon, if it differs from `--port`. Used
+        /// with `--advertise_ip`.
         advertise_port: Option<String>, Implemented;
-        /// A shell command that prints the address to bind.
-        /// Excludes `--ip`.
+        /// Shell command that prints the IPv4 address to listen on. Cannot be used with
+        /// `--ip`.
         ip_discovery_command: Option<String>, Implemented;
-        /// A shell command that prints an address as for `--ip6`.
+        /// Shell command that prints the IPv6 address to report for containers on the
+        /// host network. Cannot be used with `--ip6`.
         ip6_discovery_command: Option<String>, Implemented;
-        /// The host name to report. When not given it is looked up from the
-        /// advertised address, unless `--no-hostname_lookup` says to use the
-        /// address itself.
+        /// Host name to advertise. By default it is looked up from the advertised IP
+        /// address; with `--no-hostname_lookup` that address is used instead.
         hostname: Option<String>, Implemented;
-        /// Whether to look up the host name when `--hostname` is not given.
+        /// Look up the host name if `--hostname` is not set. If false, advertise the IP
+        /// address as the host name.
         hostname_lookup: bool = true, Implemented;
     }
 }

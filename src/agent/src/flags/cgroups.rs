@@ -7,39 +7,41 @@ use stout::flags::JsonMessage;
 stout::flags! {
     /// Control groups, and what is measured with them.
     pub struct CgroupsFlags {
-        /// Where the hierarchies of cgroups are mounted.
+        /// Directory where the cgroup hierarchies are mounted.
         cgroups_hierarchy: String = "/sys/fs/cgroup", Implemented;
-        /// The cgroup below which all others are made.
+        /// Name of the cgroup under which the cgroups of containers are created.
         cgroups_root: String = "mesos", Implemented;
-        /// How long removing a cgroup may take.
+        /// Timeout for destroying a container's cgroup.
         cgroups_destroy_timeout: Duration = Duration::from_secs(60), Implemented;
-        /// Whether CPUs are a hard limit.
+        /// Enforce a container's `cpus` as a hard limit, with a CFS quota.
         cgroups_enable_cfs: bool = false, Implemented;
-        /// Whether swap counts as memory.
+        /// Count swap toward a container's memory limit.
         cgroups_limit_swap: bool = false, Implemented;
-        /// Whether processes and threads of containers are counted.
+        /// Report the number of processes and threads in each container's statistics.
         cgroups_cpu_enable_pids_and_tids_count: bool = false, Implemented;
-        /// The first half of handles for `cgroups/net_cls`, for instance `0xAAAA`.
+        /// Primary (upper 16 bits) part of the class IDs that `cgroups/net_cls` assigns,
+        /// such as `0xAAAA`.
         cgroups_net_cls_primary_handle: Option<String>, Implemented;
-        /// The range of second halves, for instance `0xAAAA,0xBBBB`. Needs
+        /// Range of the secondary (lower 16 bits) part of the class IDs that
+        /// `cgroups/net_cls` assigns, such as `0xAAAA,0xBBBB`. Requires
         /// `--cgroups_net_cls_primary_handle`.
         cgroups_net_cls_secondary_handles: Option<String>, Implemented;
-        /// Devices that containers may use besides the usual ones (null, zero,
-        /// full, random, urandom, tty, console, ...), as JSON or as a file with
-        /// JSON. For instance
+        /// Devices that containers may use in addition to the defaults (null, zero, full,
+        /// random, urandom, tty, console, ...), as JSON or a JSON file. Example:
         ///   {"allowed_devices": [{"device": {"path": "/dev/kvm"}, "access": {"read": true}}]}
         allowed_devices: Option<JsonMessage<DeviceWhitelist>>, Implemented;
-        /// Subsystems in which the agent itself gets a cgroup, with commas
-        /// between, for instance `memory,cpuacct`.
+        /// Comma-separated list of cgroup controllers in which the agent process gets its
+        /// own cgroup, such as `memory,cpuacct`.
         agent_subsystems: Option<String>, Implemented, deprecated "slave_subsystems";
-        /// Events to sample in `cgroups/perf_event`, with commas between; those
-        /// that `perf list` knows.
+        /// Comma-separated list of events for `cgroups/perf_event` to sample. `perf list`
+        /// shows the available events.
         perf_events: Option<String>, Implemented;
-        /// How often they are sampled.
+        /// Interval between samples of `--perf_events`.
         perf_interval: Duration = Duration::from_secs(60), Implemented;
-        /// How long one sample lasts; less than `--perf_interval`.
+        /// Duration of each sample of `--perf_events`. Must be less than
+        /// `--perf_interval`.
         perf_duration: Duration = Duration::from_secs(10), Implemented;
-        /// Whether containers with revocable CPUs come after the others.
+        /// Run containers that use revocable CPUs at a lower CPU priority.
         revocable_cpu_low_priority: bool = true, Implemented;
     }
 }

@@ -10,39 +10,37 @@ use stout::strings;
 stout::flags! {
     /// How containers are made.
     pub struct ContainerizerFlags(host: Host) {
-        /// The containerizers to try, in this order, with commas between: `mesos`,
-        /// `docker`.
+        /// Comma-separated list of containerizers, in the order in which they are tried:
+        /// `mesos`, `docker`.
         containerizers: String = "mesos", Implemented;
-        /// The isolators of the mesos containerizer, with commas between, for
-        /// instance `cgroups/cpu,cgroups/mem`. This build has `posix/cpu`,
-        /// `posix/mem`, `posix/rlimits`, `disk/du`, `docker/runtime`,
-        /// `docker/volume`, `filesystem/posix`, `filesystem/linux`,
-        /// `namespaces/pid`, `namespaces/ipc`, `network/cni` (always there),
-        /// `network/ports`, `volume/csi`, `volume/host_path`, `volume/image`,
-        /// `volume/sandbox_path`, `volume/secret` and all that begin with
-        /// `cgroups/` or `linux/`.
+        /// Comma-separated list of isolators for the Mesos containerizer, such as
+        /// `cgroups/cpu,cgroups/mem`. Available: `posix/cpu`, `posix/mem`,
+        /// `posix/rlimits`, `disk/du`, `docker/runtime`, `docker/volume`,
+        /// `filesystem/posix`, `filesystem/linux`, `namespaces/pid`, `namespaces/ipc`,
+        /// `network/cni` (always enabled), `network/ports`, `volume/csi`,
+        /// `volume/host_path`, `volume/image`, `volume/sandbox_path`, `volume/secret`,
+        /// `cgroups/*` and `linux/*`.
         isolation: String = "posix/cpu,posix/mem", Implemented;
-        /// How the mesos containerizer starts processes: `linux`, which isolators
-        /// with namespaces need, or `posix`. When not given, `linux` for root if
-        /// cgroups can be made.
+        /// Launcher of the Mesos containerizer: `linux`, which isolators that use
+        /// namespaces require, or `posix`. The default is `linux` if the agent runs as
+        /// root and can create cgroups.
         launcher: String = host.launcher(), Implemented;
-        /// What happens to the output of containers: the name of a container
-        /// logger in a module. Without it there are the files `stdout` and
-        /// `stderr` in the sandbox.
+        /// Name of the module in `--modules` that handles container output.
+        /// `org_apache_mesos_LogrotateContainerLogger` is built in. By default, output
+        /// goes to the files `stdout` and `stderr` in the sandbox.
         container_logger: Option<String>, Implemented;
-        /// The ContainerInfo of executors that have none, as JSON or as a file
-        /// with JSON. For instance
+        /// ContainerInfo for executors that specify none, as JSON or a JSON file.
+        /// Example:
         ///   {"type": "MESOS", "volumes": [{"host_path": ".private/tmp",
         ///    "container_path": "/tmp", "mode": "RW"}]}
         default_container_info: Option<TextMessage<ContainerInfo>>, Implemented;
-        /// Directories, with colons between, below which `volume/host_path` may
-        /// create what does not exist.
+        /// Colon-separated list of directories under which `volume/host_path` creates
+        /// missing host paths.
         host_path_volume_force_creation: Option<String>, Implemented;
-        /// The group ids that may be given to shared volumes, for instance
-        /// `[10000-20000]`.
+        /// Range of group IDs to assign to shared volumes, such as `[10000-20000]`.
         volume_gid_range: Option<String>, DefaultOnly;
-        /// The secret resolver of a module. Without it secrets that are values
-        /// are taken and those that are references are refused.
+        /// Name of a secret resolver module. By default, secrets of type VALUE are
+        /// accepted and those of type REFERENCE are rejected.
         secret_resolver: Option<String>, DefaultOnly;
     }
 }

@@ -6,30 +6,28 @@ use stout::{Bytes, Duration};
 stout::flags! {
     /// Where things are on disk, and how they get there.
     pub struct DirectoryFlags(host: Host) {
-        /// The directory for sandboxes and for what is needed to recover, for
-        /// instance `/var/lib/mesos/agent`. It has to outlive reboots.
+        /// Directory for sandboxes and checkpoints, such as `/var/lib/mesos/agent`. It
+        /// must persist across reboots.
         work_dir: String, Implemented;
-        /// The directory for what has to outlive this process but not a reboot,
-        /// for instance `/var/run/mesos`.
+        /// Directory for state that must survive an agent restart but not a reboot, such
+        /// as `/var/run/mesos`.
         runtime_dir: String = host.runtime_dir(), Implemented;
-        /// The directory of the helper programs: containerizer, fetcher,
-        /// executors. Where the default does not exist, that of this program.
+        /// Directory of the helper programs: containerizer, fetcher and executors. If the
+        /// default does not exist, the agent's own directory is used.
         launcher_dir: String = crate::launcher_dir::DEFAULT, Implemented;
-        /// What is put in front of relative URIs of executors.
+        /// Directory prepended to relative executor URIs.
         frameworks_home: String = "", Implemented;
-        /// Where Hadoop is installed, to fetch from HDFS. When not given,
+        /// Hadoop installation directory, for fetching from HDFS. By default,
         /// `HADOOP_HOME` and `PATH` are searched.
         hadoop_home: Option<String>, Implemented;
-        /// The directory of the fetcher cache, emptied at each start. Best on a
-        /// volume of its own.
+        /// Directory of the fetcher cache, which is emptied when the agent starts. A
+        /// separate volume is recommended.
         fetcher_cache_dir: String = host.temp("mesos/fetch"), Implemented;
-        /// How much the fetcher cache may hold.
+        /// Maximum size of the fetcher cache.
         fetcher_cache_size: Bytes = Bytes::gigabytes(2), Implemented;
-        /// How long a download from the network may run below one byte per second
-        /// before it is given up.
+        /// Time after which a download slower than one byte per second is aborted.
         fetcher_stall_timeout: Duration = Duration::from_mins(1), Implemented;
-        /// Where the sandbox is in containers that have a root file system of
-        /// their own.
+        /// Path at which the sandbox is mounted in containers that have an image.
         sandbox_directory: String = "/mnt/mesos/sandbox", Implemented;
     }
 }

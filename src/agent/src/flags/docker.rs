@@ -5,29 +5,29 @@ use stout::Duration;
 stout::flags! {
     /// The docker containerizer, and docker volumes.
     pub struct DockerFlags {
-        /// The docker command.
+        /// Path or name of the Docker client.
         docker: String = "docker", Implemented;
-        /// Where to talk to the docker daemon.
+        /// Socket of the Docker daemon.
         docker_socket: String = "/var/run/docker.sock", Implemented;
-        /// The image that this agent itself runs in. Executors then get
-        /// containers of their own, to outlive this one.
+        /// Docker image in which this agent runs. If set, executors run in separate
+        /// containers of that image, so that they outlive the agent's container.
         docker_mesos_image: Option<String>, Implemented;
-        /// How long a container that has ended stays known to docker.
+        /// Time to wait before removing a terminated Docker container.
         docker_remove_delay: Duration = Duration::from_hours(6), Implemented;
-        /// Whether to kill docker containers that look like ours but are unknown.
-        /// Not with several agents on one machine.
+        /// Kill Docker containers that have a Mesos name but are unknown to this agent.
+        /// Disable this if several agents share a machine.
         docker_kill_orphans: bool = true, Implemented;
-        /// Whether docker containers of users other than root run as these users,
-        /// and are refused `privileged`, host paths and most `parameters`. Without
-        /// it whoever may launch such a container can be root on this machine.
+        /// Run the Docker containers of non-root users as those users, and reject
+        /// `privileged`, host paths and most `parameters`. Without this flag, anyone who
+        /// can launch a Docker container can become root on this machine.
         docker_unprivileged: bool = false, Implemented, shown_when_given true;
-        /// Deprecated: how long docker waits before it kills a container that was
-        /// asked to stop.
+        /// Deprecated. Time that Docker waits for a container to stop before killing it.
+        /// Use the task's kill policy instead.
         docker_stop_timeout: Duration = Duration::ZERO, Implemented;
-        /// Where the use of docker volumes is remembered.
+        /// Directory in which `docker/volume` records the volumes that containers use.
         docker_volume_checkpoint_dir: String = "/var/run/mesos/isolators/docker/volume", Implemented;
-        /// Whether the mount point of a docker volume is given to the user of the
-        /// container. Not with volumes that several users share.
+        /// Change the owner of a Docker volume's mount point to the container's user. Do
+        /// not use with volumes that several users share.
         docker_volume_chown: bool = false, Implemented;
     }
 }

@@ -10,71 +10,71 @@ pub const MAX_EXECUTOR_REREGISTRATION_TIMEOUT: Duration = Duration::from_secs(15
 stout::flags! {
     /// How executors are run, waited for and recovered.
     pub struct ExecutorFlags {
-        /// The environment of executors, a JSON object with strings in it, instead
-        /// of the one of this agent. For instance
+        /// Environment of executors, as a JSON object of strings. It replaces the
+        /// environment that they would inherit from the agent. Example:
         ///   {"PATH": "/bin:/usr/bin"}
         executor_environment_variables: Option<JsonObject>, Implemented, check only_strings;
-        /// How many executors are started at a time; the others wait in
-        /// TASK_STAGING. Those that need URIs or an image are counted apart. Four
-        /// for each core when not given, and at least 16.
+        /// Maximum number of executors that start at a time; others are queued in
+        /// TASK_STAGING. Launches with URIs or an image are counted separately. The
+        /// default is 4 per core, and at least 16.
         max_concurrent_launches: Option<usize>, Implemented, check max_concurrent_launches;
-        /// Maximum number of containers that fetch URIs from the same servers at a
-        /// time; others are queued. 128 when not given.
+        /// Maximum number of containers that fetch URIs from the same servers at a time;
+        /// others are queued. The default is 128.
         max_concurrent_fetches: Option<usize>, Implemented, check max_concurrent_fetches;
         /// Maximum number of image pulls from one registry at a time, and of `docker
-        /// pull` commands for one image; others are queued. 8 when not given.
+        /// pull` commands for one image; others are queued. The default is 8.
         max_concurrent_pulls: Option<usize>, Implemented, check max_concurrent_pulls;
-        /// Maximum number of layers that one image pull downloads at a time. 4 when
-        /// not given.
+        /// Maximum number of layers that one image pull downloads at a time. The default
+        /// is 4.
         max_concurrent_layer_downloads: Option<usize>, Implemented, check max_concurrent_layer_downloads;
-        /// Maximum number of image layers that are unpacked at a time, and of root
-        /// file systems that are copied; others are queued. 8 when not given.
+        /// Maximum number of image layers that are unpacked at a time, and of root file
+        /// systems that are copied; others are queued. The default is 8.
         max_concurrent_unpacks: Option<usize>, Implemented, check max_concurrent_unpacks;
-        /// How long a new executor has to register before its container is destroyed.
+        /// Time that a new executor has to register before its container is destroyed.
         /// Time in the queues of the `--max_concurrent_*` flags does not count.
         executor_registration_timeout: Duration = Duration::from_mins(1), Implemented;
-        /// How long executors have to come back after a restart of the agent, at
-        /// most 15secs. The agent registers with the master after that.
+        /// Time that executors have to reregister after an agent restart; at most 15secs.
+        /// The agent then reregisters with the master.
         executor_reregistration_timeout: Duration = Duration::from_secs(2), Implemented,
             check short_reregistration_timeout;
-        /// How often executors of the driver are asked again to come back after a
-        /// restart of the agent. Without it they are asked once, which is enough
-        /// for executors with libraries since 1.1.2.
+        /// Interval at which a restarted agent repeats its request that v0 executors
+        /// reconnect. By default it asks once, which is enough for executor libraries
+        /// 1.1.2 and later.
         executor_reregistration_retry_interval: Option<Duration>, Implemented;
-        /// How long an executor has to end after it was asked to, unless its
-        /// ExecutorInfo says otherwise.
+        /// Time that an executor has to shut down before it is killed. Its ExecutorInfo
+        /// can override this.
         executor_shutdown_grace_period: Duration = Duration::from_secs(5), Implemented;
-        /// Whether the command executor speaks HTTP to the agent.
+        /// Make the command executor use the v1 HTTP API instead of the v0 driver.
         http_command_executor: bool = false, Implemented;
-        /// Whether executors may reach the agent through a unix domain socket.
+        /// Let HTTP executors connect to the agent through a Unix domain socket.
         http_executor_domain_sockets: bool = false, Implemented;
-        /// Where that socket is, or `systemd:<name>` for one that systemd passes.
-        /// Less than 108 characters; `agent.sock` in `--runtime_dir` when not
-        /// given.
+        /// Path of the socket for `--http_executor_domain_sockets`, shorter than 108
+        /// characters, or `systemd:<name>` for socket activation. The default is
+        /// `agent.sock` in `--runtime_dir`.
         domain_socket_location: Option<String>, Implemented, check fits_a_socket_address;
-        /// How often the agent shows life on the streams of the calls
-        /// LAUNCH_NESTED_CONTAINER_SESSION and ATTACH_CONTAINER_OUTPUT.
+        /// Interval between heartbeats on the streams of LAUNCH_NESTED_CONTAINER_SESSION
+        /// and ATTACH_CONTAINER_OUTPUT.
         http_heartbeat_interval: Duration = Duration::from_secs(30), Implemented;
-        /// Whether tasks run as their own user rather than as the user of the
-        /// agent.
+        /// Run tasks as the user that they specify. If false, they run as the agent's
+        /// user.
         switch_user: bool = true, Implemented;
-        /// What to do with executors of an earlier agent: `reconnect`, or
+        /// What to do at startup with executors from the previous run: `reconnect`, or
         /// `cleanup`, which kills them and exits.
         recover: String = "reconnect", Implemented;
-        /// How long executors wait for an agent that is gone before they end. For
-        /// frameworks that do not handle partitions, close to the
-        /// `--agent_reregister_timeout` of the master; for others longer than they
-        /// wait for a task.
+        /// Time that executors wait for a stopped agent to return before they exit. For
+        /// frameworks that are not partition-aware, keep it close to the master's
+        /// `--agent_reregister_timeout`. For others, make it longer than they wait for an
+        /// unreachable task.
         recovery_timeout: Duration = Duration::from_mins(15), Implemented;
-        /// What may have changed about an agent that recovers: nothing (`equal`),
-        /// or resources, attributes and the domain may have grown (`additive`).
-        /// The master may still refuse other changes, as of the port.
+        /// Configuration changes allowed when the agent restarts: `equal` allows none,
+        /// and `additive` allows adding resources, attributes and a fault domain. The
+        /// master may still reject other changes, such as a new port.
         reconfiguration_policy: String = "equal", Implemented;
-        /// Whether a checkpoint that cannot be opened is fatal, and the loss of all
-        /// reservations while no task runs. Other damage is logged and costs only
-        /// what stood in the file.
+        /// Refuse to start if a checkpoint cannot be opened, or if the reservations are
+        /// lost and no task is running. Other damage is logged, and only the contents of
+        /// the damaged file are lost.
         strict: bool = true, Implemented;
-        /// How many completed executors of a framework are remembered.
+        /// Maximum number of completed executors per framework to keep in memory.
         max_completed_executors_per_framework: usize = 150usize, Implemented;
     }
 }

@@ -6,24 +6,24 @@ use stout::flags::FlagsError;
 stout::flags! {
     /// What is removed from disk, and when.
     pub struct GarbageFlags {
-        /// How long sandboxes are kept at most; less when the disk is full.
+        /// Maximum time to keep the sandbox of a terminated executor. Sandboxes are
+        /// deleted sooner as the disk fills; see `--gc_disk_headroom`.
         gc_delay: Duration = Duration::from_weeks(1), Implemented;
-        /// The share of the disk to keep free, from 0.0 to 1.0. The age that
-        /// sandboxes reach is
-        /// `gc_delay * max(0.0, (1.0 - gc_disk_headroom - disk usage))`.
+        /// Fraction of the disk that garbage collection tries to keep free, from 0.0 to
+        /// 1.0. The maximum age of a sandbox is `gc_delay * max(0.0, (1.0 -
+        /// gc_disk_headroom - disk usage))`.
         gc_disk_headroom: f64 = 0.1, Implemented;
-        /// Whether sandboxes of nested and standalone containers are removed too.
+        /// Also garbage collect the sandboxes of nested and standalone containers.
         gc_non_executor_container_sandboxes: bool = false, Implemented;
-        /// How often the usage of the disk is looked at for that.
+        /// How often the agent checks disk usage to decide which sandboxes to delete.
         disk_watch_interval: Duration = Duration::from_mins(1), Implemented;
-        /// How often the isolators `disk/du` and `disk/xfs` look at the usage of
-        /// containers.
+        /// How often the isolator `disk/du` checks the disk usage of containers.
         container_disk_watch_interval: Duration = Duration::from_secs(15), Implemented;
-        /// Whether these isolators act on containers that use more than they may.
+        /// Make the isolator `disk/du` kill containers that exceed their disk quota.
         enforce_container_disk_quota: bool = false, Implemented;
-        /// The ids of XFS projects that `disk/xfs` may use.
+        /// Range of XFS project IDs for the isolator `disk/xfs`.
         xfs_project_range: String = "[5000-10000]", WithoutEffect("only the isolator disk/xfs reads it, which is not built in"), shown_when_given true;
-        /// Whether `disk/xfs` kills containers that use more than they may.
+        /// Make the isolator `disk/xfs` kill containers that exceed their disk quota.
         xfs_kill_containers: bool = false, WithoutEffect("only the isolator disk/xfs reads it, which is not built in"), shown_when_given true;
     }
 }

@@ -11,33 +11,33 @@ use stout::strings;
 stout::flags! {
     /// Where container images come from, and where they are kept.
     pub struct ImageFlags(host: Host) {
-        /// The kinds of images to support. This build has `DOCKER` only, which needs
-        /// the isolators `filesystem/linux` and `docker/runtime`; `APPC` has no effect.
+        /// Comma-separated list of image types to support. `DOCKER` requires the
+        /// isolators `filesystem/linux` and `docker/runtime`. `APPC` has no effect.
         image_providers: Option<String>, Implemented;
-        /// How a root file system is made from the layers of an image: `overlay`,
-        /// `copy` or `bind`. When not given, `overlay` where that works, else `copy`.
+        /// Method of building a root file system from image layers: `overlay`, `copy` or
+        /// `bind`. The default is `overlay` if it works, otherwise `copy`.
         image_provisioner_backend: Option<String>, Implemented;
-        /// When to remove images by itself, as JSON or as a file with JSON: see
-        /// the message `ImageGcConfig`. Without it operators do. For instance
+        /// Automatic garbage collection of images, as JSON or a JSON file (protobuf
+        /// message `ImageGcConfig`). By default, images are removed only by PRUNE_IMAGES.
+        /// Example:
         ///   {"image_disk_headroom": 0.1,
         ///    "image_disk_watch_interval": {"nanoseconds": 3600000000000}}
         image_gc_config: Option<TextMessage<ImageGcConfig>>, Implemented;
-        /// What to put in front of the names of appc images to find them, for
-        /// instance `https://`.
+        /// URI prefix for the discovery of appc images, such as `https://`.
         appc_simple_discovery_uri_prefix: String = "http://", WithoutEffect("appc images are not built in");
-        /// The directory for appc images.
+        /// Directory in which appc images are stored.
         appc_store_dir: String = host.temp("mesos/store/appc"), WithoutEffect("appc images are not built in");
-        /// Where the mesos containerizer gets docker images: the URL of a
-        /// registry, or a directory of images that `docker save` wrote.
+        /// Default source of Docker images for the Mesos containerizer: a registry URL,
+        /// or a directory of `docker save` archives.
         docker_registry: String = "https://registry-1.docker.io", Implemented;
-        /// The directory for docker images.
+        /// Directory in which the Mesos containerizer stores Docker images.
         docker_store_dir: String = host.temp("mesos/store/docker"), Implemented;
-        /// The configuration of docker with its credentials for registries, as
-        /// JSON or as a file with JSON. For instance
+        /// Docker configuration with registry credentials, as JSON or a JSON file.
+        /// Example:
         ///   {"auths": {"https://index.docker.io/v1/": {"auth": "..."}}}
         docker_config: Option<JsonObject>, Implemented;
-        /// Whether to ignore what a docker image says about its command, working
-        /// directory and environment.
+        /// Ignore the command, working directory and environment that a Docker image
+        /// specifies.
         docker_ignore_runtime: bool = false, Implemented;
     }
 }

@@ -9,49 +9,49 @@ use stout::{Bytes, Duration};
 stout::flags! {
     /// Networks of containers: CNI, ports, port mapping, DNS.
     pub struct NetworkFlags {
-        /// Directories with the programs of CNI plugins, with colons between.
+        /// Colon-separated list of directories that contain CNI plugins.
         network_cni_plugins_dir: Option<String>, Implemented;
-        /// The directory with a JSON file for each CNI network.
+        /// Directory with one JSON configuration file per CNI network.
         network_cni_config_dir: Option<String>, Implemented;
-        /// Whether what is known about CNI networks outlives a reboot.
+        /// Keep the CNI state of containers across reboots.
         network_cni_root_dir_persist: bool = false, Implemented;
-        /// Whether there are metrics about CNI networks.
+        /// Collect network statistics for containers on CNI networks.
         network_cni_metrics: bool = true, Implemented;
-        /// The DNS servers of containers, as JSON or as a file with JSON: see the
-        /// message `ContainerDNSInfo`. For instance
+        /// Default DNS settings of containers, as JSON or a JSON file (protobuf message
+        /// `ContainerDNSInfo`). Example:
         ///   {"mesos": [{"network_mode": "CNI", "network_name": "net1",
         ///    "dns": {"nameservers": ["8.8.8.8"]}}]}
         default_container_dns: Option<TextMessage<ContainerDnsInfo>>, Implemented, check unambiguous_dns;
-        /// How often `network/ports` looks for ports that containers listen on
-        /// without having them.
+        /// How often the isolator `network/ports` checks for containers that listen on
+        /// ports not allocated to them.
         container_ports_watch_interval: Duration = Duration::from_secs(30), Implemented, shown_when_given true;
-        /// Whether `network/ports` cares only about ports that the agent offers.
+        /// Make the isolator `network/ports` check only the ports that the agent offers.
         check_agent_port_range_only: bool = false, Implemented, shown_when_given true;
-        /// Whether `network/ports` kills containers rather than only logging.
+        /// Make the isolator `network/ports` kill containers that listen on ports not
+        /// allocated to them, instead of only logging them.
         enforce_container_ports: bool = false, Implemented, shown_when_given true;
-        /// The ports that `network/ports` cares about, for instance `[0-35000]`.
+        /// Range of ports that the isolator `network/ports` checks, such as `[0-35000]`.
         container_ports_isolated_range: Option<String>, Implemented;
-        /// How many ephemeral ports `network/port_mapping` gives to a container; a
+        /// Number of ephemeral ports per container, for `network/port_mapping`. Must be a
         /// power of 2.
         ephemeral_ports_per_container: u16 = 1024u16, WithoutEffect("only the isolator network/port_mapping reads it, which is not built in"), shown_when_given true;
-        /// The public network interface, for `network/port_mapping`; found out
-        /// when not given.
+        /// Public network interface, for `network/port_mapping`. Detected by default.
         eth0_name: Option<String>, WithoutEffect("only the isolator network/port_mapping reads it, which is not built in");
-        /// The loopback interface, for `network/port_mapping`; found out when not
-        /// given.
+        /// Loopback interface, for `network/port_mapping`. Detected by default.
         lo_name: Option<String>, WithoutEffect("only the isolator network/port_mapping reads it, which is not built in");
-        /// How much a container may send per second, for `network/port_mapping`.
+        /// Maximum outbound bytes per second per container, for `network/port_mapping`.
         egress_rate_limit_per_container: Option<Bytes>, WithoutEffect("only the isolator network/port_mapping reads it, which is not built in");
-        /// Whether each container is a flow of its own, for
+        /// Give each container's outbound traffic its own flow, for
         /// `network/port_mapping`.
         egress_unique_flow_per_container: bool = false, WithoutEffect("only the isolator network/port_mapping reads it, which is not built in"), shown_when_given true;
-        /// Where its classifier of flows is attached.
+        /// Queueing discipline to which `network/port_mapping` attaches its flow
+        /// classifier.
         egress_flow_classifier_parent: String = "root", WithoutEffect("only the isolator network/port_mapping reads it, which is not built in"), shown_when_given true;
-        /// Whether `network/port_mapping` reports a summary of sockets.
+        /// Report a summary of socket statistics, for `network/port_mapping`.
         network_enable_socket_statistics_summary: bool = false, WithoutEffect("only the isolator network/port_mapping reads it, which is not built in"), shown_when_given true;
-        /// Whether `network/port_mapping` reports details of sockets.
+        /// Report detailed socket statistics, for `network/port_mapping`.
         network_enable_socket_statistics_details: bool = false, WithoutEffect("only the isolator network/port_mapping reads it, which is not built in"), shown_when_given true;
-        /// Whether `network/port_mapping` reports the counters of SNMP.
+        /// Report SNMP counters, for `network/port_mapping`.
         network_enable_snmp_statistics: bool = false, WithoutEffect("only the isolator network/port_mapping reads it, which is not built in"), shown_when_given true;
     }
 }

@@ -6,16 +6,17 @@ use stout::flags::TextMessage;
 stout::flags! {
     /// What is loaded into the process.
     pub struct OperationFlags {
-        /// Modules to use, as JSON or as a file with JSON: see the message
-        /// `Modules`. Excludes `--modules_dir`. This build has the container logger
-        /// `org_apache_mesos_LogrotateContainerLogger`, and loads no libraries.
+        /// Modules to use, as JSON or a JSON file (protobuf message `Modules`). Cannot be
+        /// used with `--modules_dir`. C++ modules cannot be loaded. For the built-in
+        /// modules, see `--container_logger`, `--disk_profile_adaptor`,
+        /// `--qos_controller` and `--resource_estimator`.
         modules: Option<TextMessage<Modules>>, Implemented;
-        /// A directory with files as for `--modules`, loaded in the order of
-        /// their names. Excludes `--modules`.
+        /// Directory of JSON files in the format of `--modules`, loaded in alphabetical
+        /// order. Cannot be used with `--modules`.
         modules_dir: Option<String>, Implemented;
-        /// Names of hook modules, with commas between.
+        /// Comma-separated list of hook modules.
         hooks: Option<String>, DefaultOnly;
-        /// Whether memory profiling is offered, with an allocator that knows how.
+        /// Enable memory profiling, which needs a memory allocator that supports it.
         memory_profiling: bool = false, WithoutEffect("memory profiling is not built in");
     }
 }

@@ -9,35 +9,35 @@ pub const REGISTER_RETRY_INTERVAL_MAX: Duration = Duration::from_mins(1);
 stout::flags! {
     /// Which master, and how to get accepted by it.
     pub struct RegistrationFlags {
-        /// Where the master is:
+        /// Address of the master, or ZooKeeper URL of the masters. One of:
         ///   `host:port`
         ///   `zk://host1:port1,host2:port2,.../path`
         ///   `zk://user:password@host1:port1,host2:port2,.../path`
-        ///   `file:///path/to/file` with one of these in it
+        ///   `file:///path/to/file` that contains such a value
         master: Option<SecurePathOrValue>, Implemented;
-        /// The detector of a module, instead of `--master`.
+        /// Module to use for leader detection instead of `--master`.
         master_detector: Option<String>, DefaultOnly;
-        /// How long ZooKeeper keeps the session of an agent that it does not
-        /// hear from.
+        /// ZooKeeper session timeout. The session expires if ZooKeeper has no contact
+        /// with this daemon for this long.
         zk_session_timeout: Duration = Duration::from_secs(10), Implemented;
-        /// How long to wait before registering: a random part of this at first,
-        /// of twice as much each time after, up to 1mins.
+        /// Initial maximum of the random delay before registering with a master. The
+        /// maximum doubles with each retry, up to 1mins.
         registration_backoff_factor: Duration = Duration::from_secs(1), Implemented;
-        /// A file with the principal and secret to show to the master, for
-        /// instance
+        /// File with the principal and secret for authenticating with the master.
+        /// Example:
         ///   {"principal": "agent", "secret": "..."}
         credential: Option<FilePath>, Implemented;
-        /// How to authenticate with the master: `crammd5`, or the name of an
-        /// authenticatee in a module, which this build does not have.
+        /// Mechanism for authenticating with the master: `crammd5`. Authenticatee modules
+        /// cannot be loaded.
         authenticatee: String = "crammd5", Implemented;
-        /// How an attempt to authenticate times out: after
-        /// `--authentication_timeout_min` and a random part of this, doubled with
-        /// each failure.
+        /// Initial maximum of the random time that is added to
+        /// `--authentication_timeout_min` for each attempt to authenticate with the
+        /// master. The maximum doubles with each failure.
         authentication_backoff_factor: Duration = Duration::from_secs(1), Implemented;
-        /// The shortest time that an attempt to authenticate gets. An attempt
-        /// that starts too soon cancels the one before.
+        /// Minimum timeout for an attempt to authenticate with the master. A retry
+        /// cancels the previous attempt, so do not set this too low.
         authentication_timeout_min: Duration = Duration::from_secs(5), Implemented;
-        /// The longest time that an attempt to authenticate gets.
+        /// Maximum timeout for an attempt to authenticate with the master.
         authentication_timeout_max: Duration = Duration::from_mins(1), Implemented;
     }
 }

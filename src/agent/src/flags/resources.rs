@@ -9,45 +9,45 @@ use stout::flags::{JsonMessage, TextMessage};
 stout::flags! {
     /// What the agent offers, and what it says about itself.
     pub struct ResourceFlags {
-        /// The resources of this agent: `name(role):value;name:value...`, or JSON,
-        /// or `file:///path` of a file with JSON. For instance
+        /// Resources to offer: `name(role):value;name:value...`, JSON, or `file:///path`
+        /// of a JSON file. The values of cpus, mem, disk and ports are detected if they
+        /// are omitted. Example:
         ///   [{"name": "cpus", "type": "SCALAR", "scalar": {"value": 24}}]
-        /// What is left out of cpus, mem, disk and ports is found out.
         resources: Option<String>, Implemented;
-        /// The role of resources that have none.
+        /// Role for which resources are reserved if `--resources` specifies none. `*`
+        /// means unreserved.
         default_role: String = "*", Implemented;
-        /// Attributes of this machine: `rack:2` or `rack:2;u:1`.
+        /// Attributes of this machine, which frameworks can use for placement, such as
+        /// `rack:2` or `rack:2;u:1`.
         attributes: Option<String>, Implemented;
-        /// The fault domain of this agent, as JSON or as a file with JSON. An
-        /// agent in another region than the master is offered to region-aware
-        /// frameworks only. For instance
+        /// Fault domain of this agent, as JSON or a JSON file. An agent outside the
+        /// master's region is offered only to region-aware frameworks. Example:
         ///   {"fault_domain": {"region": {"name": "eu"}, "zone": {"name": "eu-1"}}}
         domain: Option<JsonMessage<DomainInfo>>, Implemented, check has_fault_domain;
-        /// The features that this agent tells the master it has, as JSON or as a
-        /// file with JSON. Seven of them cannot be left out. For instance
+        /// Capabilities that the agent reports to the master, as JSON or a JSON file.
+        /// Seven are mandatory. Example:
         ///   {"capabilities": [{"type": "MULTI_ROLE"}, ...]}
         agent_features: Option<TextMessage<SlaveCapabilities>>, Implemented, check has_required_features;
-        /// A directory with a JSON file for each local resource provider: see the
-        /// message `ResourceProviderInfo`.
+        /// Directory with one JSON file per local resource provider (protobuf message
+        /// `ResourceProviderInfo`).
         resource_provider_config_dir: Option<String>, Implemented;
-        /// A directory with a JSON file for each CSI plugin: see the message
-        /// `CSIPluginInfo`.
+        /// Directory with one JSON file per CSI plugin (protobuf message
+        /// `CSIPluginInfo`).
         csi_plugin_config_dir: Option<String>, Implemented;
-        /// The disk profile adaptor, one of `--modules`, which tells storage resource
-        /// providers what a disk profile means. This build has
-        /// `org_apache_mesos_UriDiskProfileAdaptor`.
+        /// Name of the module in `--modules` that defines disk profiles for storage
+        /// resource providers. `org_apache_mesos_UriDiskProfileAdaptor` is built in.
         disk_profile_adaptor: Option<String>, Implemented;
-        /// The resource estimator to use for oversubscription, one of `--modules`.
-        /// This build has `org_apache_mesos_FixedResourceEstimator`.
+        /// Name of the module in `--modules` that estimates resources for
+        /// oversubscription. `org_apache_mesos_FixedResourceEstimator` is built in.
         resource_estimator: Option<String>, Implemented;
-        /// How often the master hears how much can be oversubscribed. What the fixed
-        /// estimator says never changes: the master hears it with the registration.
+        /// Interval between reports of oversubscribed resources to the master. The fixed
+        /// estimator's value never changes, so it is sent at registration.
         oversubscribed_resources_interval: Duration = Duration::from_secs(15), Implemented;
-        /// The QoS controller to use for oversubscription, one of `--modules`. This
-        /// build has `org_apache_mesos_LoadQoSController`.
+        /// Name of the module in `--modules` that evicts revocable tasks.
+        /// `org_apache_mesos_LoadQoSController` is built in.
         qos_controller: Option<String>, Implemented;
-        /// The least time between two corrections that the QoS controller asks
-        /// for. The load is looked at every 5 seconds at most.
+        /// Minimum interval between corrections by the QoS controller. The load is
+        /// checked at most once every 5 seconds.
         qos_correction_interval_min: Duration = Duration::ZERO, Implemented;
     }
 }

@@ -8,47 +8,45 @@ use stout::flags::{FilePath, FlagsError, TextMessage, Warning};
 stout::flags! {
     /// Who may do what on this agent, and how it is proved.
     pub struct SecurityFlags {
-        /// Whether HTTP requests that only read have to authenticate.
+        /// Require authentication for read-only HTTP endpoints.
         authenticate_http_readonly: bool = false, Implemented;
-        /// Whether HTTP requests that change something have to authenticate.
+        /// Require authentication for read-write HTTP endpoints, including `/api/v1`.
         authenticate_http_readwrite: bool = false, Implemented;
-        /// Whether executors have to authenticate. Needs `--jwt_secret_key`.
+        /// Require HTTP executors to authenticate with a token. Requires
+        /// `--jwt_secret_key`.
         authenticate_http_executors: bool = false, Implemented;
-        /// A file with the key that signs the tokens of executors.
+        /// File with the key that signs executor tokens.
         jwt_secret_key: Option<FilePath>, Implemented, deprecated "executor_secret_key";
-        /// How HTTP requests authenticate: `basic`, `jwt` (with
-        /// `--jwt_secret_key`), both with a comma between them, or the name of an
-        /// authenticator in a module. The default is `basic`, and `basic,jwt` with
-        /// `--authenticate_http_executors`.
+        /// Authenticators for HTTP endpoints: `basic`, `jwt` (requires
+        /// `--jwt_secret_key`) or `basic,jwt`. Authenticator modules cannot be loaded.
+        /// The default is `basic`, or `basic,jwt` with `--authenticate_http_executors`.
         http_authenticators: Option<String>, Implemented;
-        /// A file with principals and secrets for HTTP requests, for instance
+        /// File with the principals and secrets for HTTP authentication. Example:
         ///   {"credentials": [{"principal": "ops", "secret": "..."}]}
         http_credentials: Option<FilePath>, Implemented;
-        /// Who decides whether an action is allowed: `local`, which goes by
-        /// `--acls`, or the name of an authorizer in a module.
+        /// Authorizer to use: `local`, which applies `--acls`, or the name of a module.
         authorizer: String = "local", DefaultOnly;
-        /// The access control lists of the local authorizer, as JSON or as a file
-        /// with JSON: see the message `ACLs`. For instance
+        /// Access control lists, as JSON or a JSON file. See docs/operate/acls.md.
+        /// Example:
         ///   {"get_endpoints": [{"principals": {"values": ["a"]}, "paths": {"values": ["/flags"]}}]}
         acls: Option<Acls>, Implemented;
-        /// HTTP endpoints that answer 403 to everybody, as JSON or as a file with
-        /// JSON. For instance
+        /// HTTP endpoints that return 403 to everyone, as JSON or a JSON file. Example:
         ///   {"disabled_endpoints": {"paths": ["/files/browse"]}}
         firewall_rules: Option<TextMessage<Firewall>>, Implemented;
-        /// Guards to switch off, with commas between them. Each forbids something
-        /// that Apache Mesos 1.11.0 allows, and a refusal names its guard. See
+        /// Comma-separated list of guards to disable. A guard blocks something unsafe
+        /// that Apache Mesos 1.11.0 allows, and is named in the error message. See
         /// docs/operate/security.md.
         disabled_guards: Option<String>, Implemented, check known_guards, shown_when_given true;
-        /// Obey a master that sends from another address than it advertises (NAT,
-        /// a second address) only after it has answered a challenge sent to the
-        /// advertised address. Without this flag such a master is also obeyed
-        /// before it answers. Part of the guard `message_senders`.
+        /// If a master sends from an address other than its advertised one (NAT, a second
+        /// address), accept its messages only after it has responded to a challenge sent
+        /// to the advertised address. By default they are also accepted before that. Part
+        /// of the guard `message_senders`.
         require_verified_master: bool = false, Implemented, shown_when_given true;
-        /// A file that gets one JSON line for each change and each refusal: call,
-        /// principal, address, object, outcome. It is made anew when it was moved
-        /// away. See docs/operate/logs.md.
+        /// File that receives one JSON line for each change and each rejected request,
+        /// with the call, principal, address, object and outcome. To rotate the file,
+        /// move it. See docs/operate/logs.md.
         audit_log: Option<FilePath>, Implemented, shown_when_given true;
-        /// Whether `--audit_log` also gets the requests that only read.
+        /// Also record read-only requests in `--audit_log`.
         audit_reads: bool = false, Implemented, shown_when_given true;
     }
 }

@@ -9,54 +9,52 @@ stout::flags! {
     pub struct ExecuteFlags {
         /// Prints this help message
         help: bool = false, Implemented;
-        /// The Mesos master: `host:port`, `zk://host1:port1,.../path`, or
-        /// `file:///path/to/file` with one of these in it.
+        /// Master to connect to: `host:port`, `zk://host1:port1,.../path`, or
+        /// `file:///path/to/file` that contains such a value.
         master: String, Implemented;
-        /// A `TaskInfo` in JSON (as in mesos/v1/mesos.proto), or the file that
-        /// has it: `file:///path/to/file` or `/path/to/file`. Its `agent_id` is
-        /// filled in. Instead of --name, --command and so on.
+        /// Task to run instead of --name and --command: a v1 `TaskInfo` as JSON,
+        /// `file:///path/to/file` or `/path/to/file`. Its `agent_id` is filled in.
         task: Option<JsonMessage<TaskInfo>>, Implemented;
-        /// A `TaskGroupInfo` in JSON, given like --task. Its tasks run under the
-        /// default executor.
+        /// Task group to run under the default executor: a v1 `TaskGroupInfo` as JSON,
+        /// `file:///path/to/file` or `/path/to/file`.
         task_group: Option<JsonMessage<TaskGroupInfo>>, Implemented;
-        /// The name of the task, and its id.
+        /// Name and ID of the task.
         name: Option<String>, Implemented;
-        /// Whether the command is given to a shell.
+        /// Run --command in a shell.
         shell: bool = true, Implemented;
-        /// The command to run.
+        /// Command to run.
         command: Option<String>, Implemented;
-        /// Environment variables of the command: a JSON object of names and
-        /// values, or `file:///path/to/file` with such an object in it.
+        /// Environment variables of the command, as a JSON object or
+        /// `file:///path/to/file`.
         env: Option<JsonObject>, Implemented;
-        /// What the task needs.
+        /// Resources that the task requests.
         resources: String = "cpus:1;mem:128", Implemented;
-        /// Where the 'hadoop' script is, for --package.
+        /// Path of the `hadoop` script, for --package.
         hadoop: String = "hadoop", DefaultOnly;
         /// Address of the HDFS name node, for --package.
         hdfs: String = "localhost:9000", DefaultOnly;
         /// A file to upload to HDFS and fetch into the sandbox.
         package: Option<String>, DefaultOnly;
-        /// Whether --package may replace what is in HDFS.
+        /// Let --package overwrite an existing file in HDFS.
         overwrite: bool = false, DefaultOnly;
-        /// Whether the framework asks for checkpointing: then the task survives
-        /// a restart of its agent.
+        /// Enable checkpointing, so that the task survives a restart of its agent.
         checkpoint: bool = false, Implemented;
         /// The name of an Appc image.
         appc_image: Option<String>, Implemented;
         /// A Docker image: `name` or `name:tag`.
         docker_image: Option<String>, Implemented;
-        /// Capabilities of the framework besides those that are always there
-        /// (RESERVATION_REFINEMENT, TASK_KILLING_STATE, REVOCABLE_RESOURCES, and
-        /// PARTITION_AWARE unless --no-partition_aware), separated by commas.
-        /// Only GPU_RESOURCES can be added.
+        /// Comma-separated list of additional framework capabilities. Only GPU_RESOURCES
+        /// can be added. RESERVATION_REFINEMENT, TASK_KILLING_STATE and
+        /// REVOCABLE_RESOURCES are always set, and PARTITION_AWARE unless
+        /// --no-partition_aware is used.
         framework_capabilities: Option<Strings>, Implemented;
-        /// What runs the container: `mesos` or `docker`.
+        /// Containerizer to use: `mesos` or `docker`.
         containerizer: String = "mesos", Implemented;
-        /// The capabilities that the command gets: a `CapabilityInfo` in JSON,
-        /// like {"capabilities": ["NET_RAW"]}.
+        /// Linux capabilities of the command, as a JSON `CapabilityInfo` such as
+        /// {"capabilities": ["NET_RAW"]}.
         effective_capabilities: Option<JsonMessage<CapabilityInfo>>, Implemented;
-        /// The capabilities that the command may ever have: a `CapabilityInfo`
-        /// in JSON.
+        /// Upper bound on the Linux capabilities of the command, as a JSON
+        /// `CapabilityInfo`.
         bounding_capabilities: Option<JsonMessage<CapabilityInfo>>, Implemented;
         /// Resource limits of the command: an `RLimitInfo` in JSON, like
         /// {"rlimits": [{"type": "RLMT_CPU", "soft": 1, "hard": 1}]}. A limit
@@ -64,26 +62,26 @@ stout::flags! {
         rlimits: Option<JsonMessage<RLimitInfo>>, Implemented;
         /// The framework's role.
         role: String = "*", Implemented;
-        /// How long after TASK_RUNNING the task is killed.
+        /// Kill the task this long after it reaches TASK_RUNNING.
         kill_after: Option<Duration>, Implemented;
-        /// Networks that the container joins, separated by commas.
+        /// Comma-separated list of networks for the container to join.
         networks: Option<String>, Implemented;
         /// The framework's principal.
         principal: Option<String>, Implemented;
-        /// The secret of the principal.
+        /// Secret for --principal.
         secret: Option<String>, Implemented;
-        /// Volumes of the container: an array of `Volume` in JSON, or
-        /// `file:///path/to/file` with one in it.
+        /// Volumes of the container, as a JSON array of `Volume` or
+        /// `file:///path/to/file`.
         volumes: Option<String>, Implemented;
-        /// How calls and events are written: `json` or `protobuf`.
+        /// Encoding of calls and events: `json` or `protobuf`.
         content_type: String = "protobuf", Implemented;
-        /// Whether the task gets a terminal.
+        /// Attach a terminal to the task.
         tty: bool = false, Implemented;
-        /// Whether the framework knows about partitions.
+        /// Subscribe with the capability PARTITION_AWARE.
         partition_aware: bool = true, Implemented;
-        /// Exit with the status of the task (of a group: of the task that failed):
-        /// 128 + N after signal N, 1 if it did not finish for another reason.
-        /// Without it the status is 0 however the task ends.
+        /// Exit with the status of the task, or of a group's failed task: 128 + N after
+        /// signal N, and 1 if it did not finish for another reason. By default the exit
+        /// status is 0 regardless of the task's result.
         task_exit_status: bool = false, Implemented;
     }
 }

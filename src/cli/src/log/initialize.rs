@@ -14,9 +14,9 @@ stout::flags! {
     pub struct InitializeFlags {
         /// Prints this help message
         help: bool = false, Implemented;
-        /// The directory of the log.
+        /// Directory of the replicated log.
         path: Option<String>, Implemented;
-        /// How long the command may take (500ms, 1secs).
+        /// Timeout for the command, such as 500ms or 1secs.
         timeout: Option<Duration>, Implemented;
     }
 }

@@ -13,13 +13,13 @@ stout::flags! {
     pub struct ReadFlags {
         /// Prints this help message
         help: bool = false, Implemented;
-        /// The directory of the log.
+        /// Directory of the replicated log.
         path: Option<String>, Implemented;
-        /// The first position; without it, the first that there is.
+        /// First position to read. The default is the start of the log.
         from: Option<u64>, Implemented;
-        /// The last position; without it, the last that there is.
+        /// Last position to read. The default is the end of the log.
         to: Option<u64>, Implemented;
-        /// How long the command may take (500ms, 1secs).
+        /// Timeout for the command, such as 500ms or 1secs.
         timeout: Option<Duration>, Implemented;
     }
 }

@@ -15,16 +15,16 @@ stout::flags! {
     pub struct ReplicaFlags {
         /// Prints this help message
         help: bool = false, Implemented;
-        /// How many replicas have to agree.
+        /// Number of replicas that must acknowledge a write.
         quorum: Option<usize>, Implemented;
-        /// The directory of the log.
+        /// Directory of the replicated log.
         path: Option<String>, Implemented;
         /// The ZooKeeper servers: `host:port,host:port`.
         servers: Option<String>, Implemented;
-        /// The znode below which the replicas find each other, for instance
+        /// ZooKeeper path under which the replicas register, such as
         /// `/mesos/log_replicas`.
         znode: Option<String>, Implemented;
-        /// Whether the log is initialized first; it must be empty then.
+        /// Initialize the log first. The log must be empty.
         initialize: bool = true, Implemented;
     }
 }

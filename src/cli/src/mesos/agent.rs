@@ -14,20 +14,20 @@ pub enum Command {
     /// List the agents
     #[command(after_help = "Example: mesos agent list --all -o wide")]
     List {
-        /// Include those that are unreachable or gone
+        /// Include unreachable and gone agents
         #[arg(short, long)]
         all: bool,
     },
     /// Show an agent with its tasks, frameworks and reservations
     #[command(after_help = "Example: mesos agent show node7")]
     Show {
-        /// Host name, id, or a unique beginning of either
+        /// Host name, ID, or a unique prefix of either
         agent: String,
     },
     /// Print an agent's own log
     #[command(after_help = "Example: mesos agent logs node7 -n 100")]
     Logs {
-        /// Host name, id, or a unique beginning of either
+        /// Host name, ID, or a unique prefix of either
         agent: String,
         #[command(flatten)]
         extent: Extent,
@@ -51,7 +51,7 @@ pub enum Command {
     /// Offer a deactivated or drained agent again
     #[command(after_help = "Example: mesos agent reactivate node7")]
     Reactivate(Target),
-    /// Declare that an agent will never come back
+    /// Mark an agent as permanently gone
     #[command(after_help = "Example: mesos agent gone node7 --plan")]
     Gone(Target),
 }

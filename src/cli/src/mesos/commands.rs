@@ -16,7 +16,7 @@ Example: mesos --master=zk://zk1:2181/mesos task list
 
 Exit status: 0 done, 1 failed or wrong usage, 2 no single match for a name,
 3 no response, 4 not authenticated or not allowed, 5 not confirmed, 6 --wait expired.
-The commands that Apache Mesos has, too, always fail with 1.
+Commands that also exist in Apache Mesos return 1 for every failure.
 
 Every other COMMAND runs the program mesos-COMMAND.";
 
@@ -36,20 +36,20 @@ pub enum Command {
     /// Tasks: their history, logs, files and containers
     #[command(subcommand, after_help = "Example: mesos task show web-1")]
     Task(task::Command),
-    /// Inspect, drain and remove agents; with flags alone, start one
+    /// Inspect, drain and remove agents; with only flags, start one
     #[command(subcommand, after_help = "Example: mesos agent drain node7 --plan")]
     Agent(agent::Command),
     /// Inspect and tear down frameworks
     #[command(subcommand, after_help = "Example: mesos framework show marathon")]
     Framework(framework::Command),
-    /// Inspect the leading master; with flags alone, start a master
+    /// Inspect the leading master; with only flags, start a master
     #[command(subcommand, after_help = "Example: mesos master status")]
     Master(master::Command),
     /// List the masters and what is wrong with the cluster, with remedies
     #[command(after_help = "Example: mesos doctor -o json\n\n\
         Exit status: 0 healthy, 1 warnings, 2 critical findings, 3 could not examine.")]
     Doctor(doctor::Doctor),
-    /// Roles and what they hold
+    /// Roles and their allocated resources
     #[command(after_help = "Example: mesos role")]
     Role {
         #[command(subcommand)]
@@ -79,7 +79,7 @@ pub enum Command {
     /// Persistent volumes
     #[command(subcommand, after_help = "Example: mesos volume list --agent node7")]
     Volume(reservation::Volume),
-    /// What happened to tasks, agents and frameworks
+    /// Show events of tasks, agents and frameworks
     #[command(after_help = "Example: mesos events -f --framework marathon")]
     Events(events::Query),
     /// Back up and restore the masters' registry
@@ -88,17 +88,17 @@ pub enum Command {
         after_help = "Example: mesos registry backup registry.json"
     )]
     Registry(registry::Command),
-    /// List tasks with the memory and time they use
+    /// List tasks with their memory usage and CPU time
     #[command(after_help = "Example: mesos ps --master=master1:5050")]
     Ps {
         /// No effect: failures are always reported
         #[arg(long = "verbose", short = 'v', value_name = "BOOL", num_args = 0..=1)]
         _verbose: Option<String>,
     },
-    /// Print a file of a task's sandbox
+    /// Print a file from a task's sandbox
     #[command(after_help = "Example: mesos cat --framework=ID --task=web-1 --file=stdout")]
     Cat(sandbox::File),
-    /// Print a file of a task's sandbox and what is added to it
+    /// Print and follow a file from a task's sandbox
     #[command(after_help = "Example: mesos tail --framework=ID --task=web-1 --file=stdout")]
     Tail(sandbox::File),
     /// Copy files to every agent with scp
@@ -146,7 +146,7 @@ pub enum Config {
         #[arg(long)]
         show_secrets: bool,
     },
-    /// List the clusters of the settings file
+    /// List the clusters in the settings file
     #[command(after_help = "Example: mesos config clusters")]
     Clusters,
     /// List the groups of commands

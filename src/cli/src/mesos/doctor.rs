@@ -23,7 +23,7 @@ const UNKNOWN: u8 = 3;
 
 #[derive(clap::Args)]
 pub struct Doctor {
-    /// Leave out the findings with these IDs
+    /// Ignore the findings with these IDs
     #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = [
         "no_leader", "quorum_lost", "quorum_wrong", "masters_missing", "dead_agents", "version_skew",
         "certificate_expiring", "disk_filling", "crash_loop", "quota_unmet", "offers_hoarded",

@@ -20,7 +20,7 @@ const STILL_DRAINING: &str = "The agent is still draining, and a drain cannot be
 
 #[derive(clap::Args)]
 pub struct Target {
-    /// Host name, id, or a unique beginning of either
+    /// Host name, ID, or a unique prefix of either
     agent: String,
     #[command(flatten)]
     preview: Preview,
@@ -39,7 +39,7 @@ pub struct Drain {
     target: Target,
     #[command(flatten)]
     wait: Wait,
-    /// Give no task longer than this to shut down
+    /// Maximum grace period for each task
     #[arg(long, value_name = "DURATION", value_parser = time::duration)]
     max_grace_period: Option<Duration>,
     /// Mark the agent gone once it is drained

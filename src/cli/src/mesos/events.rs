@@ -28,19 +28,19 @@ pub struct Query {
     /// Keep printing events, also after a change of leader
     #[arg(short, long)]
     follow: bool,
-    /// How many past events [default: 50, or all with --since]
+    /// Number of past events [default: 50, or all with --since]
     #[arg(short = 'n', long, value_name = "COUNT")]
     tail: Option<usize>,
-    /// Only past events younger than this
+    /// Only past events newer than this
     #[arg(long, value_name = "DURATION", value_parser = time::duration)]
     since: Option<Duration>,
-    /// Only of tasks whose id begins like this
+    /// Only events of tasks with this ID prefix
     #[arg(long)]
     task: Option<String>,
-    /// Only of this framework and its tasks
+    /// Only events of this framework and its tasks
     #[arg(long)]
     framework: Option<String>,
-    /// Only of this agent and its tasks
+    /// Only events of this agent and its tasks
     #[arg(long)]
     agent: Option<String>,
 }

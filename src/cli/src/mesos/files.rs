@@ -30,14 +30,14 @@ enum Via {
 
 #[derive(Clone, Copy, Default, clap::Args)]
 pub struct Route {
-    /// Whom to ask for files; auto asks the master if the agent is out of reach
+    /// Where to read files; auto uses the master if the agent is unreachable
     #[arg(long, default_value = "auto")]
     via: Via,
 }
 
 #[derive(Clone, Copy, clap::Args)]
 pub struct Extent {
-    /// Keep printing what is added
+    /// Keep printing as the file grows
     #[arg(short, long)]
     pub follow: bool,
     /// Print only the last lines

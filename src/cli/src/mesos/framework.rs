@@ -16,20 +16,20 @@ pub enum Command {
     /// List the frameworks
     #[command(after_help = "Example: mesos framework list --all")]
     List {
-        /// Include the completed ones
+        /// Include completed frameworks
         #[arg(short, long)]
         all: bool,
     },
     /// Show a framework with its tasks and the reservations of its roles
     #[command(after_help = "Example: mesos framework show marathon")]
     Show {
-        /// Name, id, or a unique beginning of either
+        /// Name, ID, or a unique prefix of either
         framework: String,
     },
     /// Remove a framework and kill its tasks
     #[command(after_help = "Example: mesos framework teardown spark-etl --plan")]
     Teardown {
-        /// Name, id, or a unique beginning of either
+        /// Name, ID, or a unique prefix of either
         framework: String,
         #[command(flatten)]
         preview: Preview,

@@ -29,11 +29,11 @@ pub enum Command {
         /// A delay such as 2h, or a time such as 2031-05-01T22:00:00Z
         #[arg(long, default_value = "now", value_parser = time::moment)]
         start: f64,
-        /// Length of the window [default: without end]
+        /// Length of the window [default: unlimited]
         #[arg(long, value_parser = time::duration)]
         duration: Option<Duration>,
     },
-    /// Take machines off the schedule
+    /// Remove machines from the schedule
     #[command(after_help = "Example: mesos maintenance cancel node7")]
     Cancel(Target),
     /// Shut down the agents of scheduled machines with their tasks

@@ -19,13 +19,13 @@ pub enum Command {
     /// Show the leader and a summary of the cluster
     #[command(after_help = "Example: mesos master status")]
     Status,
-    /// Show the verbosity of the leader's log, or raise it for a while
+    /// Show the verbosity of the leader's log, or raise it temporarily
     #[command(after_help = "Example: mesos master log-level 2 --duration 5m")]
     LogLevel {
-        /// As GLOG_v: 0 is the least
+        /// Verbosity, as in GLOG_v; 0 is the lowest
         #[arg(value_parser = clap::value_parser!(i32).range(0..))]
         level: Option<i32>,
-        /// When the original level comes back
+        /// Time until the original level is restored
         #[arg(long, requires = "level", default_value = "10m", value_parser = time::duration)]
         duration: Duration,
     },

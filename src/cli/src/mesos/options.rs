@@ -11,13 +11,13 @@ pub struct Options {
     /// HOST:PORT[,HOST:PORT...], zk://HOST:PORT/PATH or file://PATH
     #[arg(long, global = true)]
     pub master: Option<String>,
-    /// A cluster of the settings file [env: MESOS_CLI_CLUSTER]
+    /// Cluster name from the settings file [env: MESOS_CLI_CLUSTER]
     #[arg(long, global = true)]
     pub cluster: Option<String>,
-    /// Who to authenticate as
+    /// Principal to authenticate as
     #[arg(long, global = true)]
     pub principal: Option<String>,
-    /// File with the secret [default: $MESOS_CLI_SECRET, or ask]
+    /// File with the secret [default: $MESOS_CLI_SECRET, or prompt]
     #[arg(long, global = true, value_name = "FILE")]
     pub secret_file: Option<PathBuf>,
     /// Use TLS, and trust only the CAs in this PEM file or directory
@@ -35,7 +35,7 @@ pub struct Options {
     /// Time limit [default: 5s to find and connect, 30s to respond]
     #[arg(long, global = true, value_name = "DURATION", value_parser = super::time::duration)]
     pub timeout: Option<Duration>,
-    /// Form of the output
+    /// Output format
     #[arg(
         short,
         long,

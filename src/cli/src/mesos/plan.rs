@@ -16,10 +16,10 @@ pub const BRIEF: usize = 15;
 
 #[derive(Clone, Copy, clap::Args)]
 pub struct Preview {
-    /// List what would be touched, and change nothing
+    /// Show what would be affected, and change nothing
     #[arg(long)]
     pub plan: bool,
-    /// Do not ask; names must then be whole
+    /// Skip confirmation; requires the full name or ID
     #[arg(short, long)]
     pub yes: bool,
 }

@@ -32,7 +32,7 @@ pub enum Volume {
     /// Destroy a persistent volume with its data; the disk stays reserved
     #[command(after_help = "Example: mesos volume remove pg-data --agent node7")]
     Remove {
-        /// Persistence id, or a unique beginning of it
+        /// Persistence ID, or a unique prefix
         volume: String,
         #[command(flatten)]
         filter: Filter,
@@ -46,16 +46,16 @@ pub struct Filter {
     /// Only on this agent
     #[arg(long)]
     agent: Option<String>,
-    /// Only of this role
+    /// Only for this role
     #[arg(long)]
     role: Option<String>,
 }
 
 #[derive(clap::Args)]
 pub struct Release {
-    /// Host name, id, or a unique beginning of either
+    /// Host name, ID, or a unique prefix of either
     agent: String,
-    /// The whole name of the role
+    /// Full name of the role
     role: String,
     /// Only these resources, such as cpus,mem
     #[arg(long, value_delimiter = ',')]

@@ -22,7 +22,7 @@ pub enum Command {
     /// Show a role with its tasks, frameworks and reservations
     #[command(after_help = "Example: mesos role show eng/dev")]
     Show {
-        /// Name, or a unique beginning of it
+        /// Name, or a unique prefix
         role: String,
     },
 }
@@ -41,13 +41,13 @@ pub enum Quota {
     Set {
         #[command(flatten)]
         target: Target,
-        /// What the role can always get, as NAME:AMOUNT,...
+        /// Guaranteed resources, as NAME:AMOUNT,...
         #[arg(long, group = "amounts", value_parser = amounts)]
         guarantee: Vec<Amounts>,
-        /// What the role gets at most; the amount 'none' lifts a limit
+        /// Maximum resources; the amount 'none' removes a limit
         #[arg(long, group = "amounts", value_parser = amounts)]
         limit: Vec<Amounts>,
-        /// Even above the cluster's size, or below what the role consumes
+        /// Allow a quota above the cluster's size or below current usage
         #[arg(long)]
         force: bool,
     },
@@ -66,7 +66,7 @@ pub enum Weight {
     Set {
         #[command(flatten)]
         target: Target,
-        /// Its share relative to its siblings; 1 by default
+        /// Share relative to sibling roles; the default weight is 1
         #[arg(value_parser = weight)]
         weight: f64,
     },
@@ -74,7 +74,7 @@ pub enum Weight {
 
 #[derive(clap::Args)]
 pub struct Target {
-    /// The whole name of the role
+    /// Full name of the role
     #[arg(value_parser = |name: &str| resources::roles::validate(name).map(|()| name.to_owned()))]
     role: String,
     #[command(flatten)]

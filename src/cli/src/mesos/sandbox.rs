@@ -15,10 +15,10 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(clap::Args)]
 pub struct File {
-    /// Id of the framework
+    /// Framework ID
     #[arg(long)]
     framework: String,
-    /// Id of the task
+    /// Task ID
     #[arg(long)]
     task: String,
     /// Path within the sandbox

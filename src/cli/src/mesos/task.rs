@@ -24,12 +24,12 @@ pub enum Command {
         #[command(flatten)]
         route: Route,
     },
-    /// Print a task's output; following ends with the task
+    /// Print a task's output; --follow stops when the task ends
     #[command(after_help = "Example: mesos task logs web-1 --stderr -n 50 -f")]
     Logs {
         #[command(flatten)]
         which: Which,
-        /// File of the sandbox
+        /// File in the sandbox
         #[arg(default_value = "stdout")]
         file: String,
         /// Print the file stderr
@@ -53,7 +53,7 @@ pub enum Command {
     /// Run a command in a task's container, and exit with its status
     #[command(after_help = "Example: mesos task exec -it web-1 sh")]
     Exec {
-        /// Pass on standard input
+        /// Forward standard input
         #[arg(short, long)]
         interactive: bool,
         /// Give the command a terminal
@@ -67,12 +67,12 @@ pub enum Command {
         #[arg(value_names = ["TASK", "COMMAND"])]
         words: Vec<String>,
     },
-    /// Connect to a task's terminal; Ctrl-p Ctrl-q leaves it
+    /// Attach to a task's terminal; Ctrl-p Ctrl-q detaches
     #[command(after_help = "Example: mesos task attach web-1")]
     Attach {
         #[command(flatten)]
         which: Which,
-        /// Only watch
+        /// Show output without sending input
         #[arg(short, long)]
         no_stdin: bool,
     },
@@ -80,7 +80,7 @@ pub enum Command {
 
 #[derive(clap::Args)]
 pub struct Which {
-    /// Id, name, or a unique beginning of either
+    /// ID, name, or a unique prefix of either
     task: String,
     /// Look only among this framework's tasks
     #[arg(long)]
@@ -89,9 +89,9 @@ pub struct Which {
 
 #[derive(clap::Args)]
 pub struct Filter {
-    /// Only tasks with this text in their id or name
+    /// Only tasks with this text in their ID or name
     text: Option<String>,
-    /// All tasks that the master remembers
+    /// Include completed and unreachable tasks
     #[arg(short, long)]
     all: bool,
     /// Tasks in these states, such as failed,lost

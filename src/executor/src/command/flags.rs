@@ -7,10 +7,9 @@ stout::flags! {
     pub struct TaskFlags {
         /// The root file system of the task.
         rootfs: Option<String>, Implemented;
-        /// Where the sandbox is in the container: an absolute path. Only with
-        /// --rootfs.
+        /// Absolute path of the sandbox in the container. Requires --rootfs.
         sandbox_directory: Option<String>, Implemented;
-        /// Where the command starts in the container. Only with --rootfs.
+        /// Working directory of the command in the container. Requires --rootfs.
         working_directory: Option<String>, Implemented;
         /// The user that the command runs as.
         user: Option<String>, Implemented;
@@ -19,20 +18,19 @@ stout::flags! {
         /// An `Environment` in JSON that is added to the executor's own for the
         /// command.
         task_environment: Option<String>, Implemented;
-        /// The capabilities that the command gets: a `CapabilityInfo` in JSON.
+        /// Linux capabilities of the command, as a JSON `CapabilityInfo`.
         effective_capabilities: Option<String>, Implemented;
-        /// The capabilities that the command may ever have: a `CapabilityInfo`
-        /// in JSON.
+        /// Upper bound on the Linux capabilities of the command, as a JSON
+        /// `CapabilityInfo`.
         bounding_capabilities: Option<String>, Implemented;
-        /// A `ContainerLaunchInfo` in JSON: mounts, file operations, namespaces
-        /// and preparation commands are taken from it.
+        /// A JSON `ContainerLaunchInfo` with the task's mounts, file operations,
+        /// namespaces and preparation commands.
         task_launch_info: Option<String>, Implemented;
         /// The slave end of the terminal that is attached, if there is one.
         tty_slave_path: Option<String>, Implemented;
-        /// Group ids that the command's user gets besides its own, separated by
-        /// commas.
+        /// Comma-separated list of supplementary group IDs for the command.
         task_supplementary_groups: Option<Vec<u32>>, Implemented;
-        /// Where mesos-containerizer is.
+        /// Directory of the Mesos helper programs.
         launcher_dir: String = "/usr/local/libexec/mesos", Implemented;
     }
 }

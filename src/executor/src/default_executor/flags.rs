@@ -5,8 +5,8 @@ use stout::flags::{LoggingFlags, StandardFlags};
 stout::flags! {
     /// What the agent tells the default executor.
     pub struct HelperFlags {
-        /// Where the agent's helper programs are. The agent always says so; this
-        /// executor does without them.
+        /// Directory of the Mesos helper programs. The agent always passes it, but this
+        /// executor does not use it.
         launcher_dir: String = "/usr/local/libexec/mesos", Implemented;
     }
 }

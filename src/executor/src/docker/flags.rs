@@ -7,31 +7,30 @@ use stout::flags::{JsonObject, LoggingFlags, StandardFlags, TextMessage};
 stout::flags! {
     /// What the agent says about the container.
     pub struct ContainerFlags {
-        /// The name that docker is to know the container by.
+        /// Name of the Docker container.
         container: Option<String>, Implemented;
-        /// The docker command.
+        /// Path or name of the Docker client.
         docker: Option<String>, Implemented;
-        /// Where to talk to the docker daemon.
+        /// Socket of the Docker daemon.
         docker_socket: Option<String>, Implemented;
-        /// The sandbox on this machine.
+        /// Path of the sandbox on the host.
         sandbox_directory: Option<String>, Implemented;
-        /// The sandbox in the container.
+        /// Path of the sandbox in the container.
         mapped_directory: Option<String>, Implemented;
-        /// Where the programs of Mesos are.
+        /// Directory of the Mesos helper programs.
         launcher_dir: Option<String>, Implemented;
         /// Variables for the container, as a JSON object.
         task_environment: Option<JsonObject>, Implemented;
         /// The DNS servers of containers, as JSON.
         default_container_dns: Option<TextMessage<ContainerDnsInfo>>, Implemented;
-        /// The `uid:gid` that the container runs as, without a way to gain
-        /// privileges.
+        /// The `uid:gid` that the container runs as, with `no-new-privileges`.
         container_user: Option<String>, Implemented;
-        /// Whether the task's variables are kept out of docker's arguments.
+        /// Keep the task's environment variables out of the arguments of `docker run`.
         hide_variables: bool = true, Implemented;
-        /// Whether CPUs are a hard limit.
+        /// Enforce the container's `cpus` as a hard limit, with a CFS quota.
         cgroups_enable_cfs: bool = false, Implemented;
-        /// Deprecated: how long docker waits before it kills a container that was
-        /// asked to stop. Tasks have kill policies for that.
+        /// Deprecated. Time that Docker waits for a container to stop before killing it.
+        /// Use the task's kill policy instead.
         stop_timeout: Option<Duration>, Implemented;
     }
 }

@@ -7,26 +7,25 @@ stout::flags! {
         help: bool = false, Implemented;
         /// What to launch and how: a `ContainerLaunchInfo` in JSON.
         launch_info: Option<String>, Implemented;
-        /// File descriptor, inherited from the parent process, of the end of the
-        /// control pipe that is read: nothing happens before a byte came through.
-        /// Without the two pipe flags there is no waiting.
+        /// Inherited file descriptor of the control pipe's read end. The launch waits
+        /// until a byte arrives. Without --pipe_read and --pipe_write it does not wait.
         pipe_read: Option<i32>, Implemented;
-        /// File descriptor of the other end of the control pipe, which is closed.
+        /// Inherited file descriptor of the control pipe's write end, which is closed.
         pipe_write: Option<i32>, Implemented;
-        /// The runtime directory of the container: its exit status is left there
-        /// in the file 'status'.
+        /// Runtime directory of the container. The exit status is written to the file
+        /// 'status' there.
         runtime_directory: Option<String>, Implemented;
         /// Exit with 100 instead of 0 if no process of the container is left
         /// when its status has been written.
         report_nothing_left: bool = false, Implemented;
         /// Give processes that outlive the command up to one second to exit.
         wait_for_orphans: bool = false, Implemented;
-        /// The sender of a SIGTERM follows it with SIGKILL. Until then, processes
-        /// that outlive the command may shut down. Needs --wait_for_orphans.
+        /// Expect SIGKILL to follow a SIGTERM, and let processes that outlive the command
+        /// shut down until then. Requires --wait_for_orphans.
         sigterm_escalates: bool = false, Implemented;
         /// The process whose mount namespace the command is to run in.
         namespace_mnt_target: Option<i32>, Implemented;
-        /// Whether the command gets a mount namespace of its own.
+        /// Run the command in a new mount namespace.
         unshare_namespace_mnt: bool = false, Implemented;
     }
 }
@@ -36,23 +35,23 @@ stout::flags! {
     pub struct NetworkFlags {
         /// Prints this help message
         help: bool = false, Implemented;
-        /// The container's first process.
+        /// PID of the container's first process.
         pid: Option<i32>, Implemented;
-        /// The container's name. It is given only to a container with a network
-        /// namespace of its own, whose loopback interface is then brought up.
+        /// Host name of the container. Set only for a container with its own network
+        /// namespace, whose loopback interface is then brought up.
         hostname: Option<String>, Implemented;
-        /// The container's root file system, as a path of the host.
+        /// Host path of the container's root file system.
         rootfs: Option<String>, Implemented;
-        /// The file that the container has as '/etc/hosts'.
+        /// File to mount at '/etc/hosts' in the container.
         etc_hosts_path: Option<String>, Implemented;
-        /// The file that the container has as '/etc/hostname'.
+        /// File to mount at '/etc/hostname' in the container.
         etc_hostname_path: Option<String>, Implemented;
-        /// The file that the container has as '/etc/resolv.conf'.
+        /// File to mount at '/etc/resolv.conf' in the container.
         etc_resolv_conf: Option<String>, Implemented;
-        /// Whether the files are also in the place of the host's, for processes of
-        /// the container that see these.
+        /// Also mount the hosts, hostname and resolv.conf files over the host's, for
+        /// container processes that use the host's file system.
         bind_host_files: bool = false, Implemented;
-        /// Whether the container may only read the files.
+        /// Mount the hosts, hostname and resolv.conf files read-only.
         bind_readonly: bool = false, Implemented;
     }
 }

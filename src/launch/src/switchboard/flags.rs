@@ -13,19 +13,17 @@ stout::flags! {
         stdin_to_fd: Option<i32>, Implemented;
         /// File descriptor that the container's standard output goes to.
         stdout_from_fd: Option<i32>, Implemented;
-        /// File descriptor that takes what comes from '--stdout_from_fd'.
+        /// File descriptor to which '--stdout_from_fd' is copied.
         stdout_to_fd: Option<i32>, Implemented;
         /// File descriptor that the container's standard error goes to.
         stderr_from_fd: Option<i32>, Implemented;
-        /// File descriptor that takes what comes from '--stderr_from_fd'.
+        /// File descriptor to which '--stderr_from_fd' is copied.
         stderr_to_fd: Option<i32>, Implemented;
-        /// Whether to leave the container's output alone until the first client
-        /// is attached to it.
+        /// Do not read the container's output until the first client attaches.
         wait_for_connection: bool = false, Implemented;
         /// The path of the socket to listen on.
         socket_address: Option<String>, Implemented;
-        /// How often clients that are attached to the output hear that this
-        /// program is there.
+        /// Interval between heartbeats to clients that are attached to the output.
         heartbeat_interval: Option<Duration>, Implemented;
     }
 }

@@ -6,27 +6,27 @@ use stout::flags::JsonMessage;
 stout::flags! {
     /// Where the master listens, and what it calls itself.
     pub struct AddressFlags {
-        /// The IPv4 address to bind.
-        /// Excludes `--ip_discovery_command`.
+        /// IPv4 address to listen on. Cannot be used with `--ip_discovery_command`.
         ip: Option<String>, Implemented;
-        /// The TCP port to bind.
+        /// TCP port to listen on.
         port: u16 = 5050u16, Implemented;
-        /// The address that others are told to reach this master at, where it
-        /// differs from the one that is bound.
+        /// IP address that peers use to reach this daemon, if it differs from the
+        /// listening address, as with NAT.
         advertise_ip: Option<String>, Implemented;
-        /// The port that others are told, together with `--advertise_ip`.
+        /// Port that peers use to reach this daemon, if it differs from `--port`. Used
+        /// with `--advertise_ip`.
         advertise_port: Option<String>, Implemented;
-        /// A shell command that prints the address to bind.
-        /// Excludes `--ip`.
+        /// Shell command that prints the IPv4 address to listen on. Cannot be used with
+        /// `--ip`.
         ip_discovery_command: Option<String>, Implemented;
-        /// The host name to advertise: to agents, frameworks, ZooKeeper and the
-        /// web UI. When not given it is looked up from the advertised address,
-        /// unless `--no-hostname_lookup` says to use the address itself.
+        /// Host name to advertise. By default it is looked up from the advertised IP
+        /// address; with `--no-hostname_lookup` that address is used instead.
         hostname: Option<String>, Implemented;
-        /// Whether to look up the host name when `--hostname` is not given.
+        /// Look up the host name if `--hostname` is not set. If false, advertise the IP
+        /// address as the host name.
         hostname_lookup: bool = true, Implemented;
-        /// The fault domain of this master, as JSON or as a file with JSON. All
-        /// masters of a cluster share one region. For instance
+        /// Fault domain of this master, as JSON or a JSON file. All masters of a cluster
+        /// must be in one region. Example:
         ///   {"fault_domain": {"region": {"name": "eu"}, "zone": {"name": "eu-1"}}}
         domain: Option<JsonMessage<DomainInfo>>, Implemented, check has_fault_domain;
     }

@@ -10,34 +10,33 @@ pub const MIN_AGENT_REREGISTER_TIMEOUT: Duration = Duration::from_mins(10);
 stout::flags! {
     /// Which agents are taken, and when they are given up.
     pub struct AgentFlags {
-        /// How long an agent has to answer a ping, from 1secs to 15mins. An agent
-        /// that misses `--max_agent_ping_timeouts` of them in a row becomes
-        /// unreachable. All of them together should last longer than a ZooKeeper
-        /// session, else agents re-register for nothing.
+        /// Time that an agent has to respond to a ping, from 1secs to 15mins. An agent
+        /// that misses `--max_agent_ping_timeouts` consecutive pings is marked
+        /// unreachable. The total should exceed the ZooKeeper session timeout, or agents
+        /// reregister needlessly.
         agent_ping_timeout: Duration = Duration::from_secs(15), Implemented,
             deprecated "slave_ping_timeout", check ping_timeout_in_range;
-        /// How many pings in a row an agent may miss.
+        /// Number of consecutive missed pings after which an agent is marked unreachable.
         max_agent_ping_timeouts: usize = 5usize, Implemented,
             deprecated "max_slave_ping_timeouts", check at_least_one_ping_timeout;
-        /// How long an agent has to come back after it was disconnected or after
-        /// a new master took over; at least 10mins. After that it is unreachable,
-        /// and when it comes back, its tasks of frameworks that do not handle
-        /// partitions are killed.
+        /// Time that an agent has to reregister after a disconnection or a master
+        /// failover; at least 10mins. The agent is then marked unreachable. If it returns
+        /// later, the tasks of frameworks that are not partition-aware are killed.
         agent_reregister_timeout: Duration = MIN_AGENT_REREGISTER_TIMEOUT, Implemented,
             deprecated "slave_reregister_timeout";
-        /// How large a share of the agents a new master may give up because they
-        /// did not come back, from 0% to 100%. If there are more, the master
-        /// exits instead and leaves the decision to an operator.
+        /// Maximum percentage of agents that a new leader may mark unreachable because
+        /// they did not reregister, from 0% to 100%. Above this limit the master exits
+        /// instead, so that an operator can investigate.
         recovery_agent_removal_limit: String = "100%", Implemented,
             deprecated "recovery_slave_removal_limit";
-        /// How many agents may become unreachable in which time, for instance
-        /// `1/10mins` or `2/3hrs`. Without it there is no limit.
+        /// Maximum rate at which agents are marked unreachable, such as `1/10mins` or
+        /// `2/3hrs`. Unlimited by default.
         agent_removal_rate_limit: Option<String>, Implemented,
             deprecated "slave_removal_rate_limit";
-        /// Whether agents without a fault domain are refused.
+        /// Reject agents that have no fault domain.
         require_agent_domain: bool = false, Implemented;
-        /// How many executors an agent may have; belongs to the port mapping
-        /// network isolator.
+        /// Maximum number of executors per agent. Intended for agents with the isolator
+        /// `network/port_mapping`.
         max_executors_per_agent: Option<usize>, Implemented, deprecated "max_executors_per_slave";
     }
 }

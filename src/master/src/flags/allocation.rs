@@ -6,47 +6,50 @@ use stout::{Bytes, Duration};
 stout::flags! {
     /// Who gets which resources, and when.
     pub struct AllocationFlags {
-        /// The allocator: `hierarchical`, or the name of one in a module.
+        /// Allocator to use: `hierarchical`. Allocator modules cannot be loaded.
         allocator: String = "hierarchical", Implemented;
-        /// The time between two rounds of allocation.
+        /// Interval between periodic allocations of resources to frameworks.
         allocation_interval: Duration = Duration::from_secs(1), Implemented;
-        /// The smallest offer: alternatives with `|` between, each a list of
-        /// quantities with `;` between. `disk:1|cpus:1;mem:32` offers what has
-        /// at least 1MB of disk, or else at least 1 CPU and 32MB of memory.
-        /// Of ranges and sets the quantity is the number of elements.
+        /// Minimum resources in an offer. Separate alternatives with `|` and the
+        /// quantities of one alternative with `;`. For example, `disk:1|cpus:1;mem:32`
+        /// requires 1MB of disk, or 1 CPU and 32MB of memory. For ranges and sets, the
+        /// quantity is the number of elements.
         min_allocatable_resources: String = "cpus:0.01|mem:32", Implemented;
-        /// The order of roles: `drf` (dominant resource fairness) or `random`.
+        /// Policy that orders roles for allocation: `drf` (dominant resource fairness) or
+        /// `random`.
         role_sorter: String = "drf", Implemented, deprecated "user_sorter";
-        /// The order of frameworks within a role; has to equal `--role_sorter`.
+        /// Policy that orders the frameworks of a role for allocation. Must equal
+        /// `--role_sorter`.
         framework_sorter: String = "drf", Implemented;
-        /// Names of resources that do not count when shares are compared, with
-        /// commas between; meant for scarce ones like `gpus`.
+        /// Comma-separated list of resources to ignore when computing fair shares. Useful
+        /// for scarce resources such as `gpus`.
         fair_sharing_excluded_resource_names: Option<Strings>, Implemented;
-        /// Whether only frameworks with the capability `GPU_RESOURCES` get offers
-        /// of agents that have GPUs.
+        /// Offer agents that have GPUs only to frameworks with the capability
+        /// `GPU_RESOURCES`.
         filter_gpu_resources: bool = true, Implemented;
-        /// How long a framework may hold an offer. Without it there is no limit.
+        /// Time after which an unused offer is rescinded. By default, offers do not
+        /// expire.
         offer_timeout: Option<Duration>, Implemented;
-        /// The roles that frameworks may have, with commas between. Deprecated:
-        /// without it all names are allowed.
+        /// Deprecated. Comma-separated list of the roles that frameworks may use. By
+        /// default, any role is allowed.
         roles: Option<String>, Implemented;
-        /// Weights of roles, `role=weight,role=weight`. Deprecated: the endpoint
-        /// `/weights` changes them while the master runs.
+        /// Deprecated. Role weights, as `role=weight,role=weight`. Use the endpoint
+        /// `/weights` instead, which needs no restart.
         weights: Option<String>, Implemented;
-        /// A file with the host names of the agents whose resources are offered,
-        /// one per line; read again from time to time. Without it all are.
+        /// File with the host names of the agents whose resources are offered, one per
+        /// line. It is reread periodically. By default, all agents are offered.
         whitelist: Option<FilePath>, Implemented;
-        /// The share of the known agents that has to come back after a failover
-        /// before there are offers.
+        /// Fraction of the known agents that must reregister after a master failover
+        /// before offers resume. See `--allocator_recovery_timeout`.
         allocator_agent_recovery_factor: f64 = 0.8, Implemented;
-        /// How long a new leader waits for agents to come back before there are
-        /// offers in any case.
+        /// Maximum time that a new leader delays offers while it waits for agents to
+        /// reregister. See `--allocator_agent_recovery_factor`.
         allocator_recovery_timeout: Duration = Duration::from_mins(10), Implemented;
-        /// How much memory one regular expression in the offer constraints of a
-        /// framework may take; a framework that asks for more is refused.
+        /// Memory limit for one regular expression in a framework's offer constraints.
+        /// Constraints that exceed it are rejected.
         offer_constraints_re2_max_mem: Bytes = Bytes::kilobytes(4), Implemented;
-        /// How large the program of one regular expression in the offer
-        /// constraints may be; a framework that asks for more is refused.
+        /// Maximum compiled size of one regular expression in a framework's offer
+        /// constraints. Constraints that exceed it are rejected.
         offer_constraints_re2_max_program_size: i32 = 100, Implemented;
     }
 }

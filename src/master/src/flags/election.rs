@@ -6,23 +6,23 @@ use stout::flags::{Context, FlagValue, SecurePathOrValue};
 stout::flags! {
     /// How the leader is chosen among masters. Without any of these a master leads alone.
     pub struct ElectionFlags {
-        /// The ZooKeeper ensemble in which masters elect a leader:
+        /// ZooKeeper URL for leader election. If it is not set, this master runs
+        /// standalone. One of:
         ///   `zk://host1:port1,host2:port2,.../path`
         ///   `zk://user:password@host1:port1,host2:port2,.../path`
-        ///   `file:///path/to/file` with one of these in it
-        /// Without it this master leads alone.
+        ///   `file:///path/to/file` that contains such a URL
         zk: Option<SecurePathOrValue>, Implemented;
-        /// How long ZooKeeper keeps the session of a master that it does not
-        /// hear from.
+        /// ZooKeeper session timeout. The session expires if ZooKeeper has no contact
+        /// with this daemon for this long.
         zk_session_timeout: Duration = Duration::from_secs(10), Implemented;
-        /// What a leader does that leads no longer: `exit`, so that whoever
-        /// supervises it starts it again, or `recontend`: stop serving at once,
-        /// forget everything and contend again in the same process.
+        /// Action when the master loses leadership: `exit`, so that its supervisor
+        /// restarts it, or `recontend`, which stops serving, discards its in-memory state
+        /// and rejoins the election in the same process.
         on_lost_leadership: OnLostLeadership = OnLostLeadership::Exit, Implemented, shown_when_given true;
-        /// The contender of a module, instead of ZooKeeper. Goes together with
+        /// Module to use for leader election instead of ZooKeeper. Requires
         /// `--master_detector`.
         master_contender: Option<String>, DefaultOnly;
-        /// The detector of a module, instead of ZooKeeper. Goes together with
+        /// Module to use for leader detection instead of ZooKeeper. Requires
         /// `--master_contender`.
         master_detector: Option<String>, DefaultOnly;
     }

@@ -6,33 +6,33 @@ use stout::flags::TextMessage;
 stout::flags! {
     /// What operators see, what is remembered, and what is loaded into the process.
     pub struct OperationFlags {
-        /// A name for the cluster, to show to people.
+        /// Display name of the cluster, shown in the web UI.
         cluster: Option<String>, Implemented;
-        /// The directory with the files of a web UI. Without an `index.html`
-        /// there, the built-in one is shown.
+        /// Directory with the files of a web UI. If it has no `index.html`, the built-in
+        /// UI is served.
         webui_dir: String = "/usr/share/mesos/webui", Implemented;
-        /// How many completed frameworks are remembered.
+        /// Maximum number of completed frameworks to keep in memory.
         max_completed_frameworks: usize = 50usize, Implemented;
-        /// How many completed tasks of a framework are remembered.
+        /// Maximum number of completed tasks per framework to keep in memory.
         max_completed_tasks_per_framework: usize = 1000usize, Implemented;
-        /// How many unreachable tasks of a framework are remembered.
+        /// Maximum number of unreachable tasks per framework to keep in memory.
         max_unreachable_tasks_per_framework: usize = 1000usize, Implemented;
-        /// How many subscribers there may be to the event stream for operators.
-        /// One more, and the oldest is disconnected.
+        /// Maximum number of subscribers to the operator event stream. Above this limit,
+        /// the oldest subscriber is disconnected.
         max_operator_event_stream_subscribers: usize = 1000usize, Implemented;
-        /// Whether there are metrics for each framework. With a great many
-        /// frameworks they are a lot.
+        /// Publish metrics for each framework. Disable this to reduce the number of
+        /// metrics in clusters with many frameworks.
         publish_per_framework_metrics: bool = true, Implemented;
-        /// Whether memory profiling is offered, with an allocator that knows how.
+        /// Enable memory profiling, which needs a memory allocator that supports it.
         memory_profiling: bool = false, WithoutEffect("memory profiling is not built in");
-        /// Modules to load, as JSON or as a file with JSON: see the message
-        /// `Modules`. Excludes `--modules_dir`. This build loads no libraries: none
-        /// may be named but those that Apache Mesos ships for agents.
+        /// Modules to load, as JSON or a JSON file (protobuf message `Modules`). Cannot
+        /// be used with `--modules_dir`. C++ modules cannot be loaded: the master accepts
+        /// only the names of the agent's built-in modules.
         modules: Option<TextMessage<Modules>>, Implemented;
-        /// A directory with files as for `--modules`, loaded in the order of
-        /// their names. Excludes `--modules`.
+        /// Directory of JSON files in the format of `--modules`, loaded in alphabetical
+        /// order. Cannot be used with `--modules`.
         modules_dir: Option<String>, Implemented;
-        /// Names of hook modules, with commas between.
+        /// Comma-separated list of hook modules.
         hooks: Option<String>, DefaultOnly;
     }
 }

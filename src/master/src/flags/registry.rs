@@ -6,31 +6,30 @@ use stout::flags::FlagsError;
 stout::flags! {
     /// Where agents are remembered, and for how long.
     pub struct RegistryFlags {
-        /// Where the registry is stored: `replicated_log`, or `in_memory`, which
-        /// forgets everything when the master ends.
+        /// Storage for the registry: `replicated_log`, or `in_memory`, which is lost when
+        /// the master exits.
         registry: String = "replicated_log", Implemented;
-        /// The directory of the replicated log, for instance
-        /// `/var/lib/mesos/master`. Needed unless the registry is in memory;
-        /// it has to outlive reboots.
+        /// Directory for the replicated log, such as `/var/lib/mesos/master`. It must
+        /// persist across reboots. Required unless `--registry=in_memory`.
         work_dir: Option<String>, Implemented;
-        /// How many replicas of the log have to agree: more than half of the
-        /// masters. Needed with `--zk`.
+        /// Number of masters that must acknowledge a write to the replicated log. Must be
+        /// a majority of the masters. Required with `--zk`.
         quorum: Option<i32>, Implemented;
-        /// Used to select a stricter use of the registry; can only be false.
+        /// Obsolete strict mode of the registry. Must be false.
         registry_strict: bool = false, Implemented, check not_strict;
-        /// How long reading the registry may take before the master gives up.
+        /// Timeout for reading the registry, after which the master exits.
         registry_fetch_timeout: Duration = Duration::from_secs(60), Implemented;
-        /// How long writing the registry may take before the master gives up.
+        /// Timeout for writing the registry, after which the master exits.
         registry_store_timeout: Duration = Duration::from_secs(20), Implemented;
-        /// Whether replicas without a log start an empty one by themselves.
-        /// Otherwise an operator has to initialize each log.
+        /// Initialize the replicated log of a new cluster automatically. If false, run
+        /// `mesos-log initialize` for each master first.
         log_auto_initialize: bool = true, Implemented;
-        /// How often unreachable and gone agents beyond the two limits below are
-        /// dropped from the registry.
+        /// Interval between removals of unreachable and gone agents from the registry.
+        /// See `--registry_max_agent_age` and `--registry_max_agent_count`.
         registry_gc_interval: Duration = Duration::from_mins(15), Implemented;
-        /// How long an unreachable or gone agent is remembered.
+        /// Maximum time to keep an unreachable or gone agent in the registry.
         registry_max_agent_age: Duration = Duration::from_weeks(2), Implemented;
-        /// How many unreachable or gone agents are remembered.
+        /// Maximum number of unreachable or gone agents to keep in the registry.
         registry_max_agent_count: usize = 102_400usize, Implemented;
     }
 }

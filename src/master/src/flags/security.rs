@@ -12,65 +12,63 @@ use stout::flags::{FilePath, FlagsError, TextMessage, Warning};
 stout::flags! {
     /// Who may do what, how it is proved, and how often.
     pub struct SecurityFlags {
-        /// Whether frameworks may run as root.
+        /// Allow frameworks to register with the user root.
         root_submissions: bool = true, Implemented;
-        /// Whether frameworks of the scheduler driver have to authenticate.
+        /// Require authentication of frameworks that use the v0 scheduler driver. For the
+        /// v1 API, see `--authenticate_http_frameworks`.
         authenticate_frameworks: bool = false, Implemented, deprecated "authenticate";
         /// Assigns principals to running frameworks, so that they keep their tasks when
-        /// authentication is turned on: `FRAMEWORK_ID=PRINCIPAL,...`, or `file://PATH`
-        /// with one entry a line. No other principal may subscribe with such an ID.
+        /// authentication is enabled: `FRAMEWORK_ID=PRINCIPAL,...`, or `file://PATH` with
+        /// one entry per line. No other principal may subscribe with such an ID.
         framework_principals: Option<String>, Implemented;
-        /// Whether agents have to authenticate.
+        /// Require agents to authenticate with a principal from `--credentials`.
         authenticate_agents: bool = false, Implemented, deprecated "authenticate_slaves";
-        /// How long an authentication of an agent or of a scheduler driver may
-        /// take.
+        /// Timeout for the authentication of an agent or a v0 scheduler driver.
         authentication_v0_timeout: Duration = Duration::from_secs(15), Implemented;
-        /// Whether HTTP requests that only read have to authenticate.
+        /// Require authentication for read-only HTTP endpoints.
         authenticate_http_readonly: bool = false, Implemented;
-        /// Whether HTTP requests that change something have to authenticate.
+        /// Require authentication for read-write HTTP endpoints, including `/api/v1`.
         authenticate_http_readwrite: bool = false, Implemented, deprecated "authenticate_http";
-        /// Whether HTTP frameworks have to authenticate. Needs
+        /// Require authentication of frameworks that use the v1 HTTP API. Requires
         /// `--http_framework_authenticators`.
         authenticate_http_frameworks: bool = false, Implemented;
-        /// How agents and scheduler drivers authenticate: `crammd5`, or the name
-        /// of an authenticator in a module.
+        /// Authenticator for agents and v0 scheduler drivers: `crammd5`, or the name of a
+        /// module.
         authenticators: String = "crammd5", DefaultOnly;
-        /// How HTTP requests authenticate: `basic`, or the name of an
-        /// authenticator in a module.
+        /// Authenticator for HTTP endpoints: `basic`. Authenticator modules cannot be
+        /// loaded.
         http_authenticators: String = "basic", Implemented;
-        /// How HTTP frameworks authenticate: `basic`, or the name of an
-        /// authenticator in a module.
+        /// Authenticator for frameworks that use the v1 HTTP API: `basic`. Authenticator
+        /// modules cannot be loaded.
         http_framework_authenticators: Option<String>, Implemented;
-        /// A file with principals and secrets, for instance
+        /// File with the principals and secrets that can authenticate. Example:
         ///   {"credentials": [{"principal": "ops", "secret": "..."}]}
         credentials: Option<FilePath>, Implemented;
-        /// Who decides whether an action is allowed: `local`, which goes by
-        /// `--acls`, or the name of an authorizer in a module.
+        /// Authorizer to use: `local`, which applies `--acls`, or the name of a module.
         authorizers: String = "local", DefaultOnly;
-        /// The access control lists of the local authorizer, as JSON or as a file
-        /// with JSON: see the message `ACLs`. For instance
+        /// Access control lists, as JSON or a JSON file. See docs/operate/acls.md.
+        /// Example:
         ///   {"run_tasks": [{"principals": {"values": ["a"]}, "users": {"values": ["b"]}}]}
         acls: Option<Acls>, Implemented;
-        /// HTTP endpoints that answer 403 to everybody, as JSON or as a file with
-        /// JSON. For instance
+        /// HTTP endpoints that return 403 to everyone, as JSON or a JSON file. Example:
         ///   {"disabled_endpoints": {"paths": ["/files/browse"]}}
         firewall_rules: Option<TextMessage<Firewall>>, Implemented;
-        /// Guards to switch off, with commas between them. Each forbids something
-        /// that Apache Mesos 1.11.0 allows, and a refusal names its guard. See
+        /// Comma-separated list of guards to disable. A guard blocks something unsafe
+        /// that Apache Mesos 1.11.0 allows, and is named in the error message. See
         /// docs/operate/security.md.
         disabled_guards: Option<String>, Implemented, check known_guards, shown_when_given true;
-        /// Which agents get a caller's credentials from `/master/agent-proxy` when
-        /// they ask for them: `authenticated` (agents that registered with
+        /// Which agents receive a caller's credentials from `/master/agent-proxy` when
+        /// they request them: `authenticated` (agents that registered with
         /// `--credential`), `all` or `none`.
         agent_proxy_credentials: super::ProxyCredentials = super::ProxyCredentials::Authenticated, Implemented, shown_when_given true;
-        /// A file that gets one JSON line for each change and each refusal: call,
-        /// principal, address, object, outcome. It is made anew when it was moved
-        /// away. See docs/operate/logs.md.
+        /// File that receives one JSON line for each change and each rejected request,
+        /// with the call, principal, address, object and outcome. To rotate the file,
+        /// move it. See docs/operate/logs.md.
         audit_log: Option<FilePath>, Implemented, shown_when_given true;
-        /// Whether `--audit_log` also gets the requests that only read.
+        /// Also record read-only requests in `--audit_log`.
         audit_reads: bool = false, Implemented, shown_when_given true;
-        /// How many messages per second frameworks may send, by principal, as
-        /// JSON or as a file with JSON: see the message `RateLimits`. For instance
+        /// Limits on framework messages per second, by principal, as JSON or a JSON file
+        /// (protobuf message `RateLimits`). Example:
         ///   {"limits": [{"principal": "a", "qps": 55.5}], "aggregate_default_qps": 33.3}
         rate_limits: Option<TextMessage<RateLimits>>, Implemented;
     }

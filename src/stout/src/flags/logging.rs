@@ -8,30 +8,29 @@ use super::value::{Context, FlagValue};
 crate::flags! {
     /// Where log lines go. How they look is up to the programs.
     pub struct LoggingFlags {
-        /// Keeps log lines away from standard error.
+        /// Do not log to standard error.
         quiet: bool = false, Implemented;
-        /// The lowest severity that is logged: `INFO`, `WARNING` or `ERROR`.
-        /// With `--quiet` this is about the files in `--log_dir` only.
+        /// Minimum severity to log: `INFO`, `WARNING` or `ERROR`. With `--quiet`, this
+        /// affects only the files in `--log_dir`.
         logging_level: String = "INFO", Implemented;
-        /// A directory for log files, which the web UI then offers. Without it
-        /// there are no files. Standard error gets the same lines either way.
+        /// Directory for log files, which the web UI can then show. By default, no log
+        /// files are written. Logging to standard error is not affected.
         log_dir: Option<String>, Implemented;
-        /// How many seconds a log line may wait in memory before it is written at
-        /// the latest. Here none waits more than 10 ms.
+        /// Maximum number of seconds to buffer log lines. This build always writes them
+        /// within 10 ms.
         logbufsecs: i32 = 0, Implemented;
-        /// Whether scheduler and executor drivers that run inside this process
-        /// set up logging of their own in the same way. The HTTP APIs are not
-        /// concerned.
+        /// Let v0 scheduler and executor drivers in this process initialize logging. Does
+        /// not affect the HTTP APIs.
         initialize_driver_logging: bool = true, Implemented;
-        /// A log file that somebody else writes (syslog, journald): it is never
-        /// written here, only offered in the web UI and through HTTP, where it
-        /// wins over `--log_dir`.
+        /// Log file written by another program, such as syslog or journald, to show in
+        /// the web UI and the HTTP API instead of the file in `--log_dir`. Mesos does not
+        /// write to it.
         external_log_file: Option<String>, Implemented;
-        /// How log lines look: `glog`, as Mesos always wrote them, or `json`, one
-        /// object per line.
+        /// Format of log lines: `glog`, as in Apache Mesos, or `json`, with one object
+        /// per line.
         log_format: LogFormat = LogFormat::Glog, Implemented, shown_when_given true;
-        /// Removes this program's files from `--log_dir` when nothing has been
-        /// written to them for so many days. With 0 they are kept.
+        /// Delete this program's files in `--log_dir` that have not been written for this
+        /// many days. 0 keeps them.
         cleanup_log_files: u16 = 0u16, Implemented, shown_when_given true;
     }
 }

@@ -1,0 +1,56 @@
+#!/usr/bin/env python3
+"""Prints docs/operate/acls.md, from the authorizer's table of actions and the comments in the schema."""
+
+import pathlib
+import re
+from collections.abc import Iterator
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+VALUES = {"Names": "Names", "Roles": "Roles", "Paths": "Endpoints", "Whole": "None"}
+INTRODUCTION = """\
+# Access control lists
+
+`--acls` on masters and agents is a JSON object with a list of rules for each action. A rule has `principals` and the object key from the table below.
+Each is `{{"values": [...]}}`, `{{"type": "ANY"}}` or `{{"type": "NONE"}}`.
+
+```json
+{{"run_tasks": [
+  {{"principals": {{"values": ["batch"]}}, "users": {{"values": ["nobody"]}}}},
+  {{"principals": {{"type": "ANY"}}, "users": {{"type": "NONE"}}}}]}}
+```
+
+The first rule that matches both the principal and the object decides. `ANY` matches everything. `NONE` also matches everything,
+but denies the request. If no rule matches, the request is allowed unless the top-level key `permissive` is false.
+[TLS and access control](tls-and-acls.md) has a complete example.
+
+The Values column shows what the object's `values` can contain:
+
+* Names: Unix users or principals.
+* Roles: role names. `eng/%` matches all roles below `eng`.
+* Endpoints: {endpoints}.
+* None: use only `ANY` or `NONE`.
+
+`scripts/packaging/acl_reference.py` generates this page.
+
+| ACL | Object key | Values | Defines which principals may |
+|---|---|---|---|"""
+
+
+def rows(actions: str, schema: str) -> Iterator[str]:
+    purposes = {message: text for text, message in re.findall(r"// Which principals may (.*)\.\n  message (\w+)", schema)}
+    objects = {name: (key, kind) for name, key, kind in re.findall(r": (\w+) by (\w+), Objects::(\w+)", actions)}
+    for name, message in sorted((name, message) for message, name in re.findall(r"repeated ACL\.(\w+) (\w+) =", schema)):
+        key, kind = objects[name]
+        # The authorizer accepts names in mark_agents_gone, but the master never asks about a named agent.
+        yield f"| `{name}` | `{key}` | {VALUES['Whole' if key == 'agents' else kind]} | {purposes[message]} |"
+
+
+def main() -> None:
+    actions = (ROOT / "src/authorizer/src/action.rs").read_text()
+    schema = (ROOT / "include/mesos/authorizer/acls.proto").read_text()
+    endpoints = ", ".join(f"`{path}`" for path in re.findall(r'"(/[\w/]+)"', actions))
+    print(INTRODUCTION.format(endpoints=endpoints), *rows(actions, schema), sep="\n")
+
+
+if __name__ == "__main__":
+    main()
