@@ -23,7 +23,6 @@ from suites.package import PROGRAMS, make
 
 pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs(*PROGRAMS)]
 long = pytest.mark.skipif(not os.environ.get("COMPAT_LONG"), reason="long: set COMPAT_LONG=1, as scripts/compat does")
-PAGES = [REPOSITORY / "README.md", REPOSITORY / "ARCHITECTURE.md", *(REPOSITORY / "docs").rglob("*.md")]
 
 
 def blocks(page):
@@ -196,22 +195,6 @@ def test_a_checked_task_runs_on_while_the_package_replaces_apache_mesos_and_goes
     host.run("echo >end")
     batch.finish(["stays"])
     assert {status["healthy"] for status in batch.statuses["stays"] if "healthy" in status} == {True}
-
-
-def test_the_page_of_flags_is_that_of_the_declarations():
-    made = subprocess.run([REPOSITORY / "scripts/packaging/reference.py", BIN_DIR, "--markdown"], check=True, capture_output=True, text=True)
-    assert made.stdout == (REPOSITORY / "docs/operate/flags.md").read_text(), "make it anew: see docs/contributing.md"
-
-
-def test_links_lead_to_pages_and_headings_and_contributors_to_files():
-    for page in PAGES:
-        for path, heading in re.findall(r"\]\((?!http)([^)#\s]*)#?([^)\s]*)\)", page.read_text()):
-            target = page.parent / path if path else page
-            assert target.exists(), (page, path)
-            headings = re.findall("^#+ (.*)", target.read_text(), re.M) if heading else [""]
-            assert heading in [re.sub(r"[^\w -]", "", text).lower().replace(" ", "-") for text in headings], (page, path, heading)
-    named = re.findall(r"[\w-]+/src[\w/]*(?:\.rs)?", (REPOSITORY / "docs/contributing.md").read_text())
-    assert named and [path for path in named if not (REPOSITORY / "src" / path).exists()] == []
 
 
 @pytest.mark.parametrize("program", ["mesos-master", "mesos-agent", "mesos"])

@@ -2,13 +2,16 @@
 import getpass
 import json
 import os
+import re
 import signal
+import subprocess
 import sys
 
 import pytest
 
 from formats.machine import own_network, why_not
 from harness import http, jvm, jvm_packages
+from harness.cluster import REPOSITORY
 from harness.election import server  # noqa: F401
 from harness.frameworks import framework
 from harness.long import long
@@ -24,7 +27,7 @@ class Singularity(jvm.Process):
         super().__init__("singularity")
         self.world, self.jar, self.java_home = world, jar, java_home
 
-    def start(self):
+    def settings(self):
         settings = {
             "server": {"type": "simple", "applicationContextPath": "/", "requestLog": {"appenders": []},
                        "connector": {"type": "http", "bindHost": "127.0.0.1", "port": self.port}},
@@ -34,7 +37,10 @@ class Singularity(jvm.Process):
             "hostname": "localhost", "checkDeploysEverySeconds": 1, "checkSchedulerEverySeconds": 1, "cleanupEverySeconds": 1,
             "considerTaskHealthyAfterRunningForSeconds": 1, "cacheForWebForMillis": 0,
         }
-        (self.directory / "settings.yaml").write_text(json.dumps(settings))
+        return json.dumps(settings)
+
+    def start(self):
+        (self.directory / "settings.yaml").write_text(self.settings())
         self.run(self.java_home / "bin/java", "-Xmx512m", *jvm.QUICK_START, "-jar", self.jar, "server", "settings.yaml")
         self.wait(lambda: http.get(self.address, "/api/requests").status == 200, "answers")
         self.wait_subscribed()
@@ -115,3 +121,26 @@ def test_workers_outlive_the_master_and_singularity_and_a_killed_one_is_replaced
     singularity.start()
     singularity.api("PUT", "/requests/request/worker/scale", instances=3)
     assert singularity.running(3) > workers
+
+
+class DocumentedSingularity(Singularity):
+    PAGE = REPOSITORY / "docs/frameworks/services.md"
+
+    def block(self, language):
+        text = re.search(rf"^```{language}\n(.*?)^```", self.PAGE.read_text(), re.M | re.S)[1]
+        here = {"7099": str(self.port), "master1:5050": self.world.master.address, "zk1:2181": self.world.zookeeper.address}
+        return re.sub("|".join(here), lambda found: here[found[0]], text)
+
+    def settings(self):
+        return self.block("yaml")
+
+
+def test_the_service_of_the_manual_is_deployed_and_kept_running(target, daemons, server):  # noqa: F811
+    jar, java_home = jvm_packages.maven_jar("com.hubspot:SingularityService:1.5.0", "shaded"), jvm_packages.java_11()
+    with own_network():
+        singularity = daemons(DocumentedSingularity(jvm.ElectedCluster(target, daemons, server, AGENT_PORT), jar, java_home)).start()
+        subprocess.run(["bash", "-ec", singularity.block("sh singularity")], check=True)
+        singularity.wait(lambda: singularity.api("GET", "/requests/request/web")["activeDeploy"]["id"] == "v1", "the deploy is healthy")
+        killed, spared = singularity.running(2)
+        singularity.api("DELETE", f"/tasks/task/{killed}", override=True)
+        assert spared in singularity.running(2, without={killed})

@@ -1,0 +1,146 @@
+"""The manual's pages on agents, services, ZooKeeper and troubleshooting, run as written."""
+
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import sys
+
+import pytest
+
+from formats.machine import own_network
+from harness import cluster as clusters
+from harness import http
+from harness.batch import Batch
+from harness.cli import Mesos
+from harness.cluster import REPOSITORY
+from harness.ensemble import run
+from harness.hosts import ADDRESSES, NAMES, Host
+from harness.long import long
+from harness.ports import free_port
+from harness.waiting import eventually
+from harness.zookeeper import missing
+from suites.cgroups import why_not
+
+pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs("mesos", "mesos-execute", "mesos-master", "mesos-agent")]
+
+
+def blocks(page, language):
+    found = re.findall(rf"^```{language}\n(.*?)^```", (REPOSITORY / "docs" / page).read_text(), re.M | re.S)
+    assert found, (page, language)
+    return found
+
+
+@pytest.fixture
+def master(daemons):
+    return daemons(clusters.OurMaster(flags={"registry": "in_memory", "allocation_interval": "50ms"})).start()
+
+
+@pytest.fixture
+def agent(daemons, master):
+    return daemons(clusters.OurAgent(master.address, {"hostname": "agent1", "registration_backoff_factor": "50ms"})).start()
+
+
+@pytest.fixture
+def mesos(master, tmp_path):
+    return Mesos(tmp_path, master.address)
+
+
+def follow(mesos, agent, label):
+    """Runs a block of agents.md line by line. The test stands in for systemd."""
+    (block,) = blocks("operate/agents.md", f"sh {label}")
+    for line in block.splitlines():
+        if line.startswith("systemctl stop"):
+            agent.stop()
+        elif line.startswith("systemctl start"):
+            agent.start()
+        else:
+            done = run(mesos, line.replace("/var/lib/mesos", str(agent.work_dir)))
+            assert done.returncode == 0, (line, done.stderr)
+
+
+def wait_states(mesos, expected):
+    eventually(lambda: {one["id"]: one["state"] for one in mesos.json("agent list --all")} == expected, 60, str(expected), interval=0.1)
+
+
+def test_a_drained_agent_keeps_its_id_across_a_reboot_and_runs_tasks_again(master, agent, mesos):
+    first = agent.registered_with_master()
+    follow(mesos, agent, "drain")
+    agent.stop()
+    (agent.work_dir / "meta/boot_id").unlink()
+    (agent.work_dir / "meta/boot_id").write_text("00000000-0000-0000-0000-000000000000")
+    agent.start(wait=False)
+    eventually(lambda: http.get_json(master.address, "/slaves")["slaves"][0].get("reregistered_time"), 60, "the agent is back")
+    wait_states(mesos, {first: "drained"})
+    follow(mesos, agent, "undrain")
+    wait_states(mesos, {first: "active"})
+    batch = Batch(master.address, "after")
+    batch.launch(["after"], "true")
+    batch.finish(["after"])
+
+
+def test_an_agent_with_fewer_resources_is_added_again_with_a_new_id(agent, mesos):
+    first = agent.registered_with_master()
+    follow(mesos, agent, "drain")
+    agent.flags["resources"] = "cpus:1;mem:512"
+    follow(mesos, agent, "readd")
+    second = agent.registered_with_master()
+    wait_states(mesos, {first: "gone", second: "active"})
+    assert mesos.json("agent show agent1")["id"] == second
+
+
+def test_the_loop_replaces_a_service_that_was_killed(master, agent, mesos, tmp_path):
+    port, pids = free_port(), tmp_path / "pids"
+    (block,) = blocks("frameworks/services.md", "sh loop")
+    script = block.replace("master1:5050", master.address).replace("8000", f"--bind 127.0.0.1 {port}")
+    script = script.replace("exec python3", f"echo $$ >>{pids}; exec {sys.executable}")
+
+    def serving(launches):
+        return len(pids.read_text().split()) >= launches and http.get(f"127.0.0.1:{port}", "/").status == 200
+
+    loop = subprocess.Popen(["bash", "-c", script], env=mesos.environment, start_new_session=True)
+    try:
+        eventually(lambda: serving(1), 90, "the service responds", interval=0.1)
+        os.kill(int(pids.read_text().split()[-1]), signal.SIGKILL)
+        eventually(lambda: serving(2), 90, "its replacement responds", interval=0.1)
+    finally:
+        os.killpg(loop.pid, signal.SIGKILL)
+        loop.wait()
+    eventually(lambda: not agent.state()["frameworks"], 60, "the task is killed with its framework", interval=0.1)
+
+
+def test_the_commands_for_troubleshooting_run(master, agent, mesos):
+    batch = Batch(master.address, "web")
+    batch.launch(["web.1"], "echo out of luck; exit 7")
+    batch.wait(["web.1"])
+    eventually(lambda: mesos.json("task list --state failed"), 60, interval=0.1)
+    output = ""
+    for line in "".join(blocks("operate/troubleshooting.md", "console")).splitlines():
+        done = run(mesos, line)
+        # The test machine's own disk may be full, which the doctor reports.
+        assert done.returncode in ((0, 1, 2) if line.startswith("mesos doctor") else (0,)), (line, done.stderr)
+        assert done.stdout, (line, done.stderr)
+        output += done.stdout
+    assert "Command exited with status 7" in output
+    assert "out of luck" in output
+
+
+#: Stands in for the init script of Debian's zookeeperd, which would start a server on the test machine when it is installed.
+ZOOKEEPER_UNIT = "ExecStart=/usr/sbin/runuser -u zookeeper -- /usr/share/zookeeper/bin/zkServer.sh start-foreground"
+
+
+@long
+@pytest.mark.skipif(bool(why_not() or missing()), reason=str(why_not() or missing()))
+def test_three_machines_become_a_zookeeper_ensemble():
+    configure, check = blocks("operate/zookeeper.md", "sh all")
+    names = "".join(f"{ADDRESSES[name]} zk{name[-1]} {name}\n" for name in NAMES[:3])
+    with own_network(), contextlib.ExitStack() as stack:
+        hosts = []
+        for name in NAMES[:3]:
+            hosts.append(host := Host(name))
+            stack.callback(host.remove)
+            host.run(f"echo '127.0.0.1 localhost\n{names}' >/etc/hosts; echo '{ZOOKEEPER_UNIT}' >/lib/systemd/system/zookeeper.service")
+            host.run(configure)
+        modes = [re.findall(r"Mode: (\w+)", host.run(check, 300)) for host in hosts]
+        assert sorted(modes) == [["follower"], ["follower"], ["leader"]]

@@ -1,0 +1,109 @@
+"""The text of the manual and of `--help`: links, wording and generated pages."""
+
+import re
+import subprocess
+
+import pytest
+
+from harness import interface
+from harness.cluster import BIN_DIR, REPOSITORY
+from harness.messages import message_class
+
+pytestmark = pytest.mark.ours_only("the manual is ours")
+README = REPOSITORY / "README.md"
+DOCS = sorted((REPOSITORY / "docs").rglob("*.md"))
+PAGES = [README, *(REPOSITORY / name for name in ("ARCHITECTURE.md", "CHANGELOG.md", "compat-tests/kit/README.md")), *DOCS]
+PROGRAMS = [
+    "mesos", "mesos-master", "mesos-agent", "mesos-local", "mesos-execute", "mesos-log", "mesos-preflight", "mesos-executor",
+    "mesos-default-executor", "mesos-docker-executor", "mesos-containerizer", "mesos-io-switchboard", "mesos-logrotate-logger",
+]
+#: Words that readers do not search for, and the usual term for each.
+USUAL_TERMS = {
+    r"beginnings?": "prefix",
+    r"(?<!certificate )authorit(y|ies)": "CA",
+    r"processor (time|share)": "CPU time",
+    r"counts? more": "overrides",
+    r"containers? (in|within) (a )?containers?": "nested container",
+    r"control groups?": "cgroups",
+    r"mend(s|ed|ing)?": "fix",
+    r"held by\W+(the )?(suites?|tests?)": "tested by",
+    r"taken(?! (over|down|from|offline))": "accepted",
+    r"waits? for (its|their) turn": "is queued",
+    r"way back": "rollback",
+    r"containers? of docker": "Docker containers",
+}
+
+
+def links(page):
+    """(target, anchor) of each relative link."""
+    found = re.findall(r"\]\((?!http)([^)#\s]*)#?([^)\s]*)\)", page.read_text())
+    return [((page.parent / path).resolve() if path else page, anchor) for path, anchor in found]
+
+
+def anchors(page):
+    headings = re.findall("^#+ (.*)", re.sub(r"(?ms)^ *```.*?^ *```", "", page.read_text()), re.M)
+    return [re.sub(r"[^\w -]", "", text).lower().replace(" ", "-") for text in headings]
+
+
+def unusual_terms(text):
+    """Code spans and blocks quote programs, so they do not count."""
+    prose = re.sub(r"(?ms)^ *```.*?^ *```|`[^`]*`", "", re.sub(r"(?i)held by\s+`(compat-tests|src)/", "held by tests `", text))
+    prose = " ".join(prose.split())
+    return [f"'{found[0]}': write '{usual}'" for word, usual in USUAL_TERMS.items() for found in re.finditer(rf"\b{word}\b", prose, re.I)]
+
+
+def test_links_lead_to_existing_files_and_headings():
+    broken = [(page, target, anchor) for page in PAGES for target, anchor in links(page)
+              if not target.exists() or (anchor and anchor not in anchors(target))]
+    assert broken == []
+
+
+def test_every_page_is_at_most_two_links_from_the_readme():
+    first = {target for target, _ in links(README)}
+    second = {target for page in first if page.suffix == ".md" for target, _ in links(page)}
+    assert [page for page in DOCS if not {page, page.parent} & (first | second)] == []
+
+
+def test_pages_that_programs_and_scripts_name_exist():
+    found = subprocess.check_output(["git", "grep", "-ohIE", r"\bdocs/[a-z/-]+\.md", "src", "scripts"], cwd=REPOSITORY, text=True)
+    assert [name for name in set(found.split()) if not (REPOSITORY / name).exists()] == []
+
+
+def test_source_files_named_for_contributors_exist():
+    named = re.findall(r"[\w-]+/src[\w/]*(?:\.rs)?", (REPOSITORY / "docs/contributing.md").read_text())
+    assert named
+    assert [path for path in named if not (REPOSITORY / "src" / path).exists()] == []
+
+
+def test_unusual_terms_are_found_in_prose_but_not_in_code():
+    assert unusual_terms("It waits for\nits turn. Held by `compat-tests/x.py`. See `way back:`.") == [
+        "'held by tests': write 'tested by'",
+        "'waits for its turn': write 'is queued'",
+    ]
+
+
+def test_the_manual_uses_the_usual_terms():
+    assert {str(page): found for page in PAGES if (found := unusual_terms(page.read_text()))} == {}
+
+
+@pytest.mark.needs(*PROGRAMS)
+def test_help_uses_the_usual_terms():
+    commands = [line.split()[1:] for program in PROGRAMS for line in interface.command_line(program) if line.startswith("command ")]
+    assert ["mesos", "agent", "drain"] in commands
+    for program, *words in commands:
+        done = subprocess.run([BIN_DIR / program, *words, "-h" if program == "mesos" else "--help"], capture_output=True, text=True, env={})
+        assert unusual_terms(done.stdout + done.stderr) == [], (program, *words)
+
+
+@pytest.mark.needs("mesos-master", "mesos-agent")
+def test_the_page_of_flags_is_current():
+    generated = subprocess.check_output([REPOSITORY / "scripts/packaging/reference.py", BIN_DIR, "--markdown"], text=True)
+    assert generated == (REPOSITORY / "docs/operate/flags.md").read_text(), "regenerate it: see docs/contributing.md"
+
+
+def test_the_page_of_acls_is_current_and_has_every_list_with_its_object_key():
+    page = (REPOSITORY / "docs/operate/acls.md").read_text()
+    generated = subprocess.check_output([REPOSITORY / "scripts/packaging/acl_reference.py"], text=True)
+    assert generated == page, "regenerate it: see docs/contributing.md"
+    lists = [field for field in message_class("mesos.ACLs").DESCRIPTOR.fields if field.message_type]
+    assert dict(re.findall(r"^\| `(\w+)` \| `(\w+)`", page, re.M)) == {field.name: field.message_type.fields[1].name for field in lists}
