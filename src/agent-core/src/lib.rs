@@ -38,6 +38,7 @@ pub mod task;
 pub mod time;
 mod timers;
 mod turns;
+pub mod write_queue;
 
 pub use agent::{Agent, MAX_COMPLETED_FRAMEWORKS};
 pub use config::Config;

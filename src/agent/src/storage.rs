@@ -1,4 +1,5 @@
-//! Checkpoints: threads carry out the core's writes in order and tell when they are done.
+//! Checkpoints: threads carry out the core's writes in order and tell when they are done. [`agent_core::write_queue`]
+//! decides what happens when one fails.
 //!
 //! What is written is safe from a kill of the agent at any moment: files appear whole by renaming, update streams
 //! grow by appending, and a torn last record is cut off when it is read. What outlives tasks (the agent's id,
@@ -6,7 +7,8 @@
 //!
 //! Upstream: `src/slave/state.hpp`, `src/slave/paths.cpp`, `Slave::checkpointResourceState`.
 
-mod backlog;
+mod error;
+mod lane;
 mod providers;
 mod resources;
 
@@ -18,52 +20,28 @@ use std::sync::{Arc, mpsc};
 
 use agent_core::effect::{RunPath, Write};
 use agent_core::ids::Ticket;
+use agent_core::write_queue::{Lane, WriteError, WriteErrorKind};
 use agent_core::{Event, paths};
 use containerizer::{checkpoint, make_sandbox};
-use nix::errno::Errno;
 use proto::mesos;
 use state_store::Reserve;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 
-use backlog::Backlog;
+use error::{at, without_errno};
+use lane::{Order, WorkDirectory, serve};
 pub(crate) use providers::{directory as providers_directory, read as read_providers, write as write_providers};
 pub(crate) use resources::{Files as ResourceFiles, change as change_resources};
 
 /// Bytes that are set aside, so that tasks can end and their sandboxes be collected when the disk is full.
 const RESERVE: u64 = 8 << 20;
 
-/// What the thread is told.
-enum Order {
-    Store(Ticket, Vec<Write>),
-    Then(Box<dyn FnOnce() + Send>),
-}
-
 /// The way to the writing threads. They end when all of these are gone.
 #[derive(Clone)]
 pub struct Storage {
     orders: mpsc::Sender<Order>,
-    /// Changes of resources have a thread of their own: they sync, and may remove large volumes.
+    /// The thread of [`Lane::Resources`].
     resources: mpsc::Sender<Order>,
-}
-
-fn serve(inbox: &mpsc::Receiver<Order>, writer: &Writer, reserve: &Reserve, done: &UnboundedSender<Event>) {
-    let write = |write: &Write| writer.write_with(write, reserve);
-    // The loop may have ended.
-    let mut backlog = Backlog::new(write, |ticket, result| drop(done.send(Event::Stored { ticket, result })));
-    loop {
-        let order = match backlog.due_in() {
-            None => inbox.recv().map_err(Into::into),
-            Some(time) if time.is_zero() => Err(mpsc::RecvTimeoutError::Timeout),
-            Some(time) => inbox.recv_timeout(time),
-        };
-        match order {
-            Ok(Order::Store(ticket, writes)) => backlog.store(ticket, writes),
-            Ok(Order::Then(work)) => work(),
-            Err(mpsc::RecvTimeoutError::Timeout) => backlog.retry(),
-            Err(mpsc::RecvTimeoutError::Disconnected) => return,
-        }
-    }
 }
 
 impl Storage {
@@ -75,15 +53,18 @@ impl Storage {
         let start = |name: &str| {
             let (orders, inbox) = mpsc::channel();
             let writer = Writer { work_dir: work_dir.to_owned(), meta: meta.clone() };
-            let (reserve, done) = (Arc::clone(&reserve), done.clone());
-            std::thread::Builder::new().name(name.to_owned()).spawn(move || serve(&inbox, &writer, &reserve, &done)).map(|_| orders)
+            let (disk, done) = (WorkDirectory { writer, reserve: Arc::clone(&reserve) }, done.clone());
+            std::thread::Builder::new().name(name.to_owned()).spawn(move || serve(&inbox, disk, &done)).map(|_| orders)
         };
         Ok(Self { orders: start("checkpoints")?, resources: start("resources")? })
     }
 
     /// Makes writes durable, in order.
     pub fn store(&self, ticket: Ticket, writes: Vec<Write>) {
-        let thread = if matches!(writes[..], [Write::Resources { .. }]) { &self.resources } else { &self.orders };
+        let thread = match Lane::of(&writes) {
+            Lane::Checkpoints => &self.orders,
+            Lane::Resources => &self.resources,
+        };
         // The thread lives as long as the loop that reads its answers.
         let _ = thread.send(Order::Store(ticket, writes));
     }
@@ -108,16 +89,11 @@ struct Writer {
     meta: String,
 }
 
-/// The text of an error with the path that it is about.
-fn at(path: &Path, error: &io::Error) -> String {
-    format!("Failed to write '{}': {}", path.display(), stout::strerror(error))
-}
-
-fn save(path: &str, content: &[u8]) -> Result<(), String> {
+fn save(path: &str, content: &[u8]) -> Result<(), WriteError> {
     checkpoint::write(Path::new(path), content).map_err(|error| at(Path::new(path), &error))
 }
 
-fn save_message<M: prost::Message>(path: &str, message: &M) -> Result<(), String> {
+fn save_message<M: prost::Message>(path: &str, message: &M) -> Result<(), WriteError> {
     checkpoint::write_message(Path::new(path), message).map_err(|error| at(Path::new(path), &error))
 }
 
@@ -128,17 +104,17 @@ pub(crate) fn copy_of(path: impl AsRef<Path>) -> PathBuf {
     name.into()
 }
 
-fn save_synced<M: prost::Message>(path: &Path, message: &M) -> Result<(), String> {
+fn save_synced<M: prost::Message>(path: &Path, message: &M) -> Result<(), WriteError> {
     checkpoint::write_synced(path, &checkpoint::record(message)).map_err(|error| at(path, &error))
 }
 
-fn save_synced_twice<M: prost::Message>(path: &str, message: &M) -> Result<(), String> {
+fn save_synced_twice<M: prost::Message>(path: &str, message: &M) -> Result<(), WriteError> {
     save_synced(&copy_of(path), message)?;
     save_synced(Path::new(path), message)
 }
 
 /// Syncs the names from `path` up to the work directory.
-fn sync_names(path: &Path, work_dir: &Path) -> Result<(), String> {
+fn sync_names(path: &Path, work_dir: &Path) -> Result<(), WriteError> {
     let above = path.ancestors().skip(1).take_while(|above| above.starts_with(work_dir) && *above != work_dir);
     [path].into_iter().chain(above).try_for_each(|name| match checkpoint::sync_name(name) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(at(name, &error)),
@@ -147,13 +123,13 @@ fn sync_names(path: &Path, work_dir: &Path) -> Result<(), String> {
 }
 
 /// An empty file whose existence is the fact.
-fn mark(path: &str) -> Result<(), String> {
+fn mark(path: &str) -> Result<(), WriteError> {
     let path = Path::new(path);
     let parent = path.parent().map_or(Ok(()), std::fs::create_dir_all);
     parent.and_then(|()| OpenOptions::new().create(true).append(true).open(path).map(drop)).map_err(|error| at(path, &error))
 }
 
-fn remove(path: &str) -> Result<(), String> {
+fn remove(path: &str) -> Result<(), WriteError> {
     match std::fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(at(Path::new(path), &error)),
         Ok(()) | Err(_) => Ok(()),
@@ -161,7 +137,7 @@ fn remove(path: &str) -> Result<(), String> {
 }
 
 /// Points `link` at `target`, replacing what was there.
-pub(crate) fn point(link: impl AsRef<Path>, target: impl AsRef<Path>) -> Result<(), String> {
+pub(crate) fn point(link: impl AsRef<Path>, target: impl AsRef<Path>) -> Result<(), WriteError> {
     let (link, target) = (link.as_ref(), target.as_ref());
     let pointed = match symlink(target, link) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
@@ -188,26 +164,12 @@ impl Writer {
         format!("{}/{name}", paths::run(&self.meta, run))
     }
 
-    /// On a full disk the reserve is for what runs, not for launches.
-    fn write_with(&self, write: &Write, reserve: &Reserve) -> Result<(), String> {
-        let full = Errno::ENOSPC.desc();
-        if !reserve.refill() && write.belongs_to_launch() {
-            return Err(format!("Failed to write to '{}': {full}", self.work_dir));
-        }
-        loop {
-            match self.write(write) {
-                Err(error) if error.contains(full) && !write.belongs_to_launch() && reserve.draw() => {}
-                result => return result,
-            }
-        }
-    }
-
-    fn forget(&self, path: &str) -> Result<(), String> {
+    fn forget(&self, path: &str) -> Result<(), WriteError> {
         remove(path)?;
         sync_names(path.as_ref(), self.work_dir.as_ref())
     }
 
-    fn write(&self, write: &Write) -> Result<(), String> {
+    fn write(&self, write: &Write) -> Result<(), WriteError> {
         match write {
             Write::SlaveInfo { slave, info } => {
                 let directory = paths::slave(&self.meta, slave);
@@ -219,7 +181,8 @@ impl Writer {
             }
             Write::ForgetLatestSlave => self.forget(&paths::latest_slave(&self.meta)),
             Write::BootId => {
-                let (path, id) = (format!("{}/boot_id", self.meta), boot_id()?);
+                let id = boot_id().map_err(|message| WriteError { kind: WriteErrorKind::Other, message })?;
+                let path = format!("{}/boot_id", self.meta);
                 if std::fs::read(&path).is_ok_and(|known| known == id.as_bytes()) { Ok(()) } else { save(&path, id.as_bytes()) }
             }
             Write::Framework { slave, framework, info, pid } => {
@@ -268,12 +231,12 @@ impl Writer {
         }
     }
 
-    fn sandbox(&self, run: &RunPath, user: Option<&str>) -> Result<(), String> {
+    fn sandbox(&self, run: &RunPath, user: Option<&str>) -> Result<(), WriteError> {
         make_run_directory(&paths::run(&self.work_dir, run), user)?;
         point(&paths::latest_run(&self.work_dir, run), &paths::run(&self.work_dir, run))
     }
 
-    fn executor(&self, run: &RunPath, info: &mesos::ExecutorInfo, generated: bool) -> Result<(), String> {
+    fn executor(&self, run: &RunPath, info: &mesos::ExecutorInfo, generated: bool) -> Result<(), WriteError> {
         let directory = paths::executor(&self.meta, &run.slave, &run.framework, &run.executor);
         let mut info = info.clone();
         downgrade(&mut info.resources);
@@ -285,8 +248,9 @@ impl Writer {
     }
 }
 
-fn make_run_directory(path: &str, user: Option<&str>) -> Result<(), String> {
-    make_sandbox(Path::new(path), user).map_err(|error| format!("Failed to create executor directory '{path}': {error}"))
+fn make_run_directory(path: &str, user: Option<&str>) -> Result<(), WriteError> {
+    make_sandbox(Path::new(path), user)
+        .map_err(|error| without_errno(path.as_ref(), format!("Failed to create executor directory '{path}': {error}")))
 }
 
 fn append(path: &Path, record: &[u8]) -> io::Result<()> {
@@ -307,7 +271,7 @@ fn append(path: &Path, record: &[u8]) -> io::Result<()> {
     written
 }
 
-fn touch(path: &Path) -> Result<(), String> {
+fn touch(path: &Path) -> Result<(), WriteError> {
     let now = std::time::SystemTime::now();
     // A task may have put a link or a FIFO in the place of a nested container's sandbox.
     let touch = |held: guards::Held| if held.metadata()?.is_dir() { File::open(held.path())?.set_modified(now) } else { Ok(()) };

@@ -4,6 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
+use agent_core::write_queue::WriteError;
 use prost::Message as _;
 use proto::mesos::resource_provider::registry::Registry;
 
@@ -16,9 +17,10 @@ pub fn directory(slave: &Path) -> PathBuf {
 }
 
 /// Replaces the registry of the agent whose checkpoints are in `slave`.
-pub fn write(slave: &Path, registry: &Registry) -> Result<(), String> {
+pub fn write(slave: &Path, registry: &Registry) -> Result<(), WriteError> {
     super::save_synced(&super::copy_of(directory(slave)), registry)?;
-    state_store::state::store(&directory(slave), NAME, registry.encode_to_vec().into()).map_err(|error| error.to_string())
+    state_store::state::store(&directory(slave), NAME, registry.encode_to_vec().into())
+        .map_err(|error| super::without_errno(slave, error.to_string()))
 }
 
 /// The registry; empty if there is none. Nobody else may use it meanwhile.

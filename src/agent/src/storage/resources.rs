@@ -6,10 +6,12 @@
 
 use std::path::{Path, PathBuf};
 
+use agent_core::write_queue::WriteError;
 use containerizer::{checkpoint, volume_path};
 use proto::mesos::internal::slave::ResourceState;
 use proto::mesos::{Operation, Resource};
 
+use super::error::failed;
 use super::{copy_of, save_synced, sync_names};
 
 /// Where they are kept. The old files are for agents before 1.7, and have no operations.
@@ -35,12 +37,8 @@ impl Files {
     }
 }
 
-fn failed(what: &str, error: &std::io::Error) -> String {
-    format!("Failed to {what}: {}", stout::strerror(error))
-}
-
 /// Replaces the checkpointed resources and operations.
-pub fn write(work_dir: &Path, meta: &Path, resources: &[Resource], operations: &[Operation]) -> Result<(), String> {
+pub fn write(work_dir: &Path, meta: &Path, resources: &[Resource], operations: &[Operation]) -> Result<(), WriteError> {
     let files = Files::new(meta);
     let state = ResourceState { operations: operations.to_vec(), resources: resources.to_vec() };
     // If neither can be read no volume is removed.
@@ -61,7 +59,7 @@ pub fn write(work_dir: &Path, meta: &Path, resources: &[Resource], operations: &
 }
 
 /// Makes files and volumes what `state` says. May be repeated after a failure at any step.
-pub fn change(work_dir: &Path, files: &Files, before: &[Resource], state: &ResourceState) -> Result<(), String> {
+pub fn change(work_dir: &Path, files: &Files, before: &[Resource], state: &ResourceState) -> Result<(), WriteError> {
     save_synced(&files.target, state)?;
     let mut old = state.resources.clone();
     super::downgrade(&mut old);
@@ -73,7 +71,7 @@ pub fn change(work_dir: &Path, files: &Files, before: &[Resource], state: &Resou
     sync_names(&files.state, work_dir)
 }
 
-fn commit(files: &Files) -> Result<(), String> {
+fn commit(files: &Files) -> Result<(), WriteError> {
     for (from, to) in [(&files.old_target, &files.old_state), (&files.target, &files.state)] {
         match std::fs::rename(from, to) {
             // Already done before a crash.
@@ -97,7 +95,7 @@ fn is_mount(volume: &Resource) -> bool {
     source.is_some_and(|source| source.r#type() == proto::mesos::resource::disk_info::source::Type::Mount)
 }
 
-fn sync_volumes(work_dir: &Path, before: &[Resource], now: &[Resource]) -> Result<(), String> {
+fn sync_volumes(work_dir: &Path, before: &[Resource], now: &[Resource]) -> Result<(), WriteError> {
     for (path, _) in volumes(work_dir, now).filter(|(path, _)| !path.is_dir()) {
         std::fs::create_dir_all(&path)
             .map_err(|error| failed(&format!("create the persistent volume at '{}'", path.display()), &error))?;

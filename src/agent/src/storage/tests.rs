@@ -11,7 +11,7 @@ fn writer(name: &str) -> Writer {
     Writer { meta: paths::meta(&work_dir), work_dir }
 }
 
-pub(super) fn a_run() -> RunPath {
+fn a_run() -> RunPath {
     RunPath {
         slave: SlaveId::new("S0"),
         framework: FrameworkId::new("F"),
@@ -84,7 +84,7 @@ fn a_sandbox_for_nobody_that_is_known_is_refused_with_upstreams_text() {
     let directory = paths::run(&writer.work_dir, &run);
     let refused = writer.write(&Write::Sandbox { run, user: Some("no-such-user".to_owned()) }).unwrap_err();
     assert_eq!(
-        refused,
+        refused.message,
         format!(
             "Failed to create executor directory '{directory}': \
              Failed to chown directory to 'no-such-user': No such user 'no-such-user'"
