@@ -34,6 +34,7 @@ mod remove;
 mod resource_provider;
 mod reregister_executor;
 mod reregistered;
+mod reused_task_id;
 mod run_task;
 mod send;
 mod senders;

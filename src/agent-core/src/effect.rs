@@ -105,7 +105,7 @@ pub enum Write {
         /// The run.
         run: RunPath,
     },
-    /// `tasks/<tid>/task.info`.
+    /// `tasks/<tid>/task.info`. Removes the `task.updates` of an earlier task with the same ID.
     Task {
         /// The run.
         run: RunPath,

@@ -89,6 +89,11 @@ impl GarbageCollector {
         self.inspecting.remove(path)
     }
 
+    /// The path that is being removed.
+    pub(crate) fn removing(&self) -> Option<&str> {
+        self.removing.as_deref()
+    }
+
     pub(crate) fn next(&self) -> Option<Time> {
         self.queue.first().filter(|_| self.removing.is_none()).map(|(at, _)| *at)
     }

@@ -208,7 +208,9 @@ impl Writer {
                 let id = agent_core::ids::TaskId::from(&task.task_id);
                 let mut task = (**task).clone();
                 downgrade(&mut task.resources);
-                save_message(&format!("{}/task.info", paths::task(&self.meta, run, &id)), &task)
+                let directory = paths::task(&self.meta, run, &id);
+                save_message(&format!("{directory}/task.info"), &task)?;
+                remove(&format!("{directory}/task.updates"))
             }
             Write::AppendUpdate { run, task, record } => {
                 let path = format!("{}/task.updates", paths::task(&self.meta, run, task));

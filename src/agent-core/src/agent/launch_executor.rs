@@ -284,6 +284,7 @@ impl Agent {
     fn enqueue(&mut self, framework: &FrameworkId, executor: &Executor, pending: &PendingLaunch) {
         let what = describe(&pending.tasks, pending.group);
         info!(self, [executor], "Queued {what} for executor {executor}");
+        self.keep_task_checkpoints(framework, pending);
         pending.tasks.iter().for_each(|task| self.homes.add_task(executor, TaskId::from(&task.task_id)));
         let Some(executor) = self.executor_mut(framework, &executor.id) else { return };
         for task in &pending.tasks {

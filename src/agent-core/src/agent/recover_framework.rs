@@ -9,6 +9,7 @@ use proto::mesos;
 use proto::mesos::internal::StatusUpdate;
 use record::{info, warning};
 
+use super::reused_task_id::drop_records_of_earlier_tasks;
 use super::{Agent, task_state};
 use crate::effect::RunPath;
 use crate::ids::{FrameworkId, TaskId, Uuid};
@@ -106,6 +107,7 @@ impl Agent {
             info: Arc::new(info),
         };
         for mut task in run.tasks {
+            drop_records_of_earlier_tasks(&mut task.records);
             if !run.completed && (task.info.is_none() || (task.gaps && task.records.is_empty())) {
                 match &mut task.info {
                     // Its executor has spoken of it, and ends with it. One that is still staging would be given up.

@@ -309,8 +309,15 @@ impl Agent {
                 first && pending.awaited.is_empty()
             });
             let Some(at) = ready else { return };
-            let pending = framework.pending.remove(at);
-            self.launch_pending(id, &pending);
+            let mut pending = framework.pending.remove(at);
+            let Some(removal) = self.task_checkpoint_removal(id, &pending) else {
+                self.launch_pending(id, &pending);
+                continue;
+            };
+            Arc::make_mut(&mut pending).awaited.push(removal);
+            if let Some(framework) = self.framework_mut(id) {
+                framework.pending.insert(at, pending);
+            }
         }
     }
 

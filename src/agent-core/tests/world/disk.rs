@@ -41,7 +41,9 @@ impl Disk {
             Write::Sentinel { run } => self.run(&run).completed = true,
             Write::Task { run, task } => {
                 let id = TaskId::from(&task.task_id);
-                self.task(&run, &id).info = Some(*task);
+                let entry = self.task(&run, &id);
+                entry.info = Some(*task);
+                entry.records.clear();
             }
             Write::AppendUpdate { run, task, record } => self.task(&run, &task).records.push(*record),
             Write::DrainConfig { config, .. } => self.drain = config.map(|config| *config),

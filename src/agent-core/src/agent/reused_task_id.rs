@@ -1,0 +1,117 @@
+//! A task can take the ID of an earlier task of the same executor run, and with it that task's checkpoint directory.
+
+use std::collections::BTreeSet;
+
+use proto::mesos::internal::StatusUpdateRecord;
+
+use super::Agent;
+use crate::ids::{ExecutorId, FrameworkId, TaskId};
+use crate::paths;
+use crate::state::{Awaited, PendingLaunch};
+use crate::task::is_terminal;
+
+impl Agent {
+    /// The removal to wait for, if the garbage collector is removing a directory that the launch needs.
+    pub(super) fn task_checkpoint_removal(
+        &self,
+        framework: &FrameworkId,
+        launch: &PendingLaunch,
+    ) -> Option<Awaited> {
+        let removing = self.gc.removing()?;
+        let mut paths = self.task_checkpoints(framework, launch).into_iter();
+        paths.find(|path| path == removing).map(Awaited::Removal)
+    }
+
+    /// Cancels the garbage collection of the directories that the launch needs.
+    pub(super) fn keep_task_checkpoints(
+        &mut self,
+        framework: &FrameworkId,
+        launch: &PendingLaunch,
+    ) {
+        for path in self.task_checkpoints(framework, launch) {
+            self.unschedule(path);
+        }
+    }
+
+    fn task_checkpoints(&self, framework: &FrameworkId, launch: &PendingLaunch) -> Vec<String> {
+        let executor = self.executor(framework, &ExecutorId::from(&launch.executor.executor_id));
+        let Some(executor) = executor.filter(|executor| executor.checkpoint) else {
+            return Vec::new();
+        };
+        let ids = launch.tasks.iter().map(|task| TaskId::from(&task.task_id));
+        ids.map(|id| paths::task(&self.meta_dir, &executor.run, &id))
+            .collect()
+    }
+}
+
+/// Keeps only the records of the last task that had the ID. Apache Mesos and our earlier releases append a new task's
+/// updates to those of the old one, which end with the acknowledgement of a terminal update.
+pub(super) fn drop_records_of_earlier_tasks(records: &mut Vec<StatusUpdateRecord>) {
+    let (mut terminal, mut ended, mut start) = (BTreeSet::new(), false, 0);
+    for (index, record) in records.iter().enumerate() {
+        let Some(update) = &record.update else {
+            ended |= terminal.contains(&record.uuid);
+            continue;
+        };
+        if std::mem::take(&mut ended) {
+            start = index;
+        }
+        if is_terminal(update.status.state) {
+            terminal.insert(&update.uuid);
+        }
+    }
+    records.drain(..start);
+}
+
+#[cfg(test)]
+mod tests {
+    use proto::mesos::internal::StatusUpdate;
+    use proto::mesos::{TaskState, TaskStatus};
+
+    use super::*;
+
+    fn update(state: TaskState, uuid: u8) -> StatusUpdateRecord {
+        let status = TaskStatus {
+            state: state as i32,
+            ..TaskStatus::default()
+        };
+        let update = StatusUpdate {
+            status,
+            uuid: Some(vec![uuid; 16].into()),
+            ..StatusUpdate::default()
+        };
+        StatusUpdateRecord {
+            update: Some(update),
+            ..StatusUpdateRecord::default()
+        }
+    }
+
+    fn ack(uuid: u8) -> StatusUpdateRecord {
+        StatusUpdateRecord {
+            uuid: Some(vec![uuid; 16].into()),
+            ..StatusUpdateRecord::default()
+        }
+    }
+
+    #[test]
+    fn a_new_task_starts_only_after_an_acknowledged_terminal_update() {
+        let task = |n| {
+            [
+                update(TaskState::TaskRunning, n),
+                update(TaskState::TaskFinished, n + 1),
+                ack(n),
+                ack(n + 1),
+            ]
+        };
+        let all = [task(1), task(3), task(5)].concat();
+        for length in 1..=all.len() {
+            let mut records = all[..length].to_vec();
+            drop_records_of_earlier_tasks(&mut records);
+            assert_eq!(
+                records,
+                all[(length - 1) / 4 * 4..length],
+                "{length} records"
+            );
+        }
+    }
+}
