@@ -118,8 +118,12 @@ impl Agent {
             if !run.completed && !task.records.is_empty() {
                 self.updates.recover(path.clone(), &task.id, &task.records);
             }
-            if let Some(error) = recover_task(&mut executor, task, &mut self.metrics) {
-                self.warn(error);
+            let id = task.id.clone();
+            match recover_task(&mut executor, task, &mut self.metrics) {
+                Some(error) => self.warn(error),
+                // A completed run is collected as a whole.
+                None if run.completed || executor.has_task(&id) => {}
+                None => self.collect_old(paths::task(&self.meta_dir, &path, &id), Vec::new()),
             }
         }
         if let Some(pid) = run.forked_pid {
