@@ -2,6 +2,7 @@
 //!
 //! Upstream: src/slave/slave.cpp.
 
+mod abandon;
 mod acknowledgement;
 mod apply_operation;
 pub(crate) mod authenticate;
@@ -166,6 +167,7 @@ pub struct Agent {
     proof: authenticate::Proof,
     ping_timer: Option<TimerId>,
     ping_timeout: stout::Duration,
+    abandoned: abandon::Abandoned,
 
     next_ticket: u64,
     pub(crate) continuations: BTreeMap<Ticket, Continuation>,
@@ -225,6 +227,7 @@ impl Agent {
             proof: authenticate::Proof::default(),
             ping_timer: None,
             ping_timeout: ping::DEFAULT_MASTER_PING_TIMEOUT,
+            abandoned: abandon::Abandoned::default(),
             next_ticket: 0,
             continuations: BTreeMap::new(),
             deliveries: BTreeMap::new(),

@@ -98,7 +98,7 @@ impl Agent {
         }
     }
 
-    fn complete_task(&mut self, framework: &FrameworkId, id: &ExecutorId, task: &TaskId) {
+    pub(super) fn complete_task(&mut self, framework: &FrameworkId, id: &ExecutorId, task: &TaskId) {
         let Some(executor) = self.executor_mut(framework, id) else { return };
         let Some(completed) = executor.terminated_tasks.remove(task) else { return };
         executor.complete(completed);

@@ -65,7 +65,11 @@ impl Agent {
             }
             CheckedCall::Update(status) => {
                 let update = update_from_status(self.wall, &framework_id, &self.slave_id(), status);
-                self.status_update(update, UpdateSource::Http);
+                if self.abandoned.contains(&executor.container) {
+                    self.discard_update(&executor, update);
+                } else {
+                    self.status_update(update, UpdateSource::Http);
+                }
                 Some(Response::Accepted)
             }
             CheckedCall::Message(message) => {

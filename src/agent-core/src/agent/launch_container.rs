@@ -121,6 +121,7 @@ impl Agent {
         error: &str,
     ) {
         self.prepared_launches.remove(container);
+        self.abandoned.container_exited(container);
         self.end_turn(container);
         let Some(framework) = self.framework(id) else { return };
         let Some(failed) = framework.executors.get(executor).filter(|e| e.container == *container) else { return };

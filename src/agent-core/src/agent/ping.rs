@@ -13,6 +13,7 @@ pub(super) const DEFAULT_MASTER_PING_TIMEOUT: Duration = Duration::from_secs(75)
 
 impl Agent {
     pub(super) fn ping(&mut self, from: &Pid, connected: bool) {
+        self.abandon_if_disconnected(from, connected);
         if !connected && self.state == AgentState::Running {
             self.note(
                 "Master marked the agent as disconnected but the agent considers itself registered! Forcing \

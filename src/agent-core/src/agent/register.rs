@@ -23,6 +23,10 @@ impl Agent {
             AgentState::Disconnected => {}
             AgentState::Running | AgentState::Recovering | AgentState::Terminating => return,
         }
+        if let Some(at) = self.abandoned.postpones_registration(self.now) {
+            self.registration_timer = Some(self.timers.set(at, Timer::Register { backoff }));
+            return;
+        }
         if !self.is_authenticated() {
             return;
         }

@@ -52,6 +52,9 @@ impl Agent {
     pub(super) fn status_update_message(&mut self, message: StatusUpdateMessage) {
         // Without a pid the sender counts as the agent and is not told, as in upstream.
         let pid = message.pid.as_deref().map(Pid::new).filter(|pid| !pid.is_empty());
+        if let Some(executor) = pid.as_ref().and_then(|pid| self.abandoned_executor_at(pid)) {
+            return self.discard_update(&executor, message.update);
+        }
         let source = pid.map_or(UpdateSource::Agent, UpdateSource::Libprocess);
         self.status_update(message.update, source);
     }
