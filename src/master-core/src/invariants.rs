@@ -94,6 +94,11 @@ fn check_agent(master: &Master, agent: &Agent) -> Check {
     for (id, held) in held(agent) {
         add(&mut used, id.clone(), &held);
     }
+    for (id, task, resources) in agent.killed_strays() {
+        ensure(state.frameworks.contains_key(id), || format!("stray task {task} of unknown framework {id}"))?;
+        ensure(!agent.has_task(id, task), || format!("task {task} is live and stray"))?;
+        add(&mut used, id.clone(), resources);
+    }
     same("used", &used, &agent.used_resources)?;
     for (id, killed) in &agent.killed_tasks {
         let known = |task| agent.tasks.get(id).is_some_and(|tasks| tasks.contains(task));
@@ -164,6 +169,9 @@ fn check_framework(master: &Master, framework: &Framework) -> Check {
     for agent in state.agents.values() {
         for (_, held) in held(agent).filter(|(id, _)| **id == framework.id) {
             add(&mut used, agent.id.clone(), &held);
+        }
+        for (_, _, resources) in agent.killed_strays().filter(|(id, _, _)| **id == framework.id) {
+            add(&mut used, agent.id.clone(), resources);
         }
     }
     let total: Resources = used.values().sum();

@@ -59,6 +59,7 @@ impl Master {
             resource_providers: OrdMap::new(),
             tasks: LiteMap::new(),
             killed_tasks: LiteMap::new(),
+            strays: LiteMap::new(),
             executors: OrdMap::new(),
             operations: OrdMap::new(),
             offers: OrdSet::new(),

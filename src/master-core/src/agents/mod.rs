@@ -10,6 +10,7 @@
 
 mod add;
 mod applied;
+mod duplicates;
 mod executors;
 mod exited;
 mod gc;
@@ -24,6 +25,7 @@ mod reregistration;
 mod returned;
 mod senders;
 mod status_update;
+mod strays;
 mod unreachable;
 mod update;
 

@@ -40,7 +40,9 @@ impl Master {
                 self.send(&agent.pid, kill);
             }
         }
-        for framework in reported.keys().filter(|id| self.state.completed_frameworks.contains(id)).cloned().collect::<Vec<_>>() {
+        let with_executors = executors.iter().filter_map(|info| info.framework_id.as_ref().map(FrameworkId::from));
+        let frameworks = reported.into_keys().chain(with_executors);
+        for framework in frameworks.filter(|id| self.state.completed_frameworks.contains(id)).collect::<BTreeSet<_>>() {
             warning!(self, [id, framework], "Agent {id} reregistered with completed framework {framework}");
             self.send(&agent.pid, m::ShutdownFrameworkMessage { framework_id: framework.to_proto() });
         }

@@ -85,6 +85,7 @@ impl Master {
                 self.remove_executor(id, framework, executor);
             }
         }
+        self.forget_strays(id, |_| true);
         self.release_all(&agent);
         self.rescind_offers_of_agent(id);
         self.rescind_inverse_offers_of_agent(id);

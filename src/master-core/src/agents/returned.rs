@@ -10,13 +10,14 @@ use proto::mesos::{ExecutorInfo, FrameworkInfo, TaskState, task_status};
 use record::{info, warning};
 
 use super::Returning;
+use super::duplicates::Duplicates;
 use crate::Resources;
 use crate::effect::Effect;
 use crate::frameworks::update_message;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid};
 use crate::master::Master;
 use crate::records::ALLOCATOR;
-use crate::state::{Agent, AgentCapability, Task, add_to};
+use crate::state::{Agent, AgentCapability, Origin, Task, add_to};
 use crate::tasks::{MasterUpdate, is_over};
 use crate::timers::Timer;
 
@@ -32,10 +33,13 @@ impl Master {
         let known = self.known_frameworks(&frameworks);
         self.recover_frameworks(&frameworks);
         let (mut agent, options) = self.new_agent(agent);
-        tasks.retain(|task| self.adopt_task(task));
-        if self.state.recovered_agents.remove(&id).is_none() {
-            self.announce_tasks(&id, &tasks);
+        let recovered = self.state.recovered_agents.remove(&id).is_some();
+        if recovered {
+            tasks.iter_mut().for_each(|task| Arc::make_mut(task).origin = Origin::Recovered);
         }
+        let mut duplicates = Duplicates::default();
+        tasks.retain(|task| self.adopt_task(task, &mut duplicates));
+        self.announce_tasks(&id, if recovered { &duplicates.accepted } else { &tasks });
         self.forget_unreachable_tasks(&id);
         self.state.removed_agents.remove(&id);
         self.state.unreachable_agents.remove(&id);
@@ -54,6 +58,9 @@ impl Master {
         self.send_drain(&agent);
         self.send_reregistered(&agent);
         self.send_frameworks(&agent, &frameworks, &known);
+        for task in duplicates.refused.values() {
+            self.add_stray(&id, task);
+        }
         self.check_drained_on_return(&agent);
     }
 
@@ -74,12 +81,15 @@ impl Master {
         self.send(&agent.pid, reregistered);
     }
 
-    /// Enters a task with its framework if it can be taken over: that lives, and does not know it from this agent or another.
-    fn adopt_task(&mut self, task: &Arc<Task>) -> bool {
+    /// Enters a task with its framework if it can be taken over: that lives, and has no other task with a better claim to the ID.
+    fn adopt_task(&mut self, task: &Arc<Task>, duplicates: &mut Duplicates) -> bool {
         let Some(framework) = self.framework_mut(&task.framework_id) else { return false };
         if task.state != TaskState::TaskUnreachable {
             let Some(present) = framework.tasks.insert(task.id.clone(), task.clone()) else { return true };
-            framework.tasks.insert(present.id.clone(), present);
+            framework.tasks.insert(present.id.clone(), present.clone());
+            if present.agent_id != task.agent_id {
+                return self.settle_duplicate(task, &present, duplicates);
+            }
         }
         self.warn(format!("Ignoring task {} that an agent brings back: it cannot be there", task.id));
         false
@@ -198,6 +208,7 @@ impl Master {
             warning!(self, [id], "Dropping re-registration of agent {id}: it was removed meanwhile");
             return;
         };
+        let was_connected = agent.connected;
         let provides = agent.capabilities.has(AgentCapability::ResourceProvider);
         let checkpointed = if provides { told.checkpointed } else { agent.checkpointed_resources.clone() };
         let total = match self.total_resources(&told.info, &checkpointed) {
@@ -230,6 +241,10 @@ impl Master {
         let known = self.known_frameworks(&back.frameworks);
         self.update_frameworks_of_agent(&from, &back.frameworks, &known);
         self.recover_frameworks(&back.frameworks);
+        self.find_strays(&id, &back.tasks, was_connected);
+        if !was_connected {
+            self.find_stray_executors(&id, &back.executors);
+        }
         self.send_checkpointed_resources(&id);
         self.check_drained_on_return(&agent);
     }

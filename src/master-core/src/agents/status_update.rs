@@ -30,6 +30,10 @@ impl Master {
         let framework = FrameworkId::from(&update.framework_id);
         let task = TaskId::from(&update.status.task_id);
         info!(self, [update], "Status update {} from agent {}", words::update(&update), self.agent_name(&agent));
+        if self.take_stray_update(&agent, &update) {
+            self.state.counters.invalid_status_updates += 1;
+            return;
+        }
         let connected = self.framework(&framework).is_some_and(|framework| framework.connected());
         if connected {
             self.forward(&framework, update.clone(), pid);

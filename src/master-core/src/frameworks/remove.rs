@@ -52,6 +52,11 @@ impl Master {
             self.send(&pid, shutdown.clone());
         }
         self.end_tasks(id);
+        let with_strays = self.state.agents.values().filter(|agent| !agent.strays.is_empty());
+        for agent in with_strays.map(|agent| agent.id.clone()).collect::<Vec<_>>() {
+            self.forget_strays(&agent, |(framework, _)| framework == id);
+            self.check_drained(&agent);
+        }
         let Some(framework) = self.framework(id).cloned() else { return };
         for (agent, executors) in &framework.executors {
             for executor in executors.keys() {

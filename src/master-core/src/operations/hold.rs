@@ -20,7 +20,7 @@ use crate::state::{Agent, Hold, Operation, add_to, subtract_from};
 
 impl Master {
     /// The framework uses something of the agent that was offered to it.
-    pub(super) fn use_for_operation(&mut self, framework: &FrameworkId, agent: &AgentId, used: &Resources) {
+    pub(crate) fn add_used_resources(&mut self, framework: &FrameworkId, agent: &AgentId, used: &Resources) {
         if let Some(entry) = self.agent_mut(agent) {
             add_to(&mut entry.used_resources, framework, used);
         }
@@ -116,7 +116,7 @@ impl Master {
         let held = consumed_resources(&operation.info).filter(|_| operation.hold == Hold::Taken);
         if let Some((framework, held)) = framework.zip(held) {
             operation.hold = Hold::Used;
-            self.use_for_operation(&framework, &operation.agent_id, &held);
+            self.add_used_resources(&framework, &operation.agent_id, &held);
             self.allocator.note_used(&framework, &operation.agent_id, &held);
         }
         if let Some(agent) = self.agent_mut(&operation.agent_id) {

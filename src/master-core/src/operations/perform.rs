@@ -75,7 +75,7 @@ impl Master {
         entry.operations.insert(uuid, Arc::new(operation));
         let pid = entry.pid.clone();
         if let Some((held, framework)) = held {
-            self.use_for_operation(framework, agent, &held);
+            self.add_used_resources(framework, agent, &held);
         }
         self.send(&pid, m::ApplyOperationMessage {
             framework_id: framework.map(FrameworkId::to_proto),

@@ -20,7 +20,7 @@ use litemap::LiteMap;
 use proto::mesos::quota::QuotaConfig;
 use proto::mesos::{MachineInfo, MasterInfo, TimeInfo, maintenance};
 
-pub use agent::{Agent, AgentCapabilities, AgentCapability};
+pub use agent::{Agent, AgentCapabilities, AgentCapability, Stray};
 pub use agent_info::AgentInfo;
 pub use bounded::{BoundedMap, BoundedVec};
 pub use counters::{Counters, FrameworkCounters, MessageCounters, ReasonKey};
@@ -28,7 +28,7 @@ pub use framework::{Connection, Framework, FrameworkCapabilities, FrameworkState
 pub use offer::{InverseOffer, Offer};
 pub use operation::{Hold, Operation};
 pub use resources::is_final;
-pub use task::{Task, is_terminal};
+pub use task::{Origin, Task, is_terminal};
 
 use crate::Resources;
 use crate::ids::{AgentId, FrameworkId, MachineId, OfferId};

@@ -33,6 +33,17 @@ pub fn is_terminal(state: TaskState) -> bool {
     }
 }
 
+/// How the master learned of a task. Of two tasks with one ID, the one with the greater origin stays.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Origin {
+    /// From an agent that was unreachable or unknown.
+    Returned,
+    /// From an agent that stayed registered through a master failover.
+    Recovered,
+    /// This master launched it.
+    Launched,
+}
+
 /// One task of one framework: its encoded `mesos.Task`, and beside that what the master decides by. Only its methods change it.
 #[derive(Clone, Debug)]
 pub struct Task {
@@ -41,6 +52,7 @@ pub struct Task {
     pub agent_id: AgentId,
     /// The latest state the agent told.
     pub state: TaskState,
+    pub origin: Origin,
     /// With allocation info set.
     pub resources: Resources,
     /// Known only to the master that launched the task. A thin pointer keeps the other tasks small.
@@ -73,7 +85,7 @@ impl Task {
         let head = &message.rest()[..message.rest().len() - fields.rest().len()];
         let list = pool.read(&mut fields, number::RESOURCES).map_err(|text| format!("Task uses invalid resources: {text}"))?;
         let record = [head, &list.refined, fields.below(number::CONTAINER), &redacted(fields)].concat().into();
-        Ok(Self { id, framework_id, agent_id, state, resources: list.resources.clone(), command: None, record })
+        Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, resources: list.resources.clone(), command: None, record })
     }
 
     /// Its `mesos.Task`.

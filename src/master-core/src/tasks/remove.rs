@@ -4,6 +4,7 @@ use record::{info, warning};
 
 use crate::ids::{FrameworkId, TaskId};
 use crate::master::Master;
+use crate::state::Task;
 use crate::tasks::update::is_over;
 
 impl Master {
@@ -31,14 +32,26 @@ impl Master {
             );
             self.free_task_resources(framework, &task.agent_id, &task.resources);
         }
+        self.unlist_task(&task);
         if let Some(entry) = self.framework_mut(framework) {
-            entry.tasks.remove(id);
-            entry.unacknowledged.remove(id);
             if unreachable {
                 entry.unreachable_tasks.set(id.clone(), task.clone());
             } else {
                 entry.completed_tasks.push(task.clone());
             }
+        }
+        if unreachable {
+            let frameworks = self.unreachable_tasks.entry(task.agent_id.clone()).or_default();
+            frameworks.entry(framework.clone()).or_default().insert(id.clone());
+        }
+    }
+
+    /// Removes a task from the lists of its framework and its agent. Its resources stay as they are.
+    pub(crate) fn unlist_task(&mut self, task: &Task) {
+        let (framework, id) = (&task.framework_id, &task.id);
+        if let Some(entry) = self.framework_mut(framework) {
+            entry.tasks.remove(id);
+            entry.unacknowledged.remove(id);
         }
         if let Some(agent) = self.agent_mut(&task.agent_id) {
             for index in [&mut agent.tasks, &mut agent.killed_tasks] {
@@ -49,10 +62,6 @@ impl Master {
                     }
                 }
             }
-        }
-        if unreachable {
-            let frameworks = self.unreachable_tasks.entry(task.agent_id.clone()).or_default();
-            frameworks.entry(framework.clone()).or_default().insert(id.clone());
         }
     }
 }

@@ -12,7 +12,7 @@ use crate::Resources;
 use crate::effect::OperatorEvent;
 use crate::ids::{AgentId, FrameworkId, TaskId};
 use crate::master::Master;
-use crate::state::{Task, add_to, is_terminal, subtract_from};
+use crate::state::{Origin, Task, add_to, is_terminal, subtract_from};
 
 /// Whether a task in this state uses no resources any more.
 pub(crate) fn is_over(state: TaskState) -> bool {
@@ -62,6 +62,7 @@ impl Master {
         let message = staging_task(info, framework).encode_to_vec();
         let task = match Task::read(Fields::new(&message), &mut self.pool, Some(framework), agent) {
             Ok(mut task) => {
+                task.origin = Origin::Launched;
                 task.command = command_line(info).map(Arc::new);
                 Arc::new(task)
             }
@@ -156,7 +157,7 @@ impl Master {
     }
 
     /// Takes a task's resources out of all books.
-    pub(super) fn free_task_resources(&mut self, framework: &FrameworkId, agent: &AgentId, resources: &Resources) {
+    pub(crate) fn free_task_resources(&mut self, framework: &FrameworkId, agent: &AgentId, resources: &Resources) {
         self.recover_resources(framework, agent, resources, None);
         if let Some(entry) = self.agent_mut(agent) {
             subtract_from(&mut entry.used_resources, framework, resources);

@@ -22,7 +22,8 @@ pub(crate) fn validate(task: &TaskInfo, framework: &Framework, agent: &Agent, of
 pub(crate) fn validate_task(task: &TaskInfo, framework: &Framework, agent: &Agent) -> Validation {
     id::validate(&task.task_id.value)?;
     let id = TaskId::from(&task.task_id);
-    if framework.tasks.contains_key(&id) {
+    let being_killed = agent.killed_strays().any(|(owner, stray, _)| *owner == framework.id && *stray == id);
+    if framework.tasks.contains_key(&id) || being_killed {
         return Err(format!("Task has duplicate ID: {id}"));
     }
     if framework.unreachable_tasks.contains(&id) {

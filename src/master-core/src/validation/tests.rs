@@ -57,6 +57,7 @@ fn agent(capabilities: &[AgentCapability]) -> Agent {
         resource_providers: Default::default(),
         tasks: Default::default(),
         killed_tasks: Default::default(),
+        strays: Default::default(),
         executors: Default::default(),
         operations: Default::default(),
         offers: Default::default(),

@@ -285,8 +285,18 @@ pub fn reregister(words: &Words) -> m::ReregisterSlaveMessage {
         resources
     };
     let task = |text: &str| {
+        // After an `@`: the UUID of its one status, which is also that status's time.
+        let (text, status) = text.split_once('@').map_or((text, None), |(text, status)| (text, Some(status)));
         let parts: Vec<&str> = text.split('/').collect();
+        let status = status.map(|number| TaskStatus {
+            task_id: TaskId { value: parts[1].into() },
+            state: build::task_state(parts[2]),
+            uuid: Some(build::uuid(number)),
+            timestamp: number.parse().ok(),
+            ..TaskStatus::default()
+        });
         Task {
+            statuses: status.into_iter().collect(),
             name: parts[1].into(),
             task_id: TaskId { value: parts[1].into() },
             framework_id: FrameworkId { value: parts[0].into() },
