@@ -308,6 +308,7 @@ impl Agent {
             Event::ContainerQueued { container, queued } => self.container_queued(&container, queued),
             Event::ContainerLaunched { container, result } => self.executor_launched(&container, result),
             Event::ResourcesUpdated { ticket, result } => self.resources_updated(ticket, result),
+            Event::LimitExceeded { ticket, limitation } => self.limit_exceeded(ticket, *limitation),
             Event::ContainerStatus { ticket, status } => self.container_status(ticket, status.map(|s| *s)),
             Event::ContainerExited { container, termination } => {
                 self.container_exited(&container, termination.map(|t| *t));

@@ -132,6 +132,13 @@ pub enum Event {
         /// Why not. An unknown container is no error.
         result: Result<(), String>,
     },
+    /// Comes before the answer to `QueryContainerStatus` if the container has exceeded a limit.
+    LimitExceeded {
+        /// Of the query.
+        ticket: Ticket,
+        /// Which limit.
+        limitation: Box<mesos::slave::ContainerLimitation>,
+    },
     /// The containerizer's answer to `QueryContainerStatus`.
     ContainerStatus {
         /// Of the query.

@@ -12,7 +12,7 @@ use proto::mesos::DeviceWhitelist;
 use crate::ContainerId;
 
 /// Between a container's cgroup and those of the containers in it.
-const SEPARATOR: &str = "mesos";
+pub(crate) const SEPARATOR: &str = "mesos";
 
 /// The agent's own cgroup.
 pub const AGENT: &str = "slave";
@@ -58,7 +58,7 @@ pub struct PerfSampling {
 impl Default for Settings {
     fn default() -> Settings {
         Settings {
-            hierarchy: PathBuf::from("/sys/fs/cgroup"),
+            hierarchy: PathBuf::from(linux::cgroups::DEFAULT_BASE),
             root: "mesos".to_owned(),
             destroy_timeout: Duration::from_secs(60),
             enable_cfs: false,
@@ -76,7 +76,7 @@ impl Default for Settings {
 /// Moves this process into the agent's own cgroup of each controller in `subsystems`, which has commas between. Fails
 /// with upstream's texts.
 pub fn enter(settings: &Settings, subsystems: &str) -> Result<(), String> {
-    let hierarchies = Hierarchies::read();
+    let hierarchies = Hierarchies::at(&settings.hierarchy);
     let name = Path::new(&settings.root).join(AGENT);
     for subsystem in stout::strings::tokenize(subsystems, ",") {
         tracing::info!("Moving agent process into its own cgroup for subsystem: {subsystem}");

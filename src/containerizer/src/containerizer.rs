@@ -482,6 +482,11 @@ impl Containerizer {
         })
     }
 
+    /// The limit that a container has just exceeded, if any. The container ends because of it, or has ended.
+    pub fn exceeded(&self, id: &str) -> Option<proto::mesos::slave::ContainerLimitation> {
+        self.shared.isolators.exceeded(&ContainerId::parse(id))
+    }
+
     /// Whether containers are isolated with this one of `--isolation`.
     pub fn isolates(&self, name: &str) -> bool {
         self.shared.config.isolation.iter().any(|isolator| isolator == name)

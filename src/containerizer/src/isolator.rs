@@ -94,6 +94,12 @@ pub trait Isolator: Debug + Send + Sync {
         Box::pin(std::future::pending())
     }
 
+    /// The limit that the container has exceeded, even if `watch` has not completed yet or the container has just been
+    /// cleaned up. Must be quick.
+    fn exceeded(&self, _id: &ContainerId) -> Option<ContainerLimitation> {
+        None
+    }
+
     /// Changes what the container may use.
     fn update(&self, _id: &ContainerId, _update: &Update<'_>) -> Result<(), String> {
         Ok(())
@@ -181,6 +187,11 @@ impl Isolators {
             let mut ready = watches.iter_mut().map(|watch| watch.as_mut().poll(context));
             ready.find(std::task::Poll::is_ready).unwrap_or(std::task::Poll::Pending)
         }))
+    }
+
+    /// See [`Isolator::exceeded`].
+    pub fn exceeded(&self, id: &ContainerId) -> Option<ContainerLimitation> {
+        self.all.iter().find_map(|isolator| isolator.exceeded(id))
     }
 
     /// Asks all, and gives the errors together.

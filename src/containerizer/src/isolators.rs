@@ -36,7 +36,7 @@ pub fn check(config: &Config) -> Result<(), String> {
     if config.launcher == LauncherKind::Linux && !launcher::available() {
         return Err("the Linux launcher needs root, and control groups that can be frozen".to_owned());
     }
-    if config.isolation.iter().any(|name| name.starts_with("cgroups/")) { cgroups::check(&config.isolation) } else { Ok(()) }
+    if config.isolation.iter().any(|name| name.starts_with("cgroups/")) { cgroups::check(config) } else { Ok(()) }
 }
 
 /// Makes those that `config` names, in the order in which they depend on each other. One of `filesystem/...`
@@ -71,7 +71,7 @@ pub fn create(config: &Config, provisioner: &Arc<Provisioner>) -> Result<Isolato
         isolators.push(Box::new(volume_sandbox_path::VolumeSandboxPath::new(&config.work_dir)));
     }
     if let Some(first) = config.isolation.iter().find(|name| name.starts_with("cgroups/")) {
-        let cgroups = cgroups::Cgroups::new(&config.isolation, config.cgroups.clone());
+        let cgroups = cgroups::Cgroups::new(config);
         let cgroups = cgroups.map_err(|error| format!("Failed to create isolator '{first}': {error}"))?;
         isolators.push(Box::new(cgroups));
     }

@@ -49,6 +49,7 @@ pub mod spawn;
 mod statistics;
 mod store_dir;
 mod switchboard;
+mod systemd;
 pub mod umask;
 
 pub use config::{Config, LauncherKind, NetworkSettings, PortSettings, Privileges};

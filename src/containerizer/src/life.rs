@@ -188,7 +188,7 @@ fn open_io(
     runtime: &Path,
 ) -> Result<ContainerIo, String> {
     crate::guard_notes::write(&shared.config, config);
-    let output = shared.config.logger.open(&shared.config.launcher_dir, config, &container.logger_failure)?;
+    let output = shared.config.logger.open(&shared.config, config, &container.logger_failure)?;
     if switchboard::is_needed(config) {
         let (switchboard, io) = Switchboard::start(&shared.config, runtime, config, &output)?;
         container.has_switchboard(switchboard);
@@ -234,6 +234,9 @@ fn fork(
         session: true,
     };
     let pid = shared.launcher.fork(name, &command, info, parent).map_err(|error| format!("Failed to fork: {error}"))?;
+    if shared.config.launcher == crate::LauncherKind::Posix {
+        crate::systemd::detach(&shared.config, pid);
+    }
     tracing::info!(target: "launcher.cpp", container = %container.id, "Forked child with pid '{pid}' for container '{}'", container.id);
     let handle = Handle::open(pid).map_err(|error| {
         process::end_child(pid);
@@ -357,6 +360,12 @@ pub(crate) async fn watch(shared: Arc<Shared>, container: Arc<Container>, handle
         limitation = switchboard_failed => termination = limited(limitation),
         () = handle.ended() => tracing::info!(container = %container.id, "Container {} has exited", container.id),
         () = container.doomed() => {}
+    }
+    // The notification may still be to come, and the counters go with the cgroup.
+    if termination.reason.is_none()
+        && let Some(limitation) = shared.isolators.exceeded(container.name())
+    {
+        termination = limited(limitation);
     }
     tracing::info!(container = %container.id, "Destroying container {} in RUNNING state", container.id);
     termination.status = end(&shared, &container, &handle).await;

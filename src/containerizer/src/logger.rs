@@ -108,13 +108,13 @@ impl Logger {
     }
 
     /// What the container's standard output and error are to be. Blocks, on a thread of the runtime.
-    pub fn open(&self, launcher_dir: &Path, config: &ContainerConfig, failure: &Failure) -> Result<Output, String> {
+    pub fn open(&self, agent: &crate::Config, config: &ContainerConfig, failure: &Failure) -> Result<Output, String> {
         let (directory, user) = (Path::new(&config.directory), config.user.as_deref());
         // Made here in any case: they are there from the beginning, and belong to the user.
         let files = sandbox::open(directory, user)?;
         let Self::Logrotate(flags) = self else { return Ok(files) };
         let sizes = flags.of(config)?;
-        let launcher_dir = flags.programs.launcher_dir.as_ref().map_or_else(|| launcher_dir.to_owned(), PathBuf::from);
+        let launcher_dir = flags.programs.launcher_dir.as_ref().map_or_else(|| agent.launcher_dir.clone(), PathBuf::from);
         let start = |name: &str, size: Bytes, options: Option<&String>| {
             let mut arguments = vec![
                 "mesos-logrotate-logger".to_owned(),
@@ -130,7 +130,7 @@ impl Logger {
                 tracing::error!("Output in '{directory}' is lost: {text}");
                 let _ = failure.set(text);
             };
-            start(&launcher_dir.join("mesos-logrotate-logger"), &arguments, flags.programs.libprocess_num_worker_threads, failed)
+            start(agent, &launcher_dir.join("mesos-logrotate-logger"), &arguments, flags.programs.libprocess_num_worker_threads, failed)
                 .map_err(|error| format!("Failed to create logger process: {}", stout::strerror(&error)))
         };
         Ok(Output {
@@ -155,7 +155,7 @@ impl LogrotateFlags {
 }
 
 /// Starts a logger; gives what it reads. It ends when nobody has that open any more, whatever becomes of the agent.
-fn start(program: &Path, arguments: &[String], threads: usize, failed: impl FnOnce(i32) + Send + 'static) -> std::io::Result<File> {
+fn start(agent: &crate::Config, program: &Path, arguments: &[String], threads: usize, failed: impl FnOnce(i32) + Send + 'static) -> std::io::Result<File> {
     let (reader, writer) = std::io::pipe()?;
     let mut environment = launch::environment::current();
     environment.retain(|name, _| !name.starts_with("LIBPROCESS_") && !name.starts_with("MESOS_"));
@@ -172,6 +172,7 @@ fn start(program: &Path, arguments: &[String], threads: usize, failed: impl FnOn
         inherit: &[],
         session: true,
     })?;
+    crate::systemd::detach(agent, pid);
     let handle = Handle::open(pid)?;
     tokio::spawn(async move {
         handle.ended().await;

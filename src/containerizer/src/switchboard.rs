@@ -139,6 +139,7 @@ impl Switchboard {
             session: true,
         })
         .map_err(|error| format!("Failed to create io switchboard server process: {}", stout::strerror(&error)))?;
+        crate::systemd::detach(settings, pid);
         tracing::info!("Created I/O switchboard server (pid: {pid}) listening on socket file '{socket}'");
         let handle = Handle::open(pid).map_err(|error| stout::strerror(&error))?;
         let switchboard = Switchboard::watched(handle);

@@ -6,6 +6,7 @@
 //! Upstream: `src/slave/containerizer/mesos/main.cpp`, `stout/subcommand.hpp`.
 
 mod capabilities;
+mod cgroup_namespace;
 mod command;
 mod files;
 mod flags;

@@ -1,9 +1,8 @@
 //! Control groups as directories with files. One controller, one file; a controller's type is a view on a [`Cgroup`]
 //! and hides the difference between the two versions of cgroups.
 //!
-//! The crate `cgroups-rs` is not used: it always brings a D-Bus client along, reads what it cannot read as zero, which
-//! would be reported as a container's usage, starts a thread for each memory event that is waited for, and does not
-//! know the events of version 2.
+//! The crate `cgroups-rs` sets limits, freezes, and controls the devices of cgroups v1. Statistics, OOM events, the eBPF
+//! device filter and destruction are here, because that crate reports a failed read as zero or panics.
 
 mod blkio;
 mod cgroup;
@@ -15,6 +14,7 @@ mod device_filter;
 mod devices;
 mod events;
 mod hierarchies;
+mod leaf;
 mod memory;
 mod net_cls;
 
@@ -25,7 +25,7 @@ pub use cpuacct::{CpuTime, Cpuacct};
 pub use destroy::{DestroyError, destroy};
 pub use devices::{Access, Devices, Kind, Rule};
 pub use events::{OomEvents, Pressure, PressureLevel};
-pub use hierarchies::{Hierarchies, Hierarchy, PrepareError};
+pub use hierarchies::{DEFAULT_BASE, Hierarchies, Hierarchy, PrepareError};
 pub use memory::{MemStat, Memory};
 pub use net_cls::NetCls;
 

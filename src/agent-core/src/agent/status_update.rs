@@ -197,6 +197,23 @@ impl Agent {
         self.effects.push(Effect::QueryContainerStatus { ticket, container });
     }
 
+    /// An executor can report a task's end before the kernel reports the cause. The task then ends as it would have
+    /// in the other order.
+    pub(super) fn limit_exceeded(&mut self, ticket: Ticket, limitation: mesos::slave::ContainerLimitation) {
+        let Some(Continuation::ContainerStatus { framework, task }) = self.continuations.get(&ticket) else { return };
+        let queries = self.status_queries.get_mut(&(framework.clone(), task.clone()));
+        let Some(query) = queries.into_iter().flatten().find(|query| query.ticket == ticket) else { return };
+        let status = &mut query.update.status;
+        if query.source == UpdateSource::Agent || !is_terminal(status.state) || status.reason == limitation.reason {
+            return;
+        }
+        status.state = TaskState::TaskFailed as i32;
+        status.source = Some(Source::Slave as i32);
+        status.reason = limitation.reason;
+        status.message = limitation.message;
+        status.limitation = Some(mesos::TaskResourceLimitation { resources: limitation.resources });
+    }
+
     pub(super) fn container_status(&mut self, ticket: Ticket, status: Option<mesos::ContainerStatus>) {
         let (framework, task) = match self.continuations.get(&ticket) {
             Some(Continuation::ContainerStatus { framework, task }) => (framework.clone(), task.clone()),

@@ -64,7 +64,7 @@ impl Script {
             "run" => self.run_task(&line)?,
             "run-group" => self.run_group(&line)?,
             "register" | "reregister" | "update" | "call" => self.executor(&line)?,
-            "fail-launches" | "fail-sandboxes" | "fail-updates" => self.fail(&line)?,
+            "fail-launches" | "fail-sandboxes" | "fail-updates" | "out-of-memory" => self.fail(&line)?,
             "master" => self.master(&line)?,
             _ => self.surroundings(&line)?,
         }
@@ -299,6 +299,7 @@ impl Script {
         match line.word(0)? {
             "fail-launches" => self.world.fail_launches = text,
             "fail-sandboxes" => self.world.fail_sandboxes = text,
+            "out-of-memory" => self.world.out_of_memory = text,
             _ => self.world.fail_updates = text,
         }
         Ok(())

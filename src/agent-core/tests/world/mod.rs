@@ -38,6 +38,8 @@ pub struct World {
     pub fail_sandboxes: Option<String>,
     /// While set, changes of containers' resources fail.
     pub fail_updates: Option<String>,
+    /// While set, all containers have exceeded their memory limit, with this text.
+    pub out_of_memory: Option<String>,
     /// The latest one that the agent asked for.
     pub authentication_attempt: u64,
     /// While set, path removals are not reported.
@@ -82,6 +84,7 @@ impl World {
             fail_launches: None,
             fail_sandboxes: None,
             fail_updates: None,
+            out_of_memory: None,
             authentication_attempt: 0,
             hold_removals: false,
             held_removals: Vec::new(),
@@ -285,7 +288,12 @@ impl World {
                         ..mesos::ContainerStatus::default()
                     })
                 });
-                vec![Event::ContainerStatus { ticket, status }]
+                let exceeded = self.out_of_memory.clone().map(|text| {
+                    let reason = Some(mesos::task_status::Reason::ContainerLimitationMemory as i32);
+                    let limitation = mesos::slave::ContainerLimitation { message: Some(text), reason, resources: Vec::new() };
+                    Event::LimitExceeded { ticket, limitation: Box::new(limitation) }
+                });
+                exceeded.into_iter().chain([Event::ContainerStatus { ticket, status }]).collect()
             }
             Effect::InspectPath { path } => {
                 vec![Event::PathInspected { path, modified: Some(self.now) }]

@@ -53,6 +53,9 @@ impl Shell {
                 });
             }
             Effect::QueryContainerStatus { ticket, container } => {
+                if let Some(limitation) = self.containerizer.exceeded(container.as_str()) {
+                    self.answer(Event::LimitExceeded { ticket, limitation: Box::new(limitation) });
+                }
                 let status = self.containerizer.status(container.as_str()).map(Box::new);
                 self.answer(Event::ContainerStatus { ticket, status });
             }

@@ -38,6 +38,11 @@ impl Running {
         Ok(Running { handle, ended: false })
     }
 
+    /// Its process ID.
+    pub fn pid(&self) -> i32 {
+        self.handle.pid()
+    }
+
     /// Comes back with the wait status.
     pub async fn wait(&mut self) -> i32 {
         self.handle.ended().await;

@@ -62,7 +62,7 @@ pub fn start_program(
     let mut arguments = vec![PROGRAM.to_owned()];
     arguments.extend(program_arguments(shared, settings, config, name, &directory)?);
     crate::guard_notes::write(&shared.config, config);
-    let output = shared.config.logger.open(&shared.config.launcher_dir, config, &container.logger_failure)?;
+    let output = shared.config.logger.open(&shared.config, config, &container.logger_failure)?;
     let failed = |error: std::io::Error| format!("Failed to fork executor: {}", stout::strerror(&error));
     let null = std::fs::File::open("/dev/null").map_err(failed)?;
     let pid = spawn(&Command {
@@ -74,6 +74,7 @@ pub fn start_program(
         session: true,
     })
     .map_err(failed)?;
+    crate::systemd::detach(&shared.config, pid);
     let handle = Handle::open(pid).map_err(failed);
     // Nobody else knows of it.
     handle.and_then(|handle| watched(container, request, pid).map(|()| handle)).inspect_err(|_| process::end_child(pid))
@@ -134,11 +135,13 @@ pub async fn start_container(
         tracing::warn!("Container {}: {text}", container.id);
     }
     crate::guard_notes::write(&shared.config, config);
-    let output = shared.config.logger.open(&shared.config.launcher_dir, config, &container.logger_failure)?;
+    let output = shared.config.logger.open(&shared.config, config, &container.logger_failure)?;
     let mut command = cli::command(&words);
     let input = Capture::holding(&input).map_err(|error| format!("Failed to create subprocess: {}", stout::strerror(&error)))?;
     command.envs(environment).stdin(input).stdout(output.stdout).stderr(output.stderr);
     let mut run = cli::Running::start(&mut command, &words)?;
+    // The client passes signals on to the container.
+    crate::systemd::detach(&shared.config, run.pid());
     let found = {
         let failed = async {
             let status = run.wait().await;

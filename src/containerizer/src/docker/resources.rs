@@ -40,7 +40,7 @@ pub fn update(
 
 fn set_cpus(cgroup: &Cgroup, limits: &Limits) -> Result<(), CgroupError> {
     let cpu = cgroups::Cpu(cgroup);
-    limits.shares.map_or(Ok(()), |shares| cpu.set_shares(shares))?;
+    limits.shares.map_or(Ok(()), |shares| cpu.set_docker_shares(shares))?;
     match limits.quota {
         Most::Unset => Ok(()),
         Most::Unlimited => cpu.set_quota(None, Limits::PERIOD.to_std()),

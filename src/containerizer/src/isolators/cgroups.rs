@@ -9,27 +9,28 @@ mod blkio;
 pub mod cpu;
 mod cpuacct;
 mod devices;
+mod exceeded;
 mod memory;
 mod net_cls;
 mod perf_event;
+mod sharing;
 mod subsystem;
+mod view;
 
 use std::collections::{BTreeSet, HashMap};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use linux::cgroups::{Cgroup, Hierarchies, Hierarchy, PrepareError, Version, destroy};
+use linux::cgroups::{Cgroup, CgroupError, Hierarchies, Hierarchy, PrepareError, Version, destroy};
 use prost::Message;
-use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
-use proto::mesos::{CommandInfo, ContainerInfo, ContainerStatus, ResourceStatistics};
+use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo, ContainerLimitation};
+use proto::mesos::{ContainerInfo, ContainerStatus, ResourceStatistics};
 use resources::Resources;
 
 use self::subsystem::Subsystem;
-use super::rootfs;
-use crate::ContainerId;
 use crate::cgroups::{self, Settings};
 use crate::isolator::{Isolator, Limited, Processes, Recovered, Update};
-use crate::sandbox;
+use crate::{Config, ContainerId, checkpoint, paths, sandbox};
 
 /// Isolators and the controllers that they stand for.
 const CONTROLLERS: [(&str, &[&str]); 10] = [
@@ -56,7 +57,10 @@ struct Mounted {
 #[derive(Debug)]
 pub struct Cgroups {
     settings: Settings,
+    runtime_dir: PathBuf,
     mounted: Vec<Mounted>,
+    /// Held while v2 cgroups are split or their limits are copied.
+    nesting: Mutex<()>,
     /// Containers with cgroups of their own, and the controllers for which they have one.
     containers: Mutex<HashMap<ContainerId, BTreeSet<&'static str>>>,
 }
@@ -77,15 +81,20 @@ fn controllers(isolation: &[String], hierarchies: &Hierarchies) -> Result<BTreeS
 }
 
 /// Whether this machine has the controllers that `isolation` names.
-pub fn check(isolation: &[String]) -> Result<(), String> {
-    let hierarchies = Hierarchies::read();
-    let missing = controllers(isolation, &hierarchies)?.into_iter().find(|controller| !hierarchies.can_have(controller));
+pub fn check(config: &Config) -> Result<(), String> {
+    let hierarchies = Hierarchies::at(&config.cgroups.hierarchy);
+    let missing = controllers(&config.isolation, &hierarchies)?.into_iter().find(|controller| !hierarchies.can_have(controller));
     missing.map_or(Ok(()), |controller| Err(PrepareError::Absent(controller.to_owned()).to_string()))
 }
 
 fn shares_cgroups(id: &ContainerId, info: Option<&ContainerInfo>) -> bool {
     let asked = info.and_then(|info| info.linux_info.as_ref()).and_then(|linux| linux.share_cgroups);
     id.parent.is_some() && asked.unwrap_or(true)
+}
+
+/// Whether a container runs one attempt of a task's check. The kernel frees memory cgroups late, so those get none.
+fn is_check(id: &ContainerId, config: &ContainerConfig) -> bool {
+    config.container_class() == ContainerClass::Debug && id.value.starts_with("check-")
 }
 
 /// All errors, or none.
@@ -95,8 +104,9 @@ fn together(what: &str, separator: &str, errors: Vec<String>) -> Result<(), Stri
 
 impl Cgroups {
     /// Makes the root cgroups of what `isolation` names.
-    pub fn new(isolation: &[String], settings: Settings) -> Result<Cgroups, String> {
-        let hierarchies = Hierarchies::read();
+    pub fn new(config: &Config) -> Result<Cgroups, String> {
+        let (isolation, settings) = (&config.isolation, config.cgroups.clone());
+        let hierarchies = Hierarchies::at(&settings.hierarchy);
         let mut mounted: Vec<Mounted> = Vec::new();
         for controller in controllers(isolation, &hierarchies)? {
             let hierarchy = hierarchies
@@ -109,7 +119,7 @@ impl Cgroups {
                 None => mounted.push(Mounted { hierarchy, subsystems: vec![subsystem] }),
             }
         }
-        Ok(Cgroups { settings, mounted, containers: Mutex::default() })
+        Ok(Cgroups { settings, runtime_dir: config.runtime_dir.clone(), mounted, nesting: Mutex::default(), containers: Mutex::default() })
     }
 
     fn containers(&self) -> MutexGuard<'_, HashMap<ContainerId, BTreeSet<&'static str>>> {
@@ -135,34 +145,48 @@ impl Cgroups {
         std::iter::successors(Some(id), |id| id.parent.as_deref()).find(|id| containers.contains_key(*id))
     }
 
-    /// How a container with a root file system of its own gets to see its cgroups, and no others.
-    fn show(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
-        let Some(rootfs) = &config.rootfs else { return Ok(ContainerLaunchInfo::default()) };
-        let owner = self.owner(id).ok_or_else(|| format!("Failed to find cgroup for container {id}"))?;
-        let directory = rootfs::within(Path::new(rootfs), Path::new("/sys"))?.join("fs/cgroup");
-        let mut info = ContainerLaunchInfo { clone_namespaces: vec![libc::CLONE_NEWNS], ..ContainerLaunchInfo::default() };
-        for Mounted { hierarchy, subsystems } in &self.mounted {
-            let cgroup = hierarchy.cgroup(self.path(owner));
-            // In version 2 one hierarchy has them all.
-            let name = hierarchy.path.file_name().filter(|_| hierarchy.version == Version::V1).unwrap_or_default();
-            info.mounts.push(rootfs::bind(cgroup.path(), &directory.join(name), libc::MS_REC));
-            if subsystems.len() > 1 && !name.is_empty() {
-                let source = format!("/sys/fs/cgroup/{}", name.to_string_lossy());
-                info.file_operations.extend(subsystems.iter().map(|one| rootfs::link(&source, &directory.join(one.name()))));
-            }
+    /// The v2 hierarchy, if it is used.
+    fn unified(&self) -> Option<&Mounted> {
+        self.mounted.iter().find(|one| one.hierarchy.version == Version::V2)
+    }
+
+    fn sharers(&self, id: &ContainerId, cgroup: &Cgroup) -> Vec<Cgroup> {
+        sharing::sharers(id, cgroup, &|nested| self.containers().contains_key(nested))
+    }
+
+    /// Cgroups v2: makes the cgroup of a nested container, with controllers.
+    fn nest(&self, id: &ContainerId) -> Result<(), CgroupError> {
+        let (Some(parent), Some(Mounted { hierarchy, subsystems })) = (id.parent.as_deref(), self.unified()) else { return Ok(()) };
+        let controllers: Vec<&str> = subsystems.iter().map(|subsystem| subsystem.name()).collect();
+        let _alone = self.nesting.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ancestors: Vec<&ContainerId> = std::iter::successors(Some(parent), |id| id.parent.as_deref()).collect();
+        ancestors.reverse();
+        for ancestor in ancestors {
+            sharing::make_room(&hierarchy.cgroup(self.path(ancestor)), &controllers)?;
         }
-        // That of the launcher, which makes it later.
-        if let Some(freezer) = Hierarchies::read().find("freezer").filter(|freezer| freezer.version == Version::V1) {
-            let cgroup = freezer.cgroup(self.path(id));
-            info.mounts.push(rootfs::bind(cgroup.path(), &directory.join("freezer"), libc::MS_REC));
+        if !self.containers().contains_key(id) {
+            hierarchy.create(self.path(id))?;
         }
-        if config.task_info.is_none() {
-            return Ok(info);
+        self.owner(parent).map_or(Ok(()), |owner| self.copy_limits(owner))
+    }
+
+    /// Cgroups v2: see [`sharing`]. The caller holds `nesting`.
+    fn copy_limits(&self, owner: &ContainerId) -> Result<(), CgroupError> {
+        let Some(unified) = self.unified() else { return Ok(()) };
+        let cgroup = unified.hierarchy.cgroup(self.path(owner));
+        sharing::copy_limits(&cgroup, &self.sharers(owner, &cgroup))
+    }
+
+    /// Earlier releases gave other CPU weights. The agent updates the containers of executors when these reconnect.
+    fn reweigh_standalone(&self, id: &ContainerId) -> Result<(), String> {
+        let runtime = paths::container(&self.runtime_dir, &id.to_string());
+        if self.unified().is_none() || !runtime.join(paths::STANDALONE).exists() {
+            return Ok(());
         }
-        // The executor stays outside; its task needs them.
-        let arguments = vec![format!("--task_launch_info={}", proto::json::to_string(&info))];
-        let command = Some(CommandInfo { arguments, ..CommandInfo::default() });
-        Ok(ContainerLaunchInfo { command, ..ContainerLaunchInfo::default() })
+        let config: Option<ContainerConfig> = checkpoint::read_message(&runtime.join(paths::CONFIG)).map_err(|error| error.to_string())?;
+        let cpu = self.subsystems(id).unwrap_or_default().into_iter().find(|(subsystem, _)| subsystem.name() == "cpu");
+        let (Some(config), Some((cpu, cgroup))) = (config, cpu) else { return Ok(()) };
+        cpu.update(id, &cgroup, &Resources::from_proto(&config.resources), &config.limits)
     }
 
     fn recover_one(&self, id: &ContainerId) -> Result<(), String> {
@@ -217,6 +241,9 @@ impl Isolator for Cgroups {
         let own = containers.iter().filter(|container| !shares_cgroups(container.id, container.info));
         let errors: Vec<String> = own.filter_map(|container| self.recover_one(container.id).err()).collect();
         together("Failed to recover active containers", ";", errors)?;
+        for Recovered { id, .. } in containers {
+            self.reweigh_standalone(id).unwrap_or_else(|error| tracing::warn!("Container {id} keeps its CPU weight: {error}"));
+        }
         let errors: Vec<String> = orphans.iter().filter_map(|id| self.recover_one(id).err()).collect();
         together("Failed to recover orphan containers", ";", errors)?;
         for path in self.unknown()? {
@@ -230,15 +257,15 @@ impl Isolator for Cgroups {
 
     fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
         if shares_cgroups(id, config.container_info.as_ref()) {
-            return self.show(id, config);
-        }
-        if id.parent.is_some() && self.mounted.iter().any(|one| one.hierarchy.version == Version::V2) {
-            // A cgroup with processes, as that of its parent is, hands no controllers down.
-            return Err("A container in another one cannot have cgroups of its own with cgroups of version 2".to_owned());
+            if !is_check(id, config) {
+                self.nest(id).unwrap_or_else(|error| tracing::warn!("Container {id} cannot see the limits that it shares: {error}"));
+            }
+            return self.view(id, config);
         }
         if self.containers().insert(id.clone(), BTreeSet::new()).is_some() {
             return Err("Container has already been prepared".to_owned());
         }
+        self.nest(id).map_err(|error| format!("Failed to enable controllers in the cgroup of the parent container: {error}"))?;
         let mut errors = Vec::new();
         for Mounted { hierarchy, subsystems } in &self.mounted {
             let path = self.path(id);
@@ -265,7 +292,7 @@ impl Isolator for Cgroups {
             limits: &config.limits,
         };
         self.update(id, &update)?;
-        self.show(id, config)
+        self.view(id, config)
     }
 
     fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), String> {
@@ -274,11 +301,10 @@ impl Isolator for Cgroups {
         together("Failed to isolate subsystems", ";", errors)?;
         let owner = self.owner(id).ok_or_else(|| format!("Failed to find cgroup for container {}", id))?;
         for Mounted { hierarchy, .. } in &self.mounted {
-            let cgroup = hierarchy.cgroup(self.path(owner));
-            // The parent may be older than the use of this controller. Version 2 has one hierarchy, in which the launcher
-            // has given the container a cgroup within that of its owner.
-            let placed = hierarchy.version == Version::V2 && hierarchy.cgroup(self.path(id)).exists();
-            if owner != id && (placed || !cgroup.exists()) {
+            let own = Some(hierarchy.cgroup(self.path(id))).filter(|own| hierarchy.version == Version::V2 && own.exists());
+            let cgroup = own.unwrap_or_else(|| hierarchy.cgroup(self.path(owner))).home();
+            // The parent may be older than the use of this controller.
+            if owner != id && !cgroup.exists() {
                 continue;
             }
             cgroup.add(pid).map_err(|error| {
@@ -298,17 +324,28 @@ impl Isolator for Cgroups {
         subsystems.iter().find_map(|(subsystem, _)| subsystem.watch(id)).unwrap_or_else(|| Box::pin(std::future::pending()))
     }
 
+    fn exceeded(&self, id: &ContainerId) -> Option<ContainerLimitation> {
+        let subsystems = || self.mounted.iter().flat_map(|one| &one.subsystems);
+        let mut upwards = std::iter::successors(Some(id), |id| id.parent.as_deref());
+        upwards.find_map(|id| subsystems().find_map(|subsystem| subsystem.exceeded(id)))
+    }
+
     fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), String> {
         let subsystems = self.subsystems(id).ok_or("Unknown container")?;
         let requests = Resources::from_proto(update.resources);
         let updates = subsystems.iter().map(|(subsystem, cgroup)| subsystem.update(id, cgroup, &requests, update.limits));
-        together("Failed to update subsystems", "; ", updates.filter_map(Result::err).collect())
+        together("Failed to update subsystems", "; ", updates.filter_map(Result::err).collect())?;
+        let _alone = self.nesting.lock().unwrap_or_else(PoisonError::into_inner);
+        self.copy_limits(id).map_err(|error| format!("Failed to update subsystems: {error}"))
     }
 
     fn usage(&self, id: &ContainerId, _: i32, _: &Processes) -> Result<ResourceStatistics, String> {
         let mut all = ResourceStatistics::default();
+        let unified = self.unified().map(|unified| unified.hierarchy.cgroup(self.path(id)));
+        let below = unified.map(|cgroup| self.sharers(id, &cgroup)).unwrap_or_default();
         for (subsystem, cgroup) in self.subsystems(id).ok_or("Unknown container")? {
-            match subsystem.usage(id, &cgroup) {
+            let sharers = if cgroup.version() == Version::V2 { below.as_slice() } else { &[] };
+            match subsystem.usage(id, &cgroup, sharers) {
                 // What was just encoded can be decoded.
                 Ok(usage) => drop(all.merge(usage.encode_to_vec().as_slice())),
                 Err(error) => {
@@ -326,7 +363,11 @@ impl Isolator for Cgroups {
     }
 
     fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
-        let Some(subsystems) = self.subsystems(id) else { return Ok(()) };
+        let Some(subsystems) = self.subsystems(id) else {
+            // In cgroups v2, a container that shares has a cgroup too.
+            let Some(unified) = self.unified().filter(|_| id.parent.is_some()) else { return Ok(()) };
+            return destroy(&unified.hierarchy.cgroup(self.path(id)), self.settings.destroy_timeout).map_err(|error| error.to_string());
+        };
         let mut errors = Vec::new();
         for (subsystem, cgroup) in subsystems {
             subsystem.cleanup(id);

@@ -58,7 +58,7 @@ impl NetworkPorts {
             return Err("The 'network/ports' isolator requires the 'linux' launcher".to_owned());
         }
         let (settings, root) = (&config.cgroups, &config.cgroups.root);
-        let freezer = Hierarchies::read().prepare(&settings.hierarchy, "freezer", root);
+        let freezer = Hierarchies::at(&settings.hierarchy).prepare(&settings.hierarchy, "freezer", root);
         let shared = Arc::new(Shared {
             containers: Mutex::default(),
             ended: Condvar::new(),
@@ -123,7 +123,7 @@ fn sockets(pid: i32) -> Vec<u64> {
 fn ports_of(shared: &Shared, id: &ContainerId, listening: &HashMap<u64, u16>) -> Ranges {
     let cgroup = shared.freezer.cgroup(cgroups::path(&shared.cgroups_root, id));
     // One that is gone listens nowhere.
-    let processes = cgroup.processes().unwrap_or_default();
+    let processes = [Some(cgroup.clone()), cgroup.leaf()].into_iter().flatten().flat_map(|one| one.processes().unwrap_or_default());
     let ports = processes.into_iter().flat_map(sockets).filter_map(|inode| listening.get(&inode));
     let one = |port: &u16| Range { begin: u64::from(*port), end: u64::from(*port) };
     let matters = |range: &Range| shared.settings.isolated.as_ref().is_none_or(|all| all.contains(&Ranges::new([*range])));

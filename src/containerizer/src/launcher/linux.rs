@@ -37,7 +37,7 @@ pub struct LinuxLauncher {
 impl LinuxLauncher {
     /// Makes the root cgroup. `systemd` says whether systemd manages this machine.
     pub fn new(settings: Settings, systemd: bool) -> Result<LinuxLauncher, String> {
-        let found = Hierarchies::read();
+        let found = Hierarchies::at(&settings.hierarchy);
         let prepare = |controller| found.prepare(&settings.hierarchy, controller, &settings.root);
         let freezer = prepare("freezer").map_err(|error| format!("Failed to create Linux launcher: {error}"))?;
         tracing::info!("Using {} as the freezer hierarchy for the Linux launcher", freezer.path.display());
@@ -48,6 +48,8 @@ impl LinuxLauncher {
             made.map_err(|error| format!("Failed to create cgroup root under systemd hierarchy: {error}"))?;
             tracing::info!("Using {} as the systemd hierarchy for the Linux launcher", named.path.display());
             hierarchies.push(named);
+            // On a hybrid machine, systemd finds the processes of a service in the v2 hierarchy.
+            hierarchies.extend(found.of_systemd().into_iter().filter(|hierarchy| hierarchy.version == Version::V2));
         }
         Ok(LinuxLauncher { hierarchies, settings })
     }
@@ -72,10 +74,11 @@ impl LinuxLauncher {
                 Some(Enter { target, namespaces })
             }
         };
-        let pid = start(command, all(&info.clone_namespaces), enter)?;
+        // The helper process makes a cgroup namespace itself, once it is in its cgroup.
+        let pid = start(command, all(&info.clone_namespaces) & !libc::CLONE_NEWCGROUP, enter)?;
         let assigned = self.hierarchies.iter().try_for_each(|hierarchy| {
             let path = self.path(id);
-            hierarchy.create(&path).and_then(|()| hierarchy.cgroup(&path).add(pid))
+            hierarchy.create(&path).and_then(|()| hierarchy.cgroup(&path).home().add(pid))
         });
         if let Err(error) = assigned {
             // Nobody else knows of the process. It waits for its release, and has no children.

@@ -1,7 +1,7 @@
 //! `mesos-containerizer launch`: from a `ContainerLaunchInfo` to a running command.
 //!
 //! Order: status file, signal handlers, the byte on the control pipe, terminal, all that is looked up in the host's files,
-//! mount namespace, mounts and file operations, preparation commands, volumes that cover the host's files, root file system,
+//! mount namespace, mounts and file operations, preparation commands, volumes that cover the host's files, cgroup namespace, root file system,
 //! limits, working directory, system calls, user, capabilities,
 //! privileges, command.
 //!
@@ -25,7 +25,7 @@ use super::capabilities::Capabilities;
 use super::command::{self, Executable};
 use super::flags::LaunchFlags;
 use super::untrusted::Untrusted;
-use super::{Failure, files, identity, limits, refusal, root, supervise};
+use super::{Failure, cgroup_namespace, files, identity, limits, refusal, root, supervise};
 use crate::seccomp::Filter;
 use crate::wait_status;
 
@@ -81,6 +81,7 @@ fn try_execute(flags: &LaunchFlags, control: &mut Option<OwnedFd>) -> Result<std
     if supervise::stays() {
         close_on_exec();
     }
+    cgroup_namespace::enter(&info, flags.namespace_mnt_target);
     if let Some(target) = flags.namespace_mnt_target {
         enter_mount_namespace(target)?;
     }

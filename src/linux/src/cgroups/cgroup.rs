@@ -77,6 +77,27 @@ impl Cgroup {
         CgroupError::Io { what, path, source }
     }
 
+    /// The cgroup as a controller of `cgroups-rs`, given that controller's constructor.
+    pub(super) fn controller<C>(&self, new: fn(PathBuf, bool) -> C) -> C {
+        new(self.path.clone(), self.version == Version::V2)
+    }
+
+    /// Converts the result of a write by `cgroups-rs`, keeping the errno.
+    pub(super) fn written(&self, file: &str, result: cgroups_rs::error::Result<()>) -> Result<(), CgroupError> {
+        result.map_err(|error| {
+            let errno = std::error::Error::source(&error).and_then(|cause| cause.downcast_ref::<io::Error>()?.raw_os_error());
+            self.failed("write", file, errno.map_or_else(|| io::Error::other(error), io::Error::from_raw_os_error))
+        })
+    }
+
+    /// The name of a file in this cgroup's version.
+    pub(super) fn file(&self, v1: &'static str, v2: &'static str) -> &'static str {
+        match self.version {
+            Version::V1 => v1,
+            Version::V2 => v2,
+        }
+    }
+
     /// Makes the directory and those above it.
     pub fn create(&self) -> Result<(), CgroupError> {
         std::fs::create_dir_all(&self.path).map_err(|error| self.failed("create directory", "", error))
@@ -128,10 +149,7 @@ impl Cgroup {
 
     /// The threads in this cgroup, not in those below it.
     pub fn threads(&self) -> Result<Vec<i32>, CgroupError> {
-        self.ids(match self.version {
-            Version::V1 => "tasks",
-            Version::V2 => "cgroup.threads",
-        })
+        self.ids(self.file("tasks", "cgroup.threads"))
     }
 
     fn ids(&self, file: &str) -> Result<Vec<i32>, CgroupError> {

@@ -6,10 +6,11 @@ use std::io;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use cgroups_rs::freezer::{FreezerController, FreezerState};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getpid};
 
-use super::cgroup::{Cgroup, CgroupError, Version};
+use super::cgroup::{Cgroup, CgroupError};
 
 /// How long processes may take to freeze before they are killed as they are.
 const FREEZE_PATIENCE: Duration = Duration::from_millis(500);
@@ -97,15 +98,14 @@ fn kill_all(cgroup: &Cgroup, deadline: Instant, patience: Duration) -> Result<()
             let cgroup = cgroup.path().display().to_string();
             return Err(DestroyError::Alive { left: left.len(), cgroup, after: patience });
         }
-        match cgroup.version() {
-            Version::V2 if cgroup.has("cgroup.kill") => cgroup.write("cgroup.kill", "1")?,
-            Version::V2 => signal_all(cgroup, &left)?,
-            Version::V1 if cgroup.has("freezer.state") => {
-                freeze(cgroup)?;
-                signal_all(cgroup, &processes(cgroup)?)?;
-                thaw(cgroup)?;
-            }
-            Version::V1 => signal_all(cgroup, &left)?,
+        if cgroup.has("cgroup.kill") {
+            cgroup.write("cgroup.kill", "1")?;
+        } else if cgroup.has(freezer_file(cgroup)) {
+            freeze(cgroup)?;
+            signal_all(cgroup, &processes(cgroup)?)?;
+            thaw(cgroup)?;
+        } else {
+            signal_all(cgroup, &left)?;
         }
         pause.take();
     }
@@ -122,13 +122,18 @@ fn signal_all(cgroup: &Cgroup, processes: &[i32]) -> Result<(), CgroupError> {
     Ok(())
 }
 
+fn freezer_file(cgroup: &Cgroup) -> &'static str {
+    cgroup.file("freezer.state", "cgroup.freeze")
+}
+
 /// Stops all processes, so that none can start another one unseen.
 fn freeze(cgroup: &Cgroup) -> Result<(), CgroupError> {
     let deadline = Instant::now() + FREEZE_PATIENCE;
     let mut pause = Pause::new();
+    let freezer = cgroup.controller(FreezerController::new);
     loop {
-        cgroup.write("freezer.state", "FROZEN")?;
-        if cgroup.read("freezer.state")?.trim() == "FROZEN" || Instant::now() >= deadline {
+        cgroup.written(freezer_file(cgroup), freezer.freeze())?;
+        if matches!(freezer.state(), Ok(FreezerState::Frozen)) || Instant::now() >= deadline {
             return Ok(());
         }
         pause.take();
@@ -137,11 +142,12 @@ fn freeze(cgroup: &Cgroup) -> Result<(), CgroupError> {
 
 /// Killed processes end only when they run again. A container may have frozen cgroups below its own.
 fn thaw(cgroup: &Cgroup) -> Result<(), CgroupError> {
-    cgroup.write("freezer.state", "THAWED")?;
+    let thaw = |one: &Cgroup| one.written(freezer_file(one), one.controller(FreezerController::new).thaw());
+    thaw(cgroup)?;
     for child in cgroup.descendants()? {
         let child = cgroup.child(child);
         if child.exists() {
-            child.write("freezer.state", "THAWED")?;
+            thaw(&child)?;
         }
     }
     Ok(())

@@ -89,7 +89,7 @@ fn verdict(allowed: bool) -> [Instruction; 2] {
 /// Allows what the rule covers, and jumps past its own end otherwise.
 fn compile(rule: &Rule) -> Vec<Instruction> {
     let bits = [
-        (BLOCK, rule.kind != Kind::Character),
+        (BLOCK, rule.kind != Kind::Char),
         (CHARACTER, rule.kind != Kind::Block),
         (MKNOD, rule.access.mknod),
         (READ, rule.access.read),

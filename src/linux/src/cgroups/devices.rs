@@ -5,22 +5,14 @@
 use std::fmt;
 use std::str::FromStr;
 
+pub use cgroups_rs::devices::DeviceType as Kind;
+use cgroups_rs::devices::{DevicePermissions, DevicesController};
+
 use super::cgroup::{Cgroup, CgroupError};
 
 /// The controller's files.
 #[derive(Debug, Clone, Copy)]
 pub struct Devices<'a>(pub &'a Cgroup);
-
-/// Kinds of devices.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
-    /// Both.
-    All,
-    /// Disks and the like.
-    Block,
-    /// All others.
-    Character,
-}
 
 /// What may be done.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -31,6 +23,13 @@ pub struct Access {
     pub write: bool,
     /// `m`
     pub mknod: bool,
+}
+
+impl Access {
+    fn permissions(self) -> Vec<DevicePermissions> {
+        let all = [(self.read, DevicePermissions::Read), (self.write, DevicePermissions::Write), (self.mknod, DevicePermissions::MkNod)];
+        all.into_iter().filter_map(|(allowed, permission)| allowed.then_some(permission)).collect()
+    }
 }
 
 /// Devices and what may be done with them, as text: `c 1:3 rwm`.
@@ -54,15 +53,9 @@ impl Rule {
 
 impl fmt::Display for Rule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let kind = match self.kind {
-            Kind::All => 'a',
-            Kind::Block => 'b',
-            Kind::Character => 'c',
-        };
         let number = |number: Option<u64>| number.map_or_else(|| "*".to_owned(), |number| number.to_string());
-        write!(f, "{kind} {}:{} ", number(self.major), number(self.minor))?;
-        let access = [(self.access.read, "r"), (self.access.write, "w"), (self.access.mknod, "m")];
-        access.iter().filter(|(allowed, _)| *allowed).try_for_each(|(_, letter)| f.write_str(letter))
+        write!(f, "{} {}:{} ", self.kind.to_char(), number(self.major), number(self.minor))?;
+        self.access.permissions().iter().try_for_each(|permission| write!(f, "{}", permission.to_char()))
     }
 }
 
@@ -78,15 +71,10 @@ impl FromStr for Rule {
         let wrong = || RuleError(text.to_owned());
         let fields: Vec<&str> = text.split_ascii_whitespace().collect();
         let [kind, device, access] = fields.as_slice() else { return Err(wrong()) };
-        let kind = match *kind {
-            "a" => Kind::All,
-            "b" => Kind::Block,
-            "c" => Kind::Character,
-            _ => return Err(wrong()),
-        };
+        let kind = Kind::from_char(kind.parse().ok()).ok_or_else(wrong)?;
         let (major, minor) = device.split_once(':').ok_or_else(wrong)?;
         let number = |text: &str| if text == "*" { Ok(None) } else { text.parse().map(Some).map_err(|_| wrong()) };
-        if access.is_empty() || !access.chars().all(|letter| "rwm".contains(letter)) {
+        if !DevicePermissions::is_valid(access) {
             return Err(wrong());
         }
         let access = Access { read: access.contains('r'), write: access.contains('w'), mknod: access.contains('m') };
@@ -102,11 +90,22 @@ impl Devices<'_> {
 
     /// Adds to what is allowed.
     pub fn allow(self, rule: &Rule) -> Result<(), CgroupError> {
-        self.0.write("devices.allow", &rule.to_string())
+        self.change("devices.allow", DevicesController::allow_device, rule)
     }
 
     /// Takes from what is allowed.
     pub fn deny(self, rule: &Rule) -> Result<(), CgroupError> {
-        self.0.write("devices.deny", &rule.to_string())
+        self.change("devices.deny", DevicesController::deny_device, rule)
+    }
+
+    fn change(
+        self,
+        file: &str,
+        apply: fn(&DevicesController, Kind, i64, i64, &[DevicePermissions]) -> cgroups_rs::error::Result<()>,
+        rule: &Rule,
+    ) -> Result<(), CgroupError> {
+        let number = |number: Option<u64>| number.map_or(-1, |number| i64::try_from(number).unwrap_or(i64::MAX));
+        let devices = DevicesController::new(self.0.path().to_owned());
+        self.0.written(file, apply(&devices, rule.kind, number(rule.major), number(rule.minor), &rule.access.permissions()))
     }
 }

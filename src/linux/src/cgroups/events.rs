@@ -1,7 +1,7 @@
 //! Events of the `memory` controller: memory ran out; memory is getting short.
 //!
 //! Version 1 counts them in event file descriptors that are registered with `cgroup.event_control`. In version 2
-//! `memory.events` changes. Version 2 has no levels of pressure.
+//! `memory.events` changes. Version 2 has no levels of pressure; the nearest counters stand in for them.
 
 use std::fs::File;
 use std::io;
@@ -73,25 +73,37 @@ impl OomEvents {
         }
     }
 
-    /// Whether there was one since the last call. Does not block.
-    pub fn happened(&self) -> bool {
+    /// Acknowledges a notification, so that the descriptor becomes readable again at the next one.
+    pub fn acknowledge(&self) {
+        if let Source::Watch(_, file) = &self.source {
+            let _ = file.read_at(&mut [0], 0);
+        }
+    }
+
+    /// Whether the cgroup has run out of memory. The answer is up to date even if the notification is still to come, and
+    /// asking does not change it. `sharers` are the v2 cgroups below it that have a copy of its limit.
+    pub fn happened(&self, sharers: &[Cgroup]) -> bool {
         match &self.source {
-            Source::Event(event) => take(event) > 0,
-            Source::Watch(_, file) => {
-                // Reading acknowledges the change.
-                let _ = file.read_at(&mut [0], 0);
-                killed_at_own_limit(&self.cgroup)
+            Source::Event(event) => {
+                let mut wanted = libc::pollfd { fd: event.as_raw_fd(), events: libc::POLLIN, revents: 0 };
+                // SAFETY: the pointer is to one `pollfd`, which outlives the call.
+                let readable = unsafe { libc::poll(&raw mut wanted, 1, 0) } > 0;
+                // The removal of the cgroup is signaled in the same way.
+                readable && self.cgroup.exists()
             }
+            Source::Watch(..) => killed_at_own_limit(&self.cgroup, sharers),
         }
     }
 }
 
-/// Version 2 also counts kills for the limit of a cgroup below, and for the whole machine's lack of memory.
-pub(super) fn killed_at_own_limit(cgroup: &Cgroup) -> bool {
-    let counted = |file, name| cgroup.read_table(file).is_ok_and(|table| table.get(name).unwrap_or(0) > 0);
+/// Whether a process was killed at the limit of a v2 cgroup, or at a copy of that limit in one of the cgroups `sharers`.
+/// Kills at other limits below or above it, and for the whole machine's lack of memory, do not count.
+pub(super) fn killed_at_own_limit(cgroup: &Cgroup, sharers: &[Cgroup]) -> bool {
+    let counted = |one: &Cgroup, file, name| one.read_table(file).is_ok_and(|table| table.get(name).unwrap_or(0) > 0);
     // Before Linux 5.2 there is one file, without the events of cgroups below.
-    let own = if cgroup.has("memory.events.local") { "memory.events.local" } else { "memory.events" };
-    counted(own, "oom") && counted("memory.events", "oom_kill")
+    let own = |one: &Cgroup| if one.has("memory.events.local") { "memory.events.local" } else { "memory.events" };
+    let all = || std::iter::once(cgroup).chain(sharers);
+    all().any(|one| counted(one, "memory.events", "oom_kill")) && all().any(|one| counted(one, own(one), "oom"))
 }
 
 /// How short memory is.
@@ -119,28 +131,47 @@ impl PressureLevel {
     }
 }
 
+/// The number of pages for which cgroups v1 raises at most one pressure event.
+const PRESSURE_WINDOW: u64 = 512;
+
 /// Counts how often a cgroup was under pressure.
 #[derive(Debug)]
-pub struct Pressure {
-    event: EventFd,
-    count: AtomicU64,
+pub struct Pressure(Counter);
+
+#[derive(Debug)]
+enum Counter {
+    Events(EventFd, AtomicU64),
+    Files(Cgroup, PressureLevel),
 }
 
 impl Pressure {
-    /// Counts from now on. `None` where there are no such events.
-    pub fn listen(cgroup: &Cgroup, level: PressureLevel) -> Result<Option<Pressure>, CgroupError> {
-        match cgroup.version() {
-            Version::V1 => {
-                let event = register(cgroup, "memory.pressure_level", level.name())?;
-                Ok(Some(Pressure { event, count: AtomicU64::new(0) }))
-            }
-            Version::V2 => Ok(None),
-        }
+    /// Counts from now on in cgroups v1, and since the cgroup was made in v2.
+    pub fn listen(cgroup: &Cgroup, level: PressureLevel) -> Result<Pressure, CgroupError> {
+        Ok(Pressure(match cgroup.version() {
+            Version::V1 => Counter::Events(register(cgroup, "memory.pressure_level", level.name())?, AtomicU64::new(0)),
+            Version::V2 => Counter::Files(cgroup.clone(), level),
+        }))
     }
 
     /// All events so far.
-    pub fn count(&self) -> u64 {
-        let new = take(&self.event);
-        self.count.fetch_add(new, Ordering::Relaxed) + new
+    pub fn count(&self) -> Result<u64, CgroupError> {
+        match &self.0 {
+            Counter::Events(event, count) => {
+                let new = take(event);
+                Ok(count.fetch_add(new, Ordering::Relaxed) + new)
+            }
+            Counter::Files(cgroup, level) => {
+                let (file, names, unit): (_, &[&str], _) = match level {
+                    PressureLevel::Low => ("memory.events", &["high", "max"], 1),
+                    // Linux 5.9 split the first counter into the other two.
+                    PressureLevel::Medium => {
+                        ("memory.stat", &["workingset_refault", "workingset_refault_anon", "workingset_refault_file"], PRESSURE_WINDOW)
+                    }
+                    PressureLevel::Critical => ("memory.events", &["oom"], 1),
+                };
+                let table = cgroup.read_table(file)?;
+                Ok(names.iter().filter_map(|name| table.get(name)).sum::<u64>() / unit)
+            }
+        }
     }
 }

@@ -6,9 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use nix::mount::{MsFlags, mount};
+use nix::sys::statfs::{CGROUP2_SUPER_MAGIC, statfs};
 
 use super::cgroup::{Cgroup, CgroupError, Version};
 use super::cpuset;
+use crate::mounts::{self, Mount};
+
+/// Where cgroups are usually mounted.
+pub const DEFAULT_BASE: &str = "/sys/fs/cgroup";
 
 /// A directory below which cgroups are made.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -67,44 +72,69 @@ pub struct Hierarchies {
     /// Controllers of version 1 that are mounted; `name=systemd` is one of them.
     mounted: BTreeMap<String, PathBuf>,
     unified: Option<PathBuf>,
+    /// Whether the machine uses cgroups v2, apart from single controllers.
+    version_2: bool,
     enabled: BTreeSet<String>,
 }
 
-/// Blanks in mount points are written in octal.
-fn unescape(path: &str) -> PathBuf {
-    PathBuf::from(path.replace("\\040", " ").replace("\\011", "\t").replace("\\134", "\\"))
+/// These are parts of every cgroup of version 2, and no controllers there.
+const BUILT_IN: [&str; 4] = ["freezer", "cpuacct", "perf_event", "devices"];
+
+/// What cgroups v2 calls a controller; `None` if it needs no enabling there.
+pub(super) fn unified_name(controller: &str) -> Option<&str> {
+    (!BUILT_IN.contains(&controller)).then_some(if controller == "blkio" { "io" } else { controller })
+}
+
+fn is_unified(path: &Path) -> bool {
+    statfs(path).is_ok_and(|found| found.filesystem_type() == CGROUP2_SUPER_MAGIC)
 }
 
 impl Hierarchies {
-    /// Those of this machine.
+    /// Those of this machine, with the usual mount point.
     pub fn read() -> Hierarchies {
-        let read = |path: &str| String::from_utf8_lossy(&std::fs::read(path).unwrap_or_default()).into_owned();
-        Hierarchies::parse(&read("/proc/self/mounts"), &read("/proc/cgroups"))
+        Hierarchies::at(Path::new(DEFAULT_BASE))
     }
 
-    /// From the texts of `/proc/self/mounts` and `/proc/cgroups`.
-    pub fn parse(mounts: &str, cgroups: &str) -> Hierarchies {
-        let mut found = Hierarchies::default();
+    /// Those of this machine. The file system at `base`, or else at the usual place, decides on the version.
+    pub fn at(base: &Path) -> Hierarchies {
+        let unified = [base, Path::new(DEFAULT_BASE)].into_iter().find(|path| is_unified(path));
+        let cgroups = std::fs::read_to_string("/proc/cgroups").unwrap_or_default();
+        Hierarchies::parse(&mounts::table().unwrap_or_default(), &cgroups, base, unified)
+    }
+
+    /// From the mount table and the text of `/proc/cgroups`. `unified` is the mount point on a machine with cgroups v2.
+    pub fn parse(table: &[Mount], cgroups: &str, base: &Path, unified: Option<&Path>) -> Hierarchies {
+        let mut found = Hierarchies { unified: unified.map(Path::to_owned), ..Hierarchies::default() };
         for line in cgroups.lines().filter(|line| !line.starts_with('#')) {
             if let [name, _, _, "1"] = line.split_ascii_whitespace().collect::<Vec<_>>().as_slice() {
                 found.enabled.insert((*name).to_owned());
             }
         }
-        for line in mounts.lines() {
-            let fields: Vec<&str> = line.split(' ').collect();
-            let [_, path, kind, options, ..] = fields.as_slice() else { continue };
-            match *kind {
-                // A later mount hides an earlier one.
-                "cgroup2" => found.unified = Some(unescape(path)),
-                "cgroup" => {
-                    let names = options.split(',').filter(|o| found.enabled.contains(*o) || o.starts_with("name="));
-                    let names: Vec<String> = names.map(str::to_owned).collect();
-                    found.mounted.extend(names.into_iter().map(|name| (name, unescape(path))));
-                }
-                _ => {}
+        // Of several mounts of a hierarchy, the others are views for a chroot or a monitor. The later of equals is visible.
+        let mut table: Vec<&Mount> = table.iter().rev().filter(|mount| mount.filesystem.starts_with("cgroup")).collect();
+        table.sort_by_key(|mount| {
+            let target = &mount.target;
+            (!target.starts_with(base), !target.starts_with(DEFAULT_BASE), target.components().count())
+        });
+        for mount in table {
+            if mount.filesystem == "cgroup2" {
+                found.unified.get_or_insert_with(|| mount.target.clone());
+                continue;
+            }
+            for name in mount.options.iter().filter(|name| found.enabled.contains(*name) || name.starts_with("name=")) {
+                found.mounted.entry(name.clone()).or_insert_with(|| mount.target.clone());
             }
         }
+        found.version_2 = unified.is_some() || found.unified.is_some() && found.mounted.is_empty();
         found
+    }
+
+    /// The hierarchies in which systemd tracks the processes of services: two on a hybrid machine.
+    pub fn of_systemd(&self) -> Vec<Hierarchy> {
+        let named = self.mounted.get("name=systemd").filter(|_| !self.version_2);
+        let unified = self.unified.as_ref().filter(|path| named.is_none_or(|named| named.parent() == path.parent()));
+        let found = [(named, Version::V1), (unified, Version::V2)];
+        found.into_iter().filter_map(|(path, version)| Some(Hierarchy { path: path?.clone(), version })).collect()
     }
 
     /// Whether the kernel has a controller, mounted or not.
@@ -114,22 +144,19 @@ impl Hierarchies {
 
     /// Whether a controller is mounted, or can be.
     pub fn can_have(&self, controller: &str) -> bool {
-        let version_2_only = self.mounted.is_empty() && self.unified.is_some();
-        self.find(controller).is_some() || !version_2_only && self.enabled(controller)
+        self.find(controller).is_some() || !self.version_2 && self.enabled(controller)
     }
 
-    /// Where a controller is: in version 1 if it is mounted there, else in version 2 if that has it.
+    /// Where a controller is: in version 1 if it is mounted there, else in version 2 if that has it. What every cgroup
+    /// of version 2 can do is done there if the machine uses that version.
     pub fn find(&self, controller: &str) -> Option<Hierarchy> {
-        if let Some(path) = self.mounted.get(controller) {
+        let name = unified_name(controller);
+        if let Some(path) = self.mounted.get(controller).filter(|_| name.is_some() || !self.version_2) {
             return Some(Hierarchy { path: path.clone(), version: Version::V1 });
         }
         let path = self.unified.as_ref()?;
         let controllers = std::fs::read_to_string(path.join("cgroup.controllers")).unwrap_or_default();
-        // These four are parts of every cgroup of version 2. Where version 1 has other controllers, they are
-        // looked for there, too.
-        let core = self.mounted.is_empty() && matches!(controller, "freezer" | "cpuacct" | "perf_event" | "devices");
-        let name = if controller == "blkio" { "io" } else { controller };
-        let has = core || controllers.split_ascii_whitespace().any(|one| one == name);
+        let has = name.map_or(self.version_2, |name| controllers.split_ascii_whitespace().any(|one| one == name));
         has.then(|| Hierarchy { path: path.clone(), version: Version::V2 })
     }
 
@@ -165,20 +192,11 @@ fn mount_controller(path: &Path, controller: &str) -> Result<Hierarchy, PrepareE
 
 /// Version 2: children of a cgroup have a controller when all cgroups above them hand it down.
 fn enable(hierarchy: &Path, root: &Path, controller: &str) -> Result<(), CgroupError> {
-    let name = match controller {
-        "freezer" | "cpuacct" | "perf_event" | "devices" => return Ok(()),
-        "blkio" => "io",
-        other => other,
-    };
-    let mut path = hierarchy.to_owned();
-    let below = root.components().map(Some).chain([None]);
-    for component in below {
-        let cgroup = Cgroup::new(path.clone(), Version::V2);
-        let handed_down = cgroup.read("cgroup.subtree_control")?;
-        if !handed_down.split_ascii_whitespace().any(|one| one == name) {
-            cgroup.write("cgroup.subtree_control", &format!("+{name}"))?;
-        }
-        path.extend(component);
+    let mut cgroup = Cgroup::new(hierarchy.to_owned(), Version::V2);
+    cgroup.enable(&[controller])?;
+    for component in root.components() {
+        cgroup = cgroup.child(component);
+        cgroup.enable(&[controller])?;
     }
     Ok(())
 }

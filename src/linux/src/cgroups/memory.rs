@@ -3,6 +3,8 @@
 //! Version 2 has no soft limit of the old kind. As runc does, `memory.low` stands for it: what a container asked for is
 //! taken from it last. Its swap has a limit of its own instead of one for memory and swap together.
 
+use cgroups_rs::memory::MemController;
+
 use super::cgroup::{Cgroup, CgroupError, Version};
 
 /// The controller's files. Limits and usage are in bytes.
@@ -24,21 +26,19 @@ pub struct MemStat {
     pub unevictable: Option<u64>,
 }
 
-fn or_none(limit: Option<u64>, none: &str) -> String {
-    limit.map_or_else(|| none.to_owned(), |limit| limit.to_string())
+/// A limit as `cgroups-rs` takes it: -1 is none.
+fn signed(limit: Option<u64>) -> i64 {
+    limit.map_or(-1, |limit| i64::try_from(limit).unwrap_or(i64::MAX))
 }
 
 impl Memory<'_> {
-    fn file(self, v1: &'static str, v2: &'static str) -> &'static str {
-        match self.0.version() {
-            Version::V1 => v1,
-            Version::V2 => v2,
-        }
+    fn controller(self) -> MemController {
+        self.0.controller(MemController::new)
     }
 
     /// What the cgroup is pushed back to when memory is short.
     pub fn set_soft_limit(self, limit: u64) -> Result<(), CgroupError> {
-        self.0.write(self.file("memory.soft_limit_in_bytes", "memory.low"), &limit.to_string())
+        self.0.written(self.0.file("memory.soft_limit_in_bytes", "memory.low"), self.controller().set_soft_limit(signed(Some(limit))))
     }
 
     /// In version 2 a soft limit counts only as far as those above it reach. This cgroup gets `sum`, that of its children's,
@@ -58,38 +58,33 @@ impl Memory<'_> {
 
     /// See [`Memory::set_soft_limit`].
     pub fn soft_limit(self) -> Result<u64, CgroupError> {
-        self.0.read_number(self.file("memory.soft_limit_in_bytes", "memory.low"))
+        self.0.read_number(self.0.file("memory.soft_limit_in_bytes", "memory.low"))
     }
 
     /// What the cgroup cannot go beyond; without one it is a very large number.
     pub fn limit(self) -> Result<u64, CgroupError> {
-        self.0.read_number(self.file("memory.limit_in_bytes", "memory.max"))
+        self.0.read_number(self.0.file("memory.limit_in_bytes", "memory.max"))
     }
 
     /// `None` takes the limit away.
     pub fn set_limit(self, limit: Option<u64>) -> Result<(), CgroupError> {
-        match self.0.version() {
-            Version::V1 => self.0.write("memory.limit_in_bytes", &or_none(limit, "-1")),
-            Version::V2 => self.0.write("memory.max", &or_none(limit, "max")),
-        }
+        self.0.written(self.0.file("memory.limit_in_bytes", "memory.max"), self.controller().set_limit(signed(limit)))
     }
 
     /// Whether swap can be limited.
     pub fn counts_swap(self) -> bool {
-        self.0.has(self.file("memory.memsw.limit_in_bytes", "memory.swap.max"))
+        self.0.has(self.0.file("memory.memsw.limit_in_bytes", "memory.swap.max"))
     }
 
     /// Makes swap count as memory: together they cannot go beyond `limit`, which is the limit of memory, too.
     pub fn set_swap_limit(self, limit: Option<u64>) -> Result<(), CgroupError> {
-        match self.0.version() {
-            Version::V1 => self.0.write("memory.memsw.limit_in_bytes", &or_none(limit, "-1")),
-            Version::V2 => self.0.write("memory.swap.max", if limit.is_some() { "0" } else { "max" }),
-        }
+        let limit = if self.0.version() == Version::V1 { limit } else { limit.map(|_| 0) };
+        self.0.written(self.0.file("memory.memsw.limit_in_bytes", "memory.swap.max"), self.controller().set_memswap_limit(signed(limit)))
     }
 
     /// Used at the moment, files included.
     pub fn usage(self) -> Result<u64, CgroupError> {
-        self.0.read_number(self.file("memory.usage_in_bytes", "memory.current"))
+        self.0.read_number(self.0.file("memory.usage_in_bytes", "memory.current"))
     }
 
     /// Memory and swap used at the moment.
@@ -102,7 +97,7 @@ impl Memory<'_> {
 
     /// The most that was ever used.
     pub fn max_usage(self) -> Result<u64, CgroupError> {
-        self.0.read_number(self.file("memory.max_usage_in_bytes", "memory.peak"))
+        self.0.read_number(self.0.file("memory.max_usage_in_bytes", "memory.peak"))
     }
 
     /// What memory is used for.

@@ -1,5 +1,7 @@
 //! `net_cls`: marks the packets of a cgroup for traffic control and firewalls. Only version 1 has it.
 
+use cgroups_rs::net_cls::NetClsController;
+
 use super::cgroup::{Cgroup, CgroupError};
 
 /// The controller's files.
@@ -15,6 +17,6 @@ impl NetCls<'_> {
 
     /// See [`NetCls::class_id`].
     pub fn set_class_id(self, id: u32) -> Result<(), CgroupError> {
-        self.0.write("net_cls.classid", &format!("{id:#x}"))
+        self.0.written("net_cls.classid", NetClsController::new(self.0.path().to_owned()).set_class(id.into()))
     }
 }

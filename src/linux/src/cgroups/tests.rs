@@ -1,7 +1,7 @@
 //! The files of both versions. Version 2 is a directory laid out as the kernel does it; version 1 also the real thing,
 //! where there is one.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
@@ -38,11 +38,21 @@ impl Drop for Files {
 const CGROUPS: &str = "#subsys_name\thierarchy\tnum_cgroups\tenabled\ncpu\t1\t1\t1\ncpuacct\t1\t1\t1\n\
                        memory\t4\t54\t0\nfreezer\t6\t1\t1\n";
 
+/// The hierarchies of mounts that are given as type, mount point and options.
+fn hierarchies(mounts: &[(&str, &str, &str)], unified: Option<&Path>) -> Hierarchies {
+    let lines = mounts.iter().map(|(kind, target, options)| format!("2 1 0:1 / {target} rw - {kind} none {options}\n"));
+    Hierarchies::parse(&crate::mounts::parse(lines.collect::<String>()), CGROUPS, Path::new(DEFAULT_BASE), unified)
+}
+
 #[test]
 fn controllers_are_found_where_they_are_mounted() {
-    let mounts = "tmpfs /sys/fs/cgroup tmpfs rw 0 0\ncgroup /sys/fs/cgroup/cpu,cpuacct cgroup rw,relatime,cpu,cpuacct 0 0\n\
-                  cgroup /my\\040cgroups cgroup rw,freezer 0 0\ncgroup /sys/fs/cgroup/systemd cgroup rw,name=systemd 0 0\n";
-    let found = Hierarchies::parse(mounts, CGROUPS);
+    let found = hierarchies(&[
+        ("tmpfs", "/sys/fs/cgroup", "rw"),
+        ("cgroup", "/sys/fs/cgroup/cpu,cpuacct", "rw,cpu,cpuacct"),
+        ("cgroup", "/my\\040cgroups", "rw,freezer"),
+        ("cgroup", "/sys/fs/cgroup/systemd", "rw,name=systemd"),
+        ("cgroup", "/view", "rw,cpu,cpuacct"),
+    ], None);
     let path = |controller| found.find(controller).map(|hierarchy| hierarchy.path.display().to_string());
     assert_eq!(path("cpuacct").as_deref(), Some("/sys/fs/cgroup/cpu,cpuacct"));
     assert_eq!(path("freezer").as_deref(), Some("/my cgroups"));
@@ -54,13 +64,36 @@ fn controllers_are_found_where_they_are_mounted() {
 #[test]
 fn version_2_has_what_its_root_lists_and_what_every_cgroup_can() {
     let root = Files::new("root", &[("cgroup.controllers", "cpuset cpu io memory pids\n")]);
-    let mounts = format!("cgroup2 {} cgroup2 rw 0 0\n", root.0.display());
-    let found = Hierarchies::parse(&mounts, "");
+    let found = hierarchies(&[("cgroup2", "/view", "rw"), ("cgroup", "/old", "rw,freezer")], Some(&root.0));
     for controller in ["cpu", "memory", "blkio", "freezer", "cpuacct"] {
         assert_eq!(found.find(controller).map(|hierarchy| hierarchy.version), Some(Version::V2), "{controller}");
     }
     assert_eq!(found.find("net_cls"), None);
-    assert_eq!(found.find("net_cls"), None);
+    assert_eq!(found.find("cpu").unwrap().path, root.0);
+}
+
+#[test]
+fn systemd_tracks_processes_in_two_hierarchies_of_a_hybrid_machine() {
+    let (named, unified) = (("cgroup", "/sys/fs/cgroup/systemd", "name=systemd"), ("cgroup2", "/sys/fs/cgroup/unified", "rw"));
+    let versions = |found: Hierarchies| found.of_systemd().into_iter().map(|one| one.version).collect::<Vec<_>>();
+    assert_eq!(versions(hierarchies(&[named, unified], None)), [Version::V1, Version::V2]);
+    assert_eq!(versions(hierarchies(&[named, ("cgroup2", "/run/other", "rw")], None)), [Version::V1]);
+    assert_eq!(versions(hierarchies(&[named], Some(Path::new(DEFAULT_BASE)))), [Version::V2]);
+}
+
+#[test]
+fn a_failed_write_of_a_limit_keeps_its_errno() {
+    let gone = Cgroup::new(PathBuf::from("/nowhere/gone"), Version::V2);
+    let error = Memory(&gone).set_limit(Some(1)).unwrap_err().to_string();
+    assert_eq!(error, "Failed to write '/nowhere/gone/memory.max': No such file or directory");
+}
+
+#[test]
+fn pressure_of_version_2_comes_from_its_counters() {
+    let stat = "workingset_refault_anon 24\nworkingset_refault_file 1000\n";
+    let files = Files::new("pressure", &[("memory.events", "low 9\nhigh 2\nmax 5\noom 1\n"), ("memory.stat", stat)]);
+    let count = |level| Pressure::listen(&files.cgroup(Version::V2), level).unwrap().count().unwrap();
+    assert_eq!(PressureLevel::ALL.map(count), [7, 2, 1]);
 }
 
 #[test]
@@ -68,7 +101,7 @@ fn version_2_hands_controllers_down_to_the_containers() {
     let root = Files::new("enable", &[("cgroup.controllers", "cpu memory\n"), ("cgroup.subtree_control", "memory\n")]);
     std::fs::create_dir_all(root.0.join("mesos")).unwrap();
     std::fs::write(root.0.join("mesos/cgroup.subtree_control"), "").unwrap();
-    let found = Hierarchies::parse(&format!("cgroup2 {} cgroup2 rw 0 0\n", root.0.display()), "");
+    let found = hierarchies(&[], Some(&root.0));
     let prepared = found.prepare(&root.0, "cpu", "mesos");
     if nix::unistd::geteuid().is_root() {
         prepared.unwrap();
@@ -86,10 +119,12 @@ fn processor_limits_of_version_2_mean_the_same() {
     let files = Files::new("cpu", &[("cpu.weight", "100"), ("cpu.max", "max 100000"), ("cpu.stat", stat)]);
     let cgroup = files.cgroup(Version::V2);
     let period = Duration::from_millis(100);
-    for (shares, weight) in [(2, "1"), (1024, "39"), (262_144, "10000"), (0, "1")] {
+    for (shares, weight) in [(2, "1"), (102, "10"), (1024, "100"), (262_144, "10000"), (0, "1")] {
         Cpu(&cgroup).set_shares(shares).unwrap();
         assert_eq!(files.text("cpu.weight"), weight);
     }
+    Cpu(&cgroup).set_docker_shares(1024).unwrap();
+    assert_eq!(files.text("cpu.weight"), "39");
     Cpu(&cgroup).set_quota(Some(Duration::from_millis(150)), period).unwrap();
     assert_eq!(files.text("cpu.max"), "150000 100000");
     Cpu(&cgroup).set_quota(None, period).unwrap();
@@ -127,12 +162,15 @@ fn memory_limits_of_version_2_mean_the_same() {
 fn running_out_of_memory_is_seen_in_the_events_of_version_2() {
     let own_limit = |local, all| {
         let files = Files::new("events", &[("memory.events.local", local), ("memory.events", all)]);
-        events::killed_at_own_limit(&files.cgroup(Version::V2))
+        events::killed_at_own_limit(&files.cgroup(Version::V2), &[])
     };
     assert!(!own_limit("oom 1\n", "oom 1\noom_kill 0\n"), "nobody was killed");
     assert!(!own_limit("oom 0\noom_kill 1\n", "oom 0\noom_kill 1\n"), "the machine ran out");
     assert!(!own_limit("oom 0\n", "oom 1\noom_kill 1\n"), "a cgroup below ran out");
     assert!(own_limit("oom 1\n", "oom 1\noom_kill 1\n"));
+    let owner = Files::new("owner", &[("memory.events.local", "oom 0\n"), ("memory.events", "oom 1\noom_kill 1\n")]);
+    let sharer = Files::new("sharer", &[("memory.events.local", "oom 1\n")]);
+    assert!(events::killed_at_own_limit(&owner.cgroup(Version::V2), &[sharer.cgroup(Version::V2)]), "a copy of the limit was reached");
 }
 
 #[test]
@@ -230,14 +268,14 @@ fn destroying_ends_processes_that_hide_and_removes_cgroups_below() {
 fn running_out_of_memory_is_told() {
     let Some(cgroup) = real("memory", "oom") else { return };
     let events = OomEvents::listen(&cgroup).unwrap();
-    let pressure = Pressure::listen(&cgroup, PressureLevel::Low).unwrap().unwrap();
+    let pressure = Pressure::listen(&cgroup, PressureLevel::Low).unwrap();
     Memory(&cgroup).set_limit(Some(16 << 20)).unwrap();
-    assert!(!events.happened());
+    assert!(!events.happened(&[]));
     let mut child = shell_in(&cgroup, "head -c 100000000 /dev/zero | tail");
     child.wait().unwrap();
-    assert!(events.happened());
+    assert!(events.happened(&[]) && events.happened(&[]), "asking does not change the answer");
     assert!(Memory(&cgroup).max_usage().unwrap() > 8 << 20);
-    assert!(pressure.count() > 0);
+    assert!(pressure.count().unwrap() > 0);
     drop((events, pressure));
     destroy(&cgroup, Duration::from_secs(10)).unwrap();
 }

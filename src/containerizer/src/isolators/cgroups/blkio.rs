@@ -93,7 +93,7 @@ impl Subsystem for Blkio {
         "blkio"
     }
 
-    fn usage(&self, _: &ContainerId, cgroup: &Cgroup) -> Result<ResourceStatistics, String> {
+    fn usage(&self, _: &ContainerId, cgroup: &Cgroup, _: &[Cgroup]) -> Result<ResourceStatistics, String> {
         let blkio_statistics = Some(statistics(cgroup)?);
         Ok(ResourceStatistics { blkio_statistics, ..ResourceStatistics::default() })
     }

@@ -73,8 +73,13 @@ impl Subsystem for Cpu {
         Ok(())
     }
 
-    fn usage(&self, _: &ContainerId, cgroup: &Cgroup) -> Result<ResourceStatistics, String> {
-        if self.enable_cfs { throttling(cgroup) } else { Ok(ResourceStatistics::default()) }
+    fn usage(&self, _: &ContainerId, cgroup: &Cgroup, sharers: &[Cgroup]) -> Result<ResourceStatistics, String> {
+        if !self.enable_cfs {
+            return Ok(ResourceStatistics::default());
+        }
+        // A task that is busy alone reaches its copy of the limit first.
+        let more = |most: ResourceStatistics, one: ResourceStatistics| if one.cpus_nr_throttled > most.cpus_nr_throttled { one } else { most };
+        Ok(sharers.iter().filter_map(|one| throttling(one).ok()).fold(throttling(cgroup)?, more))
     }
 }
 

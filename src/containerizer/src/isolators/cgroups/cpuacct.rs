@@ -16,11 +16,16 @@ pub struct Cpuacct {
     pub count_processes: bool,
 }
 
-fn measure(cgroup: &Cgroup, count_processes: bool) -> Result<ResourceStatistics, CgroupError> {
+fn measure(cgroup: &Cgroup, sharers: &[Cgroup], count_processes: bool) -> Result<ResourceStatistics, CgroupError> {
     let mut usage = ResourceStatistics::default();
     if count_processes {
-        usage.processes = u32::try_from(cgroup.processes()?.len()).ok();
-        usage.threads = u32::try_from(cgroup.threads()?.len()).ok();
+        let count = |list: fn(&Cgroup) -> Result<Vec<i32>, CgroupError>| {
+            // A nested container may end at any time.
+            let below: usize = sharers.iter().map(|one| list(one).map_or(0, |ids| ids.len())).sum();
+            list(cgroup).map(|ids| u32::try_from(ids.len() + below).ok())
+        };
+        usage.processes = count(Cgroup::processes)?;
+        usage.threads = count(Cgroup::threads)?;
     }
     if let Some(time) = cgroups::Cpuacct(cgroup).time()? {
         usage.cpus_user_time_secs = Some(time.user_secs);
@@ -34,7 +39,7 @@ impl Subsystem for Cpuacct {
         "cpuacct"
     }
 
-    fn usage(&self, _: &ContainerId, cgroup: &Cgroup) -> Result<ResourceStatistics, String> {
-        measure(cgroup, self.count_processes).map_err(|error| error.to_string())
+    fn usage(&self, _: &ContainerId, cgroup: &Cgroup, sharers: &[Cgroup]) -> Result<ResourceStatistics, String> {
+        measure(cgroup, sharers, self.count_processes).map_err(|error| error.to_string())
     }
 }

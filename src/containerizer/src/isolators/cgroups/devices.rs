@@ -47,7 +47,7 @@ fn rule(allowed: &DeviceAccess) -> Result<Rule, String> {
         .map_err(|error| format!("Failed to obtain device ID for '{path}': {}", stout::strerror(&error)))?;
     let kind = match device.file_type() {
         kind if kind.is_block_device() => Kind::Block,
-        kind if kind.is_char_device() => Kind::Character,
+        kind if kind.is_char_device() => Kind::Char,
         _ => return Err(format!("Failed to determine device type for '{path}'")),
     };
     let number = device.rdev();

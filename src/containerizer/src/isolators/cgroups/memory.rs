@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::os::fd::OwnedFd;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use linux::cgroups::{self, Cgroup, CgroupError, OomEvents, Pressure, PressureLevel};
+use linux::cgroups::{self, Cgroup, CgroupError, OomEvents, Pressure, PressureLevel, Version};
 use proto::mesos::slave::{ContainerConfig, ContainerLimitation};
 use proto::mesos::task_status::Reason;
 use proto::mesos::ResourceStatistics;
@@ -18,6 +18,8 @@ use stout::Bytes;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
+use super::exceeded::Exceeded;
+use super::sharing;
 use super::subsystem::{Limits, Subsystem};
 use crate::ContainerId;
 use crate::cgroups::Settings;
@@ -39,12 +41,13 @@ struct Container {
     cgroup: Cgroup,
 }
 
-/// The controller.
-#[derive(Debug)]
+/// The controller. Clones share their containers.
+#[derive(Debug, Clone)]
 pub struct Memory {
     limit_swap: bool,
     root: Cgroup,
-    containers: Mutex<HashMap<ContainerId, Container>>,
+    containers: Arc<Mutex<HashMap<ContainerId, Container>>>,
+    exceeded: Arc<Exceeded>,
 }
 
 fn text(error: CgroupError) -> String {
@@ -59,7 +62,7 @@ impl Memory {
         if settings.limit_swap && !memory.counts_swap() {
             return Err("'memory.memsw.limit_in_bytes' is not available".to_owned());
         }
-        Ok(Memory { limit_swap: settings.limit_swap, root: root.clone(), containers: Mutex::default() })
+        Ok(Memory { limit_swap: settings.limit_swap, root: root.clone(), containers: Arc::default(), exceeded: Arc::default() })
     }
 
     fn containers(&self) -> MutexGuard<'_, HashMap<ContainerId, Container>> {
@@ -72,7 +75,8 @@ impl Memory {
         if let Some(container) = containers.get_mut(id) {
             container.soft_limit = soft_limit;
         }
-        let sum = containers.values().map(|container| container.soft_limit).fold(0, u64::saturating_add);
+        // That of a nested container is part of its parent's.
+        let sum = containers.iter().filter(|(id, _)| id.parent.is_none()).map(|(_, container)| container.soft_limit).fold(0, u64::saturating_add);
         if let Err(error) = cgroups::Memory(&self.root).cover_soft_limits(sum) {
             tracing::warn!("The memory that containers asked for is not protected: {error}");
         }
@@ -84,7 +88,7 @@ impl Memory {
         let mut pressure = Vec::new();
         for level in PressureLevel::ALL {
             match Pressure::listen(cgroup, level) {
-                Ok(counter) => pressure.extend(counter.map(|counter| (level, counter))),
+                Ok(counter) => pressure.push((level, counter)),
                 Err(error) => tracing::error!(
                     "Failed to listen on '{}' memory pressure events for container {}: {error}",
                     level.name(),
@@ -114,14 +118,15 @@ fn hard_limit(requested: Bytes, limits: &Limits) -> Option<Bytes> {
 }
 
 /// Completes when the kernel ended a process for want of memory.
-async fn out_of_memory(events: &OomEvents, fd: OwnedFd) {
+async fn out_of_memory(memory: &Memory, id: &ContainerId, events: &OomEvents, fd: OwnedFd) -> ContainerLimitation {
     // SAFETY: an `OwnedFd` stays open and is the same descriptor for as long as the `AsyncFd` owns it.
     let registered = unsafe { AsyncFd::register_with_interest(fd, Interest::READABLE) };
     let Ok(fd) = registered else { return std::future::pending().await };
     loop {
         let Ok(mut ready) = fd.readable().await else { return std::future::pending().await };
-        if events.happened() {
-            return;
+        events.acknowledge();
+        if let Some(limitation) = memory.exceeded(id) {
+            return limitation;
         }
         ready.clear_ready();
     }
@@ -134,7 +139,8 @@ fn limitation(cgroup: &Cgroup) -> ContainerLimitation {
         Ok(limit) => message += &format!("Requested: {} ", Bytes(limit)),
         Err(error) => tracing::error!("{error}"),
     }
-    let used = memory.max_usage().map_err(|error| tracing::error!("{error}"));
+    // Cgroups v2 records the peak since Linux 5.19.
+    let used = memory.max_usage().or_else(|_| memory.limit()).map_err(|error| tracing::error!("{error}"));
     if let Ok(used) = used {
         message += &format!("Maximum Used: {}\n", Bytes(used));
     }
@@ -158,12 +164,17 @@ impl Subsystem for Memory {
     }
 
     fn recover(&self, id: &ContainerId, cgroup: &Cgroup) -> Result<(), String> {
+        // An orphan that shared its parent's cgroups, or a nested container from before this controller was used.
+        if cgroup.version() == Version::V2 && id.parent.is_some() && !cgroup.has("memory.events") {
+            return Ok(());
+        }
         self.begin(id, cgroup, true, false)?;
         self.cover(id, cgroups::Memory(cgroup).soft_limit().unwrap_or(0));
         Ok(())
     }
 
     fn prepare(&self, id: &ContainerId, cgroup: &Cgroup, config: &ContainerConfig) -> Result<(), String> {
+        self.exceeded.forget(id);
         self.begin(id, cgroup, false, config.task_info.is_some())
     }
 
@@ -182,12 +193,18 @@ impl Subsystem for Memory {
     }
 
     fn watch(&self, id: &ContainerId) -> Option<Limited> {
-        let (events, cgroup) = self.containers().get(id).map(|one| (Arc::clone(&one.events), one.cgroup.clone()))?;
+        let events = Arc::clone(&self.containers().get(id)?.events);
         let fd = events.try_clone_fd().map_err(|error| tracing::error!("Failed to wait for OOM events: {error}")).ok()?;
-        Some(Box::pin(async move {
-            out_of_memory(&events, fd).await;
-            limitation(&cgroup)
-        }))
+        let (memory, id) = (self.clone(), id.clone());
+        Some(Box::pin(async move { out_of_memory(&memory, &id, &events, fd).await }))
+    }
+
+    fn exceeded(&self, id: &ContainerId) -> Option<ContainerLimitation> {
+        self.exceeded.get_or_look(id, || {
+            let (events, cgroup) = self.containers().get(id).map(|one| (Arc::clone(&one.events), one.cgroup.clone()))?;
+            let sharers = sharing::sharers(id, &cgroup, &|nested| self.containers().contains_key(nested));
+            events.happened(&sharers).then(|| limitation(&cgroup))
+        })
     }
 
     fn update(&self, id: &ContainerId, cgroup: &Cgroup, requests: &Resources, limits: &Limits) -> Result<(), String> {
@@ -225,7 +242,7 @@ impl Subsystem for Memory {
         Ok(())
     }
 
-    fn usage(&self, id: &ContainerId, cgroup: &Cgroup) -> Result<ResourceStatistics, String> {
+    fn usage(&self, id: &ContainerId, cgroup: &Cgroup, _: &[Cgroup]) -> Result<ResourceStatistics, String> {
         let memory = cgroups::Memory(cgroup);
         let stat = memory.stat().map_err(text)?;
         let mut usage = ResourceStatistics {
@@ -247,7 +264,7 @@ impl Subsystem for Memory {
                 PressureLevel::Medium => &mut usage.mem_medium_pressure_counter,
                 PressureLevel::Critical => &mut usage.mem_critical_pressure_counter,
             };
-            *field = Some(counter.count());
+            *field = counter.count().ok();
         }
         Ok(usage)
     }

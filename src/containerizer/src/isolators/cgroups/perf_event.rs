@@ -179,7 +179,7 @@ impl Subsystem for PerfEvent {
         Ok(())
     }
 
-    fn usage(&self, id: &ContainerId, _: &Cgroup) -> Result<ResourceStatistics, String> {
+    fn usage(&self, id: &ContainerId, _: &Cgroup, _: &[Cgroup]) -> Result<ResourceStatistics, String> {
         let perf = self.shared.samples().get(id).map(|(_, last)| last.clone()).ok_or("Unknown container")?;
         Ok(ResourceStatistics { perf: Some(perf), ..ResourceStatistics::default() })
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 
 use linux::cgroups::Cgroup;
-use proto::mesos::slave::ContainerConfig;
+use proto::mesos::slave::{ContainerConfig, ContainerLimitation};
 use proto::mesos::{ContainerStatus, ResourceStatistics, value};
 use resources::Resources;
 
@@ -43,13 +43,18 @@ pub trait Subsystem: Debug + Send + Sync {
         None
     }
 
+    /// See [`crate::isolator::Isolator::exceeded`].
+    fn exceeded(&self, _id: &ContainerId) -> Option<ContainerLimitation> {
+        None
+    }
+
     /// Sets limits.
     fn update(&self, _id: &ContainerId, _cgroup: &Cgroup, _requests: &Resources, _limits: &Limits) -> Result<(), String> {
         Ok(())
     }
 
-    /// The fields that this controller knows.
-    fn usage(&self, _id: &ContainerId, _cgroup: &Cgroup) -> Result<ResourceStatistics, String> {
+    /// The fields that this controller knows. See [`super::sharing::sharers`].
+    fn usage(&self, _id: &ContainerId, _cgroup: &Cgroup, _sharers: &[Cgroup]) -> Result<ResourceStatistics, String> {
         Ok(ResourceStatistics::default())
     }
 
