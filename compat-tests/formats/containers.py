@@ -12,7 +12,7 @@ from harness.tasks import command_task
 from harness.waiting import eventually
 from suites import csi_volumes, storage_profiles, storage_providers
 from suites.agent_resource_providers import subscribed
-from suites.cgroups import HIERARCHIES
+from suites.cgroups import matching
 from suites.networks import PLUGINS, why_not  # noqa: F401
 
 from .cluster import WAITS, pending, scheduler
@@ -65,7 +65,7 @@ def start_agent(machine: Machine, **more: Any) -> Any:
 def remove_groups() -> None:
     """Agents leave the root of their control groups, and what is in it when they are killed."""
     def removed() -> bool:
-        for group in sorted(HIERARCHIES.glob(f"*/{ROOT}/**/"), reverse=True):
+        for group in sorted(matching(f"{ROOT}/**/"), reverse=True):
             group.rmdir()
         return True
     eventually(removed, 10, "control groups can be removed")

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from . import deaths, http
+from . import cgroups, deaths, http
 from .identity import HOST
 from .ports import free_port
 from .waiting import eventually
@@ -158,6 +158,8 @@ class OracleMaster(Daemon):
                 del self.flags["agent_subsystems"]
 
     def launch(self):
+        if cgroups.V2 and self.flags.get("launcher") == "linux":
+            pytest.skip("Apache Mesos 1.11.0 does not support cgroups v2")
         # Where it listens is not for this process's flags to say: libprocess is initialised before.
         listen = {"ip", "advertise_ip", "ip6"}
         flags = {f"{'LIBPROCESS' if k in listen else 'MESOS'}_{k.upper()}": str(v) for k, v in self.flags.items()}

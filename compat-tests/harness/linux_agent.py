@@ -11,6 +11,7 @@ from typing import Any
 
 from . import cluster as clusters
 from .batch import Batch, Json
+from .cgroups import matching
 from .living_agent import ENDED
 from .tasks import command_task
 from .waiting import eventually
@@ -111,6 +112,6 @@ def linux_agent(environment: dict[str, str] | None = None, target: str = "ours",
             subprocess.run(["umount", "--lazy", mount], check=False, capture_output=True)
         agent.remove()
         master.remove()
-        for group in sorted(pathlib.Path("/sys/fs/cgroup").glob(f"*/{root}/**/"), reverse=True):
+        for group in sorted(matching(f"{root}/**/"), reverse=True):
             if group.exists():
                 remove_cgroup(group)

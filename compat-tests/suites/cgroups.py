@@ -8,24 +8,16 @@ import subprocess
 import pytest
 
 from harness import http
+from harness.cgroups import CONTROLLERS, HIERARCHIES, V2, hierarchy, matching, read, why_not
 from harness.cluster import OurAgent, OurMaster
 from harness.tasks import command_task, custom_task
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.waiting import eventually
 
-HIERARCHIES = pathlib.Path("/sys/fs/cgroup")
-CONTROLLERS = ["cpu", "cpuacct", "memory", "freezer"]
 ROOT = f"compat-{os.getpid()}"
 AGENT_FLAGS = dict(launcher="linux", isolation="cgroups/cpu,cgroups/mem,cgroups/pids", cgroups_root=ROOT, cgroups_enable_cfs="true",
                    cgroups_cpu_enable_pids_and_tids_count="true")
 MULTI = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT")
-
-
-def why_not():
-    if os.geteuid():
-        return "cgroups need root"
-    missing = [c for c in CONTROLLERS + ["pids"] if not os.access(HIERARCHIES / c, os.W_OK)]
-    return f"no writable cgroups (version 1) of {', '.join(missing)}" if missing else None
 
 
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
@@ -35,22 +27,24 @@ pytestmark = pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
 def no_cgroup_is_left():
     """Agents leave the root of their cgroups, as it may be another one's, too; and containers when they are killed themselves."""
     yield
-    for group in sorted(HIERARCHIES.glob(f"*/{ROOT}/*/")) + sorted(HIERARCHIES.glob(f"*/{ROOT}")):
+    for group in sorted(matching(f"{ROOT}/*/")) + sorted(matching(f"{ROOT}")):
         for process in (group / "cgroup.procs").read_text().split():
             os.kill(int(process), signal.SIGKILL)
         eventually(lambda: group.rmdir() or True, 10, f"{group} can be removed")
 
 
 def group(container, controller):
-    return HIERARCHIES / controller / ROOT / container
+    return hierarchy(controller) / ROOT / container
 
 
 def value(container, file):
-    return (group(container, file.partition(".")[0]) / file).read_text().strip()
+    return read(group(container, file.partition(".")[0]), file)
 
 
 def forgotten():
     """The file of the soft limit of memory, if this kernel takes a value there and keeps none."""
+    if V2:
+        return None
     file = HIERARCHIES / "memory" / f"{ROOT}-probe" / "memory.soft_limit_in_bytes"
     file.parent.mkdir()
     try:
@@ -58,6 +52,11 @@ def forgotten():
         return None if int(file.read_text()) == 1048576 else file.name
     finally:
         file.parent.rmdir()
+
+
+def incomparable():
+    """The file that cannot be compared with 1.11.0 here. The weights of v2 are tested in `cgroup_limits`."""
+    return "cpu.shares" if V2 else forgotten()
 
 
 def containers(cluster):
@@ -79,7 +78,7 @@ def alive(process):
 
 
 def gone(container):
-    return not any(group(container, c).exists() for c in CONTROLLERS + ["pids"])
+    return not any(group(container, c).exists() for c in CONTROLLERS)
 
 
 def start(v1):
@@ -108,7 +107,7 @@ def test_limits_are_written_where_upstream_writes_them(cluster, v1, golden, name
     running(scheduler, "t", "sleep 1000", **dict(dict(cpus=0.5, mem=64), **resources), **limits)
     container = container_of(cluster, scheduler)
     files = ["cpu.shares", "cpu.cfs_period_us", "cpu.cfs_quota_us", "memory.soft_limit_in_bytes", "memory.limit_in_bytes"]
-    golden.check(f"{name}: files", {f: value(container, f) for f in files}, but=forgotten())
+    golden.check(f"{name}: files", {f: value(container, f) for f in files}, but=incomparable())
     statistics = next(c["statistics"] for c in containers(cluster) if c["container_id"] == container)
     machine = {"cpus_limit": os.cpu_count(), "mem_limit_bytes": os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")}
     golden.check(f"{name}: limits in statistics", {k: "all" if machine.get(k) == v else v for k, v in statistics.items() if "limit" in k})
@@ -157,7 +156,7 @@ def test_a_task_that_uses_up_its_memory_ends_with_upstreams_words(cluster, v1):
     scheduler.launch(offers, [command_task("t", offers[0], "head -c 500000000 /dev/zero | tail", mem=32)])
     status = scheduler.update_to("t", "TASK_FAILED")
     assert (status["reason"], status["source"]) == ("REASON_CONTAINER_LIMITATION_MEMORY", "SOURCE_AGENT"), status
-    assert status["message"].startswith("Memory limit exceeded: Requested: 64MB Maximum Used: 64MB\n\nMEMORY STATISTICS: \ncache "), status
+    assert status["message"].startswith("Memory limit exceeded: Requested: 64MB Maximum Used: 64MB\n\nMEMORY STATISTICS: \n" + ("anon " if V2 else "cache ")), status
     [limit] = status["limitation"]["resources"]
     assert (limit["name"], limit["scalar"]) == ("mem", {"value": 64.0})
 
@@ -172,7 +171,7 @@ def test_containers_outlive_their_agent_and_those_that_nobody_knows_end(cluster,
     cluster.agent.kill()
     stranger = subprocess.Popen(["sleep", "1000"])
     for controller in ("freezer", "memory"):
-        group("stranger", controller).mkdir()
+        group("stranger", controller).mkdir(exist_ok=True)
         (group("stranger", controller) / "cgroup.procs").write_text(str(stranger.pid))
     cluster.agent.start()
     assert stranger.wait(10) == -signal.SIGKILL
@@ -196,8 +195,9 @@ def test_disks_devices_and_processors_have_their_cgroups(daemons, target):
     running(scheduler, "t", "head -c1 /dev/zero && ! head -c1 /dev/kmsg && echo fine > fine; sleep 1000")
     [container] = eventually(lambda: http.get_json(agent.address, "/containers"), 10, "a container")
     id = container["container_id"]
-    assert (group(id, "cpuset") / "cpuset.cpus").read_text() == (HIERARCHIES / "cpuset/cpuset.cpus").read_text()
-    assert "c 1:3 rwm" in (group(id, "devices") / "devices.list").read_text()
+    cpus = "cpuset.cpus.effective" if V2 else "cpuset.cpus"
+    assert (group(id, "cpuset") / cpus).read_text() == (hierarchy("cpuset") / cpus).read_text()
+    assert V2 or "c 1:3 rwm" in (group(id, "devices") / "devices.list").read_text()
     eventually(lambda: list(agent.work_dir.glob("slaves/*/frameworks/*/executors/t/runs/latest/fine")), 10, "the device is not there for the task")
     scheduler.call("TEARDOWN")
     eventually(lambda: gone(id), 10, "the container's cgroups are removed")
@@ -209,7 +209,7 @@ def test_a_running_executor_gets_what_its_tasks_need(cluster, v1, golden):
     files = ["cpu.shares", "cpu.cfs_quota_us", "memory.soft_limit_in_bytes", "memory.limit_in_bytes"]
 
     def now(what):
-        golden.check(f"an executor with {what}", {f: value(container, f) for f in files}, but=forgotten())
+        golden.check(f"an executor with {what}", {f: value(container, f) for f in files}, but=incomparable())
     task = lambda name: custom_task(name, offers[0], scheduler.framework_id, "v1_executor.py", cpus=0.5, mem=128)  # noqa: E731
     launched = scheduler.mark()
     scheduler.launch(offers, [task("one")], filters={"refuse_seconds": 0.0})

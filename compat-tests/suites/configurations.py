@@ -14,7 +14,7 @@ import pytest
 
 from harness import cluster as clusters
 from harness import http
-from suites.cgroups import HIERARCHIES, why_not
+from suites.cgroups import matching, why_not
 
 SHARED = pathlib.Path(os.environ.get("MESOS_SHARED", clusters.REPOSITORY.parent / "shared"))
 FILE = SHARED / "configurations/configurations.jsonl"
@@ -118,7 +118,7 @@ def effective(target, request, tmp_path_factory):
         daemon.stop()
         subprocess.run(["umount", "--lazy", daemon.work_dir], stderr=subprocess.DEVNULL)
         keep_log_on_failure(request, daemon, before)
-    for group in sorted(HIERARCHIES.glob(f"*/{CGROUPS}-*/**/"), reverse=True):
+    for group in sorted(matching(f"{CGROUPS}-*/**/"), reverse=True):
         group.rmdir()
 
 

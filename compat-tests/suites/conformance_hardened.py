@@ -3,13 +3,12 @@
 import contextlib
 import json
 import os
-import pathlib
 import ssl
 import subprocess
 
 import pytest
 
-from harness import cluster as clusters, http
+from harness import cgroups, cluster as clusters, http
 from harness.conformance import run
 from harness.long import long
 
@@ -51,7 +50,7 @@ def start(target, daemons):
     yield make
     for cluster in started:
         subprocess.run(["umount", "--lazy", cluster.agent_work_dir], capture_output=True)
-    for group in pathlib.Path("/sys/fs/cgroup").glob(f"*/{root}"):
+    for group in cgroups.matching(root):
         with contextlib.suppress(OSError):
             group.rmdir()
 
@@ -95,8 +94,8 @@ def test_a_principal_that_only_reads_gets_a_read_only_verdict(start, locked):
 
 
 def test_tasks_are_isolated(start):
-    if not os.access("/sys/fs/cgroup/freezer", os.W_OK):
-        pytest.skip("no writable cgroups (version 1)")
+    if reason := cgroups.why_not():
+        pytest.skip(reason)
     isolation = "filesystem/linux,namespaces/pid,namespaces/ipc,cgroups/cpu,cgroups/mem,linux/nnp,disk/du"
     agent = {"launcher": "linux", "isolation": isolation, "disallow_sharing_agent_pid_namespace": "true", "cgroups_enable_cfs": "true"}
     assert passed(run(start({}, agent), *CASES)) > 100

@@ -11,7 +11,7 @@ from harness.hosts import Host
 from harness.long import long_with
 from harness.remote_agent import SHARED, remote_agent
 from harness.waiting import eventually
-from suites.cgroups import why_not
+from harness.cgroups import why_not_v1 as why_not
 
 VENV = CACHE / "dpark-venv"
 pytestmark = [*long_with(VENV), pytest.mark.skipif(bool(why_not()), reason=str(why_not()))]

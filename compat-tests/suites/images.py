@@ -17,7 +17,7 @@ from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.v1_tasks import dev
 from harness.waiting import eventually
-from suites.cgroups import HIERARCHIES, why_not
+from suites.cgroups import matching, why_not
 from suites.running_tasks import acknowledge_all
 from suites.task_groups import launch, task
 
@@ -50,7 +50,7 @@ def nothing_stays_mounted(registry, cluster):
     """An agent leaves its work directory as a mount, and the root of its cgroups."""
     yield
     subprocess.run(["umount", "--lazy", cluster.agent_work_dir], check=True)
-    for root in HIERARCHIES.glob(f"*/{ROOT}*/"):
+    for root in matching(f"{ROOT}*/"):
         eventually(lambda: root.rmdir() or True, 10, f"{root} can be removed")
 
 

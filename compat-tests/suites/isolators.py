@@ -12,7 +12,7 @@ from harness import http
 from harness.cluster import SCRATCH
 from harness.v1_tasks import dev
 from harness.waiting import eventually
-from suites.cgroups import HIERARCHIES, why_not
+from suites.cgroups import HIERARCHIES, V2, matching, why_not
 from suites.namespaces import host_path, run
 from suites.task_groups import executor_ended, launch, task
 
@@ -48,7 +48,7 @@ def volumes():
 @pytest.fixture(scope="module")
 def perf_cgroups():
     """Where the machine has none mounted an agent would do it, and leave them."""
-    if not PERF or PERF_CGROUPS.is_mount():
+    if V2 or not PERF or PERF_CGROUPS.is_mount():
         yield
         return
     PERF_CGROUPS.mkdir(exist_ok=True)
@@ -63,7 +63,7 @@ def nothing_stays_mounted(volumes, perf_cgroups, cluster):
     """An agent leaves its work directory as a mount, and the root of its cgroups."""
     yield
     subprocess.run(["umount", "--lazy", cluster.agent_work_dir], stderr=subprocess.DEVNULL)
-    for root in HIERARCHIES.glob(f"*/{ROOT}/"):
+    for root in matching(f"{ROOT}/"):
         eventually(lambda: root.rmdir() or True, 10, f"{root} can be removed")
 
 

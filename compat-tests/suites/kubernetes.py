@@ -13,7 +13,7 @@ from harness.kubernetes import Component, create, get, kubectl
 from harness.long import long_with
 from harness.remote_agent import remote_agent
 from harness.waiting import eventually
-from suites.cgroups import why_not
+from harness.cgroups import why_not_v1 as why_not
 
 REASON = why_not() or dockerd.why_not()
 pytestmark = [*long_with(kubernetes.HOME), pytest.mark.skipif(bool(REASON), reason=str(REASON))]

@@ -11,6 +11,7 @@ import subprocess
 import pytest
 from harness import cluster as clusters
 from harness import http
+from harness.cgroups import hierarchy
 from harness.living_agent import ENDED
 from harness.site import Site, under
 from harness.tasks import custom_task
@@ -86,9 +87,9 @@ def test_tasks_beyond_the_hard_limit_fail_and_leave_the_agent_what_it_needs(daem
 
 
 def test_a_launch_at_the_limit_of_processes_fails_alone(daemons):
-    group = pathlib.Path(f"/sys/fs/cgroup/pids/overload-{os.getpid()}")
+    group = hierarchy("pids") / f"overload-{os.getpid()}"
     if not os.access(group.parent / "cgroup.procs", os.W_OK):
-        pytest.skip("no writable cgroups (version 1) for pids")
+        pytest.skip("no writable cgroups of pids")
     site = Site(daemons)
     group.mkdir()
     try:

@@ -15,7 +15,7 @@ from harness.golden import steady
 from harness.v1_tasks import NO_FILTER, dev
 from harness.waiting import eventually
 from suites.agent_resource_providers import ask, create_disk, disks, offered, subscribed
-from suites.cgroups import HIERARCHIES, why_not
+from suites.cgroups import matching, why_not
 
 ROOT = f"compat-{os.getpid()}"
 CONFIGS = tempfile.mkdtemp(prefix="compat-providers-")
@@ -38,7 +38,7 @@ def config(work, version="v1", name="disks", capacity=0, volumes=(), **more):
 def nothing_stays_mounted(cluster):
     yield
     subprocess.run(["umount", "--lazy", cluster.agent_work_dir], check=True)
-    for root in HIERARCHIES.glob(f"*/{ROOT}/"):
+    for root in matching(f"{ROOT}/"):
         eventually(lambda: root.rmdir() or True, 10, f"{root} can be removed")
 
 

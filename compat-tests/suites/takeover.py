@@ -17,7 +17,7 @@ from harness.tasks import command_task, custom_task
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.waiting import eventually
 from harness.zookeeper import AGENTS, FollowingAgent
-from suites.cgroups import HIERARCHIES, why_not
+from suites.cgroups import matching, why_not
 from suites.nested_containers import TERMINAL, talk
 from suites.preflight import preflight
 
@@ -133,7 +133,7 @@ class Node:
         return {int(p.parent.name): content(p.with_name("cmdline")) for p in pathlib.Path("/proc").glob("[0-9]*/environ") if sandboxes in content(p)}
 
     def wait_nothing_left(self):
-        eventually(lambda: not list(HIERARCHIES.glob(f"*/{ROOT}/*/")), 20, "no control group is left")
+        eventually(lambda: not list(matching(f"{ROOT}/*/")), 20, "no control group is left")
         eventually(lambda: not self.processes(), 20, "no process is left")
 
     def tear_down(self):
@@ -163,7 +163,7 @@ def node(daemons):
         one.agent.reap()
         # What an agent leaves on purpose: its work directory as a mount, and the root of its control groups.
         subprocess.run(["umount", "--lazy", one.agent.work_dir], stderr=subprocess.DEVNULL)
-        for group in sorted(HIERARCHIES.glob(f"*/{ROOT}/**/"), reverse=True):
+        for group in sorted(matching(f"{ROOT}/**/"), reverse=True):
             eventually(lambda: group.rmdir() or True, 10, f"{group} can be removed")
 
 
@@ -287,7 +287,7 @@ def reboot(node, kind):
     """The machine is started anew: no process, no control group and nothing in the runtime directory is left."""
     node.agent.kill()
     eventually(lambda: not [kill(process) for process in node.processes()], 10, "they end")
-    for group in HIERARCHIES.glob(f"*/{ROOT}/*/"):
+    for group in matching(f"{ROOT}/*/"):
         eventually(lambda: group.rmdir() or True, 10, f"{group} can be removed")
     shutil.rmtree(node.agent.directory / "work/agents/0/run")
     (node.agent.work_dir / "meta/boot_id").write_text("of another life")

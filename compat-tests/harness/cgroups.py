@@ -1,0 +1,52 @@
+"""This machine's cgroups, in either version, under the names of v1."""
+
+import os
+import pathlib
+
+import pytest
+
+HIERARCHIES = pathlib.Path("/sys/fs/cgroup")
+V2 = (HIERARCHIES / "cgroup.controllers").exists()
+CONTROLLERS = ["cpu", "cpuacct", "memory", "freezer", "pids"]
+UNLIMITED_MEMORY = "9223372036854771712"
+
+v2_only = pytest.mark.skipif(not V2, reason="needs cgroups v2: scripts/cgroups2 runs it")
+disposable = pytest.mark.skipif(not os.environ.get("COMPAT_DISPOSABLE_MACHINE"), reason="changes the machine: scripts/cgroups2 runs it")
+
+
+def hierarchy(controller: str) -> pathlib.Path:
+    return HIERARCHIES if V2 else HIERARCHIES / controller
+
+
+def matching(pattern: str) -> list[pathlib.Path]:
+    """The cgroups that match a glob pattern, in all hierarchies."""
+    return list(HIERARCHIES.glob(pattern if V2 else f"*/{pattern}"))
+
+
+def why_not() -> str | None:
+    """Why containers cannot have cgroups here."""
+    if os.geteuid():
+        return "cgroups need root"
+    missing = [name for name in CONTROLLERS if not os.access(hierarchy(name), os.W_OK)]
+    if V2:
+        missing += sorted({"cpu", "memory", "pids"} - set((HIERARCHIES / "cgroup.controllers").read_text().split()))
+    return f"no writable cgroups of {', '.join(missing)}" if missing else None
+
+
+def why_not_v1() -> str | None:
+    """The same, for programs that only know cgroups v1."""
+    return "no writable cgroups (version 1)" if V2 else why_not()
+
+
+def read(group: pathlib.Path, file: str) -> str:
+    """The content of a v1 file, or its equivalent in v2. `cpu.shares` gives the weight there."""
+    if not V2:
+        return (group / file).read_text().strip()
+    name, field, unlimited = {
+        "cpu.shares": ("cpu.weight", 0, ""),
+        "cpu.cfs_quota_us": ("cpu.max", 0, "-1"),
+        "cpu.cfs_period_us": ("cpu.max", 1, ""),
+        "memory.soft_limit_in_bytes": ("memory.low", 0, UNLIMITED_MEMORY),
+        "memory.limit_in_bytes": ("memory.max", 0, UNLIMITED_MEMORY),
+    }[file]
+    return (group / name).read_text().split()[field].replace("max", unlimited)

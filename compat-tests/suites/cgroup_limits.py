@@ -1,0 +1,219 @@
+"""Limits in every kind of container, on either version of cgroups: what runtimes see, OOM reasons, statistics, restarts."""
+
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from harness import cgroups, guarded, http, messages
+from harness.cgroups import V2, disposable, v2_only
+from harness.cluster import BIN_DIR, CACHE, REPOSITORY
+from harness.linux_agent import linux_agent
+from harness.long import long
+from harness.tasks import command_task
+from harness.waiting import eventually
+
+pytestmark = pytest.mark.skipif(bool(cgroups.why_not()), reason=str(cgroups.why_not()))
+FLAGS = {
+    "isolation": "filesystem/linux,cgroups/cpu,cgroups/mem",
+    "cgroups_enable_cfs": "true",
+    "cgroups_cpu_enable_pids_and_tids_count": "true",
+}
+OWN = {"type": "MESOS", "linux_info": {"share_cgroups": False}}
+# The executor, the container, and whether the executor's 0.1 CPUs and 32 MB are part of the limit.
+KINDS = {
+    "command": ("command", {"type": "MESOS"}, True),
+    "image": ("command", guarded.image(), True),
+    "pod": ("default", {"type": "MESOS"}, True),
+    "pod with an image": ("default", guarded.image(), True),
+    "task limits": ("default", OWN, False),
+    "task limits and an image": ("default", guarded.image() | OWN, False),
+}
+# As runtimes do it in v2: the mount point, followed by the path in /proc/self/cgroup.
+PRINT_LIMITS = """
+while IFS=: read -r _ name path; do case ,$name, in
+  ,,) test -e /sys/fs/cgroup/cgroup.controllers && cd /sys/fs/cgroup$path && cat memory.max cpu.max ;;
+  ,memory,) cd /sys/fs/cgroup/memory; cd .$path 2>/dev/null; cat memory.limit_in_bytes ;;
+  *,cpu,*) cd /sys/fs/cgroup/cpu; cd .$path 2>/dev/null; cat cpu.cfs_quota_us cpu.cfs_period_us ;;
+esac; done </proc/self/cgroup; true"""
+USE_UP_MEMORY = "dd if=/dev/zero of=/dev/null bs=200M count=1"
+RELEASED = pathlib.Path(os.environ.get("COMPAT_RELEASED", "/nowhere"))
+
+
+@pytest.fixture(scope="module")
+def site(target):
+    # HotSpot ignores cgroups v1 unless it also finds cpuset.
+    isolation = FLAGS["isolation"] + ",docker/runtime" + ("" if V2 else ",cgroups/cpuset")
+    with guarded.started("linux", target=target, **FLAGS | {"isolation": isolation}) as started:
+        yield started
+
+
+def limits_of(kind):
+    """Bytes and microseconds, for a task with 256 MB and 1.5 CPUs."""
+    return (288 << 20, 160000) if KINDS[kind][2] else (256 << 20, 150000)
+
+
+def start(site, kind, command, volumes=(), cpus=1.5, mem=256):
+    executor, container, _ = KINDS[kind]
+    return site.start(executor, command, container=container | {"volumes": list(volumes)}, cpus=cpus, mem=mem)
+
+
+def numbers(text):
+    return sorted(int(word) for line in text.splitlines() if line.replace(" ", "").isdigit() for word in line.split())
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_task_finds_its_limits_in_its_own_cgroup(site, kind):
+    assert numbers(site.finish(start(site, kind, PRINT_LIMITS))) == sorted([*limits_of(kind), 100000])
+
+
+@pytest.fixture(scope="module")
+def go_program():
+    source, program = REPOSITORY / "compat-tests/programs/cpu_quota.go", CACHE / "cpu-quota/cpu_quota"
+    if not program.exists() or program.stat().st_mtime < source.stat().st_mtime:
+        version = shutil.which("go") and re.search(r"go1\.(\d+)", subprocess.check_output(["go", "version"], text=True))
+        if not version or int(version[1]) < 25:
+            pytest.skip("not installed: Go 1.25")
+        subprocess.run(["go", "build", "-o", program, source], check=True, env=os.environ | {"CGO_ENABLED": "0"})
+    return program.resolve()
+
+
+@long
+@pytest.mark.parametrize("kind", KINDS)
+def test_java_and_go_report_their_limits(site, go_program, kind):
+    if not shutil.which("java"):
+        pytest.skip("not installed: default-jdk-headless")
+    java = pathlib.Path(shutil.which("java")).resolve()
+    go = shutil.copy(go_program, site.directory)
+    needed = [go, *filter(os.path.exists, ["/usr", "/lib", "/lib64", "/etc"]), java.parents[1]]
+    volumes = [guarded.mapped(path, str(path), "RO") for path in needed if "image" in kind]
+    said = site.finish(start(site, kind, f"{go} && {java} -Xint -XshowSettings:system -XX:+PrintFlagsFinal -version 2>&1", volumes))
+    memory, quota = limits_of(kind)
+    assert f"Go quota: {quota}\n" in said
+    assert f"CPU Quota: {quota}us" in said and f"Memory Limit: {memory >> 20}.00M" in said, said[-1500:]
+    assert int(re.search(r" MaxHeapSize += (\d+)", said)[1]) <= memory / 2
+
+
+@pytest.mark.ours_only("in 1.11.0 the executor's update can overtake the kernel's notification")
+@pytest.mark.parametrize("rounds", [1, pytest.param(25, marks=long)])
+def test_every_oom_kill_carries_its_reason(site, rounds):
+    cases = [("command", USE_UP_MEMORY), ("command", f"{USE_UP_MEMORY}; true"), ("pod", USE_UP_MEMORY), ("task limits", USE_UP_MEMORY)]
+    ends = [site.end(start(site, kind, command, mem=32)) for kind, command in cases * rounds]
+    assert [(end["state"], end.get("reason")) for end in ends] == [("TASK_FAILED", "REASON_CONTAINER_LIMITATION_MEMORY")] * len(ends)
+    assert all("Memory limit exceeded: Requested: " in end["message"] and end["limitation"]["resources"] for end in ends)
+
+
+def test_a_task_that_is_killed_with_memory_to_spare_has_no_such_reason(site):
+    end = site.end(start(site, "pod", "kill -9 $$"))
+    assert (end["state"], end.get("reason")) == ("TASK_FAILED", None)
+
+
+def test_the_statistics_of_a_pod_include_its_tasks(site):
+    fill_cache = "dd if=/dev/zero of=file bs=1M count=80 oflag=dsync"
+    name = start(site, "pod", f"for i in 1 2 3 4 5 6 7 8; do sleep 1000 & done; {fill_cache if V2 else 'true'}; : >ready; wait", mem=32)
+    eventually((site.sandbox(name) / "tasks" / name / "ready").exists, 120, "the task has started its processes")
+    [found] = [one["statistics"] for one in http.get_json(site.agent.address, "/slave(1)/containers") if one["executor_id"] == name]
+    assert found["threads"] >= found["processes"] >= 12
+    assert {f"mem_{level}_pressure_counter" for level in ("low", "medium", "critical")} <= set(found)
+    assert found["mem_low_pressure_counter"] > 0 or not V2
+    site.scheduler.kill(name, site.agent.registered_with_master())
+    assert site.end(name)["state"] == "TASK_KILLED"
+
+
+@v2_only
+def test_a_session_in_an_image_finds_the_limits_and_a_check_gets_no_memory_cgroup(site):
+    sandbox = site.running(container=guarded.image(), cpus=1.5, mem=256)
+
+    def session(name):
+        command = {"value": f"({PRINT_LIMITS}) >/tmp/{name} 2>&1; cat /tmp/{name}".replace("/tmp/", "$MESOS_SANDBOX/")}
+        assert site.call("LAUNCH_NESTED_CONTAINER_SESSION", sandbox, name, command=command).status == 200
+        return numbers((sandbox / name).read_text())
+
+    assert session("check-1") == []
+    assert session("shell") == sorted([*limits_of("image"), 100000])
+    assert cgroups.read(cgroups.HIERARCHIES / site.directory.name / sandbox.name / "leaf", "memory.limit_in_bytes") == str(288 << 20)
+
+
+@v2_only
+@disposable
+def test_an_image_runs_where_cgroup_namespaces_are_refused(site):
+    setting = pathlib.Path("/proc/sys/user/max_cgroup_namespaces")
+    before = setting.read_text()
+    setting.write_text("0")
+    try:
+        name = start(site, "image", "cat /sys/fs/cgroup/memory.max")
+        assert numbers(site.finish(name)) == [288 << 20]
+    finally:
+        setting.write_text(before)
+    assert "Running without a cgroup namespace" in site.read(name, "stderr")
+
+
+def add_to_pod(node, name, command, container):
+    """Returns the pod's cgroup for CPU."""
+
+    def operations(offer):
+        executor = {"type": "DEFAULT", "executor_id": {"value": "pod"}, "framework_id": {"value": node.batch.scheduler.framework_id}}
+        executor["resources"] = messages.resources(0.1, 32, 1, role="dev")
+        tasks = [command_task(name, offer, command, 0.9, 64, container=container)]
+        return [{"type": "LAUNCH_GROUP", "launch_group": {"executor": executor, "task_group": {"tasks": tasks}}}]
+
+    node.batch.accept(operations)
+    status = node.reaches(name, "TASK_RUNNING")
+    return cgroups.hierarchy("cpu") / node.agent.flags["cgroups_root"] / status["container_status"]["container_id"]["parent"]["value"]
+
+
+def launch_standalone(node):
+    call = {"container_id": {"value": "alone"}, "command": {"value": "sleep 1000"}, "resources": messages.resources(2, 32)}
+    assert http.post_json(node.agent.address, "/api/v1", {"type": "LAUNCH_CONTAINER", "launch_container": call}).status == 200
+    return cgroups.hierarchy("cpu") / node.agent.flags["cgroups_root"] / "alone"
+
+
+@v2_only
+@pytest.mark.parametrize("first", [BIN_DIR] + [RELEASED] * RELEASED.exists(), ids=["this build"] + ["released"] * RELEASED.exists())
+def test_containers_of_an_earlier_agent_get_the_same_weights_and_limits_as_new_ones(first):
+    with linux_agent(**FLAGS) as node:
+        if first != BIN_DIR:
+            node.agent.program = first / "mesos-agent"
+            node.restart(launcher_dir=first)
+        pod, alone = add_to_pod(node, "old", "sleep 1000", {"type": "MESOS"}), launch_standalone(node)
+        (pod / "cpu.weight").write_text("39")
+        (alone / "cpu.weight").write_text("79")
+        node.agent.program = BIN_DIR / "mesos-agent"
+        node.restart(launcher_dir=BIN_DIR)
+        eventually(lambda: [cgroups.read(one, "cpu.shares") for one in (pod, alone)] == ["100", "200"], 60, "one CPU has weight 100")
+        add_to_pod(node, "new", "sleep 1000", {"type": "MESOS"})
+        sharers = [pod / "leaf", *pod.glob("mesos/*/")]
+        assert [cgroups.read(one, "memory.limit_in_bytes") for one in sharers] == [str(160 << 20)] * 3
+        assert node.batch.states("old")[-1] == "TASK_RUNNING"
+        node.kill("old")
+        node.kill("new")
+        http.post_json(node.agent.address, "/api/v1", {"type": "KILL_CONTAINER", "kill_container": {"container_id": {"value": "alone"}}})
+        node.until_idle()
+        eventually(lambda: not pod.exists() and not alone.exists(), 60, "the cgroups are removed")
+
+
+def survives_a_restart_with(mount, directory):
+    with linux_agent(**FLAGS) as node:
+        old = node.launch("sleep 1000")
+        node.reaches(old, "TASK_RUNNING")
+        node.agent.enter = ["unshare", "--mount", "sh", "-c", f'mount {mount} {directory} && exec "$@"', "sh"]
+        node.restart()
+        assert numbers(node.run(PRINT_LIMITS)) == [20000, 100000, 64 << 20]
+        assert node.batch.states(old)[-1] == "TASK_RUNNING"
+        node.kill(old)
+        node.until_idle()
+
+
+@pytest.mark.ours_only("1.11.0 takes whichever mount sorts first")
+def test_a_second_mount_of_cgroups_changes_nothing(tmp_path):
+    survives_a_restart_with(f"--bind -o ro {cgroups.hierarchy('freezer')}", tmp_path)
+
+
+@long
+@v2_only
+@disposable
+def test_one_v1_controller_does_not_make_the_agent_assume_v1(tmp_path):
+    survives_a_restart_with("-t cgroup -o net_cls net_cls", tmp_path)
