@@ -59,6 +59,21 @@ class LivingAgent(Worker):
         self.send("StatusUpdateMessage", message)
         return uuid
 
+    def drop_strays(self, state: dict, forget: list[str]) -> None:
+        """If the master's `state` lists this agent, forgets the tasks and executors that are missing there.
+
+        Those of a completed framework stay if it has a task that is not in `forget`."""
+        if self.slave_id not in (agent["id"] for agent in state["slaves"]):
+            return
+        completed = {f["id"] for f in state["completed_frameworks"]} & {framework for framework, task in self.tasks if task not in forget}
+
+        def listed(kind: str, field: str) -> set[tuple[str, str]]:
+            return {(f["id"], entry[field]) for f in state["frameworks"] for entry in f[kind] if entry["slave_id"] == self.slave_id}
+        tasks, executors = listed("tasks", "id"), listed("executors", "executor_id")
+        self.executors = {key: info for key, info in self.executors.items() if key in executors or key[0] in completed}
+        self.tasks = {key: task for key, task in self.tasks.items() if (key in tasks or key[0] in completed)
+                      and (not task.HasField("executor_id") or (key[0], task.executor_id.value) in self.executors)}
+
     def come_back(self, forget=()):
         """Re-registers with all but the tasks of these ids."""
         for key in [key for key in self.tasks if key[1] in forget]:

@@ -227,6 +227,8 @@ class Life:
 
     def return_of(self, side, name, forget):
         side.agents[name].answers_pings = side.agents[name].linked = True
+        # Ours kills what a registered agent has and the master has given up, see docs/compatibility.md.
+        side.agents[name].drop_strays(http.get_json(side.address, "/state"), forget)
         side.agents[name].come_back(forget)
 
     def exited_executor(self, side, agent, name, executor):
