@@ -319,6 +319,7 @@ impl Agent {
             Event::PathInspected { path, modified } => self.path_inspected(&path, modified),
             Event::PathRemoved { path, result } => self.path_removed(&path, result),
             Event::DiskUsage { used } => self.disk_usage(used),
+            Event::Acls(authorizer) => self.config.authorizer = authorizer,
             Event::Signal(Signal::Usr1) => self.shutdown(None, "Received SIGUSR1 signal"),
             Event::Timeout => self.timeout(),
         }

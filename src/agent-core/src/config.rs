@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use authorizer::Authorizer;
 use proto::mesos;
 use stout::Duration;
+use validation::secrets::Secrets;
 
 use crate::ids::Pid;
 
@@ -84,6 +85,8 @@ pub struct Config {
     pub authentication: Option<Authentication>,
     /// `--acls`.
     pub authorizer: Authorizer,
+    /// The guard `hidden_secrets`.
+    pub secrets: Secrets,
     /// `--registration_backoff_factor`.
     pub registration_backoff_factor: Duration,
     /// `--max_concurrent_launches`, at least 1.
@@ -145,6 +148,7 @@ impl Config {
             strict: true,
             authentication: None,
             authorizer: Authorizer::default(),
+            secrets: Secrets::Hidden,
             registration_backoff_factor: Duration::from_secs(1),
             max_concurrent_launches: 16,
             executor_registration_timeout: Duration::from_mins(1),

@@ -184,6 +184,8 @@ pub enum Event {
         /// Used share of the disk that holds the work directory, 0 to 1; `None` if it could not be found out.
         used: Option<f64>,
     },
+    /// The file of `--acls` was reloaded.
+    Acls(authorizer::Authorizer),
     /// A signal arrived.
     Signal(Signal),
     /// `next_timeout` has passed. Handing it in early is harmless.

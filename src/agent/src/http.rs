@@ -20,9 +20,9 @@ use std::sync::Arc;
 
 use agent_core::Snapshot;
 use agent_core::state::AgentState;
-use authorizer::{Action, Authorizer};
+use authorizer::Action;
 use containerizer::Containerizer;
-use daemon::authorization::subject;
+use daemon::authorization::{SharedAuthorizer, subject};
 use http_api::{ContentType, Rejection, negotiate, parse_call};
 use libprocess::Node;
 use libprocess::http::{Endpoint, Method, Request, Response, Router, Turns, header};
@@ -82,7 +82,7 @@ pub struct Context {
     /// Of `/monitor/statistics`.
     pub statistics: RateLimit,
     /// What everybody may do.
-    pub authorizer: Authorizer,
+    pub authorizer: SharedAuthorizer,
 }
 
 impl Context {
@@ -91,7 +91,7 @@ impl Context {
     }
 
     fn viewer(&self, request: &Request) -> Viewer {
-        Viewer::new(&self.authorizer, subject(request.principal.as_deref()))
+        Viewer::new(&self.authorizer.current(), subject(request.principal.as_deref()))
     }
 
     /// Whether an endpoint that only shows something may be used. Only who decides about readers cares about the method.

@@ -146,10 +146,10 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     };
     let executor_key = protect(&node, &flags.security, &mut reload)?;
     let authorizer = authorization::local(flags.security.acls.as_deref()).map_err(StartError::Authorization)?;
-    reload.acls(flags.security.acls.as_ref(), &authorizer, || ());
     reload.firewall(flags.security.firewall_rules.as_ref());
     let mut config = settings::config(flags, node.address())?;
     config.authorizer = authorizer.clone();
+    let authorizer = authorization::SharedAuthorizer::new(authorizer);
     let lock = work_dir_lock::take(&config.work_dir).await.map_err(settings::refuse)?;
     let executor_socket = executor_socket::open(flags).map_err(StartError::ExecutorSocket)?;
     config.domain_socket = executor_socket.as_ref().map(|socket| socket.path.clone());
@@ -188,6 +188,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
         executor_key,
         first,
     })?;
+    reload::acls(&mut reload, &flags.security, &authorizer, handle.inputs().clone());
     intake::forward(mailbox, handle.inputs().clone());
     if let Some(limits) = load_limits {
         tokio::spawn(limits.watch(handle.inputs().clone()));

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use agent_core::Event;
 use daemon::Proofs;
+use daemon::authorization::SharedAuthorizer;
 use daemon::reload::Reload;
 use proto::mesos::Credential;
 use security::{CredentialsError, read_credential};
@@ -10,6 +12,7 @@ use tokio::sync::watch;
 
 use crate::flags::SecurityFlags;
 use crate::program::realms;
+use crate::shell::{Input, Inputs};
 
 /// Reads `--credential`, and follows it.
 pub(crate) fn credential(
@@ -27,6 +30,20 @@ pub(crate) fn credential(
         ))
     });
     Ok(receiver)
+}
+
+/// `--acls`.
+pub(crate) fn acls(
+    reload: &mut Reload,
+    flags: &SecurityFlags,
+    authorizer: &SharedAuthorizer,
+    inputs: Inputs,
+) {
+    reload.acls(flags.acls.as_ref(), authorizer, move |new| {
+        inputs
+            .blocking_send(Input::Event(Event::Acls(new)))
+            .map_err(|_| "the agent is ending".to_owned())
+    });
 }
 
 /// `--http_credentials`. The key stays: running executors hold tokens that it has signed.

@@ -3,9 +3,9 @@
 
 use agent_core::Snapshot;
 use agent_core::state::ExecutorState;
-use authorizer::{Action, Authorizer};
+use authorizer::Action;
 use containerizer::Containerizer;
-use daemon::authorization::subject;
+use daemon::authorization::{SharedAuthorizer, subject};
 use daemon::series::Wanted;
 use libprocess::metrics::Metrics;
 use libprocess::metrics::exposition::Kind::{self, Counter, Gauge};
@@ -23,7 +23,7 @@ pub(crate) fn install(
     metrics: &Metrics,
     handle: &Handle,
     containerizer: &Containerizer,
-    authorizer: &Authorizer,
+    authorizer: &SharedAuthorizer,
 ) {
     daemon::series::install(metrics);
     let (agent, acls, containerizer) = (handle.clone(), authorizer.clone(), containerizer.clone());
@@ -40,7 +40,7 @@ pub(crate) fn install(
     let (agent, acls) = (handle.clone(), authorizer.clone());
     metrics.collector(Some((PROCESS_ID, "/state")), move |request, all| {
         if request.query.get("details") != Some("false") {
-            let shown = Viewer::new(&acls, subject(request.principal.as_deref()))
+            let shown = Viewer::new(&acls.current(), subject(request.principal.as_deref()))
                 .frameworks(&agent.state());
             tasks(all, &shown, &Wanted::by(request, "task_labels"));
             Wanted::by(request, "attributes").add_attributes(all, None, &shown.info.attributes);

@@ -152,6 +152,7 @@ pub fn config(flags: &AgentFlags, address: Address) -> Result<Config, SettingsEr
     }
     let pid = Pid::new(format!("{PROCESS_ID}@{address}"));
     let mut config = Config::new(pid, info, work_dir, seed);
+    config.secrets = daemon::hardening::secrets();
     config.capabilities = capabilities(flags);
     config.launcher_dir = crate::launcher_dir::find(flags).to_string_lossy().into_owned();
     config.command_executor = helper(flags, "mesos-executor");

@@ -12,9 +12,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use agent_core::ids::RequestId;
 use agent_core::{Agent, Event, Snapshot};
-use authorizer::Authorizer;
 use containerizer::{Containerizer, Notice};
 use daemon::Ended;
+use daemon::authorization::SharedAuthorizer;
 use http_api::ContentType;
 use libprocess::Node;
 use libprocess::http::Response;
@@ -107,7 +107,7 @@ pub struct Parts {
     /// Sandboxes appear here.
     pub files: Files,
     /// Who may see them.
-    pub authorizer: Authorizer,
+    pub authorizer: SharedAuthorizer,
     /// `--work_dir`, absolute.
     pub work_dir: String,
     /// Who leads.
@@ -128,7 +128,7 @@ pub struct Shell {
     /// Given to the task that forwards them, once containers are recovered.
     notices: Option<mpsc::UnboundedReceiver<Notice>>,
     files: Files,
-    authorizer: Authorizer,
+    authorizer: SharedAuthorizer,
     storage: Storage,
     work_dir: String,
     detection: Detection,

@@ -17,7 +17,7 @@ mod objects;
 mod tests;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 use proto::mesos::AcLs;
 
@@ -75,23 +75,14 @@ impl Rules {
     }
 }
 
-/// The access control lists. Clones share them.
+/// The access control lists. They never change: a reload makes a new authorizer.
 #[derive(Debug, Clone, Default)]
-pub struct Authorizer(Option<Arc<RwLock<Rules>>>);
+pub struct Authorizer(Option<Arc<Rules>>);
 
 impl Authorizer {
     /// From `--acls`.
     pub fn new(acls: &AcLs) -> Result<Self, AclError> {
-        Ok(Self(Some(Arc::new(RwLock::new(Rules::new(acls)?)))))
-    }
-
-    /// Puts other lists in force, for all clones at once. An open authorizer stays open; an [`Approver`] keeps its verdicts.
-    pub fn replace(&self, acls: &AcLs) -> Result<(), AclError> {
-        let new = Rules::new(acls)?;
-        if let Some(rules) = &self.0 {
-            *rules.write().unwrap_or_else(PoisonError::into_inner) = new;
-        }
-        Ok(())
+        Ok(Self(Some(Arc::new(Rules::new(acls)?))))
     }
 
     /// Whether there are no lists at all.
@@ -107,7 +98,6 @@ impl Authorizer {
     /// What one subject may do, for questions about many objects.
     pub fn approver(&self, subject: Subject<'_>, action: Action) -> Approver {
         let Some(rules) = &self.0 else { return Approver::everything() };
-        let rules = rules.read().unwrap_or_else(PoisonError::into_inner);
         let name = match subject {
             Subject::Anyone => None,
             Subject::Named(name) => Some(name),

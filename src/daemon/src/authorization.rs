@@ -1,8 +1,8 @@
 //! What the endpoints of every daemon ask of `--acls` (upstream: src/common/authorization.cpp).
 
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError, RwLock};
 
-use authorizer::{Action, Authorizer, Subject};
+use authorizer::{Action, Approver, Authorizer, Subject};
 use libprocess::Node;
 use libprocess::http::authentication::Principal;
 use libprocess::processes::Authorized;
@@ -18,6 +18,40 @@ pub fn local(acls: Option<&AcLs>) -> Result<Authorizer, String> {
     Authorizer::new(acls).map_err(|error| format!("Could not create 'local' authorizer: {error}"))
 }
 
+/// The authorizer that HTTP handlers ask. A reload replaces it for all clones; the cores get theirs as an event.
+#[derive(Debug, Clone)]
+pub struct SharedAuthorizer(Arc<RwLock<Authorizer>>);
+
+impl SharedAuthorizer {
+    pub fn new(authorizer: Authorizer) -> Self {
+        Self(Arc::new(RwLock::new(authorizer)))
+    }
+
+    /// The one in force now.
+    pub fn current(&self) -> Authorizer {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn replace(&self, authorizer: Authorizer) {
+        *self.0.write().unwrap_or_else(PoisonError::into_inner) = authorizer;
+    }
+
+    /// See [`Authorizer::is_open`]. A reload does not change it.
+    pub fn is_open(&self) -> bool {
+        self.current().is_open()
+    }
+
+    /// See [`Authorizer::approves`].
+    pub fn approves(&self, subject: Subject<'_>, action: Action, object: Option<&str>) -> bool {
+        self.current().approves(subject, action, object)
+    }
+
+    /// See [`Authorizer::approver`].
+    pub fn approver(&self, subject: Subject<'_>, action: Action) -> Approver {
+        self.current().approver(subject, action)
+    }
+}
+
 /// Who sent a request, as the authorizer knows it.
 pub fn subject(principal: Option<&Principal>) -> Subject<'_> {
     match principal {
@@ -27,7 +61,7 @@ pub fn subject(principal: Option<&Principal>) -> Subject<'_> {
 }
 
 /// Asks before the endpoints that have no action of their own are used.
-pub fn guard(node: &Node, authorizer: &Authorizer) {
+pub fn guard(node: &Node, authorizer: &SharedAuthorizer) {
     if authorizer.is_open() {
         return;
     }
@@ -46,7 +80,7 @@ pub fn guard(node: &Node, authorizer: &Authorizer) {
 }
 
 /// Asks who wants to see a file, or nothing where everything is allowed. `object` is as the action says.
-pub fn readers(authorizer: &Authorizer, action: Action, object: Option<String>) -> Option<Authorized> {
+pub fn readers(authorizer: &SharedAuthorizer, action: Action, object: Option<String>) -> Option<Authorized> {
     if authorizer.is_open() {
         return None;
     }

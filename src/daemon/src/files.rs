@@ -1,13 +1,13 @@
 //! What operators read of a daemon through `/files`.
 
-use authorizer::{Action, Authorizer};
+use authorizer::Action;
 use libprocess::Node;
 use libprocess::processes::Files;
 
-use crate::authorization::readers;
+use crate::authorization::{SharedAuthorizer, readers};
 
 /// Starts the endpoints under `/files`, in this realm. `log`: where the daemon's own log is, and what it is called there.
-pub fn files(node: &Node, realm: &str, log: Option<(&str, &str)>, authorizer: &Authorizer) -> Files {
+pub fn files(node: &Node, realm: &str, log: Option<(&str, &str)>, authorizer: &SharedAuthorizer) -> Files {
     let files = Files::new();
     files.install(node, Some(realm));
     if let Some((path, name)) = log

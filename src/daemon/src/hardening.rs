@@ -5,6 +5,7 @@ use std::fmt::Display;
 use guards::Guard;
 use libprocess::Node;
 use libprocess::http::{Request, Response, StatusCode};
+use validation::secrets::Secrets;
 
 /// Refuses names that no guard has.
 pub fn known_guards(names: &Option<String>) -> Result<(), String> {
@@ -20,10 +21,16 @@ pub fn disable_guards(names: Option<&str>) {
         );
         guard.disable();
     }
-    if !Guard::HiddenSecrets.is_on() {
-        validation::secrets::show();
-    }
     guards::leave_no_core_file();
+}
+
+/// What the guard `hidden_secrets` asks for.
+pub fn secrets() -> Secrets {
+    if Guard::HiddenSecrets.is_on() {
+        Secrets::Hidden
+    } else {
+        Secrets::Shown
+    }
 }
 
 /// The response to GET_METRICS from a principal that may not read the endpoint.

@@ -16,6 +16,7 @@ use stout::flags::{FlagSet, FlagValue, Loaded, TextMessage, from_saved};
 use tokio::signal::unix::Signal;
 
 use crate::Acls;
+use crate::authorization::SharedAuthorizer;
 
 /// Flags that are read once, though they may come from files.
 const AT_START: [&str; 7] = [
@@ -171,12 +172,12 @@ impl Reload {
         });
     }
 
-    /// `--acls`. `changed` is called once other lists are in force.
+    /// `--acls`. `changed` gets the new authorizer once HTTP handlers use it, and must pass it to the core.
     pub fn acls(
         &mut self,
         given: Option<&Acls>,
-        authorizer: &Authorizer,
-        changed: impl Fn() + Send + Sync + 'static,
+        authorizer: &SharedAuthorizer,
+        changed: impl Fn(Authorizer) -> Result<(), String> + Send + Sync + 'static,
     ) {
         let authorizer = authorizer.clone();
         let lists = |acls: &AcLs| match json::parse_value(json::to_string(acls).as_bytes()) {
@@ -184,8 +185,9 @@ impl Reload {
             _ => BTreeMap::new(),
         };
         self.flag("acls", given, move |old, new| {
-            authorizer.replace(new).map_err(|error| error.to_string())?;
-            changed();
+            let reloaded = Authorizer::new(new).map_err(|error| error.to_string())?;
+            authorizer.replace(reloaded.clone());
+            changed(reloaded)?;
             Ok(changes(&lists(old), &lists(new)))
         });
     }

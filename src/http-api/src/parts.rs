@@ -3,7 +3,7 @@
 
 use proto::json::{Object, Protobuf};
 use proto::mesos::{CommandInfo, ContainerStatus, Labels, NetworkInfo, TaskStatus};
-use validation::secrets::Redact;
+use validation::secrets::{Redact, Secrets};
 
 /// One status of a task.
 pub fn status(o: &mut Object<'_>, status: &TaskStatus) {
@@ -52,13 +52,13 @@ pub fn labels(o: &mut Object<'_>, labels: &Labels) {
 }
 
 /// A command, in an executor or a queued task.
-pub fn command(o: &mut Object<'_>, command: &CommandInfo) {
+pub fn command(o: &mut Object<'_>, command: &CommandInfo, secrets: Secrets) {
     o.optional("shell", command.shell);
     if let Some(value) = &command.value {
         o.field("value", value);
     }
     o.field("argv", &command.arguments);
-    o.optional("environment", command.environment.redacted().as_ref().map(Protobuf));
+    o.optional("environment", command.environment.redacted(secrets).as_ref().map(Protobuf));
     o.array("uris", |a| {
         for uri in &command.uris {
             a.object(|o| {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use allocator::PatternLimits;
 use authorizer::Authorizer;
 use proto::mesos::{MasterInfo, RateLimits};
+use validation::secrets::Secrets;
 
 /// At most `permits` per `period` (`--agent_removal_rate_limit=1/10mins`).
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -72,6 +73,8 @@ pub struct Config {
     pub framework_principals: BTreeMap<String, String>,
     /// `--acls`.
     pub authorizer: Authorizer,
+    /// The guard `hidden_secrets`.
+    pub secrets: Secrets,
     pub publish_per_framework_metrics: bool,
     /// Seconds between HEARTBEAT events on a scheduler's stream.
     pub heartbeat_interval: Duration,
@@ -121,6 +124,7 @@ impl Config {
             authenticate_agents: false,
             framework_principals: BTreeMap::new(),
             authorizer: Authorizer::default(),
+            secrets: Secrets::Hidden,
             publish_per_framework_metrics: true,
             heartbeat_interval: Duration::from_secs(15),
             max_removed_agents: 100_000,

@@ -102,6 +102,8 @@ pub enum Event {
     },
     /// `--whitelist` names other hosts than before: only their agents are offered. `None` means all.
     Whitelist(Option<BTreeSet<String>>),
+    /// The file of `--acls` was reloaded.
+    Acls(authorizer::Authorizer),
     /// The file of `--rate_limits` was read again.
     RateLimits(Box<proto::mesos::RateLimits>),
     /// `Master::next_timeout` is reached (or not: an early one is harmless).

@@ -113,6 +113,11 @@ impl Master {
         self.settle(now)
     }
 
+    /// The ACLs in force, which a reload may have changed since the start.
+    pub fn authorizer(&self) -> &authorizer::Authorizer {
+        &self.config.authorizer
+    }
+
     /// The first half of [`Master::handle`], for events that come together: nothing happens outside before
     /// [`Master::settle`].
     pub fn take(&mut self, now: Now, event: Event) {
@@ -131,6 +136,7 @@ impl Master {
             Event::StreamClosed { connection } => self.stream_closed(connection),
             Event::OperatorCall { request, call, principal } => self.operator_call(request, *call, principal.as_ref()),
             Event::Whitelist(hosts) => self.update_whitelist(hosts),
+            Event::Acls(authorizer) => self.config.authorizer = authorizer,
             Event::RateLimits(limits) => self.update_rate_limits(*limits),
             Event::Timeout => {}
         }

@@ -14,7 +14,8 @@ mod spelling;
 use std::path::Path;
 use std::sync::Arc;
 
-use authorizer::{Action, Authorizer, Subject};
+use authorizer::{Action, Subject};
+use daemon::authorization::SharedAuthorizer;
 use libprocess::Node;
 use libprocess::http::{Endpoint, Request, Response, Router, Turns, authentication};
 use libprocess::metrics::Metrics;
@@ -51,7 +52,7 @@ pub struct Context {
     pub files: Files,
     pub registrar: Registrar,
     /// What everybody may do.
-    pub authorizer: Authorizer,
+    pub authorizer: SharedAuthorizer,
     /// Knows which agents have authenticated; `None` without `--credentials`.
     pub authenticator: Option<security::Authenticator>,
     pub proxy_credentials: crate::flags::ProxyCredentials,
@@ -70,7 +71,7 @@ impl Context {
 /// Who sent a request, and what he may do.
 struct Asker {
     principal: Option<Arc<authentication::Principal>>,
-    authorizer: Authorizer,
+    authorizer: SharedAuthorizer,
 }
 
 impl Asker {
@@ -99,7 +100,7 @@ impl Asker {
 
     /// What he may see.
     fn viewer(&self) -> Viewer {
-        Viewer::new(&self.authorizer, self.subject())
+        Viewer::new(&self.authorizer.current(), self.subject())
     }
 }
 

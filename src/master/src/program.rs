@@ -150,9 +150,8 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     let subscribers = Subscribers::start(flags.operation.max_operator_event_stream_subscribers);
     let (mut shell, handle) = Shell::new(config.clone(), node.clone(), subscribers.clone());
     let mailbox = node.spawn_process("master")?;
-    let (mut reload, streams) = (Reload::new(&node, flags), subscribers.clone());
-    // A stream shows what its reader might see when it began.
-    reload.acls(flags.security.acls.as_ref(), &config.authorizer, move || streams.disconnect());
+    let (mut reload, authorizer) = (Reload::new(&node, flags), authorization::SharedAuthorizer::new(config.authorizer.clone()));
+    reload::acls(&mut reload, &flags.security, &authorizer, handle.inputs().clone(), subscribers.clone());
     reload.firewall(flags.security.firewall_rules.as_ref());
     reload::rate_limits(&mut reload, &flags.security, handle.inputs().clone());
     let authenticator = authenticator(flags, &node, &mut reload)?;
@@ -178,8 +177,8 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
         version: version.clone(),
         logging: log.verbosity.clone(),
     });
-    let files = daemon::files(&node, http::READONLY, log.file.as_deref().map(|path| (path, "/master/log")), &config.authorizer);
-    authorization::guard(&node, &config.authorizer);
+    let files = daemon::files(&node, http::READONLY, log.file.as_deref().map(|path| (path, "/master/log")), &authorizer);
+    authorization::guard(&node, &authorizer);
     let identity = Identity {
         flags: flags.effective(),
         cluster: flags.operation.cluster.clone(),
@@ -205,7 +204,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
         logging: log.verbosity,
         files,
         registrar: registrar.clone(),
-        authorizer: config.authorizer.clone(),
+        authorizer,
         turns: Turns::default(),
         spelling: Default::default(),
     };

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use daemon::Proofs;
+use daemon::authorization::SharedAuthorizer;
 use daemon::reload::{Reload, changes};
 use master_core::Event;
 use proto::mesos::RateLimits;
@@ -11,6 +12,7 @@ use security::Authenticator;
 use crate::flags::{SecurityFlags, check_rates};
 use crate::program::realms;
 use crate::shell::{Input, Inputs};
+use crate::subscribers::Subscribers;
 
 /// `--credentials`, for HTTP and for agents and drivers.
 pub(crate) fn credentials(
@@ -34,6 +36,23 @@ pub(crate) fn credentials(
                 key: None,
             },
         )
+    });
+}
+
+/// `--acls`.
+pub(crate) fn acls(
+    reload: &mut Reload,
+    flags: &SecurityFlags,
+    authorizer: &SharedAuthorizer,
+    inputs: Inputs,
+    subscribers: Subscribers,
+) {
+    reload.acls(flags.acls.as_ref(), authorizer, move |new| {
+        // A stream shows what its reader was allowed to see when it began.
+        subscribers.disconnect();
+        inputs
+            .blocking_send(Input::Event(Event::Acls(new)))
+            .map_err(|_| "the master is ending".to_owned())
     });
 }
 

@@ -86,6 +86,7 @@ pub fn config(flags: &MasterFlags, info: MasterInfo) -> Result<Config, SettingsE
     config.executor_user_guard = guard.is_on().then(|| guard.refusal(""));
     let guard = guards::Guard::MaintenanceAcl;
     config.maintenance_guard = guard.is_on().then(|| guard.refusal("Not authorized to erase the maintenance schedule"));
+    config.secrets = daemon::hardening::secrets();
     config.authorizer = daemon::authorization::local(flags.security.acls.as_deref()).map_err(refuse)?;
     config.rate_limits = flags.security.rate_limits.as_deref().cloned().unwrap_or_default();
 

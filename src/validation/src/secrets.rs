@@ -1,16 +1,15 @@
 //! Tasks and executors as endpoints show them: a secret keeps its type and its reference, and its value is empty.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use proto::mesos::{
     CommandInfo, ContainerInfo, Environment, ExecutorInfo, HealthCheck, Image, Secret, Task,
 };
 
-static SHOWN: AtomicBool = AtomicBool::new(false);
-
-/// Makes [`Redact::redacted`] a plain copy for the rest of this process's life. For start-up; no decision depends on it.
-pub fn show() {
-    SHOWN.store(true, Ordering::Relaxed);
+/// Whether the values of secrets are kept in histories and shown by endpoints.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Secrets {
+    #[default]
+    Hidden,
+    Shown,
 }
 
 /// A message that can have secrets in it.
@@ -18,10 +17,10 @@ pub trait Redact: Clone {
     /// Empties their values.
     fn redact(&mut self);
 
-    /// A copy with empty values.
-    fn redacted(&self) -> Self {
+    /// A copy, with empty values if they are hidden.
+    fn redacted(&self, secrets: Secrets) -> Self {
         let mut copy = self.clone();
-        if !SHOWN.load(Ordering::Relaxed) {
+        if secrets == Secrets::Hidden {
             copy.redact();
         }
         copy

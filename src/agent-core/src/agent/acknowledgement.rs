@@ -99,9 +99,10 @@ impl Agent {
     }
 
     pub(super) fn complete_task(&mut self, framework: &FrameworkId, id: &ExecutorId, task: &TaskId) {
+        let secrets = self.config.secrets;
         let Some(executor) = self.executor_mut(framework, id) else { return };
         let Some(completed) = executor.terminated_tasks.remove(task) else { return };
-        executor.complete(completed);
+        executor.complete(completed, secrets);
         while executor.completed_tasks.len() > MAX_COMPLETED_TASKS {
             executor.completed_tasks.pop_front();
         }

@@ -8,6 +8,7 @@ use imbl::{OrdMap, Vector};
 use proto::mesos;
 use proto::mesos::internal::StatusUpdate;
 use record::{info, warning};
+use validation::secrets::Secrets;
 
 use super::reused_task_id::drop_records_of_earlier_tasks;
 use super::{Agent, task_state};
@@ -119,7 +120,7 @@ impl Agent {
                 self.updates.recover(path.clone(), &task.id, &task.records);
             }
             let id = task.id.clone();
-            match recover_task(&mut executor, task, &mut self.metrics) {
+            match recover_task(&mut executor, task, &mut self.metrics, self.config.secrets) {
                 Some(error) => self.warn(error),
                 // A completed run is collected as a whole.
                 None if run.completed || executor.has_task(&id) => {}
@@ -145,7 +146,7 @@ impl Agent {
         executor.state = ExecutorState::Terminated;
         let launched = std::mem::take(&mut executor.launched_tasks);
         executor.terminated_tasks = launched.union(std::mem::take(&mut executor.terminated_tasks));
-        executor.retire();
+        executor.retire(self.config.secrets);
         let run = &executor.run;
         let latest = paths::latest_run(&self.config.work_dir, run);
         let names = vec![latest, paths::virtual_sandbox(&run.framework, &run.executor)];
@@ -166,7 +167,7 @@ impl Agent {
 }
 
 /// Replays a task's updates, which counts it anew if it has ended; the error is for the log.
-fn recover_task(executor: &mut Executor, recovered: RecoveredTask, metrics: &mut Metrics) -> Option<String> {
+fn recover_task(executor: &mut Executor, recovered: RecoveredTask, metrics: &mut Metrics, secrets: Secrets) -> Option<String> {
     let Some(info) = recovered.info else {
         return Some(format!("Skipping recovery of task {} because its info cannot be recovered", recovered.id));
     };
@@ -181,7 +182,7 @@ fn recover_task(executor: &mut Executor, recovered: RecoveredTask, metrics: &mut
         }
         if is_terminal(update.status.state) {
             task_state::count(metrics, update.status.state);
-            complete_if_acknowledged(executor, &id, update, &acknowledged);
+            complete_if_acknowledged(executor, &id, update, &acknowledged, secrets);
             break;
         }
     }
@@ -193,12 +194,13 @@ fn complete_if_acknowledged(
     id: &TaskId,
     update: &StatusUpdate,
     acknowledged: &BTreeSet<Uuid>,
+    secrets: Secrets,
 ) {
     let uuid = update.uuid.as_deref().and_then(Uuid::from_bytes);
     if uuid.is_some_and(|uuid| acknowledged.contains(&uuid))
         && let Some(task) = executor.terminated_tasks.remove(id)
     {
-        executor.complete(task);
+        executor.complete(task, secrets);
         while executor.completed_tasks.len() > MAX_COMPLETED_TASKS {
             executor.completed_tasks.pop_front();
         }

@@ -40,10 +40,10 @@ impl Agent {
                 self.touch_and_collect(paths::executor(&root, slave, framework_id, id), names);
             }
         }
-        let most = self.config.max_completed_executors_per_framework;
+        let (most, secrets) = (self.config.max_completed_executors_per_framework, self.config.secrets);
         let Some(framework) = self.framework_mut(framework_id) else { return };
         if let Some(mut executor) = framework.executors.remove(id) {
-            std::sync::Arc::make_mut(&mut executor).retire();
+            std::sync::Arc::make_mut(&mut executor).retire(secrets);
             framework.completed_executors.push_back(executor);
             while framework.completed_executors.len() > most {
                 framework.completed_executors.pop_front();

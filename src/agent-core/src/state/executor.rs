@@ -5,7 +5,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, Vector};
 use proto::mesos;
 use resources::Resources;
-use validation::secrets::Redact;
+use validation::secrets::{Redact, Secrets};
 
 use crate::effect::RunPath;
 use crate::event::Termination;
@@ -110,25 +110,25 @@ pub struct Executor {
     pub pending_statuses: OrdMap<TaskId, Vector<PendingStatus>>,
 }
 
-fn without_secrets(task: Arc<mesos::Task>) -> Arc<mesos::Task> {
-    if task.container.is_some() || task.health_check.is_some() { Arc::new(task.redacted()) } else { task }
+fn without_secrets(task: Arc<mesos::Task>, secrets: Secrets) -> Arc<mesos::Task> {
+    if task.container.is_some() || task.health_check.is_some() { Arc::new(task.redacted(secrets)) } else { task }
 }
 
 impl Executor {
     /// Adds a task to the history, without the values of its secrets.
-    pub(crate) fn complete(&mut self, task: Arc<mesos::Task>) {
-        self.completed_tasks.push_back(without_secrets(task));
+    pub(crate) fn complete(&mut self, task: Arc<mesos::Task>, secrets: Secrets) {
+        self.completed_tasks.push_back(without_secrets(task, secrets));
     }
 
     /// It becomes history, which needs no secrets.
-    pub(crate) fn retire(&mut self) {
+    pub(crate) fn retire(&mut self, secrets: Secrets) {
         self.connection = Connection::Unknown;
         let mut variables = self.info.command.iter().flat_map(|command| &command.environment).flat_map(|own| &own.variables);
         if self.info.container.is_some() || variables.any(|one| one.secret.is_some()) {
-            self.info = Arc::new(self.info.redacted());
+            self.info = Arc::new(self.info.redacted(secrets));
         }
         let unacknowledged = std::mem::take(&mut self.terminated_tasks).into_iter();
-        self.terminated_tasks = unacknowledged.map(|(id, task)| (id, without_secrets(task))).collect();
+        self.terminated_tasks = unacknowledged.map(|(id, task)| (id, without_secrets(task, secrets))).collect();
     }
 
     /// Whether any task is not completed.

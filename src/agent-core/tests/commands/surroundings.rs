@@ -115,6 +115,10 @@ impl Script {
             "finish-removal" => world.finish_removal(),
             "release-removals" => world.release_removals(),
             "disk-used" => world.disk_used = line.word(1)?.parse().map_err(|_| "no number")?,
+            "reload-acls" => {
+                let acls = mesos::AcLs { permissive: Some(line.has("permissive")), ..Default::default() };
+                world.event(Event::Acls(authorizer::Authorizer::new(&acls).map_err(|error| error.to_string())?));
+            }
             "usr1" => world.event(signal()),
             "exited" => world.event(Event::Exited { pid: Pid::new(line.word(1)?) }),
             "closed" => {

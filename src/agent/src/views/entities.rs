@@ -2,6 +2,7 @@
 //! `FrameworkWriter`, `ExecutorWriter` in src/slave/http.cpp, src/common/http.cpp).
 
 use agent_core::state::{Executor, Framework};
+use daemon::hardening::secrets;
 use http_api::parts::{command, labels, status};
 use proto::json::{Object, Protobuf};
 use proto::mesos::framework_info::capability::Type;
@@ -82,8 +83,8 @@ fn task(o: &mut Object<'_>, task: &Task) {
         labels(o, list);
     }
     o.optional("discovery", task.discovery.as_deref().map(Protobuf));
-    o.optional("container", task.container.redacted().as_deref().map(Protobuf));
-    o.optional("health_check", task.health_check.redacted().as_deref().map(Protobuf));
+    o.optional("container", task.container.redacted(secrets()).as_deref().map(Protobuf));
+    o.optional("health_check", task.health_check.redacted(secrets()).as_deref().map(Protobuf));
 }
 
 fn queued_task(o: &mut Object<'_>, task: &TaskInfo) {
@@ -96,7 +97,7 @@ fn queued_task(o: &mut Object<'_>, task: &TaskInfo) {
     }
     o.field("role", role(&task.resources));
     if let Some(info) = &task.command {
-        o.object("command", |o| command(o, info));
+        o.object("command", |o| command(o, info, secrets()));
     }
     if let Some(executor) = &task.executor {
         o.field("executor_id", &executor.executor_id.value);

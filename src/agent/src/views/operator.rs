@@ -4,6 +4,7 @@
 use agent_core::Snapshot;
 use agent_core::state::{Executor, Framework};
 use agent_core::task::create_task;
+use daemon::hardening::secrets;
 use prost::{Message, Name};
 use proto::json::{self, Array, Object, V1};
 use proto::mesos::agent::Response;
@@ -34,7 +35,7 @@ fn executors(snapshot: &Snapshot) -> impl Iterator<Item = &Executor> {
 
 fn tasks(snapshot: &Snapshot) -> response::GetTasks {
     let staging = |framework: &agent_core::ids::FrameworkId, task: &proto::mesos::TaskInfo| {
-        create_task(task, TaskState::TaskStaging, framework).redacted()
+        create_task(task, TaskState::TaskStaging, framework).redacted(secrets())
     };
     let mut found = response::GetTasks::default();
     for framework in all_frameworks(snapshot) {
@@ -43,9 +44,9 @@ fn tasks(snapshot: &Snapshot) -> response::GetTasks {
     }
     for executor in executors(snapshot) {
         found.queued_tasks.extend(executor.queued_tasks.iter().map(|task| staging(&executor.framework, task)));
-        found.launched_tasks.extend(executor.launched_tasks.values().map(|task| task.redacted()));
-        found.terminated_tasks.extend(executor.terminated_tasks.values().map(|task| task.redacted()));
-        found.completed_tasks.extend(executor.completed_tasks.iter().map(|task| task.redacted()));
+        found.launched_tasks.extend(executor.launched_tasks.values().map(|task| task.redacted(secrets())));
+        found.terminated_tasks.extend(executor.terminated_tasks.values().map(|task| task.redacted(secrets())));
+        found.completed_tasks.extend(executor.completed_tasks.iter().map(|task| task.redacted(secrets())));
     }
     found
 }
@@ -59,7 +60,7 @@ fn frameworks(snapshot: &Snapshot) -> response::GetFrameworks {
 }
 
 fn get_executors(snapshot: &Snapshot) -> response::GetExecutors {
-    let entry = |executor: &Executor| get_executors::Executor { executor_info: executor.info.redacted() };
+    let entry = |executor: &Executor| get_executors::Executor { executor_info: executor.info.redacted(secrets()) };
     let live = all_frameworks(snapshot).flat_map(|framework| framework.executors.values());
     let completed = all_frameworks(snapshot).flat_map(|framework| framework.completed_executors.iter());
     response::GetExecutors {

@@ -76,7 +76,8 @@ impl Master {
     ) -> Result<[Vec<Arc<Task>>; 2], String> {
         let mut framework: Option<FrameworkId> = None;
         let mut read = |message| {
-            let mut task = Task::read(message, &mut self.pool, framework.as_ref(), agent)?;
+            let secrets = self.config.secrets;
+            let mut task = Task::read(message, &mut self.pool, framework.as_ref(), agent, secrets)?;
             if framework.as_ref() != Some(&task.framework_id) {
                 task.framework_id = self
                     .framework(&task.framework_id)

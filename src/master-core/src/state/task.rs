@@ -5,7 +5,7 @@ use proto::mesos::{self, TaskState, TaskStatus};
 use proto::numbers::mesos::{task as number, task_id, task_status};
 use proto::{Fields, Writer};
 use resources::Pool;
-use validation::secrets::Redact;
+use validation::secrets::{Redact, Secrets};
 
 use crate::Resources;
 use crate::ids::{AgentId, FrameworkId, TaskId};
@@ -71,9 +71,9 @@ where
 }
 
 impl Task {
-    /// Keeps a message, with its resources in the refined form and without secrets. Fails if its resources are not valid.
+    /// Keeps a message, with its resources in the refined form and without hidden secrets. Fails if its resources are not valid.
     /// `framework` and `agent` are the ids that it probably names.
-    pub fn read(message: Fields<'_>, pool: &mut Pool, framework: Option<&FrameworkId>, agent: &AgentId) -> Result<Self, String> {
+    pub fn read(message: Fields<'_>, pool: &mut Pool, framework: Option<&FrameworkId>, agent: &AgentId, secrets: Secrets) -> Result<Self, String> {
         let mut fields = message;
         let id = id_in(&mut fields, number::TASK_ID, None);
         let framework_id = id_in(&mut fields, number::FRAMEWORK_ID, framework);
@@ -84,7 +84,7 @@ impl Task {
         };
         let head = &message.rest()[..message.rest().len() - fields.rest().len()];
         let list = pool.read(&mut fields, number::RESOURCES).map_err(|text| format!("Task uses invalid resources: {text}"))?;
-        let record = [head, &list.refined, fields.below(number::CONTAINER), &redacted(fields)].concat().into();
+        let record = [head, &list.refined, fields.below(number::CONTAINER), &redacted(fields, secrets)].concat().into();
         Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, resources: list.resources.clone(), command: None, record })
     }
 
@@ -160,11 +160,11 @@ impl Task {
 }
 
 /// The fields from `container` on, without secrets and with `limits` in order.
-fn redacted(fields: Fields<'_>) -> Vec<u8> {
+fn redacted(fields: Fields<'_>, secrets: Secrets) -> Vec<u8> {
     if { fields }.all(number::USER).len() == fields.rest().len() {
         return fields.rest().to_vec();
     }
-    let task = fields.decode::<mesos::Task>().redacted();
+    let task = fields.decode::<mesos::Task>().redacted(secrets);
     let mut encoded = task.encode_to_vec();
     encoded.split_off(Fields::new(&encoded).below(number::CONTAINER).len())
 }
@@ -177,7 +177,19 @@ mod tests {
     use super::*;
 
     fn kept(task: &mesos::Task) -> Task {
-        Task::read(Fields::new(&task.encode_to_vec()), &mut Pool::default(), None, &"other".into()).unwrap()
+        Task::read(Fields::new(&task.encode_to_vec()), &mut Pool::default(), None, &"other".into(), Secrets::Hidden).unwrap()
+    }
+
+    #[test]
+    fn a_task_keeps_the_values_of_its_secrets_only_if_they_are_shown() {
+        let secret = mesos::Secret { value: Some(mesos::secret::Value { data: "password".into() }), ..Default::default() };
+        let source = mesos::volume::Source { secret: Some(secret.into()), ..Default::default() };
+        let container = ContainerInfo { volumes: vec![mesos::Volume { source: Some(source.into()), ..Default::default() }], ..Default::default() };
+        let message = mesos::Task { container: Some(container.into()), ..Default::default() }.encode_to_vec();
+        for secrets in [Secrets::Shown, Secrets::Hidden] {
+            let task = Task::read(Fields::new(&message), &mut Pool::default(), None, &"a".into(), secrets).unwrap();
+            assert_eq!(String::from_utf8_lossy(task.fields().rest()).contains("password"), secrets == Secrets::Shown);
+        }
     }
 
     #[test]

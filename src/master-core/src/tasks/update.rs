@@ -60,7 +60,7 @@ impl Master {
     /// Enters a valid task with its framework and its agent.
     pub(crate) fn add_task(&mut self, info: &TaskInfo, framework: &FrameworkId, agent: &AgentId) {
         let message = staging_task(info, framework).encode_to_vec();
-        let task = match Task::read(Fields::new(&message), &mut self.pool, Some(framework), agent) {
+        let task = match Task::read(Fields::new(&message), &mut self.pool, Some(framework), agent, self.config.secrets) {
             Ok(mut task) => {
                 task.origin = Origin::Launched;
                 task.command = command_line(info).map(Arc::new);

@@ -37,6 +37,11 @@ pub fn pid(text: &str) -> Pid {
     text.parse().unwrap_or_else(|_| panic!("pid {text}"))
 }
 
+fn authorizer_of(json: &str) -> authorizer::Authorizer {
+    let acls = proto::json::from_value(&proto::json::parse_value(json.as_bytes()).unwrap()).unwrap();
+    authorizer::Authorizer::new(&acls).unwrap()
+}
+
 fn config(id: &str) -> Config {
     let info = MasterInfo {
         id: id.into(),
@@ -198,6 +203,7 @@ impl Harness {
                 effects.extend(self.handle(Event::RegistryRecovered(registry)));
                 effects
             }
+            "reload" => self.handle(Event::Acls(authorizer_of(words.key("acls").unwrap()))),
             "store" => self.store(),
             "refuse" => {
                 let (ticket, _) = self.pending.pop_front().expect("an operation waits");
@@ -246,10 +252,7 @@ impl Harness {
                 "roles" => {
                     self.config.roles = Some(value.split(',').map(Into::into).collect());
                 }
-                "acls" => {
-                    let acls = proto::json::parse_value(value.as_bytes()).and_then(|value| proto::json::from_value(&value).map_err(|e| e.to_string()));
-                    self.config.authorizer = authorizer::Authorizer::new(&acls.unwrap()).unwrap();
-                }
+                "acls" => self.config.authorizer = authorizer_of(value),
                 "limit" => {
                     let parts: Vec<&str> = value.split(':').collect();
                     let (principal, qps, capacity) = (parts[0].into(), parts[1].parse().ok(), parts[2].parse().ok());

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use daemon::hardening::secrets;
 use http_api::parts::{command, labels, status};
 use master_core::Resources;
 use master_core::state::{Agent, AgentInfo, Connection, Framework, Offer, State, Task};
@@ -220,7 +221,7 @@ fn executor(o: &mut Object<'_>, info: &ExecutorInfo) {
     o.field("name", info.name());
     o.field("framework_id", info.framework_id.as_ref().map_or("", |id| id.value.as_str()));
     let none = CommandInfo::default();
-    o.object("command", |o| command(o, info.command.as_ref().unwrap_or(&none)));
+    o.object("command", |o| command(o, info.command.as_ref().unwrap_or(&none), secrets()));
     o.field("resources", &Resources::from_proto(&info.resources));
     if let Some(first) = info.resources.first() {
         o.field("role", first.allocation_info.as_ref().map_or("", |allocation| allocation.role()));

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use daemon::hardening::secrets;
 use master_core::State;
 use prost::{Message, Name};
 use proto::mesos::master::response::{Type, get_agents, get_executors};
@@ -130,7 +131,7 @@ fn get_executors(answer: &mut Answer<'_, '_>, state: &State) {
     use number::get_executors as number;
     let executors = model::executors(state);
     answer.list::<get_executors::Executor, _>((number::EXECUTORS, "executors"), executors, |writer, (agent, info)| {
-        writer.made(number::executor::EXECUTOR_INFO, &info.redacted());
+        writer.made(number::executor::EXECUTOR_INFO, &info.redacted(secrets()));
         agent.encode(writer, number::executor::SLAVE_ID);
     });
 }
