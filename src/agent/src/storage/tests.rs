@@ -114,6 +114,18 @@ fn half_a_record_at_the_end_is_cut_off_and_what_follows_is_read() {
     std::fs::remove_dir_all(&writer.work_dir).unwrap();
 }
 
+#[test]
+fn a_task_with_the_id_of_an_earlier_one_starts_without_updates() {
+    let (writer, run, id) = (writer("reused"), a_run(), TaskId::new("T"));
+    let updates = format!("{}/task.updates", paths::task(&writer.meta, &run, &id));
+    let task = Box::new(mesos::Task { task_id: id.to_proto(), ..Default::default() });
+    writer.write(&Write::AppendUpdate { run: run.clone(), task: id, record: Box::new(an_update()) }).unwrap();
+    assert!(Path::new(&updates).exists());
+    writer.write(&Write::Task { run, task }).unwrap();
+    assert!(!Path::new(&updates).exists());
+    std::fs::remove_dir_all(&writer.work_dir).unwrap();
+}
+
 fn volume(id: &str) -> mesos::Resource {
     let persistence = mesos::resource::disk_info::Persistence { id: id.to_owned(), principal: None };
     mesos::Resource {
