@@ -15,6 +15,8 @@ from harness import cluster as clusters
 from harness import http
 from harness.operator import Operator
 from harness.pid_scheduler import PidScheduler
+from harness.tasks import command_task
+from harness.v1_scheduler import V1Scheduler
 from harness.waiting import eventually
 
 pytestmark = pytest.mark.ours_only("Apache Mesos ends at SIGHUP")
@@ -99,6 +101,17 @@ def test_new_lists_hold_for_frameworks_and_end_the_streams_of_operators(own_mast
         eventually(lambda: operator.stream.next() is None)
     call = {"type": "SUBSCRIBE", "subscribe": {"framework_info": {"user": "root", "name": "late"}}}
     assert "Not authorized" in http.post_json(master.address, "/api/v1/scheduler", call).text
+
+
+def test_an_agent_refuses_a_task_that_its_reloaded_acls_forbid(daemons: Start, tmp_path: Path) -> None:
+    master = daemons(clusters.OurMaster()).start()
+    agent = daemons(clusters.OurAgent(master.address, {"acls": save(tmp_path / "acls", {})})).start()
+    save(tmp_path / "acls", {"run_tasks": [{"principals": {"type": "ANY"}, "users": {"type": "NONE"}}]})
+    hang_up(agent)
+    with closing(V1Scheduler(master.address).subscribe()) as scheduler:
+        offer = scheduler.offers()[0]
+        scheduler.launch([offer], [command_task("t", offer, "true")])
+        assert scheduler.update("t")["reason"] == "REASON_TASK_UNAUTHORIZED"
 
 
 def test_an_agent_and_its_master_agree_on_a_new_secret(daemons: Start, tmp_path: Path) -> None:
