@@ -183,8 +183,8 @@ mod tests {
     #[test]
     fn a_task_keeps_the_values_of_its_secrets_only_if_they_are_shown() {
         let secret = mesos::Secret { value: Some(mesos::secret::Value { data: "password".into() }), ..Default::default() };
-        let source = mesos::volume::Source { secret: Some(secret.into()), ..Default::default() };
-        let container = ContainerInfo { volumes: vec![mesos::Volume { source: Some(source.into()), ..Default::default() }], ..Default::default() };
+        let source = mesos::volume::Source { secret: Some(secret), ..Default::default() };
+        let container = ContainerInfo { volumes: vec![mesos::Volume { source: Some(source), ..Default::default() }], ..Default::default() };
         let message = mesos::Task { container: Some(container.into()), ..Default::default() }.encode_to_vec();
         for secrets in [Secrets::Shown, Secrets::Hidden] {
             let task = Task::read(Fields::new(&message), &mut Pool::default(), None, &"a".into(), secrets).unwrap();
