@@ -6,8 +6,10 @@ import subprocess
 from collections.abc import Callable
 from typing import Any
 
+from harness import messages as wire
 from harness.cluster import Daemon, OurMaster
 
+from .agents import Offers
 from .fleet import Fleet
 from .masters import AGENTS, ROUNDS, TASKS, all_back, cpu
 from .readers import VIEWS, read
@@ -39,6 +41,28 @@ def registration(master: Daemon, fleet: Fleet, meter: Callable[[Any], float]) ->
     return (meter(master) - before) / AGENTS
 
 
+def allocation_and_launch(master: CountedMaster) -> None:
+    """A framework subscribes and is offered every agent, then launches one task on each."""
+    offers = Offers(master)
+    try:
+        before = master.instructions()
+        scheduler = offers.scheduler("counted", "counted")
+        offers.wait(AGENTS, 0, seconds=600)
+        print(f"  {'it is allocated and offered':34}{(master.instructions() - before) / AGENTS:12,.0f}")
+        before = master.total
+        for number, offer in enumerate(offer for message in scheduler.received("ResourceOffersMessage") for offer in message.offers):
+            task = dict(name="t", task_id={"value": f"t{number}"}, slave_id=offer.slave_id, command={"value": "true"})
+            launch = {"type": "LAUNCH", "launch": {"task_infos": [task | {"resources": wire.resources(1, 32, role="counted")}]}}
+            scheduler.call("ACCEPT", accept={"offer_ids": [offer.id], "operations": [launch], "filters": {"refuse_seconds": 3600.0}})
+        # Its calls are handled in order, so this is answered after the last launch.
+        scheduler.call("RECONCILE", reconcile={"tasks": [{"task_id": {"value": f"t{AGENTS - 1}"}}]})
+        status = scheduler.wait("StatusUpdateMessage", seconds=600).update.status
+        assert status.state == wire.make("mesos.TaskStatus", state="TASK_STAGING").state, status
+        print(f"  {'a task is launched on it':34}{(master.instructions() - before) / AGENTS:12,.0f}")
+    finally:
+        offers.peer.close()
+
+
 def instructions() -> int:
     fleet, master = Fleet(AGENTS, TASKS), CountedMaster().start()
     print(f"\ninstructions per agent with {TASKS} tasks ({AGENTS:,} agents)")
@@ -49,6 +73,7 @@ def instructions() -> int:
                 before = master.total
                 read(master, *view)
                 print(f"  {what + ', ' + when:34}{(master.instructions() - before) / AGENTS:12,.0f}")
+        allocation_and_launch(master)
     finally:
         fleet.close()
         master.remove()

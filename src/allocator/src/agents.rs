@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use litemap::LiteMap;
 use resources::Resources;
 
 use crate::allocator::{Agent, Allocator, Candidates};
 use crate::ids::AgentKey;
+use crate::shared::Shared;
 use crate::{AgentId, AgentOptions, FrameworkId};
 
 impl Allocator {
@@ -43,7 +45,7 @@ impl Allocator {
             available: None,
             filters: BTreeMap::new(),
         };
-        self.agents.insert(key, Box::new(agent));
+        self.agents.insert(key, Shared::new(agent));
         for (framework, resources) in charges {
             self.track_allocated(key, framework, &resources);
         }
@@ -120,13 +122,13 @@ impl Allocator {
 
     /// Only agents on these hosts are offered from the next interval on; `None` means all.
     pub fn update_whitelist(&mut self, whitelist: Option<BTreeSet<String>>) {
-        self.whitelist = whitelist;
+        self.whitelist = whitelist.map(Arc::new);
         self.look_at_everything_again();
     }
 
     /// The hosts whose agents may be offered, if not all.
     pub fn whitelist(&self) -> Option<&BTreeSet<String>> {
-        self.whitelist.as_ref()
+        self.whitelist.as_deref()
     }
 
     /// The next [`Allocator::allocate_all`] looks at all agents, whatever is known of them. Changes nothing else:

@@ -6,6 +6,7 @@ use std::time::Duration;
 use resources::{Resource, ResourceQuantities, Resources};
 
 use crate::allocator::{Agent, Allocator, Candidates, Framework, Role};
+use crate::explain::{Mismatch, ResourceCapability};
 use crate::ids::{AgentKey, FrameworkKey, RoleKey};
 use crate::quota::Ledger;
 use crate::{AgentId, FrameworkId};
@@ -59,6 +60,12 @@ impl Allocator {
     }
 
     fn run_on_all(&mut self) -> Vec<Allocation> {
+        let agents = self.agents_to_ask();
+        self.run(agents, true)
+    }
+
+    /// The agents that may have something to offer in a run on all.
+    pub(crate) fn agents_to_ask(&mut self) -> Vec<AgentKey> {
         let mut agents: Vec<AgentKey> = if self.eager.is_empty() {
             self.changed.iter().copied().collect()
         } else {
@@ -71,23 +78,21 @@ impl Allocator {
             agents.dedup();
             self.all_are_asked();
         }
-        self.run(agents, true)
+        agents
     }
 
-    fn run(&mut self, mut agents: Vec<AgentKey>, on_all: bool) -> Vec<Allocation> {
-        let whitelist = self.whitelist.as_ref();
-        agents.retain(|key| {
-            let offerable = |agent: &Agent| {
-                agent.activated && whitelist.is_none_or(|hosts| hosts.contains(&agent.options.hostname))
-            };
-            self.agents.get(key).is_some_and(|agent| offerable(agent))
-        });
+    fn run(&mut self, agents: Vec<AgentKey>, on_all: bool) -> Vec<Allocation> {
+        let mut ledger = self.open_ledger();
+        self.run_with(agents, on_all, &mut ledger)
+    }
+
+    pub(crate) fn run_with(&mut self, mut agents: Vec<AgentKey>, on_all: bool, ledger: &mut Option<Ledger>) -> Vec<Allocation> {
+        agents.retain(|key| self.agents.get(key).is_some_and(|agent| agent.activated && self.is_whitelisted(agent)));
         if self.options.shuffle_agents {
             self.chance.shuffle(&mut agents);
         }
         let mut made = Vec::new();
-        let mut ledger = self.open_ledger();
-        if let Some(ledger) = &mut ledger {
+        if let Some(ledger) = ledger {
             for agent in &agents {
                 if ledger.lacks_nothing() {
                     break;
@@ -113,6 +118,10 @@ impl Allocator {
         }
         made.sort_by_key(|(framework, _)| *framework);
         made.into_iter().map(|(_, allocation)| allocation).collect()
+    }
+
+    pub(crate) fn is_whitelisted(&self, agent: &Agent) -> bool {
+        self.whitelist.as_ref().is_none_or(|hosts| hosts.contains(&agent.options.hostname))
     }
 
     fn remember_outcome(&mut self, key: AgentKey, was_offered: bool) {
@@ -224,7 +233,7 @@ impl Allocator {
         let agent = self.agents.get(&agent)?;
         let record = self.roles.get(&role)?;
         let framework = self.frameworks.get(&key)?;
-        if !self.is_worthwhile(usable, record, framework) || !self.can_use(framework, record, agent) {
+        if !self.is_worthwhile(usable, record, framework) || self.mismatch(framework, record, agent).is_some() {
             return None;
         }
         let stripped = strip_incapable(usable, framework);
@@ -234,26 +243,38 @@ impl Allocator {
         (!refused).then_some(resources)
     }
 
-    /// Whether the resources reach one of the minima.
-    fn is_worthwhile(&self, resources: &Resources, role: &Role, framework: &Framework) -> bool {
+    /// The framework's own minima for the role, or else the master's.
+    pub(crate) fn minima<'a>(&'a self, role: &Role, framework: &'a Framework) -> &'a [ResourceQuantities] {
         let own = &framework.options.min_allocatable_resources;
-        let minima = match own.is_empty() {
+        match own.is_empty() {
             true => &self.options.min_allocatable_resources,
             false => own.get(&*role.name).unwrap_or(&self.options.min_allocatable_resources),
-        };
+        }
+    }
+
+    /// Whether the resources reach one of the minima.
+    pub(crate) fn is_worthwhile(&self, resources: &Resources, role: &Role, framework: &Framework) -> bool {
+        let minima = self.minima(role, framework);
         let reaches = |minimum| resources.contains_quantities(minimum);
         !resources.is_empty() && (minima.is_empty() || minima.iter().any(reaches))
     }
 
-    /// Whether agent and framework understand each other, and the framework wants to have the agent.
-    fn can_use(&self, framework: &Framework, role: &Role, agent: &Agent) -> bool {
+    /// `None` if agent and framework understand each other, and the framework wants to have the agent.
+    pub(crate) fn mismatch(&self, framework: &Framework, role: &Role, agent: &Agent) -> Option<Mismatch> {
         let capabilities = &framework.options.capabilities;
-        let gpus = !self.options.filter_gpu_resources || capabilities.gpu_resources || !agent.has_gpu;
-        let is_remote = agent.options.region.is_some() && agent.options.region != self.options.region;
-        let multi_role = !capabilities.multi_role || agent.options.multi_role;
-        let hierarchical = agent.options.hierarchical_role || !role.name.contains('/');
-        let excluded = || framework.options.offer_constraints.as_ref().is_some_and(|c| c.excludes(&role.name, &agent.options));
-        gpus && (capabilities.region_aware || !is_remote) && multi_role && hierarchical && !excluded()
+        if agent.has_gpu && self.options.filter_gpu_resources && !capabilities.gpu_resources {
+            Some(Mismatch::Gpus)
+        } else if agent.options.region.is_some() && agent.options.region != self.options.region && !capabilities.region_aware {
+            Some(Mismatch::Region)
+        } else if !agent.options.multi_role && capabilities.multi_role {
+            Some(Mismatch::MultiRole)
+        } else if !agent.options.hierarchical_role && role.name.contains('/') {
+            Some(Mismatch::HierarchicalRole)
+        } else if framework.options.offer_constraints.as_ref().is_some_and(|c| c.excludes(&role.name, &agent.options)) {
+            Some(Mismatch::Constraint)
+        } else {
+            None
+        }
     }
 
     fn allocate_to(
@@ -276,18 +297,28 @@ impl Allocator {
 }
 
 /// A shared resource is offered once per run only.
-fn offerable_to_role(available: &Resources, role: &str, offered_shared: &Resources) -> Resources {
+pub(crate) fn offerable_to_role(available: &Resources, role: &str, offered_shared: &Resources) -> Resources {
     let usable = available.allocatable_to(role);
     if offered_shared.is_empty() { usable } else { usable - offered_shared }
 }
 
 /// Without what the framework would not understand; `None` if that is nothing.
-fn strip_incapable(resources: &Resources, framework: &Framework) -> Option<Resources> {
-    let capabilities = framework.options.capabilities;
-    let understands = |resource: &Resource| {
-        (capabilities.shared_resources || !resource.is_shared())
-            && (capabilities.revocable_resources || !resource.is_revocable())
-            && (capabilities.reservation_refinement || !resource.has_refined_reservations())
-    };
+pub(crate) fn strip_incapable(resources: &Resources, framework: &Framework) -> Option<Resources> {
+    let understands = |resource: &Resource| missing_capability(framework, resource).is_none();
     if resources.iter().all(understands) { None } else { Some(resources.filter(understands)) }
+}
+
+/// A capability that the framework needs for the resource and lacks.
+#[inline]
+pub(crate) fn missing_capability(framework: &Framework, resource: &Resource) -> Option<ResourceCapability> {
+    let capabilities = &framework.options.capabilities;
+    if resource.is_shared() && !capabilities.shared_resources {
+        Some(ResourceCapability::Shared)
+    } else if resource.is_revocable() && !capabilities.revocable_resources {
+        Some(ResourceCapability::Revocable)
+    } else if resource.has_refined_reservations() && !capabilities.reservation_refinement {
+        Some(ResourceCapability::Refinement)
+    } else {
+        None
+    }
 }

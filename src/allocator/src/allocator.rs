@@ -13,6 +13,7 @@ use crate::filters::Filter;
 use crate::ids::{AgentKey, FrameworkKey, RoleKey};
 use crate::inverse_offers::Leaving;
 use crate::quota::{self, Quota};
+use crate::shared::Shared;
 use crate::sorter::{Sorter, Totals};
 use crate::{AgentId, AgentOptions, FrameworkId, FrameworkOptions, Options};
 
@@ -22,7 +23,7 @@ use crate::{AgentId, AgentOptions, FrameworkId, FrameworkOptions, Options};
 #[derive(Clone, Debug)]
 pub struct Allocator {
     pub(crate) options: Options,
-    pub(crate) agents: BTreeMap<AgentKey, Box<Agent>>,
+    pub(crate) agents: BTreeMap<AgentKey, Shared<Agent>>,
     pub(crate) agent_keys: HashMap<AgentId, AgentKey>,
     pub(crate) frameworks: BTreeMap<FrameworkKey, Framework>,
     pub(crate) framework_keys: HashMap<FrameworkId, FrameworkKey>,
@@ -31,7 +32,7 @@ pub struct Allocator {
     pub(crate) role_keys: HashMap<Arc<str>, RoleKey>,
     pub(crate) role_sorter: Sorter<RoleKey>,
     pub(crate) totals: Totals,
-    pub(crate) whitelist: Option<BTreeSet<String>>,
+    pub(crate) whitelist: Option<Arc<BTreeSet<String>>>,
     /// Roles that have quota.
     pub(crate) quotas: Arc<BTreeMap<Arc<str>, Quota>>,
     pub(crate) consumption: Consumption,
@@ -48,7 +49,7 @@ pub struct Allocator {
     /// How often all agents were looked at.
     pub(crate) intervals: u64,
     pub(crate) chance: Chance,
-    next_key: u64,
+    pub(crate) next_key: u64,
 }
 
 /// The agents that the next event-driven allocation looks at.
@@ -194,17 +195,7 @@ impl Allocator {
     }
 }
 
-impl Agent {
-    /// The total without what is allocated. Shared resources can be offered although they are in use.
-    pub(crate) fn compute_available(&self) -> Resources {
-        let allocated = self.total_allocated.unallocated();
-        if self.total.iter().any(resources::Resource::is_shared) {
-            (self.total.non_shared() - allocated.non_shared()) + self.total.shared()
-        } else {
-            &self.total - &allocated
-        }
-    }
-
+impl Shared<Agent> {
     /// What can be offered, in the order of offers: what quota counts comes last.
     pub(crate) fn available(&mut self) -> Resources {
         if let Some(available) = &self.available {
@@ -214,6 +205,18 @@ impl Agent {
         let available = available.with_last(quota::counts);
         self.available = Some(available.clone());
         available
+    }
+}
+
+impl Agent {
+    /// The total without what is allocated. Shared resources can be offered although they are in use.
+    pub(crate) fn compute_available(&self) -> Resources {
+        let allocated = self.total_allocated.unallocated();
+        if self.total.iter().any(resources::Resource::is_shared) {
+            (self.total.non_shared() - allocated.non_shared()) + self.total.shared()
+        } else {
+            &self.total - &allocated
+        }
     }
 
     pub(crate) fn increase_allocated(&mut self, framework: &FrameworkId, resources: &Resources) {

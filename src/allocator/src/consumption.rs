@@ -12,6 +12,7 @@ use resources::{Resource, ResourceQuantities};
 use crate::allocator::{Agent, Allocator};
 use crate::ids::AgentKey;
 use crate::quota::{Quota, counts};
+use crate::shared::Shared;
 
 type ByRole = BTreeMap<Arc<str>, ResourceQuantities>;
 
@@ -50,7 +51,7 @@ struct Part {
 }
 
 impl Part {
-    fn of(agent: &mut Agent, quotas: &BTreeMap<Arc<str>, Quota>) -> Self {
+    fn of(agent: &mut Shared<Agent>, quotas: &BTreeMap<Arc<str>, Quota>) -> Self {
         let available = agent
             .available()
             .iter()
@@ -135,7 +136,30 @@ impl Sums {
     }
 }
 
+impl Consumption {
+    /// A copy with only what cannot be counted again; see [`Allocator::recount`].
+    pub(crate) fn without_sums(&self) -> Self {
+        Self {
+            held_back: self.held_back.clone(),
+            version: self.version + u64::from(!self.changed.is_empty()),
+            asked_at: self.asked_at,
+            ..Self::default()
+        }
+    }
+}
+
 impl Allocator {
+    /// Counts the sums of an extract. Its next run asks the same agents as the original's would.
+    pub(crate) fn recount(&mut self) {
+        let kept = std::mem::take(&mut self.consumption);
+        self.count_all_anew();
+        self.consumption();
+        self.consumption.held_back = kept.held_back;
+        if kept.version == kept.asked_at {
+            self.all_are_asked();
+        }
+    }
+
     /// Something is free, reserved or allocated on the agent that was not, or the other way round; or the agent is gone.
     pub(crate) fn count_anew(&mut self, agent: AgentKey) {
         if !self.quotas.is_empty() {

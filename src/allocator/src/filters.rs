@@ -141,7 +141,12 @@ impl Allocator {
 impl Agent {
     /// Whether the framework refused all of this, and maybe more.
     pub(crate) fn is_refused(&self, framework: FrameworkKey, role: RoleKey, resources: &Resources) -> bool {
-        let filters = self.filters.get(&(framework, role));
-        filters.is_some_and(|filters| filters.iter().any(|filter| filter.refused.contains(resources)))
+        self.refusals(framework, role, resources).next().is_some()
+    }
+
+    /// The framework's filters that cover all of `resources`.
+    pub(crate) fn refusals(&self, framework: FrameworkKey, role: RoleKey, resources: &Resources) -> impl Iterator<Item = &Filter> {
+        let filters = self.filters.get(&(framework, role)).map_or(&[][..], Vec::as_slice);
+        filters.iter().filter(|filter| filter.refused.contains(resources))
     }
 }

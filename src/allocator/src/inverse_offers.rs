@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use crate::allocator::{Agent, Allocator, Candidates, Framework};
 use crate::ids::{AgentKey, FrameworkKey};
+use crate::shared::Shared;
 use crate::{AgentId, FrameworkId};
 
 /// The agents that will be unavailable.
@@ -52,7 +53,7 @@ impl Leaving {
     }
 
     /// Whether all that is kept is of agents and frameworks that are there.
-    pub(crate) fn are_known(&self, agents: &BTreeMap<AgentKey, Box<Agent>>, frameworks: &BTreeMap<FrameworkKey, Framework>) -> bool {
+    pub(crate) fn are_known(&self, agents: &BTreeMap<AgentKey, Shared<Agent>>, frameworks: &BTreeMap<FrameworkKey, Framework>) -> bool {
         let named = |asked: &Asked| asked.outstanding.iter().chain(asked.refused.keys()).all(|key| frameworks.contains_key(key));
         self.due.iter().all(|key| self.agents.contains_key(key))
             && self.agents.iter().all(|(key, asked)| agents.contains_key(key) && named(asked))

@@ -29,6 +29,7 @@ mod chance;
 mod constraints;
 mod consumption;
 mod expirations;
+pub mod explain;
 mod filters;
 mod frameworks;
 mod ids;
@@ -38,6 +39,7 @@ mod operations;
 mod options;
 mod pattern;
 mod quota;
+mod shared;
 mod sorter;
 mod tracking;
 

@@ -112,18 +112,27 @@ impl Ledger {
 
     /// Within the limits of the role, on top of `more`, and within the headroom.
     fn bounded(&self, role: &str, counted: &Resources, more: &ResourceQuantities) -> Resources {
-        let mut result = counted.clone();
-        if let Some(quota) = self.sums.quotas.get(role).filter(|quota| !quota.limits.is_empty()) {
-            let mut left = quota.limits.clone();
-            let taken = [self.sums.consumed.get(role), self.offered.get(role), Some(more)];
-            taken.into_iter().flatten().for_each(|taken| left -= taken);
-            result = shrink(&result, |name| left.get(name));
-        }
+        let mut result = self.within_limits(role, counted, more);
         if !self.required.is_empty() && !result.is_empty() {
             let free = self.available.clone() - &self.required;
             result = shrink(&result, |name| Some(free.get(name)));
         }
         result
+    }
+
+    /// The part of `counted` that the role's limits allow on top of `more`.
+    pub(crate) fn within_limits(&self, role: &str, counted: &Resources, more: &ResourceQuantities) -> Resources {
+        let Some(quota) = self.sums.quotas.get(role).filter(|quota| !quota.limits.is_empty()) else { return counted.clone() };
+        let mut left = quota.limits.clone();
+        let taken = [self.sums.consumed.get(role), self.offered.get(role), Some(more)];
+        taken.into_iter().flatten().for_each(|taken| left -= taken);
+        shrink(counted, |name| left.get(name))
+    }
+
+    /// What a role with quota has consumed, including what this run has offered it.
+    pub(crate) fn consumed(&self, role: &str) -> ResourceQuantities {
+        let parts = [self.sums.consumed.get(role), self.offered.get(role)];
+        parts.into_iter().flatten().fold(ResourceQuantities::new(), |sum, part| sum + part)
     }
 
     /// Something was offered, of which `fulfilled` counts towards guarantees. What a role without quota of its own was

@@ -7,6 +7,7 @@
 //! Upstream: `src/cli/execute.cpp`.
 
 mod command_scheduler;
+mod explanation;
 mod flags;
 mod progress;
 mod task;
@@ -21,6 +22,7 @@ use stout::flags::{Source};
 use tokio::time::{sleep_until, timeout};
 
 use command_scheduler::{CommandScheduler, Output};
+use explanation::Explanation;
 pub use flags::ExecuteFlags;
 use progress::Progress;
 use task::Plan;
@@ -82,9 +84,10 @@ fn run(flags: &ExecuteFlags, plan: Plan, options: Options) -> Result<u8, String>
     runtime.block_on(async {
         let detector = scheduler::detector::parse(&flags.master).await;
         let detector = detector.map_err(|error| format!("Failed to create a master detector: {error}"))?;
-        let (client, notices) = Client::start(detector, options);
+        let explanation = Explanation::new(&plan, options.credential.as_ref());
+        let (client, notices) = Client::start(explanation.watch(detector), options);
         let progress = Progress::new(&flags.master, &flags.role, &plan);
-        talk(client, notices, CommandScheduler::new(plan, flags.kill_after), progress).await
+        talk(client, notices, CommandScheduler::new(plan, flags.kill_after), progress, explanation).await
     })
 }
 
@@ -93,6 +96,7 @@ async fn talk(
     mut notices: tokio::sync::mpsc::Receiver<Notice>,
     mut scheduler: CommandScheduler,
     mut progress: Progress,
+    mut explanation: Explanation,
 ) -> Result<u8, String> {
     let mut reports = tokio::time::interval_at((Instant::now() + REPORT_INTERVAL).into(), REPORT_INTERVAL);
     loop {
@@ -101,6 +105,7 @@ async fn talk(
             notice = notices.recv() => match notice {
                 Some(notice) => {
                     progress.hear(&notice);
+                    explanation.hear(&notice, progress.awaits_offer());
                     scheduler.hear(Instant::now(), notice)
                 }
                 None => return Err("the client has ended".to_owned()),

@@ -20,6 +20,7 @@ mod copy;
 mod doctor;
 mod drain;
 mod events;
+pub(crate) mod explain;
 mod failure;
 mod files;
 mod forgotten;

@@ -17,6 +17,7 @@
 pub mod config;
 pub mod effect;
 pub mod event;
+pub mod explain;
 pub mod ids;
 pub mod invariants;
 pub mod message;

@@ -6,6 +6,7 @@ mod calls;
 mod changes;
 mod check;
 mod diagnosis;
+mod explain;
 mod operator;
 mod reads;
 mod scheduler;
@@ -110,6 +111,7 @@ pub fn install(node: &Node, context: Arc<Context>, webui: &Path) {
     router = reads::routes(router, &context);
     router = changes::routes(router, &context);
     router = diagnosis::routes(router, &context);
+    router = explain::routes(router, &context);
     router = agent_proxy::routes(router, &context);
     let with = |context: &Arc<Context>| context.clone();
     let c = with(&context);

@@ -6,6 +6,7 @@
 //!   reach it, [`registrar`] is where the registry is kept, [`streams`] are the schedulers' event streams,
 //!   [`subscribers`] the operators', [`backlog`] says how much may wait on them.
 //! * [`election`]: who leads, and what that means for this master; [`membership`]: the other masters; [`doctor`]: what is wrong.
+//! * `explain`: why a framework gets no offers.
 //! * [`http`]: the endpoints and APIs; [`views`]: what they show, built from snapshots; [`metrics`];
 //!   [`webui`]: the pages for people.
 //!
@@ -14,6 +15,7 @@
 pub mod backlog;
 pub mod doctor;
 pub mod election;
+mod explain;
 pub mod flags;
 pub mod http;
 pub mod intake;

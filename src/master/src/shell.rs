@@ -39,6 +39,8 @@ pub enum Input {
     Request { request: RequestId, event: Event, answer: oneshot::Sender<Response> },
     /// An operator's event stream begins; its first record shows the state at this moment.
     Subscribe(crate::subscribers::NewSubscriber),
+    /// Asks for what is needed to explain offers on another thread.
+    Explain(oneshot::Sender<master_core::explain::Extract>),
     /// The registry cannot be read or written: the master ends.
     Failed(String),
     /// This master leads no longer and begins anew, under the id in `config`, as a follower.
@@ -309,6 +311,7 @@ impl Shell {
                 self.settle(self.master.next_timeout(), steps);
                 steps.push(Step::Subscribe(subscriber, Arc::new(self.master.snapshot())));
             }
+            Input::Explain(extract) => drop(extract.send(self.master.extract(self.now()))),
             Input::Failed(reason) => self.failed = Some(reason),
             Input::Demoted { config, forgotten } => {
                 // What the old master still wanted to do is not its business any more.

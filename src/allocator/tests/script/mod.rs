@@ -9,6 +9,7 @@
 
 #![allow(dead_code)] // Not every test program uses all of it.
 
+mod random;
 mod text;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +23,8 @@ use allocator::{
 };
 use resources::{Attributes, ResourceLimits, ResourceQuantities, Resources};
 
+#[allow(unused_imports)]
+pub use random::Random;
 pub use text::resources;
 
 /// An allocator, a clock and what happened.
@@ -240,7 +243,7 @@ fn minima(text: &str) -> Vec<ResourceQuantities> {
 }
 
 /// `role@attribute=text`: only agents where the attribute is that text.
-fn constraints(text: &str) -> OfferConstraints {
+pub fn constraints(text: &str) -> OfferConstraints {
     let (role, (name, value)) = text.split_once('@').and_then(|(role, rest)| Some((role, rest.split_once('=')?))).expect("role@name=text");
     let json = format!(
         r#"{{"role_constraints": {{"{role}": {{"groups": [{{"attribute_constraints": [

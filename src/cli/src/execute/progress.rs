@@ -86,6 +86,10 @@ impl Progress {
         }
     }
 
+    pub fn awaits_offer(&self) -> bool {
+        matches!(self.waiting, Some(Wait::Offer | Wait::LargerOffer))
+    }
+
     /// 0 if every task has finished.
     pub fn exit_status(&self) -> u8 {
         self.failure.map_or(0, |(status, _)| status)

@@ -49,6 +49,9 @@ pub enum Command {
     #[command(after_help = "Example: mesos doctor -o json\n\n\
         Exit status: 0 healthy, 1 warnings, 2 critical findings, 3 could not examine.")]
     Doctor(doctor::Doctor),
+    /// Say why a framework gets no offers, and what would change that
+    #[command(subcommand, after_help = "Example: mesos explain offers marathon")]
+    Explain(super::explain::Command),
     /// Roles and their allocated resources
     #[command(after_help = "Example: mesos role")]
     Role {
@@ -175,6 +178,7 @@ impl Command {
         match self {
             Self::Task(command) => return command.run(options).await,
             Self::Doctor(doctor) => return doctor.run(options).await,
+            Self::Explain(command) => command.run(options).await,
             Self::Agent(command) => command.run(options).await,
             Self::Framework(command) => command.run(options).await,
             Self::Master(command) => command.run(options).await,

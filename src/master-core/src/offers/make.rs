@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use allocator::Allocation;
-use imbl::OrdMap;
 use proto::mesos::{Filters, Unavailability};
 use record::{info, trace, warning, words};
 
@@ -37,8 +36,7 @@ impl Master {
                 self.recover_resources(id, &allocation.agent, &allocation.resources, None);
                 continue;
             };
-            let executors: usize = agent.executors.values().map(OrdMap::len).sum();
-            if self.config.max_executors_per_agent.is_some_and(|limit| executors >= limit) {
+            if super::has_most_executors(&agent, self.config.max_executors_per_agent) {
                 warning!(
                     self,
                     [id, agent.id],

@@ -11,6 +11,7 @@ pub use message::Offers;
 use std::time::Duration;
 
 use allocator::{Options, SorterKind};
+use imbl::OrdMap;
 use proto::mesos::Filters;
 use record::debug;
 use resources::{ResourceQuantities, Scalar};
@@ -21,6 +22,7 @@ use crate::config::Config;
 use crate::ids::{AgentId, FrameworkId};
 use crate::master::Master;
 use crate::records::ALLOCATOR;
+use crate::state::Agent;
 use crate::timers::Timer;
 
 /// The allocator's part of the flags.
@@ -54,10 +56,21 @@ pub(crate) struct HoldOffers {
     pub(crate) until: Instant,
 }
 
+impl HoldOffers {
+    pub(crate) fn applies(&self, agents: usize, now: Instant) -> bool {
+        agents < self.expected && now < self.until
+    }
+}
+
+/// Whether the agent has reached `--max_executors_per_agent`.
+pub(crate) fn has_most_executors(agent: &Agent, limit: Option<usize>) -> bool {
+    limit.is_some_and(|limit| agent.executors.values().map(OrdMap::len).sum::<usize>() >= limit)
+}
+
 impl Master {
     fn are_offers_held(&mut self) -> bool {
         let Some(hold) = self.hold_offers else { return false };
-        let held = self.state.agents.len() < hold.expected && self.now.instant < hold.until;
+        let held = hold.applies(self.state.agents.len(), self.now.instant);
         if !held {
             self.hold_offers = None;
         }

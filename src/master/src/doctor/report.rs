@@ -67,7 +67,7 @@ impl Report {
 }
 
 /// A number of seconds in a suitable unit.
-pub(super) fn span(seconds: f64) -> String {
+pub(crate) fn span(seconds: f64) -> String {
     let units = [(86_400.0, "days"), (3600.0, "hours"), (60.0, "minutes")];
     let (size, name) = units
         .into_iter()

@@ -8,7 +8,7 @@ const compare = (a, b) => (typeof a === 'number' && typeof b === 'number' ? a - 
 
 export const query = () => new URLSearchParams(location.hash.replace(/^[^?]*/, ''))
 
-function remember(name, view) {
+export function remember(name, view) {
   const all = query()
   for (const [key, value] of Object.entries(view)) {
     if (value) all.set(`${name}.${key}`, value)

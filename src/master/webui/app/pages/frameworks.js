@@ -3,6 +3,7 @@ import { tearDown } from '../actions.js'
 import { model } from '../cluster.js'
 import { frameworkColumn, taskTable } from '../columns.js'
 import { button, facts, foreignLink, note, section, tools } from '../dom.js'
+import { explanation } from '../explain.js'
 import { resources, rolesOf, span, tally, when } from '../format.js'
 import { isActive } from '../model.js'
 import { read } from '../sources.js'
@@ -45,5 +46,6 @@ export function framework({ framework: id }) {
       ['Failover timeout', span(found.failover_timeout ?? 0)], ['Allocated', resources(summary?.used_resources)], ['Offered', resources(summary?.offered_resources)],
       ['Capabilities', found.capabilities.join(', ')]]),
     section('Tasks', taskTable(model().tasks.filter((task) => task.framework_id === id), 'Framework')),
+    !found.unregistered_time && explanation(id),
   ] }
 }
