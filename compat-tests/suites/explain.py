@@ -283,8 +283,8 @@ def test_the_frameworks_page_shows_the_reasons(site, agents, schedulers):
 def test_the_command_and_mesos_execute_explain_or_say_why_they_cannot(site, agents, target):
     master, mesos = site()
     agents(of=master, hostname="small", cpus=1)
-    with mesos.running(f"execute --name=large --command=true --resources=cpus:3;ports:[31000-31001,31005-31005] --master={master.address}") as running:
-        process, said = running
+    command = "execute --name=large --command=true --resources=cpus:3;ports:[31000-31001,31005-31005]"
+    with mesos.running(command, f"--master={master.address}") as (process, said):
         if target == "ours":
             assert "too_small on 1 agent in role *" in said("- small: has cpus:1")
             assert "too_small on 1 agent" in mesos("explain offers mesos-execute --resources cpus:3")

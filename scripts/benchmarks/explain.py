@@ -57,7 +57,7 @@ def explain() -> int:
         took.append(timed(master, "a dry run allocates all agents", "fair_share", "other-0"))
         limit_roles(master)
         took.append(timed(master, "a quota limit rules out 4 CPUs", "quota_limit", "other-0", "--resources=cpus:4"))
-        took.append(timed(master, "a dry run with a quota limit on every role", "fair_share", "other-0", "--resources=cpus:1"))
+        took.append(timed(master, "a dry run with a quota limit on every role", "quota_limit", "other-0", "--resources=cpus:1"))
     finally:
         offers.peer.close()
         fleet.close()
