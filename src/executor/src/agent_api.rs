@@ -5,6 +5,7 @@
 //! Upstream: `DefaultExecutor::post` in `src/launcher/default_executor.cpp`.
 
 pub mod calls;
+mod older_agents;
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -60,7 +61,8 @@ impl AgentApi {
 
     /// Asks a question with one answer.
     pub fn ask(&self, call: &Call) -> Result<Exchange, Unanswered> {
-        self.post(call, &format!("Accept: {PROTOBUF}\r\n"))
+        let exchange = self.post(call, &format!("Accept: {PROTOBUF}\r\n"))?;
+        Ok(Exchange { fallback: older_agents::equivalent(call).map(|call| Box::new((self.clone(), call))), ..exchange })
     }
 
     /// Asks a question that is answered by a stream of records.
@@ -90,7 +92,7 @@ impl AgentApi {
         );
         let request = [head.into_bytes(), body].concat();
         connection.send(&request).map_err(|closed| Unanswered::Interrupted(closed.to_string()))?;
-        Ok(Exchange { connection, answer: Answer::default(), body: Vec::new() })
+        Ok(Exchange { connection, answer: Answer::default(), body: Vec::new(), fallback: None })
     }
 }
 
@@ -100,6 +102,8 @@ pub struct Exchange {
     connection: Connection,
     answer: Answer,
     body: Vec<u8>,
+    /// The call to send instead if the agent is too old for this one.
+    fallback: Option<Box<(AgentApi, Call)>>,
 }
 
 impl Exchange {
@@ -125,7 +129,10 @@ impl Exchange {
                 }
                 Part::End => {
                     let body = std::mem::take(&mut self.body).into();
-                    return Some(Ok(Answer { body, ..std::mem::take(&mut self.answer) }));
+                    let answer = Answer { body, ..std::mem::take(&mut self.answer) };
+                    let Some(fallback) = self.fallback.take().filter(|_| older_agents::rejected(&answer)) else { return Some(Ok(answer)) };
+                    let (agent, call) = *fallback;
+                    return agent.ask(&call).map(|exchange| *self = exchange).err().map(Err);
                 }
             }
         }

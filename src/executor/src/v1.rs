@@ -256,7 +256,8 @@ impl Connection {
             Part::End => {
                 let response = std::mem::take(&mut links.call_response);
                 let call = links.pending.pop_front().unwrap_or(call::Type::Unknown);
-                if response.code != 202 {
+                // Agents before 1.8 do not know heartbeats.
+                if response.code != 202 && (call, response.code) != (call::Type::Heartbeat, 400) {
                     self.refused(call, &response);
                 }
             }

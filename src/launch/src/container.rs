@@ -1,7 +1,7 @@
 //! The program `mesos-containerizer` and its subcommands.
 //!
-//! `launch` becomes a container, `network-cni-setup` gives it its name and addresses. `mount` (shared mounts of the linux
-//! launcher) answers that this build has no support for what it is for.
+//! `launch` becomes a container, `network-cni-setup` gives it its name and addresses. `mount` changes mount
+//! propagation for agents of Mesos 1.4.
 //!
 //! Upstream: `src/slave/containerizer/mesos/main.cpp`, `stout/subcommand.hpp`.
 
@@ -15,9 +15,11 @@ mod identity;
 mod launch;
 mod limits;
 mod network;
+mod older_agents;
 pub mod refusal;
 mod root;
 mod supervise;
+pub mod system_files;
 mod untrusted;
 mod vfork;
 
@@ -25,7 +27,7 @@ use stout::flags::{FlagSet, Source};
 
 use crate::environment;
 pub use command::spawn_plain;
-use flags::{LaunchFlags, NetworkFlags};
+use flags::{LaunchFlags, MountFlags, NetworkFlags};
 pub use supervise::NOTHING_LEFT;
 pub use untrusted::VARIABLE as UNTRUSTED_DIRECTORIES;
 
@@ -54,8 +56,6 @@ impl Failure {
     }
 }
 
-const NOT_BUILT: [(&str, &str); 1] = [("mount", "mount propagation of the linux launcher")];
-
 fn usage(program: &str) -> String {
     format!(
         "Usage: {program} <subcommand> [OPTIONS]\n\nAvailable subcommands:\n    help\n    launch\n    mount\n    \
@@ -80,12 +80,9 @@ pub fn main(arguments: &[String]) -> i32 {
         eprintln!("{}", usage(program));
         return 1;
     };
-    if let Some((_, what)) = NOT_BUILT.iter().find(|(name, _)| name == subcommand) {
-        eprintln!("Subcommand '{subcommand}' is not supported by this build yet: it serves {what}");
-        return 1;
-    }
     match subcommand.as_str() {
         "launch" => with_flags(LaunchFlags::defaults(), &rest, |flags| flags.help, launch::execute),
+        "mount" => with_flags(MountFlags::defaults(), &rest, |flags| flags.help, older_agents::mount),
         "network-cni-setup" => with_flags(NetworkFlags::defaults(), &rest, |flags| flags.help, network::execute),
         _ => {
             eprintln!("Subcommand '{subcommand}' is not available\n{}", usage(program));

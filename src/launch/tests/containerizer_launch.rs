@@ -271,9 +271,26 @@ fn a_command_has_the_capabilities_and_system_calls_that_its_container_has() {
 }
 
 #[test]
-fn what_is_not_built_is_refused() {
-    let output = Command::new(PROGRAM).arg("mount").output().unwrap();
-    assert_eq!(output.status.code(), Some(1));
+fn mount_refuses_an_unknown_operation() {
+    let output = Command::new(PROGRAM).args(["mount", "--operation=other"]).output().unwrap();
+    assert_eq!((output.status.code(), text(&output.stderr)), (Some(1), "Unsupported mount operation 'other'\n"));
+}
+
+#[test]
+fn a_launch_by_mesos_1_4_gets_its_mount_propagation_and_system_files() {
+    if !nix::unistd::geteuid().is_root() {
+        eprintln!("SKIPPED: changing the root needs root");
+        return;
+    }
+    let directory = Directory::new("rootfs-of-1-4");
+    root_file_system(&directory);
+    let root = directory.0.canonicalize().unwrap().join("rootfs").display().to_string();
+    let commands = format!("{PROGRAM} mount --operation=make-rslave --path=/ && mount -n --rbind /usr {root}/usr");
+    let more = format!(r#","rootfs":"{root}","pre_exec_commands":[{{"value":"{commands}"}}]"#);
+    let info = shell("test -c /dev/null -a -d /proc/self -a -d /sys/kernel -a -k /dev/shm && readlink /dev/fd", &more);
+    let mut command = Command::new(PROGRAM);
+    let output = command.args(["launch", "--unshare_namespace_mnt"]).env("MESOS_CONTAINERIZER_LAUNCH_INFO", &info).output().unwrap();
+    assert_eq!(text(&output.stdout), "/proc/self/fd\n", "{output:?}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The flags of `mesos-containerizer launch` and `mesos-containerizer network-cni-setup`.
+//! The flags of the subcommands of `mesos-containerizer`.
 
 stout::flags! {
     /// Flags of `launch`; the agent and executors give them as environment variables, which other users cannot read.
@@ -53,5 +53,17 @@ stout::flags! {
         bind_host_files: bool = false, Implemented;
         /// Mount the hosts, hostname and resolv.conf files read-only.
         bind_readonly: bool = false, Implemented;
+    }
+}
+
+stout::flags! {
+    /// Flags of `mount`.
+    pub struct MountFlags {
+        /// Prints this help message
+        help: bool = false, Implemented;
+        /// The mount operation. The only one is 'make-rslave'.
+        operation: Option<String>, Implemented;
+        /// The mount point that the operation applies to.
+        path: Option<String>, Implemented;
     }
 }

@@ -25,7 +25,7 @@ use super::capabilities::Capabilities;
 use super::command::{self, Executable};
 use super::flags::LaunchFlags;
 use super::untrusted::Untrusted;
-use super::{Failure, cgroup_namespace, files, identity, limits, refusal, root, supervise};
+use super::{Failure, cgroup_namespace, files, identity, limits, older_agents, refusal, root, supervise};
 use crate::seccomp::Filter;
 use crate::wait_status;
 
@@ -185,6 +185,9 @@ fn prepare(flags: &LaunchFlags, info: &ContainerLaunchInfo) -> Result<(), Failur
         eprintln!("Preparing rootfs at '{directory}'");
         root::validate(directory)?;
     }
+    // The mounts that 1.7 lists go on top of `/sys` and `/dev`. 1.4 lists none: its preparation commands need the image's own.
+    let bare_rootfs = older_agents::bare_rootfs(info);
+    bare_rootfs.filter(|_| !info.mounts.is_empty()).map_or(Ok(()), older_agents::complete)?;
     let mut untrusted = Untrusted::inherited();
     files::prepare_mounts(info, &mut untrusted).map_err(|Failure(why)| Failure(format!("Failed to prepare mounts: {why}")))?;
     for target in &info.masked_paths {
@@ -194,6 +197,7 @@ fn prepare(flags: &LaunchFlags, info: &ContainerLaunchInfo) -> Result<(), Failur
     }
     info.file_operations.iter().try_for_each(|operation| files::execute(operation, &untrusted))?;
     info.pre_exec_commands.iter().try_for_each(run_preparation)?;
+    bare_rootfs.filter(|_| info.mounts.is_empty()).map_or(Ok(()), older_agents::complete)?;
     files::cover_host(info, untrusted).map_err(|Failure(why)| Failure(format!("Failed to prepare mounts: {why}")))
 }
 
