@@ -31,7 +31,7 @@ use tokio::sync::oneshot;
 use error::{at, without_errno};
 use lane::{Order, WorkDirectory, serve};
 pub(crate) use providers::{directory as providers_directory, read as read_providers, write as write_providers};
-pub(crate) use resources::{Files as ResourceFiles, change as change_resources};
+pub(crate) use resources::{Files as ResourceFiles, change as change_resources, holds_data};
 
 /// Bytes that are set aside, so that tasks can end and their sandboxes be collected when the disk is full.
 const RESERVE: u64 = 8 << 20;

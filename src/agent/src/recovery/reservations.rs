@@ -9,7 +9,7 @@ use resources::upgrade_resources;
 
 use super::plausible;
 use super::reader::{Found, RESTORED, Reader};
-use crate::storage::{ResourceFiles, change_resources};
+use crate::storage::{ResourceFiles, change_resources, holds_data};
 
 fn state(reader: &mut Reader, path: &Path) -> Result<Found<ResourceState>, String> {
     Ok(upgraded(reader.message(path)?))
@@ -56,6 +56,27 @@ fn best(
     }
 }
 
+/// Whether an agent older than 1.8, which knows only the old files, has changed the resources since `first` was written.
+fn is_superseded(
+    reader: &mut Reader,
+    files: &ResourceFiles,
+    first: &Found<ResourceState>,
+    old: &Found<ResourceState>,
+) -> Result<bool, String> {
+    let (Found::Sound(first), Found::Sound(old)) = (first, old) else {
+        return Ok(false);
+    };
+    if files.target.exists() {
+        return Ok(false);
+    }
+    if let Found::Sound(interrupted) = list(reader, &files.old_target)? {
+        return Ok(interrupted.resources != first.resources);
+    }
+    // Without checksums, an empty file may also be a damaged one. An agent deletes the data of volumes that it gives up.
+    let is_damaged = old.resources.is_empty() && holds_data(&reader.work_dir, &first.resources);
+    Ok(old.resources != first.resources && !is_damaged)
+}
+
 /// Also finishes a change that a crash interrupted. An agent with tasks that run starts whatever is lost.
 pub(super) fn read(
     reader: &mut Reader,
@@ -63,11 +84,18 @@ pub(super) fn read(
     tasks_run: bool,
 ) -> Result<ResourceState, String> {
     let files = ResourceFiles::new(meta);
-    let (first, copy, old) = (
+    let (mut first, copy, old) = (
         state(reader, &files.state)?,
         state(reader, &files.copy)?,
         list(reader, &files.old_state)?,
     );
+    if is_superseded(reader, &files, &first, &old)? {
+        tracing::info!(
+            "An older agent has changed reservations or volumes: using '{}'",
+            files.old_state.display()
+        );
+        first = Found::Nothing;
+    }
     let (path, target) = match (&first, state(reader, &files.target)?) {
         (Found::Nothing, Found::Nothing) => (&files.old_target, list(reader, &files.old_target)?),
         (_, target) => (&files.target, target),

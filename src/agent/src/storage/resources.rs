@@ -14,7 +14,7 @@ use proto::mesos::{Operation, Resource};
 use super::error::failed;
 use super::{copy_of, save_synced, sync_names};
 
-/// Where they are kept. The old files are for agents before 1.7, and have no operations.
+/// Where they are kept. The old files are for agents before 1.8, and have no operations.
 pub struct Files {
     pub target: PathBuf,
     pub state: PathBuf,
@@ -87,6 +87,11 @@ fn commit(files: &Files) -> Result<(), WriteError> {
 fn volumes<'a>(work_dir: &'a Path, resources: &'a [Resource]) -> impl Iterator<Item = (PathBuf, &'a Resource)> {
     let persistent = |resource: &&Resource| resource.disk.as_ref().is_some_and(|disk| disk.persistence.is_some());
     resources.iter().filter(persistent).filter_map(move |volume| Some((volume_path(work_dir, volume)?, volume)))
+}
+
+/// Whether any of the volumes among `resources` has files.
+pub fn holds_data(work_dir: &Path, resources: &[Resource]) -> bool {
+    volumes(work_dir, resources).any(|(path, _)| std::fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_some()))
 }
 
 /// Whether a volume is the root of a disk of its own, which stays when the volume goes.
