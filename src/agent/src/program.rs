@@ -135,6 +135,9 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     // Tasks may be running: the agent starts all the same.
     daemon::requests::observe(&node, audit_log, flags.security.audit_reads).unwrap_or_else(logging::audit::failed);
     daemon::warn_of_loopback(node.address(), "Agent", "master(s)");
+    if flags.security.legacy_json_endpoints {
+        daemon::legacy_endpoints::serve(&node, "slave(1)", daemon::legacy_endpoints::OF_AGENT);
+    }
     if let Some(rules) = &flags.security.firewall_rules {
         let disabled = rules.disabled_endpoints.as_ref();
         node.disable_endpoints(disabled.map(|endpoints| endpoints.paths.clone()).unwrap_or_default());

@@ -10,6 +10,7 @@ pub mod answers;
 pub mod authorization;
 mod files;
 pub mod hardening;
+pub mod legacy_endpoints;
 mod listen;
 pub mod modules;
 pub mod obstacles;

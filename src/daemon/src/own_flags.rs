@@ -9,6 +9,7 @@ pub const OWN_FLAGS: &[&str] = &[
     "disabled_guards",
     "docker_unprivileged",
     "framework_principals",
+    "legacy_json_endpoints",
     "log_format",
     "max_concurrent_fetches",
     "max_concurrent_launches",

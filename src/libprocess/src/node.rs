@@ -2,6 +2,7 @@
 //!
 //! Upstream: `ProcessManager` in `3rdparty/libprocess/src/process.cpp`.
 
+mod aliases;
 mod challenges;
 mod senders;
 mod sending;
@@ -51,6 +52,8 @@ pub(crate) struct NodeInner {
     ids: Mutex<HashMap<String, u64>>,
     delegate: RwLock<Option<String>>,
     firewall: RwLock<BTreeSet<String>>,
+    /// The endpoint that each alias stands for, by process and alias.
+    aliases: RwLock<HashMap<(String, String), String>>,
     authenticators: RwLock<HashMap<String, Arc<dyn Authenticator>>>,
     authorization: RwLock<HashMap<String, AuthorizationCallback>>,
     pub(crate) observer: std::sync::OnceLock<Arc<dyn Observer>>,
@@ -130,6 +133,7 @@ impl Node {
             ids: Mutex::default(),
             delegate: RwLock::new(delegate),
             firewall: RwLock::default(),
+            aliases: RwLock::default(),
             authenticators: RwLock::default(),
             authorization: RwLock::default(),
             observer: std::sync::OnceLock::new(),

@@ -248,6 +248,9 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
 async fn bind(flags: &MasterFlags) -> Result<Node, StartError> {
     let node = Node::bind(listen(&flags.address).config()?).await?;
     node.verify_senders(daemon::senders::of_master);
+    if flags.security.legacy_json_endpoints {
+        daemon::legacy_endpoints::serve(&node, "master", daemon::legacy_endpoints::OF_MASTER);
+    }
     if let Some(rules) = &flags.security.firewall_rules {
         let disabled = rules.disabled_endpoints.as_ref();
         node.disable_endpoints(disabled.map(|endpoints| endpoints.paths.clone()).unwrap_or_default());

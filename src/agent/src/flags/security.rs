@@ -48,6 +48,10 @@ stout::flags! {
         audit_log: Option<FilePath>, Implemented, shown_when_given true;
         /// Also record read-only requests in `--audit_log`.
         audit_reads: bool = false, Implemented, shown_when_given true;
+        /// Also serve the endpoint names that Mesos 1.8 removed, for older tools:
+        /// `/state.json`, `/monitor/statistics.json` and
+        /// `/files/NAME.json`. Each has the access rules of its current name.
+        legacy_json_endpoints: bool = false, Implemented, shown_when_given true;
     }
 }
 

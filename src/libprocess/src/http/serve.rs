@@ -103,9 +103,15 @@ async fn answer(node: &Arc<NodeInner>, peer: SocketAddr, parts: Parts, body: Inc
     if path.contains("/..") {
         return Response::not_found().into();
     }
-    let Some(target) = target(node, path) else { return Response::not_found().into() };
+    let Some(mut target) = target(node, path) else { return Response::not_found().into() };
     if node.is_disabled(&target.id, &target.full_path) {
         return Response::text(StatusCode::FORBIDDEN, format!("Endpoint '{}' is disabled", target.full_path)).into();
+    }
+    if let Some(path) = node.aliased(&target.id, &target.path) {
+        let alias = format!("/{}{}", target.id, std::mem::replace(&mut target.path, path));
+        if node.is_disabled(&target.id, &alias) {
+            return Response::text(StatusCode::FORBIDDEN, format!("Endpoint '{alias}' is disabled")).into();
+        }
     }
     let Some(Some(handler)) = node.handler(&target.id) else { return Response::not_found().into() };
     // What the request reaches, however it is spelled.

@@ -67,6 +67,10 @@ stout::flags! {
         audit_log: Option<FilePath>, Implemented, shown_when_given true;
         /// Also record read-only requests in `--audit_log`.
         audit_reads: bool = false, Implemented, shown_when_given true;
+        /// Also serve the endpoint names that Mesos 1.8 removed, for older tools:
+        /// `/state.json`, `/tasks.json`, `/roles.json` and
+        /// `/files/NAME.json`. Each has the access rules of its current name.
+        legacy_json_endpoints: bool = false, Implemented, shown_when_given true;
         /// Limits on framework messages per second, by principal, as JSON or a JSON file
         /// (protobuf message `RateLimits`). Example:
         ///   {"limits": [{"principal": "a", "qps": 55.5}], "aggregate_default_qps": 33.3}
