@@ -6,20 +6,12 @@ import pytest
 
 from harness import cluster as clusters
 from harness.cluster import BIN_DIR, plain_environment
+from harness.preflight import preflight
 from harness.sim_agent import SimAgent
 from harness.tasks import command_task
 from harness.v1_scheduler import capabilities
 
 pytestmark = pytest.mark.needs("mesos-preflight")
-
-
-def preflight(*arguments, status, **environment):
-    """Its findings, by kind: ok, warning, PROBLEM."""
-    result = subprocess.run([str(BIN_DIR / "mesos-preflight"), *map(str, arguments)], capture_output=True, text=True, timeout=60,
-                            env=dict(plain_environment(), **environment))
-    assert result.returncode == status, result
-    lines = [line.split(None, 1) for line in result.stdout.splitlines() if line.startswith(("ok ", "warning ", "PROBLEM "))]
-    return {kind: [text for found, text in lines if found == kind] for kind in ("ok", "warning", "PROBLEM")}
 
 
 def flags_of(flags):

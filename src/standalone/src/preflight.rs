@@ -6,30 +6,41 @@
 //! [`flags`] asks the daemon what is wrong with them, all of it and not only the first; [`master`] and [`agent`] look at
 //! what each needs; [`peers`] asks who serves an address; [`libraries`] finds who needs what else Apache
 //! Mesos installed, [`way_back`] what it would not take. What it prints has no [`secrets`] in it.
+//! [`upgrade`] and [`rollback`] have the rules for each older [`release`].
 
 mod agent;
 mod flags;
 mod libraries;
 mod master;
 mod peers;
+mod release;
+mod rollback;
 mod secrets;
+mod upgrade;
 mod way_back;
 
 use std::io::Write as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};
 
+use release::Release;
+
 const USAGE: &str = "\
-Usage: mesos-preflight PID
-       mesos-preflight master|agent [FLAGS]
+Usage: mesos-preflight [--rollback-to=RELEASE] PID
+       mesos-preflight [--rollback-to=RELEASE] master|agent [FLAGS]
 
 Checks whether this build's mesos-master or mesos-agent would start on this machine. Changes nothing.
 
 With a PID, uses the flags, environment and working directory of that running master or agent.
 Otherwise, uses FLAGS and the MESOS_* environment variables as the daemon would.
 
+With --rollback-to, such as --rollback-to=1.7, it also reports what keeps that release of Apache Mesos (1.4 to 1.11)
+from taking over from this build.
+
 Exit status: 0 if it would start, 1 if there are problems, 2 if the check could not be run.
 ";
+
+const ROLLBACK_TO: &str = "--rollback-to=";
 
 /// What was found, in order.
 #[derive(Debug, Default)]
@@ -58,7 +69,9 @@ impl Report {
     }
 
     fn line(&self, kind: &str, text: &str) {
-        let shown = self.secrets.iter().fold(text.to_owned(), |text, secret| text.replace(secret, secrets::HIDDEN));
+        let shown = self.secrets.iter().fold(text.to_owned(), |text, secret| {
+            text.replace(secret, secrets::HIDDEN)
+        });
         say(&format!("{kind} {shown}"));
     }
 }
@@ -71,14 +84,23 @@ fn say(text: &str) {
 /// Runs the program.
 pub fn main() -> ExitCode {
     let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
-    let arguments: Vec<String> = std::env::args_os().map(text).collect();
-    let Some(what) = arguments.get(1) else { return usage() };
+    let mut arguments: Vec<String> = std::env::args_os().map(text).collect();
+    let Ok(rollback_to) = take_rollback_target(&mut arguments) else {
+        return usage();
+    };
+    let Some(what) = arguments.get(1) else {
+        return usage();
+    };
     if let Ok(pid) = what.parse::<u32>() {
-        let error = become_like(pid).unwrap_or_else(|error| format!("process {pid}: {}", stout::strerror(&error)));
+        let error = become_like(pid, rollback_to)
+            .unwrap_or_else(|error| format!("process {pid}: {}", stout::strerror(&error)));
         logging::errln!("{error}");
         return ExitCode::from(2);
     }
-    let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
+    let runtime = match tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .build()
+    {
         Ok(runtime) => runtime,
         Err(error) => {
             logging::errln!("{}", stout::strerror(&error));
@@ -87,11 +109,14 @@ pub fn main() -> ExitCode {
     };
     let mut argv = vec![format!("mesos-{what}")];
     argv.extend(arguments.into_iter().skip(2));
-    let mut report = Report { secrets: secrets::values(&argv, &flags::environment()), ..Report::default() };
+    let mut report = Report {
+        secrets: secrets::values(&argv, &flags::environment()),
+        ..Report::default()
+    };
     way_back::check(&argv, &flags::environment(), &report);
     match argv[0].as_str() {
-        "mesos-master" => runtime.block_on(master::check(argv, &mut report)),
-        "mesos-agent" => runtime.block_on(agent::check(argv, &mut report)),
+        "mesos-master" => runtime.block_on(master::check(argv, rollback_to, &mut report)),
+        "mesos-agent" => runtime.block_on(agent::check(argv, rollback_to, &mut report)),
         _ => return usage(),
     }
     libraries::check(&report);
@@ -102,10 +127,30 @@ pub fn main() -> ExitCode {
             ExitCode::SUCCESS
         }
         count => {
-            say(&format!("\nIt would not start here as things are, or lose something: {count} problem(s)."));
+            say(&format!(
+                "\nIt would not start here as things are, or lose something: {count} problem(s)."
+            ));
             ExitCode::FAILURE
         }
     }
+}
+
+/// Removes `--rollback-to=RELEASE` from the arguments. The error is a release that is not supported.
+fn take_rollback_target(arguments: &mut Vec<String>) -> Result<Option<Release>, ()> {
+    let Some(at) = arguments
+        .iter()
+        .position(|argument| argument.starts_with(ROLLBACK_TO))
+    else {
+        return Ok(None);
+    };
+    let release = arguments
+        .remove(at)
+        .strip_prefix(ROLLBACK_TO)
+        .and_then(Release::of);
+    release
+        .filter(|release| (Release::OLDEST..=Release::CURRENT).contains(release))
+        .map(Some)
+        .ok_or(())
 }
 
 fn usage() -> ExitCode {
@@ -114,23 +159,35 @@ fn usage() -> ExitCode {
 }
 
 /// Starts this program anew with the flags, environment and working directory of a daemon. Returns only if that fails.
-fn become_like(pid: u32) -> std::io::Result<String> {
+fn become_like(pid: u32, rollback_to: Option<Release>) -> std::io::Result<String> {
     let texts = |file: &str| -> std::io::Result<Vec<String>> {
         let bytes = std::fs::read(format!("/proc/{pid}/{file}"))?;
-        let texts = bytes.split(|byte| *byte == 0).filter(|text| !text.is_empty());
-        Ok(texts.map(|text| String::from_utf8_lossy(text).into_owned()).collect())
+        let texts = bytes
+            .split(|byte| *byte == 0)
+            .filter(|text| !text.is_empty());
+        Ok(texts
+            .map(|text| String::from_utf8_lossy(text).into_owned())
+            .collect())
     };
     let (command, environment) = (texts("cmdline")?, texts("environ")?);
     // libtool's wrapper of a build directory has a prefix, old packages the old name.
-    let program = command.first().map(|path| path.rsplit('/').next().unwrap_or(path)).unwrap_or_default();
+    let program = command
+        .first()
+        .map(|path| path.rsplit('/').next().unwrap_or(path))
+        .unwrap_or_default();
     let what = match program.strip_prefix("lt-").unwrap_or(program) {
         "mesos-master" => "master",
         "mesos-agent" | "mesos-slave" => "agent",
-        _ => return Ok(format!("process {pid} is '{program}', neither a master nor an agent")),
+        _ => {
+            return Ok(format!(
+                "process {pid} is '{program}', neither a master nor an agent"
+            ));
+        }
     };
     say(&format!("{}\n", secrets::hide_arguments(&command)));
     let variables = environment.iter().filter_map(|text| text.split_once('='));
     let error = Command::new(std::env::current_exe()?)
+        .args(rollback_to.map(|release| format!("{ROLLBACK_TO}{release}")))
         .arg(what)
         .args(&command[1..])
         .env_clear()

@@ -8,10 +8,14 @@ use agent_core::recovered::RecoveredState;
 use agent_core::{Agent, Effect, Event, Time};
 use libprocess::{Address, Config, Node};
 
-use super::{Report, flags, peers};
+use super::release::{self, Release};
+use super::{Report, flags, peers, rollback, upgrade};
 
 /// Checks the flags `argv`, and what they point at.
-pub async fn check(argv: Vec<String>, report: &mut Report) {
+pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut Report) {
+    if let Some(target) = rollback_to {
+        rollback::check_flags(&argv, release::AGENT_FLAGS, target, report);
+    }
     let Some(flags) = flags::tell(AgentFlags::examine(&argv, &flags::environment()), report) else { return };
     let launcher_dir = launcher_dir::find(&flags);
     let missing = launcher_dir::missing(&launcher_dir);
@@ -25,12 +29,14 @@ pub async fn check(argv: Vec<String>, report: &mut Report) {
     };
     if let Some(version) = peers::version(&address.to_string()).await {
         report.warn(format!("version {version} serves {address}: it has to end first; its tasks go on"));
+        upgrade::check_predecessor(&version, upgrade::OF_AGENT, report);
     }
     match flags.registration.master_address() {
-        Ok(place) => match peers::leader(place).await {
-            Ok(text) => report.fine(text),
-            Err(text) => report.warn(text),
-        },
+        Ok(place) => {
+            let leader = peers::leader(place).await.map_err(|text| report.warn(text)).ok();
+            leader.iter().for_each(|leader| report.fine(format!("the leading master is {leader}")));
+            upgrade::check_masters(place, leader, report).await;
+        }
         Err(error) => report.problem(error),
     }
     let work_dir = &flags.directories.work_dir;
@@ -38,7 +44,10 @@ pub async fn check(argv: Vec<String>, report: &mut Report) {
         return report.fine(format!("{work_dir} holds no agent: this will be a new one"));
     }
     match recovery::inspect(work_dir, &flags.directories.runtime_dir) {
-        Ok(found) => check_recovery(&flags, address, found, report),
+        Ok(found) => {
+            rollback::check_drain(&found, rollback_to, report);
+            check_recovery(&flags, address, found, report);
+        }
         Err(text) => report.problem(format!("what the agent left in {work_dir} cannot be read: {text}")),
     }
 }

@@ -8,38 +8,50 @@ use master::flags::{MasterFlags, Registry};
 use proto::mesos::internal::Registry as Contents;
 use state_store::{Log, LogConfig, LogStorage, State};
 
-use super::{Report, flags, peers};
+use super::release::{self, Release};
+use super::{Report, flags, peers, rollback, upgrade};
 
 /// How often a directory is copied in which somebody writes.
 const COPIES: usize = 5;
 
 /// Checks the flags `argv`, and what they point at.
-pub async fn check(argv: Vec<String>, report: &mut Report) {
+pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut Report) {
+    if let Some(target) = rollback_to {
+        rollback::check_flags(&argv, release::MASTER_FLAGS, target, report);
+    }
     let Some(flags) = flags::tell(MasterFlags::examine(&argv, &flags::environment()), report) else { return };
-    if let Some(ip) = &flags.address.ip
-        && let Some(version) = peers::version(&format!("{ip}:{}", flags.address.port)).await
-    {
-        report.warn(format!("version {version} serves {ip}:{}: it has to end first", flags.address.port));
+    let address = format!("{}:{}", flags.address.ip.as_ref().map_or("127.0.0.1".to_owned(), ToString::to_string), flags.address.port);
+    if let Some(version) = peers::version(&address).await {
+        report.warn(format!("version {version} serves {address}: it has to end first"));
+        upgrade::check_predecessor(&version, upgrade::OF_MASTER, report);
     }
     match flags.registry.storage(flags.election.zk.is_some()) {
-        Ok(Registry::ReplicatedLog { work_dir, .. }) => check_registry(&Path::new(&work_dir).join("replicated_log"), report).await,
+        Ok(Registry::ReplicatedLog { work_dir, .. }) => check_registry(&Path::new(&work_dir).join("replicated_log"), rollback_to, report).await,
         Ok(_) => report.warn("the registry is kept in memory: agents are forgotten with this master"),
         Err(error) => report.problem(error),
     }
+    let mut leader = address;
     if let Some(zk) = &flags.election.zk {
         match peers::leader(&zk.value).await {
-            Ok(text) => report.fine(text),
+            Ok(found) => {
+                report.fine(format!("the leading master is {found}"));
+                leader = found.address;
+            }
             Err(text) => report.warn(text),
         }
     }
+    if let Some(target) = rollback_to {
+        rollback::check_agents(&leader, target, report).await;
+    }
 }
 
-async fn check_registry(path: &Path, report: &mut Report) {
+async fn check_registry(path: &Path, rollback_to: Option<Release>, report: &mut Report) {
     if !path.exists() {
         return report.warn(format!("there is no registry at {} yet: this master learns it from the others", path.display()));
     }
     match read_copy(path).await {
         Ok(registry) => {
+            rollback::check_registry(&registry, rollback_to, report);
             let admitted = registry.slaves.map_or(0, |slaves| slaves.slaves.len());
             let unreachable = registry.unreachable.map_or(0, |slaves| slaves.slaves.len());
             report.fine(format!("the registry at {} can be read: {admitted} admitted agents, {unreachable} unreachable", path.display()));

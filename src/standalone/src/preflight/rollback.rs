@@ -1,0 +1,124 @@
+//! What keeps an older release of Apache Mesos from taking over from this build (`--rollback-to`).
+
+use agent_core::recovered::RecoveredState;
+use proto::mesos::internal::Registry;
+
+use super::release::{self, Additions, Release};
+use super::{Report, flags, peers};
+
+/// Masters before this release know neither the current format of quota nor draining.
+const QUOTA_AND_DRAINING: Release = Release(9);
+
+/// Names the flags and isolators that `target` exits at. It ignores variables for flags that it does not know.
+pub fn check_flags(argv: &[String], additions: Additions, target: Release, report: &mut Report) {
+    let mut isolation = flags::environment()
+        .remove("MESOS_ISOLATION")
+        .unwrap_or_default();
+    for flag in argv
+        .iter()
+        .filter_map(|argument| argument.strip_prefix("--"))
+    {
+        let (name, value) = flag.split_once('=').unwrap_or((flag, ""));
+        let name = name.strip_prefix("no-").unwrap_or(name).to_lowercase();
+        if daemon::OWN_FLAGS.contains(&name.as_str()) || target.lacks(additions, &name).is_some() {
+            report.problem(format!(
+                "rollback: Mesos {target} exits at --{name}: remove it"
+            ));
+        }
+        if name == "isolation" {
+            value.clone_into(&mut isolation);
+        }
+    }
+    for isolator in isolation.split(',').map(str::trim) {
+        if let Some(release) = target.lacks(release::ISOLATORS, isolator) {
+            report.problem(format!("rollback: the isolator {isolator} needs Mesos {release}: remove it from --isolation"));
+        }
+    }
+}
+
+/// Names the entries that older masters cannot use: as problems if `target` is one of those, as warnings without a target.
+pub fn check_registry(registry: &Registry, target: Option<Release>, report: &mut Report) {
+    for obstacle in obstacles(registry) {
+        let text = format!(
+            "rollback: masters 1.7 and 1.8 do not start with {obstacle}. Older masters ignore such entries"
+        );
+        match target {
+            Some(target) if target < QUOTA_AND_DRAINING => report.problem(text),
+            Some(_) => {}
+            None => report.warn(text),
+        }
+    }
+    let gone = registry.gone.as_ref().map_or(0, |gone| gone.slaves.len());
+    if gone > 0 && target == Some(Release(4)) {
+        report.warn(format!(
+            "rollback: Mesos 1.4 admits the {gone} agents that are marked gone, if they return"
+        ));
+    }
+}
+
+fn obstacles(registry: &Registry) -> Vec<String> {
+    let roles: Vec<&str> = registry
+        .quota_configs
+        .iter()
+        .map(|config| config.role.as_str())
+        .collect();
+    let admitted = registry.slaves.iter().flat_map(|list| &list.slaves);
+    let admitted = admitted
+        .filter(|agent| agent.deactivated())
+        .filter_map(|agent| agent.info.id.as_ref());
+    let unreachable = registry.unreachable.iter().flat_map(|list| &list.slaves);
+    let unreachable = unreachable
+        .filter(|agent| agent.deactivated())
+        .map(|agent| &agent.id);
+    let agents: Vec<&str> = admitted
+        .chain(unreachable)
+        .map(|id| id.value.as_str())
+        .collect();
+    let mut found = Vec::new();
+    if !roles.is_empty() {
+        found.push(format!(
+            "the quota of {} (QUOTA_V2): run `mesos quota remove ROLE` first, and set it again afterwards",
+            roles.join(", ")
+        ));
+    }
+    if !agents.is_empty() {
+        found.push(format!(
+            "the drained or deactivated agents {} (AGENT_DRAINING): run `mesos agent reactivate AGENT` first",
+            agents.join(", ")
+        ));
+    }
+    found
+}
+
+/// Demands that every agent is rolled back before a master. `leader` is the leading master's address.
+pub async fn check_agents(leader: &str, target: Release, report: &mut Report) {
+    if target >= Release::CURRENT {
+        return;
+    }
+    let Some(agents) = peers::agents(leader).await else {
+        return report.warn(format!(
+            "rollback: {leader} does not list its agents. Make sure that all are rolled back first"
+        ));
+    };
+    let newer = agents
+        .iter()
+        .filter(|(_, version)| Release::of(version) > Some(target));
+    let hosts: Vec<&str> = newer.map(|(host, _)| host.as_str()).collect();
+    if let Some(host) = hosts.first() {
+        report.problem(format!(
+            "rollback: {} agents, among them {host}, are newer than {target}: roll back all agents first",
+            hosts.len()
+        ));
+    }
+}
+
+/// Older agents leave the checkpoint of a drain in place, where this build would find it again.
+pub fn check_drain(found: &RecoveredState, target: Option<Release>, report: &mut Report) {
+    let is_draining = found
+        .slave
+        .as_ref()
+        .is_some_and(|agent| agent.drain_config.is_some());
+    if let Some(target) = target.filter(|target| is_draining && *target < QUOTA_AND_DRAINING) {
+        report.problem(format!("rollback: Mesos {target} cannot continue this agent's drain: wait until it has finished"));
+    }
+}
