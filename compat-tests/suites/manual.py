@@ -200,7 +200,7 @@ def test_a_checked_task_runs_on_while_the_package_replaces_apache_mesos_and_goes
 @pytest.mark.parametrize("program", ["mesos-master", "mesos-agent", "mesos"])
 def test_the_version_names_this_build_where_no_parser_reads(program):
     apart = subprocess.run([BIN_DIR / program, "--version"], capture_output=True, text=True)
-    assert apart.stdout == "mesos 1.11.0\n" and "Rust" in apart.stderr
+    assert apart.stdout == "mesos 1.11.0\n" and f"Mesos in Rust {(REPOSITORY / 'RELEASE').read_text().strip()}," in apart.stderr
     assert subprocess.getoutput(f"{BIN_DIR / program} --version") == "mesos 1.11.0"
 
 

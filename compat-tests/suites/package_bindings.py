@@ -2,9 +2,10 @@
 
 import os
 import shutil
+import subprocess
 
 import pytest
-from harness.cluster import BIN_DIR
+from harness.cluster import BIN_DIR, REPOSITORY
 from harness.long import long
 from harness.packages import PROGRAMS, can_copy, make, start
 
@@ -98,4 +99,33 @@ apt-get --simulate autoremove | grep 'Remv some-jre'
 add ours
 apt-get --simulate autoremove >plan
 test -z "$(grep some-jre plan)"
+""")
+
+
+@pytest.fixture(scope="module")
+def packages_of_0_2(packages, tmp_path_factory):
+    """Made by that release's own scripts. Its version is 1.11.0+rustYYYYMMDD, with today's date."""
+    directory = tmp_path_factory.mktemp("released")
+    files = ["scripts", "docs", "include", "src/libmesos", "README.md", "CHANGELOG.md", "LICENSE"]
+    archive = subprocess.run(["git", "archive", "e1290c6", *files], cwd=REPOSITORY, capture_output=True, check=True).stdout
+    subprocess.run(["tar", "-x"], input=archive, cwd=directory, check=True)
+    subprocess.run([directory / "scripts/package", directory], check=True, capture_output=True,
+                   env=dict(os.environ, MESOS_BIN_DIR=str(packages), PACKAGE_COMPRESSION="none", PACKAGE_FORMATS="deb,rpm"))
+    return directory
+
+
+@both_formats
+def test_the_package_is_an_upgrade_of_the_previous_release_and_keeps_apaches_library(run, packages_of_0_2, kind):
+    upgrade = {"deb": "dpkg --refuse-downgrade --force-depends --force-confold --force-unsafe-io --no-triggers -i", "rpm": "rpm -U --nodeps"}
+    version = {"deb": "dpkg-query --show --showformat='${Version}' mesos", "rpm": "rpm -q --queryformat='%{VERSION}' mesos"}
+    run(kind, f"""{APACHE}
+add apache
+{upgrade[kind]} {packages_of_0_2}/*.{kind}
+{version[kind]} | grep -Ex '1.11.0[+]rust[0-9]{{8}}'
+echo 3 >/etc/mesos-master/quorum
+{upgrade[kind]} ours.{kind}
+{version[kind]} | grep -Ex '1.11.0[+]rustv{(REPOSITORY / "RELEASE").read_text().strip()}[+][0-9]{{8}}'
+grep -qx 3 /etc/mesos-master/quorum
+grep -qx '# apache' /usr/lib/libmesos-1.11.0.so
+test -x /usr/sbin/mesos-agent -a -e /usr/lib/libmesos.so -a -e /usr/local/lib/libmesos.so
 """)

@@ -15,18 +15,19 @@ const PROGRAMS: [&str; 5] = [
     "mesos-io-switchboard",
 ];
 
-/// `--launcher_dir` as an absolute path. Without a package the default is the directory of this program.
+/// `--launcher_dir` as an absolute path. Without a package the default is the directory of this program, or
+/// `../libexec/mesos` from there.
 pub fn find(flags: &AgentFlags) -> PathBuf {
     let given = Path::new(&flags.directories.launcher_dir);
     let beside = std::env::current_exe()
         .ok()
         .and_then(|program| Some(program.parent()?.to_owned()));
-    match beside {
-        Some(beside)
-            if given == Path::new(DEFAULT) && !given.exists() && missing(&beside).is_empty() =>
-        {
-            beside
-        }
+    let in_tarball = beside
+        .as_ref()
+        .and_then(|beside| Some(beside.parent()?.join("libexec/mesos")));
+    let mut own = beside.into_iter().chain(in_tarball);
+    match own.find(|directory| missing(directory).is_empty()) {
+        Some(own) if given == Path::new(DEFAULT) && !given.exists() => own,
         _ => std::path::absolute(given).unwrap_or_else(|_| given.to_owned()),
     }
 }

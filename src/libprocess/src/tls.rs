@@ -13,6 +13,7 @@
 
 mod config;
 mod expiry;
+mod host_cas;
 mod reload;
 mod verify;
 
@@ -84,7 +85,7 @@ impl Tls {
         context.set_session_cache_mode(SslSessionCacheMode::OFF);
         if config.verifies_servers() {
             match (&config.ca_file, &config.ca_dir) {
-                (None, None) => context.set_default_verify_paths()?,
+                (None, None) => host_cas::trust(&mut context)?,
                 (file, directory) => {
                     let (file, directory) = (file.as_ref().map(std::path::Path::new), directory.as_ref().map(std::path::Path::new));
                     let shown = format!("{}", file.or(directory).unwrap_or(std::path::Path::new("")).display());
