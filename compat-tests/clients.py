@@ -1,6 +1,7 @@
 """Other people's frameworks, installed by package name under <repo>/.cache. What cannot be had here is named with
 its reason, and its suites are skipped. They are unmodified, except as oracle/go_modules.py says."""
 import glob
+import glob
 import os
 import pathlib
 import shutil
@@ -66,9 +67,20 @@ def airflow_1() -> None:
     python2_environment("airflow-1", "--no-deps", "-r", HERE / "oracle/airflow-1.txt")
 
 
-def drivers():
-    for release in RELEASES:
+def drivers(releases=RELEASES):
+    for release in releases:
         run(sys.executable, HERE / "oracle/install.py", CACHE / "oracle", release, CACHE / f"driver-{release}")
+
+
+def older_releases():
+    need("/usr/lib/*/libevent_openssl.so", "libevent-dev")
+    drivers(["1.4.3", "1.5.3", "1.6.2", "1.7.3", "1.8.1", "1.9.0", "1.10.0"])
+
+
+def portable_tools():
+    need("make", "make")
+    need("qemu-aarch64", "qemu-user")
+    run(HERE.parent / "scripts/packaging/toolchain")
 
 
 def mesos_go():
@@ -102,11 +114,14 @@ def airflow():
 
 
 def need(program, *packages):
-    """From these packages of Debian, unless it is here."""
-    if not shutil.which(program) and os.geteuid() == 0 and shutil.which("apt-get"):
+    """From these packages of Debian, unless it is here. `program` may also be a pattern of absolute paths."""
+    def found():
+        return shutil.which(program) or (program.startswith("/") and glob.glob(program))
+
+    if not found() and os.geteuid() == 0 and shutil.which("apt-get"):
         run("apt-get", "update", "-q")
         run("apt-get", "install", "-y", "-q", "--no-install-recommends", *packages)
-    if not shutil.which(program):
+    if not found():
         raise Unavailable(f"no {program} found: install the packages {' and '.join(packages)}")
 
 
@@ -174,6 +189,8 @@ CLIENTS = {
 }
 if os.environ.get("COMPAT_LONG"):
     CLIENTS |= {
+        "Apache Mesos 1.4 to 1.10": (older_releases, ["older_releases"]),
+        "the toolchain for portable packages": (portable_tools, ["portable_packages"]),
         "DPark": (dpark, ["dpark"]),
         "task-processing": (task_processing, ["task_processing"]),
         "Airflow": (airflow, ["airflow"]),
