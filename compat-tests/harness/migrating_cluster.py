@@ -14,6 +14,7 @@ from typing import Any
 from . import cluster as clusters
 from . import http, images, messages
 from .batch import Batch, Json
+from .cgroups import matching
 from .linux_agent import mounts_below, remove_cgroup
 from .living_agent import ENDED
 from .tasks import command_task
@@ -170,6 +171,6 @@ def migrating_cluster(daemons: Callable[[Any], Any], zk: str, archives: pathlib.
             cluster.agent.reap()
             for mount in reversed(mounts_below(cluster.agent.directory)):
                 subprocess.run(["umount", "--lazy", mount], check=False, capture_output=True)
-        for group in sorted(pathlib.Path("/sys/fs/cgroup").glob(f"*/{cluster.cgroups_root}/**/"), reverse=True):
+        for group in sorted(matching(f"{cluster.cgroups_root}/**/"), reverse=True):
             if group.exists():
                 remove_cgroup(group)

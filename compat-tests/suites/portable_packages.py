@@ -40,7 +40,8 @@ def packages(tmp_path_factory):
     def make(machine):
         profile = os.environ.get("COMPAT_PORTABLE_PROFILE", "dev")
         environment = plain_environment() | {"PACKAGE_COMPRESSION": "none"}
-        made = output(REPOSITORY / "scripts/package", f"--portable={machine}", f"--profile={profile}", tmp_path_factory.mktemp(machine), env=environment)
+        options = [f"--portable={machine}", f"--profile={profile}"]
+        made = output(REPOSITORY / "scripts/package", *options, tmp_path_factory.mktemp(machine), env=environment)
         return {pathlib.Path(path).suffix: path for path in made.split()}
 
     return make
