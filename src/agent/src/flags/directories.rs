@@ -13,7 +13,7 @@ stout::flags! {
         /// as `/var/run/mesos`.
         runtime_dir: String = host.runtime_dir(), Implemented;
         /// Directory of the helper programs: containerizer, fetcher and executors. If the
-        /// default does not exist, the agent's own directory is used.
+        /// default does not exist, the agent's own directory or its `../libexec/mesos` is used.
         launcher_dir: String = crate::launcher_dir::DEFAULT, Implemented;
         /// Directory prepended to relative executor URIs.
         frameworks_home: String = "", Implemented;
