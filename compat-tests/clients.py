@@ -176,7 +176,7 @@ def openssl():
 
 #: By name: how it is installed, and the suites that need it.
 CLIENTS = {
-    "native drivers of other releases": (drivers, ["v0_driver_releases", "crowd"]),
+    "native drivers of other releases": (drivers, ["v0_driver_releases", "older_release_rules", "crowd"]),
     "mesos-go": (mesos_go, ["mesos_go", "mesos_go_v1", "agent_clients", "election_clients", "crowd"]),
     "mesos-framework": (mesos_framework, ["mesos_framework", "crowd"]),
     "mesoshttp": (mesoshttp, ["mesoshttp", "election_clients", "crowd"]),

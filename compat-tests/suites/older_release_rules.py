@@ -1,5 +1,6 @@
 """What this build does for clusters that come from Apache Mesos 1.4 to 1.10, or go back. `older_releases` has the genuine programs."""
 
+import contextlib
 import http.server as server
 import json
 import shutil
@@ -8,10 +9,13 @@ import threading
 import pytest
 from harness import cluster as clusters
 from harness import http
+from harness.batch import Batch
 from harness.cluster import BIN_DIR
+from harness.migrating_cluster import eggs, environment
 from harness.ports import free_port
 from harness.preflight import preflight
 from harness.sim_agent import SimAgent
+from harness.v1_tasks import group, task
 from harness.waiting import eventually
 
 pytestmark = [pytest.mark.ours_only("Apache Mesos 1.11.0 has none of this"), pytest.mark.needs("mesos-agent", "mesos-master", "mesos-preflight")]
@@ -43,6 +47,23 @@ def test_json_names_have_the_access_rules_of_the_current_ones(daemons, tmp_path)
     assert http.get(master.address, "/state.json").status == 401
     expected = {"/state.json": 200, "/files/debug.json": 403, "/tasks.json": 403, "/roles.json": 403, "/%6daster/roles.json": 403, "/roles": 200}
     assert {path: http.get(master.address, path, [("Authorization", "Basic b3BzOnM=")]).status for path in expected} == expected
+
+
+@pytest.mark.needs(*clusters.Cluster.HELPERS)
+def test_our_default_executor_runs_a_pod_under_an_agent_of_1_8(daemons):
+    if not (eggs("1.8.1") / ".complete").exists():
+        pytest.skip("Apache Mesos 1.8.1 is not installed: compat-tests/clients.py says why")
+    master = daemons(clusters.OurMaster({"allocation_interval": "50ms"})).start()
+    daemons(clusters.OracleAgent(master.address, {"resources": clusters.Cluster.RESOURCES}, environment=environment("1.8.1"))).start()
+    batch = Batch(master.address, "pod")
+
+    def operations(offer):
+        pod = group(batch.scheduler, offer, task_group={"tasks": [task("inner", offer, command={"value": "true"})]})
+        return [{"type": "LAUNCH_GROUP", "launch_group": pod}]
+
+    with contextlib.closing(batch.scheduler):
+        batch.accept(operations)
+        batch.finish(["inner"])
 
 
 class OlderAgent:
