@@ -118,7 +118,7 @@ def test_the_packaged_unit_limits_a_task_and_leaves_it_running(start_agent):
     assert [file.read_text().strip() for file in files] == ["60000 100000", "60"] + [str(96 << 20)] * 3
 
     # A kill for a limit above the container's own ends one process, and the task goes on.
-    (root / "memory.max").write_text(str(int((root / "memory.current").read_text()) + (16 << 20)))
+    (root / "memory.max").write_text(str(40 << 20))
     greedy = f"echo 0 >{group}/cgroup.procs && exec choom -n 1000 dd if=/dev/zero of=/dev/null bs=60M count=1"
     assert subprocess.run(["sh", "-c", greedy], check=False).returncode == -9
     (root / "memory.max").write_text("max")

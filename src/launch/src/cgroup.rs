@@ -1,12 +1,16 @@
 //! The cgroup that somebody else put a process in, as docker does.
 
-use linux::cgroups::{Cgroup, Hierarchies};
+use linux::cgroups::{Cgroup, Hierarchies, Version};
 
 /// The cgroup of a process; `None` if it has none of its own.
 pub fn of_process(pid: i32, controller: &str) -> Option<Cgroup> {
     let hierarchy = Hierarchies::read().find(controller)?;
     let text = std::fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
-    let path = path(&text, controller)?;
+    let name = match hierarchy.version {
+        Version::V1 => controller,
+        Version::V2 => "",
+    };
+    let path = path(&text, name)?;
     (path != "/").then(|| hierarchy.cgroup(path.trim_start_matches('/')))
 }
 
