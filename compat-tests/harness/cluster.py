@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from . import cgroups, deaths, http
+from . import cgroups, deaths, http, old_kernel
 from .identity import HOST
 from .ports import free_port
 from .waiting import eventually
@@ -207,6 +207,7 @@ class OurMaster(Daemon):
 class OurAgent(Daemon):
     """The agent under test; its sandboxes are under `work_dir`."""
     kind, program, launcher_dir = "ours", BIN_DIR / "mesos-agent", BIN_DIR
+    on_old_kernel = old_kernel.EVERYWHERE
 
     def __init__(self, master, flags=None, port=None, directory=None, environment=None):
         super().__init__("mesos-agent", port or free_port(), directory)
@@ -225,7 +226,7 @@ class OurAgent(Daemon):
         return [f"--{k}={v}" for k, v in flags.items()]
 
     def start(self, wait=True):
-        self.spawn([self.program] + self.arguments(),
+        self.spawn(old_kernel.PREFIX * self.on_old_kernel + [self.program] + self.arguments(),
                    dict(plain_environment(), **self.extra), cwd=self.directory)
         if wait:
             self.until_up(self.registered_with_master, 30, "registered with its master")

@@ -11,6 +11,7 @@ import pytest
 from harness import http
 from harness.cluster import SCRATCH
 from harness.v1_tasks import dev
+from harness.old_kernel import needs_new_kernel
 from harness.waiting import eventually
 from suites.cgroups import HIERARCHIES, V2, matching, why_not
 from suites.namespaces import host_path, run
@@ -88,6 +89,7 @@ CAPABILITIES = {
 }
 
 
+@needs_new_kernel
 @pytest.mark.parametrize("name", CAPABILITIES)
 def test_a_task_has_the_capabilities_that_it_asks_for(cluster, v1, golden, name):
     # upstream: LinuxCapabilitiesIsolatorTest.ROOT_Ping
@@ -96,6 +98,7 @@ def test_a_task_has_the_capabilities_that_it_asks_for(cluster, v1, golden, name)
     golden.check(f"a task that {name}", seen["message"] if refused else seen)
 
 
+@needs_new_kernel
 def test_a_capability_that_is_newer_than_the_api_is_dropped_and_logged(cluster, v1):
     seen = run(v1, cluster, "grep CapEff /proc/self/status", user="nobody", **linux(effective_capabilities=capabilities("CHOWN", "BPF")))
     assert int(seen.split()[1], 16) == 1
@@ -103,6 +106,7 @@ def test_a_capability_that_is_newer_than_the_api_is_dropped_and_logged(cluster, 
         eventually(lambda: 'Ignoring the capability "BPF"' in cluster.master.log())
 
 
+@needs_new_kernel
 def test_a_task_of_another_user_keeps_its_capabilities(cluster, v1, golden):
     seen = run(v1, cluster, "id -un; grep Cap /proc/self/status", user="nobody", **linux(effective_capabilities=capabilities("NET_RAW")))
     assert seen.startswith("nobody\n"), seen
@@ -113,7 +117,7 @@ SYSTEM_CALLS = {"usual": {}, "by name": {"seccomp": {"profile_name": "strict.jso
                 "without NET_RAW": {"bounding_capabilities": capabilities("CHOWN", "SYS_CHROOT")}}
 
 
-@pytest.mark.parametrize("name", SYSTEM_CALLS)
+@pytest.mark.parametrize("name", [pytest.param(name, marks=[needs_new_kernel] * (name == "unconfined")) for name in SYSTEM_CALLS])
 def test_system_calls_are_filtered_as_the_profile_says(cluster, v1, golden, name):
     # upstream: LinuxSeccompIsolatorTest.ROOT_SECCOMP_LaunchWithDefaultProfile
     command = "uname -s; mkdir d; chmod 700 d; chmod 4700 d || echo no; chroot / true || echo no chroot; grep Seccomp: /proc/self/status"

@@ -227,10 +227,11 @@ def test_what_a_client_writes_is_what_the_command_reads(cluster, parent, ask, tt
     assert wait(ask, container) == {"exit_status": 0}
 
 
-def converse(cluster, container, tty):
-    """A session whose command gets a line and answers."""
+def converse(cluster, container, tty, gate=None):
+    """A session whose command gets a line and answers. With the path `gate`, it runs until the input call has been answered."""
     more = {"container": {"type": "MESOS", "tty_info": {"window_size": {"rows": 24, "columns": 80}}}} if tty else {}
-    connection = post(cluster, session(container, "read line; tty; stty size; echo got $line" if tty else "cat; echo end", **more), STREAM)
+    command = "read line; tty; stty size; echo got $line" if tty else "cat; echo end"
+    connection = post(cluster, session(container, command + (f"; until [ -e {gate} ]; do sleep 0.05; done" if gate else ""), **more), STREAM)
     assert connection.head().status == 200
     writer = attach_input(cluster, container)
     if tty:
@@ -241,6 +242,8 @@ def converse(cluster, container, tty):
         send_record(writer, stdin(b""))
     writer.send_raw(b"0\r\n\r\n")
     assert writer.receive().status == 200
+    if gate:
+        gate.touch()
     written = output(connection)
     if tty:
         lines = written["STDOUT"].decode().split("\r\n")
@@ -296,7 +299,8 @@ def test_our_agent_and_the_switchboard_of_apache_mesos_understand_each_other(dae
     scheduler.launch(offers, [command_task("t", offers[0], "sleep 1000")])
     parent = scheduler.update_to("t", "TASK_RUNNING")["container_status"]["container_id"]
     for tty in (False, True):
-        converse(types.SimpleNamespace(agent_address=agent.address), child(parent), tty)
+        # A genuine switchboard can exit with its terminal before it has answered.
+        converse(types.SimpleNamespace(agent_address=agent.address), child(parent), tty, tmp_path / f"answered-{tty}")
 
 
 @pytest.mark.ours_only("an in-process agent cannot be restarted alone")

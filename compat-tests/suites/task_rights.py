@@ -59,7 +59,8 @@ def test_the_variables_of_a_task_with_an_image_reach_it_and_its_sessions_but_not
 def test_a_check_has_the_user_the_capabilities_and_the_variables_of_its_task(site, container):
     container = container | {"linux_info": {"effective_capabilities": {"capabilities": ["KILL"]}}}
     printed = checked(site, f"id -u; grep CapEff /proc/self/status; echo $PLAIN $PASSWORD; cat /proc/1/root{site.private}/file", container)
-    assert printed == [str(NOBODY), "CapEff:", "0000000000000020", "plain", PASSWORD]
+    effective = "0000000000000000" if site.agent.on_old_kernel else "0000000000000020"
+    assert printed == [str(NOBODY), "CapEff:", effective, "plain", PASSWORD]
 
 
 def test_an_http_check_reaches_a_task_with_an_image(site):
@@ -92,7 +93,8 @@ def test_setuid_programs_give_nothing_where_the_framework_chose_the_files(site):
 
 def test_the_helper_in_an_image_is_a_copy_that_cannot_be_written(site):
     helper = site.processes(site.running(container=image()))[0]
-    assert os.readlink(helper / "exe").startswith("/memfd:") and (helper / "comm").read_text() == "mesos-container\n"
+    assert os.readlink(helper / "exe").startswith("/mesos-" if site.agent.on_old_kernel else "/memfd:")
+    assert (helper / "comm").read_text() == "mesos-container\n"
     with pytest.raises(OSError), open(helper / "exe", "r+b", buffering=0) as copy:
         copy.write(b"\x7f")
 

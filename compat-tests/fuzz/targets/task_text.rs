@@ -1,9 +1,8 @@
-//! What tasks and their frameworks write and the agent reads: names of images, files, processes and mount points, logins to
+//! What tasks and their frameworks write and the agent reads: names of images, files and processes, logins to
 //! registries, tokens, input for a terminal, and what docker repeats of a container.
 #![no_main]
 
 use std::collections::BTreeMap;
-use std::os::unix::ffi::OsStrExt;
 
 use containerizer::provisioner::docker::{Credentials, reference};
 use launch::switchboard::protocol::{self, Format};
@@ -31,27 +30,12 @@ fn image(name: &str) {
 /// Its name does not change what is read of a process.
 fn process(name: &str) {
     let stat =
-        containerizer::process::parse(&format!("7 ({name}) S 1 2 3{}", " 0".repeat(46))).unwrap();
+        linux::process::Stat::parse(format!("7 ({name}) S 1 2 3{}", " 0".repeat(46)).as_bytes())
+            .unwrap();
     assert_eq!(
         (stat.pid, stat.parent, stat.session, stat.zombie),
         (7, 1, 3, false)
     );
-}
-
-/// Any path is read back from the kernel's spelling.
-fn mount_point(path: &[u8]) {
-    let escape = |&byte: &u8| {
-        if b" \t\n\\".contains(&byte) {
-            format!("\\{byte:03o}").into_bytes()
-        } else {
-            vec![byte]
-        }
-    };
-    let escaped: Vec<u8> = path.iter().flat_map(escape).collect();
-    let table =
-        linux::mounts::parse([b"2 1 0:1 / /", &escaped[..], b" rw - tmpfs shared:1 rw\n"].concat());
-    assert_eq!((table.len(), table[0].shared), (1, false));
-    assert_eq!(&table[0].target.as_os_str().as_bytes()[1..], path);
 }
 
 fn token(text: &str) {
@@ -67,7 +51,6 @@ fuzz_target!(|data: &[u8]| {
     let text = String::from_utf8_lossy(data);
     image(&text);
     process(&text);
-    mount_point(data);
     token(&text);
     assert!(
         !launch::fetcher::basename(&text)

@@ -16,6 +16,7 @@ mod hexadecimal;
 pub mod http;
 mod image_gc;
 pub mod intake;
+pub mod kernel;
 pub mod launcher_dir;
 pub mod local_providers;
 pub mod metrics;

@@ -7,6 +7,7 @@ use daemon::Proofs;
 use stout::flags::FlagsError;
 
 use crate::flags::AgentFlags;
+use crate::kernel::{self, Kernel};
 use crate::{modules, program, settings};
 
 /// Looks at flags, at the files that they name, and at the machine.
@@ -14,6 +15,7 @@ pub fn find(flags: &AgentFlags) -> Vec<FlagsError> {
     let texts = [
         program::listen(&flags.address).errors(),
         modules::errors(flags),
+        kernel::errors(flags, &Kernel::probe()),
         settings::errors(flags),
         authentication(flags),
         daemon::authorization::local(flags.security.acls.as_deref())

@@ -160,6 +160,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     let disk_profiles = modules::disk_profiles(flags)?;
     tracing::info!("Agent resources: {}", record::words::resources(&config.info.resources));
     tracing::info!("Agent hostname: {}", config.info.hostname);
+    crate::kernel::log(flags);
     let detector = settings::detector(flags).await?;
     let work_dir = config.work_dir.clone();
     authorization::guard(&node, &authorizer);

@@ -119,8 +119,8 @@ fn check_disks(resources: &[mesos::Resource]) -> Result<(), SettingsError> {
                 let real = Path::new(root).canonicalize().map_err(|_| {
                     refuse(format!("Failed to determine `realpath` for DiskInfo mount with path '{root}': no such path"))
                 })?;
-                let mounts = String::from_utf8_lossy(&std::fs::read("/proc/mounts").unwrap_or_default()).into_owned();
-                if !mounts.lines().any(|line| line.split(' ').nth(1).is_some_and(|dir| Path::new(dir) == real)) {
+                let mounts = linux::mounts::table().map_err(|error| refuse(format!("Failed to open mount table: {}", stout::strerror(&error))))?;
+                if !mounts.iter().any(|mount| mount.target == real) {
                     return Err(refuse(format!("Failed to find mount '{}' in /proc/mounts", real.display())));
                 }
             }
@@ -286,10 +286,6 @@ pub fn errors(flags: &AgentFlags) -> Vec<String> {
     let why = why.map(|why| refuse(format!("Failed to create agent work directory '{work_dir}': {why}")));
     let isolation = flags.containerizer.isolation();
     let usual_cgroups = cgroups(&flags.cgroups).hierarchy == Settings::default().hierarchy;
-    let in_context = |text: String| {
-        let context = "Failed to create a containerizer: ";
-        refuse(if text.starts_with(context) { text } else { format!("{context}{text}") })
-    };
     let results = [
         why.map_or(Ok(()), Err),
         resources(flags, work_dir).and_then(|resources| check_disks(&resources)),
@@ -298,7 +294,7 @@ pub fn errors(flags: &AgentFlags) -> Vec<String> {
         check_networks(flags).map_err(in_context),
         // What it needs of modules is told with these. Where cgroups are elsewhere, only the start itself can tell.
         match isolation {
-            Ok(_) if modules::errors(flags).is_empty() && usual_cgroups => check_machine(flags).map_err(in_context),
+            Ok(_) if modules::errors(flags).is_empty() && usual_cgroups => check_machine(flags),
             _ => Ok(()),
         },
     ];
@@ -327,12 +323,15 @@ fn check_networks(flags: &AgentFlags) -> Result<(), String> {
     }
 }
 
+fn in_context(text: String) -> SettingsError {
+    refuse(format!("Failed to create a containerizer: {text}"))
+}
+
 /// Whether this machine has what launcher and isolators need. Makes nothing.
-pub fn check_machine(flags: &AgentFlags) -> Result<(), String> {
-    let isolation = flags.containerizer.isolation().map_err(|error| error.to_string())?;
-    let isolators = isolation.isolators.into_iter().collect();
-    let config = containerizer(flags, isolators, &flags.directories.work_dir).map_err(|error| error.to_string())?;
-    containerizer::check(&config)
+fn check_machine(flags: &AgentFlags) -> Result<(), SettingsError> {
+    let isolation = flags.containerizer.isolation().map_err(|error| refuse(error.to_string()))?;
+    let config = containerizer(flags, isolation.isolators.into_iter().collect(), &flags.directories.work_dir)?;
+    containerizer::check(&config).map_err(in_context)
 }
 
 /// The containerizer's configuration.
@@ -343,7 +342,7 @@ pub fn containerizer(
 ) -> Result<containerizer::Config, SettingsError> {
     let directories = &flags.directories;
     let absolute = |path: &str| {
-        std::path::absolute(path).map_err(|error| refuse(format!("Failed to use '{path}': {}", stout::strerror(&error))))
+        std::path::absolute(path).map_err(|error| in_context(format!("Failed to use '{path}': {}", stout::strerror(&error))))
     };
     let images = &flags.images;
     let credentials = images.docker_config.as_ref().map(|config| Credentials::parse(&config.0)).transpose();

@@ -136,6 +136,8 @@ pub(crate) struct Container {
     /// If docker runs it.
     pub docker: Option<docker::Facts>,
     pub logger_failure: crate::logger::Failure,
+    /// For signalling its first process.
+    pub process: std::sync::OnceLock<std::sync::Weak<linux::process::Watch>>,
     facts: Mutex<Facts>,
     switchboard: Mutex<Option<Switchboard>>,
     /// True once somebody wants the container to end.
@@ -152,6 +154,7 @@ impl Container {
             id,
             owner,
             logger_failure: Arc::default(),
+            process: std::sync::OnceLock::new(),
             facts: Mutex::new(facts),
             switchboard: Mutex::new(None),
             doomed: watch::Sender::new(false),

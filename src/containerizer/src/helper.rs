@@ -12,8 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use guards::Guard;
-use nix::fcntl::{FcntlArg, SealFlag, fcntl};
-use nix::sys::memfd::{MFdFlags, memfd_create};
+use linux::memory_file::sealed_copy;
 
 /// One version of a program.
 pub struct Program {
@@ -97,14 +96,9 @@ impl Program {
         }
         let copy = match self.sealed.get() {
             Some(copy) => copy,
-            None => match self.copy() {
+            None => match sealed_copy(&self.path, c"mesos-containerizer") {
                 Ok(copy) => self.sealed.get_or_init(|| copy),
-                Err(error)
-                    if matches!(
-                        error.kind(),
-                        io::ErrorKind::PermissionDenied | io::ErrorKind::Unsupported
-                    ) =>
-                {
+                Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
                     tracing::warn!(
                         "Starting '{}' unsealed: this system executes no files in memory: {error}",
                         self.path.display()
@@ -115,28 +109,9 @@ impl Program {
             },
         };
         // The seals do not cover the mode, which root in a container can change.
-        copy.set_permissions(Permissions::from_mode(0o555))?;
+        if copy.metadata()?.mode() & 0o7777 != 0o555 {
+            copy.set_permissions(Permissions::from_mode(0o555))?;
+        }
         Ok(format!("/proc/self/fd/{}", copy.as_raw_fd()).into())
-    }
-
-    fn copy(&self) -> io::Result<File> {
-        let create = |more| {
-            memfd_create(
-                c"mesos-containerizer",
-                MFdFlags::MFD_CLOEXEC | MFdFlags::MFD_ALLOW_SEALING | more,
-            )
-        };
-        let mut copy = File::from(match create(MFdFlags::from_bits_retain(libc::MFD_EXEC)) {
-            // Before Linux 6.3 all are executable.
-            Err(nix::errno::Errno::EINVAL) => create(MFdFlags::empty()),
-            made => made,
-        }?);
-        io::copy(&mut File::open(&self.path)?, &mut copy)?;
-        let seals = SealFlag::F_SEAL_SEAL
-            | SealFlag::F_SEAL_SHRINK
-            | SealFlag::F_SEAL_GROW
-            | SealFlag::F_SEAL_WRITE;
-        fcntl(&copy, FcntlArg::F_ADD_SEALS(seals))?;
-        Ok(copy)
     }
 }

@@ -24,6 +24,7 @@ mod confinement;
 mod containerizer;
 pub mod detect;
 pub mod docker;
+mod error;
 mod fetcher;
 mod guard_notes;
 mod helper;
@@ -54,6 +55,7 @@ pub mod umask;
 
 pub use config::{Config, LauncherKind, NetworkSettings, PortSettings, Privileges};
 pub use containerizer::{Containerizer, Counters, LaunchRequest, Notice, Pending};
+pub use error::with_retries;
 pub use id::ContainerId;
 pub use logger::Logger;
 pub use nested::Launched;

@@ -243,6 +243,7 @@ fn fork(
         let _ = shared.launcher.destroy(name, None);
         failed(error)
     })?;
+    let _ = container.process.set(Arc::downgrade(handle.watch()));
     container.facts().pid = Some(pid);
     let recorded = record_pid(pid, request.forked_pid_path.as_deref(), runtime);
     if let Err(error) = recorded {
@@ -391,10 +392,15 @@ async fn end(shared: &Arc<Shared>, container: &Arc<Container>, handle: &Handle) 
     shared.end_children(container).await;
     // Looking for the processes of a session means reading all of `/proc`.
     let nothing_left = handle.has_exited_with(launch::container::NOTHING_LEFT);
-    let pid = (!nothing_left).then(|| handle.pid());
+    let process = (!nothing_left).then(|| Arc::clone(handle.watch()));
     let turn = ENDING.acquire().await;
     let killed = blocking(shared, container, move |shared, container| {
-        libprocess::descriptors::patiently(|| shared.launcher.destroy(container.name(), pid))
+        crate::with_retries(|| {
+            let pid = process.as_ref().map_or(Ok(None), |process| process.pid_unless_reused());
+            // A cgroup can be destroyed without the ID.
+            shared.launcher.destroy(container.name(), pid.as_ref().ok().copied().flatten())?;
+            pid.map(drop).map_err(|error| format!("Failed to inspect the first process: {}", stout::strerror(&error)))
+        })
     })
     .await;
     drop(turn);

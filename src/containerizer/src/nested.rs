@@ -7,7 +7,6 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use nix::errno::Errno;
 use proto::mesos::slave::{ContainerConfig, ContainerTermination};
 use proto::mesos::{ContainerInfo, container_info};
 use tokio::net::UnixStream;
@@ -108,10 +107,11 @@ impl Containerizer {
             (None, _) => container.doom(),
             // The posix launcher finds the container's daemons only while the helper that adopted them is alive.
             (_, State::Running) if signal == libc::SIGKILL => container.doom(),
-            // SAFETY: takes integers only. The process is there, at least as a zombie, until the state changes.
-            (Some(pid), _) => Errno::result(unsafe { libc::kill(pid, signal) })
-                .map(drop)
-                .map_err(|errno| format!("Unable to send signal to container: {}", errno.desc()))?,
+            (Some(_), _) => {
+                let process = container.process.get().and_then(std::sync::Weak::upgrade);
+                let sent = process.map_or(Ok(()), |process| process.signal(signal));
+                sent.map_err(|error| format!("Unable to send signal to container: {}", stout::strerror(&error)))?;
+            }
         }
         Ok(true)
     }

@@ -3,87 +3,57 @@
 //!
 //! Upstream: `stout/os/killtree.hpp`, `src/usage/usage.cpp`, `3rdparty/libprocess/src/reap.cpp`.
 
+mod handle;
 mod stranger;
 mod table;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::os::fd::{AsFd, FromRawFd, OwnedFd};
 use std::time::{Duration, Instant};
 
+pub use linux::process::Stat;
+use linux::process::{page_size, ticks_per_second};
+use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
-use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
-use nix::unistd::Pid;
-use tokio::io::Interest;
-use tokio::io::unix::AsyncFd;
+use nix::sys::wait::{Id, WaitPidFlag, waitid};
+use nix::unistd::{Pid, getsid};
 
+pub use self::handle::Handle;
 pub use self::stranger::{bears_name, boot_time, is_stranger};
 use self::table::Table;
 
-/// What `/proc/<pid>/stat` says.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Stat {
-    /// Its id.
-    pub pid: i32,
-    /// Its parent.
-    pub parent: i32,
-    /// Its process group.
-    pub group: i32,
-    /// Its session.
-    pub session: i32,
-    /// It ended and nobody has waited for it.
-    pub zombie: bool,
-    /// Clock ticks in user mode.
-    pub user_ticks: u64,
-    /// Clock ticks in the kernel.
-    pub system_ticks: u64,
-    /// Clock ticks from the boot to its start.
-    pub start_ticks: u64,
-    /// Resident pages.
-    pub pages: u64,
-}
-
-impl Stat {
-    /// Reads one; `None` if there is no such process.
-    pub fn read(pid: i32) -> Option<Stat> {
-        Stat::try_read(pid).ok().flatten()
-    }
-
-    /// A lack of descriptors is an error: it does not mean that the process is gone.
-    fn try_read(pid: i32) -> io::Result<Option<Stat>> {
-        let mut text = [0; 1024];
-        match std::fs::File::open(format!("/proc/{pid}/stat")).and_then(|mut file| io::Read::read(&mut file, &mut text)) {
-            Ok(length) => Ok(parse(&String::from_utf8_lossy(&text[..length]))),
-            Err(error) if libprocess::descriptors::is_lack(&error) => Err(error),
-            Err(_) => Ok(None),
-        }
-    }
-}
-
-/// The name may hold blanks and parentheses: it ends at the last closing one.
-pub fn parse(text: &str) -> Option<Stat> {
-    let (pid, rest) = text.split_once(" (")?;
-    let (_, rest) = rest.rsplit_once(") ")?;
-    let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
-    let number = |index: usize| fields.get(index)?.parse::<i64>().ok();
-    Some(Stat {
-        pid: pid.trim().parse().ok()?,
-        zombie: matches!(fields.first()?, &"Z" | &"X"),
-        parent: number(1)?.try_into().ok()?,
-        group: number(2)?.try_into().ok()?,
-        session: number(3)?.try_into().ok()?,
-        user_ticks: number(11)?.try_into().ok()?,
-        system_ticks: number(12)?.try_into().ok()?,
-        start_ticks: number(19)?.try_into().ok()?,
-        pages: number(21)?.try_into().unwrap_or(0),
-    })
-}
-
 /// All processes that can be seen.
 pub fn all() -> io::Result<BTreeMap<i32, Stat>> {
-    let entries = std::fs::read_dir("/proc")?;
-    let pids = entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
-    pids.filter_map(|pid| Stat::try_read(pid).transpose()).map(|stat| stat.map(|stat| (stat.pid, stat))).collect()
+    Ok(linux::process::all()?.into_iter().map(|stat| (stat.pid, stat)).collect())
+}
+
+/// What has become of a session leader that an earlier agent started.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Leader {
+    /// A session leader has its ID and is not known to have exited.
+    Running,
+    /// Its ID is free, or it is a zombie.
+    Exited,
+    /// A process that leads no session has its ID.
+    Replaced,
+    /// The process cannot be inspected. Recovery neither signals it nor reports its exit.
+    Unknown,
+}
+
+impl Leader {
+    /// Works without a free descriptor.
+    pub(crate) fn of(pid: i32) -> Leader {
+        if pid <= 1 {
+            return Leader::Replaced;
+        }
+        match getsid(Some(Pid::from_raw(pid))) {
+            Ok(session) if session.as_raw() != pid => Leader::Replaced,
+            Ok(_) if Stat::read(pid).is_ok_and(|stat| stat.is_none_or(|stat| stat.zombie)) => Leader::Exited,
+            Ok(_) => Leader::Running,
+            Err(Errno::ESRCH) => Leader::Exited,
+            Err(_) => Leader::Unknown,
+        }
+    }
 }
 
 /// The descendants of `root`, itself included if it is there.
@@ -171,72 +141,12 @@ pub fn usage(all: &BTreeMap<i32, Stat>, root: i32) -> Option<Usage> {
     all.get(&root)?;
     let found = descendants(all, root);
     let stats = || found.iter().filter_map(|pid| all.get(pid));
-    let (ticks, page) = (clock_ticks(), page_size());
+    let (ticks, page) = (ticks_per_second() as f64, page_size());
     Some(Usage {
         user_secs: stats().map(|stat| stat.user_ticks).sum::<u64>() as f64 / ticks,
         system_secs: stats().map(|stat| stat.system_ticks).sum::<u64>() as f64 / ticks,
         rss_bytes: stats().map(|stat| stat.pages).sum::<u64>() * page,
     })
-}
-
-fn clock_ticks() -> f64 {
-    // SAFETY: no pointers.
-    unsafe { libc::sysconf(libc::_SC_CLK_TCK) }.max(1) as f64
-}
-
-fn page_size() -> u64 {
-    // SAFETY: no pointers.
-    u64::try_from(unsafe { libc::sysconf(libc::_SC_PAGESIZE) }).unwrap_or(4096)
-}
-
-/// A process that can be waited for, whoever started it, without its id being taken by another meanwhile.
-#[derive(Debug)]
-pub struct Handle {
-    pid: i32,
-    fd: AsyncFd<OwnedFd>,
-}
-
-impl Handle {
-    /// A handle on a live process, or on one of this program's children that nobody has waited for.
-    pub fn open(pid: i32) -> io::Result<Handle> {
-        // SAFETY: no pointers; the result is a new descriptor that nobody else owns.
-        let fd = unsafe {
-            let fd = libc::syscall(libc::SYS_pidfd_open, pid, 0);
-            if fd < 0 {
-                return Err(io::Error::last_os_error());
-            }
-            OwnedFd::from_raw_fd(fd as libc::c_int)
-        };
-        // SAFETY: an `OwnedFd` stays open and is the same descriptor for as long as the `AsyncFd` owns it.
-        let fd = unsafe { AsyncFd::register_with_interest(fd, Interest::READABLE)? };
-        Ok(Handle { pid, fd })
-    }
-
-    /// The process id.
-    pub fn pid(&self) -> i32 {
-        self.pid
-    }
-
-    /// Comes back when the process has ended. It stays a zombie, its id is still its own.
-    pub async fn ended(&self) {
-        // An error means that the runtime shuts down.
-        let _ = self.fd.readable().await;
-    }
-
-    /// Whether it is a child that has exited with `code`. It stays to be reaped.
-    pub fn has_exited_with(&self, code: i32) -> bool {
-        let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
-        matches!(waitid(Id::PIDFd(self.fd.get_ref().as_fd()), flags), Ok(WaitStatus::Exited(_, found)) if found == code)
-    }
-
-    /// The wait status of an ended child, which is thereby gone; `None` if it is another program's child.
-    pub fn reap(&self) -> Option<i32> {
-        match waitid(Id::PIDFd(self.fd.get_ref().as_fd()), WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG) {
-            Ok(WaitStatus::Exited(_, code)) => Some((code & 0xff) << 8),
-            Ok(WaitStatus::Signaled(_, signal, core)) => Some(signal as i32 | if core { 0x80 } else { 0 }),
-            Ok(_) | Err(_) => None,
-        }
-    }
 }
 
 #[cfg(test)]
@@ -265,14 +175,6 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_stat_line_is_read_even_if_the_name_is_hostile() {
-        let stat = parse("12 (a) (b c) S 3 4 5 0 -1 0 0 0 0 0 7 8 0 0 20 0 1 0 99 1000 6 0").unwrap();
-        assert_eq!((stat.pid, stat.parent, stat.group, stat.session), (12, 3, 4, 5));
-        assert_eq!((stat.user_ticks, stat.system_ticks, stat.pages), (7, 8, 6));
-        assert_eq!(parse("12 (a"), None);
-    }
-
     // upstream: OsTest.Killtree
     #[test]
     fn killing_reaches_children_in_sessions_of_their_own() {
@@ -297,15 +199,5 @@ mod tests {
         wait_for(|| running(&format!("sleep 975.{own}")));
         kill_all(pid, Duration::from_secs(10)).unwrap();
         assert!(!running(&format!("sleep 975.{own}")));
-    }
-
-    #[tokio::test]
-    async fn a_child_that_ended_is_reaped_once_with_its_status() {
-        let mut child = Command::new("sh").args(["-c", "exit 7"]).spawn().unwrap();
-        let handle = Handle::open(child.id() as i32).unwrap();
-        handle.ended().await;
-        assert_eq!(handle.reap(), Some(7 << 8));
-        assert_eq!(handle.reap(), None);
-        assert!(child.wait().is_err());
     }
 }

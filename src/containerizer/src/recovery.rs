@@ -17,7 +17,7 @@ pub(crate) use self::neighbours::Neighbours;
 use crate::ContainerId;
 use crate::containerizer::{Container, Containerizer, Facts, Owner, Shared, State};
 use crate::isolator::Recovered;
-use crate::process::{Handle, Stat};
+use crate::process::{Handle, Leader};
 use crate::switchboard::Switchboard;
 use crate::{checkpoint, docker, life, paths};
 
@@ -237,7 +237,8 @@ fn end_orphan(shared: &Shared, id: &str) {
 
 pub(crate) fn take_over(container: Recoverable, owner: Owner, docker: Option<docker::Facts>) -> Found {
     let pid = container.forked_pid;
-    let handle = pid.filter(|pid| is_helper(*pid, &container.container)).and_then(|pid| Handle::open(pid).ok());
+    let may_run = |pid: &i32| matches!(leader(*pid, &container.container), Leader::Running | Leader::Unknown);
+    let handle = pid.filter(may_run).and_then(|pid| Handle::open(pid).ok());
     let facts = Facts {
         state: State::Running,
         pid,
@@ -248,7 +249,10 @@ pub(crate) fn take_over(container: Recoverable, owner: Owner, docker: Option<doc
     };
     let container = Container::new(container.container, facts, owner, docker);
     match handle {
-        Some(handle) => Found::Alive(container, handle),
+        Some(handle) => {
+            let _ = container.process.set(Arc::downgrade(handle.watch()));
+            Found::Alive(container, handle)
+        }
         None => Found::Ended(container, pid),
     }
 }
@@ -256,14 +260,17 @@ pub(crate) fn take_over(container: Recoverable, owner: Owner, docker: Option<doc
 /// Whether a process can be the first one of a container: it leads its session, as none does that got the same id
 /// by chance and was not made a session leader.
 fn is_helper(pid: i32, container: &str) -> bool {
-    match Stat::read(pid) {
-        Some(stat) if stat.session == pid && pid > 1 => !stat.zombie,
-        Some(_) => {
-            tracing::warn!("Process {pid} is not that of container {container} any more");
-            false
-        }
-        None => false,
+    leader(pid, container) == Leader::Running
+}
+
+fn leader(pid: i32, container: &str) -> Leader {
+    let leader = Leader::of(pid);
+    match leader {
+        Leader::Replaced => tracing::warn!("Process {pid} is not that of container {container} any more"),
+        Leader::Unknown => tracing::warn!("Cannot inspect process {pid} of container {container}; assuming that it runs"),
+        Leader::Running | Leader::Exited => {}
     }
+    leader
 }
 
 /// Cleans up after a container that ended while the agent was away. `None` if it never had a process.
@@ -285,7 +292,7 @@ async fn finish(shared: Arc<Shared>, id: String, pid: Option<i32>) -> Option<Con
 
 /// Whether the id is free, so that what has it as its session can only be the container's.
 fn nothing_but_leftovers(pid: i32) -> bool {
-    Stat::read(pid).is_none_or(|stat| stat.zombie && stat.session == pid)
+    Leader::of(pid) == Leader::Exited
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@
 //! Upstream: `3rdparty/libprocess/src/subprocess.cpp` (which forks).
 
 mod namespaces;
+mod shared_errno;
 
 use std::collections::BTreeMap;
 use std::ffi::CString;

@@ -7,16 +7,17 @@ use std::fs::File;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use linux::process::Watch;
 use nix::pty::{grantpt, posix_openpt, ptsname_r, unlockpt};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLimitation};
 use proto::mesos::task_status::Reason;
 use tokio::sync::watch;
 
-use crate::process::{Handle, Stat};
+use crate::process::{Handle, Leader};
 use crate::sandbox::{Output, chown_to_user};
 use crate::spawn::{Command, spawn};
 use crate::{Config, checkpoint, paths};
@@ -49,6 +50,7 @@ pub fn is_needed(config: &ContainerConfig) -> bool {
 #[derive(Debug, Clone)]
 pub struct Switchboard {
     pid: i32,
+    process: Weak<Watch>,
     /// `Some` once it has ended, with its wait status if that is known.
     ended: watch::Receiver<Option<Option<i32>>>,
 }
@@ -156,23 +158,25 @@ impl Switchboard {
     pub fn recover(runtime: &Path) -> Option<Switchboard> {
         let pid = checkpoint::read_number(&runtime.join(paths::SWITCHBOARD).join(paths::PID)).ok()??;
         // It leads its session, as none does that got the same id by chance.
-        Stat::read(pid).filter(|stat| stat.session == pid && !stat.zombie)?;
+        if Leader::of(pid) != Leader::Running {
+            return None;
+        }
         Some(Switchboard::watched(Handle::open(pid).ok()?))
     }
 
     fn watched(handle: Handle) -> Switchboard {
         let (ending, ended) = watch::channel(None);
-        let pid = handle.pid();
+        let (pid, process) = (handle.pid(), Arc::downgrade(handle.watch()));
         tokio::spawn(async move {
             handle.ended().await;
             ending.send_replace(Some(handle.reap()));
         });
-        Switchboard { pid, ended }
+        Switchboard { pid, process, ended }
     }
 
     fn signal(&self, signal: Signal) {
-        if self.ended.borrow().is_none() {
-            let _ = kill(Pid::from_raw(self.pid), signal);
+        if let Some(process) = self.process.upgrade() {
+            let _ = process.signal(signal as i32);
         }
     }
 

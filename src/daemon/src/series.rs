@@ -8,7 +8,8 @@ use libprocess::metrics::Metrics;
 use libprocess::metrics::exposition::Kind::{Counter, Gauge};
 use libprocess::metrics::exposition::{Exposition, Labels, identifier};
 use nix::sys::resource::{Resource, getrlimit};
-use nix::unistd::{SysconfVar, sysconf};
+use procfs::FromRead;
+use procfs::process::Stat;
 
 /// Adds them.
 pub fn install(metrics: &Metrics) {
@@ -58,19 +59,11 @@ pub fn install(metrics: &Metrics) {
 
 /// What cannot be read is left out.
 fn process(all: &mut Exposition) {
-    let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    // By the numbers of proc(5). The second is the program's name, which may have blanks.
-    let field = |number: usize| {
-        stat.rsplit(')')
-            .next()?
-            .split_whitespace()
-            .nth(number - 3)?
-            .parse::<f64>()
-            .ok()
-    };
-    let unit = |name| sysconf(name).ok().flatten().map(|value| value as f64);
-    let seconds = || Some((field(14)? + field(15)?) / unit(SysconfVar::CLK_TCK)?);
-    let resident = || Some(field(24)? * unit(SysconfVar::PAGE_SIZE)?);
+    let stat = Stat::from_file("/proc/self/stat").ok();
+    let field = |read: fn(&Stat) -> u64| stat.as_ref().map(|stat| read(stat) as f64);
+    let seconds =
+        || Some(field(|stat| stat.utime + stat.stime)? / procfs::ticks_per_second() as f64);
+    let resident = || field(|stat| stat.rss * procfs::page_size());
     let limit = |resource| getrlimit(resource).ok().map(|(soft, _)| soft as f64);
     let open = std::fs::read_dir("/proc/self/fd")
         .ok()
@@ -92,7 +85,7 @@ fn process(all: &mut Exposition) {
             "virtual_memory_bytes",
             Gauge,
             "Virtual memory, in bytes.",
-            field(23),
+            field(|stat| stat.vsize),
         ),
         (
             "virtual_memory_max_bytes",
@@ -100,7 +93,12 @@ fn process(all: &mut Exposition) {
             "Limit of virtual memory, in bytes.",
             limit(Resource::RLIMIT_AS),
         ),
-        ("threads", Gauge, "Threads.", field(20)),
+        (
+            "threads",
+            Gauge,
+            "Threads.",
+            field(|stat| stat.num_threads.unsigned_abs()),
+        ),
         ("open_fds", Gauge, "Open files and connections.", open),
         (
             "max_fds",

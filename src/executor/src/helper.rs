@@ -1,6 +1,5 @@
 //! Running commands through `mesos-containerizer launch`: a task's, and those of its checks.
 
-use std::fs::File;
 use std::io::{self, PipeWriter, Write};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
@@ -17,13 +16,7 @@ const NOBODY: u32 = 65534;
 /// The helper for a task with an image: the sealed copy that started this executor, if there is one.
 pub fn sealed() -> Option<String> {
     let path = format!("/proc/{}/exe", nix::unistd::getppid());
-    let seals = fcntl(File::open(&path).ok()?, FcntlArg::F_GET_SEALS).ok()?;
-    let name = std::fs::read_link(&path).ok()?;
-    (seals & libc::F_SEAL_WRITE != 0
-        && name
-            .to_string_lossy()
-            .starts_with("/memfd:mesos-containerizer"))
-    .then_some(path)
+    linux::memory_file::is_sealed_copy(path.as_ref(), c"mesos-containerizer").then_some(path)
 }
 
 /// `info` has secrets, so it is no argument: every user can read those.

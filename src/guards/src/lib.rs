@@ -14,4 +14,4 @@ mod switches;
 
 pub use beneath::{Held, is_refusal, within};
 pub use core_files::leave_no_core_file;
-pub use switches::{Guard, VARIABLE, disabled, inherit, names_a_guard, parse};
+pub use switches::{Guard, VARIABLE, disabled, inherit, parse};

@@ -110,11 +110,6 @@ impl Guard {
     }
 }
 
-/// Whether a message has a [`Guard::refusal`] in it.
-pub fn names_a_guard(message: &str) -> bool {
-    message.contains(REFUSED_BY)
-}
-
 /// Reads names with commas or white space between them.
 pub fn parse(names: &str) -> Result<Vec<Guard>, String> {
     let find = |name: &str| {

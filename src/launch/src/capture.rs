@@ -1,10 +1,8 @@
 //! What a program prints, kept in memory: unlike a pipe it takes everything, so that nobody has to read while the
 //! program runs.
 
-use std::ffi::c_int;
 use std::fs::File;
 use std::io;
-use std::os::fd::FromRawFd;
 use std::os::unix::fs::FileExt;
 use std::process::Stdio;
 
@@ -18,11 +16,7 @@ pub struct Capture(File);
 impl Capture {
     /// An empty one.
     pub fn new() -> io::Result<Capture> {
-        // SAFETY: the name is a live text; the new descriptor is owned by nobody else.
-        unsafe {
-            let fd: c_int = libc::memfd_create(c"output".as_ptr(), libc::MFD_CLOEXEC);
-            if fd < 0 { Err(io::Error::last_os_error()) } else { Ok(Capture(File::from_raw_fd(fd))) }
-        }
+        linux::memory_file::create(c"output").map(Capture)
     }
 
     /// A standard input that is at its end, and has `text` for a program that opens `/dev/stdin`.

@@ -19,9 +19,10 @@ pub fn list() -> Vec<i32> {
     if waitid(Id::All, peek) == Err(nix::errno::Errno::ECHILD) {
         return Vec::new();
     }
-    let mut children = process_tree::children(Pid::this().as_raw()).unwrap_or_default();
-    children.retain(|pid| {
-        Process::read(*pid).is_some_and(|child| !child.command.contains(relay::PROGRAM))
+    let mut children = linux::process::children(Pid::this().as_raw()).unwrap_or_default();
+    children.retain(|pid| match Process::read(*pid) {
+        Ok(child) => child.is_some_and(|child| !child.command.contains(relay::PROGRAM)),
+        Err(_) => true,
     });
     children
 }

@@ -5,7 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
+use std::io;
 
+use linux::process::{self, Stat};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getpgid, getsid};
 
@@ -27,44 +29,21 @@ pub struct Process {
 }
 
 impl Process {
-    /// Reads one process; nothing if it is gone.
-    pub fn read(pid: i32) -> Option<Process> {
-        let stat = std::fs::read(format!("/proc/{pid}/stat")).ok()?;
-        let mut process = parse_stat(&String::from_utf8_lossy(&stat))?;
-        let arguments = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-        let arguments = String::from_utf8_lossy(&arguments);
-        let arguments = arguments.trim_end_matches('\0');
-        if !arguments.is_empty() {
-            process.command = arguments.replace('\0', " ");
-        }
-        Some(process)
+    /// Returns `None` only if there is no such process.
+    pub fn read(pid: i32) -> io::Result<Option<Process>> {
+        Ok(Stat::read(pid)?.map(|Stat { pid, parent, group, session, zombie, .. }| {
+            Process { pid, parent, group, session, command: command(pid), zombie }
+        }))
     }
 }
 
-/// The name may hold blanks and parentheses: it ends at the last closing one.
-fn parse_stat(stat: &str) -> Option<Process> {
-    let (pid, rest) = stat.split_once(" (")?;
-    let (name, rest) = rest.rsplit_once(") ")?;
-    let mut fields = rest.split_ascii_whitespace();
-    let state = fields.next()?;
-    let mut number = || fields.next()?.parse().ok();
-    Some(Process {
-        pid: pid.trim().parse().ok()?,
-        parent: number()?,
-        group: number()?,
-        session: number()?,
-        command: name.to_owned(),
-        zombie: state == "Z",
-    })
-}
-
-/// All processes that can be seen.
-pub fn processes() -> std::io::Result<Vec<Process>> {
-    Ok(pids()?.filter_map(Process::read).collect())
-}
-
-fn pids() -> std::io::Result<impl Iterator<Item = i32>> {
-    Ok(std::fs::read_dir("/proc")?.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok()))
+/// `procfs` rejects arguments that are not UTF-8.
+fn command(pid: i32) -> String {
+    let read = |file| String::from_utf8_lossy(&std::fs::read(format!("/proc/{pid}/{file}")).unwrap_or_default()).into_owned();
+    match read("cmdline").trim_end_matches('\0') {
+        "" => read("comm").trim_end_matches('\n').to_owned(),
+        arguments => arguments.replace('\0', " "),
+    }
 }
 
 /// Opens no file of any process: hundreds of executors may do this at once.
@@ -74,61 +53,61 @@ fn members(group: Option<i32>, session: Option<i32>) -> std::io::Result<Vec<i32>
     }
     let is = |wanted: Option<i32>, found: nix::Result<Pid>| found.is_ok_and(|found| Some(found.as_raw()) == wanted);
     let belongs = |pid: Option<Pid>| is(group, getpgid(pid)) || is(session, getsid(pid));
-    Ok(pids()?.filter(|pid| belongs(Some(Pid::from_raw(*pid)))).collect())
-}
-
-/// By the kernel's lists where it has them, else by a look at all processes.
-pub(crate) fn children(parent: i32) -> std::io::Result<Vec<i32>> {
-    let listed = || -> std::io::Result<String> {
-        let threads = std::fs::read_dir(format!("/proc/{parent}/task"))?;
-        threads.map(|thread| std::fs::read_to_string(thread?.path().join("children"))).collect()
-    };
-    Ok(match listed() {
-        Ok(text) => text.split_ascii_whitespace().filter_map(|pid| pid.parse().ok()).collect(),
-        Err(_) => processes()?.iter().filter(|process| process.parent == parent).map(|process| process.pid).collect(),
-    })
+    Ok(process::pids()?.into_iter().filter(|pid| belongs(Some(Pid::from_raw(*pid)))).collect())
 }
 
 /// Stops everything that belongs to `root`, then sends `signal` to all of it and lets it go on.
 ///
 /// With `root` gone, what is left of the process group and session that it led gets the signal. The group and
 /// session of `root`'s parent are never touched. Gives the trees of processes that were found.
-pub fn signal(root: i32, signal: Signal) -> std::io::Result<Vec<Tree>> {
-    let mut queue = VecDeque::new();
-    let mut groups = BTreeSet::new();
-    let mut sessions = BTreeSet::new();
-    match Process::read(root) {
-        Some(process) => {
-            queue.push_back(root);
-            if let Some(parent) = Process::read(process.parent) {
-                groups.insert(parent.group);
-                sessions.insert(parent.session);
-            }
-        }
-        None => queue.extend(members(Some(root), Some(root))?),
-    }
-
-    let mut found: BTreeMap<i32, Process> = BTreeMap::new();
-    while let Some(pid) = queue.pop_front() {
-        if found.contains_key(&pid) {
-            continue;
-        }
-        let Some(process) = Process::read(pid) else { continue };
-        // Stopped, it cannot start further processes while the others are looked for.
-        let _ = kill(Pid::from_raw(pid), Signal::SIGSTOP);
-        let group = groups.insert(process.group).then_some(process.group);
-        let session = sessions.insert(process.session).then_some(process.session);
-        queue.extend(members(group, session)?);
-        queue.extend(children(pid)?);
-        found.insert(pid, process);
-    }
-
+///
+/// If the search fails, what it has found still gets the signal. It is an error if nothing was found before that.
+pub fn signal(root: i32, signal: Signal) -> io::Result<Vec<Tree>> {
+    let mut found = BTreeMap::new();
+    let searched = stop_all(root, &mut found);
     for signal in [signal, Signal::SIGCONT] {
         for pid in found.keys() {
             let _ = kill(Pid::from_raw(*pid), signal);
         }
     }
-    Ok(trees(&found))
+    match searched {
+        Err(error) if found.is_empty() => Err(error),
+        _ => Ok(trees(&found)),
+    }
+}
+
+fn stop_all(root: i32, found: &mut BTreeMap<i32, Process>) -> io::Result<()> {
+    let mut queue = VecDeque::new();
+    let mut groups = BTreeSet::new();
+    let mut sessions = BTreeSet::new();
+    match Stat::read(root)? {
+        Some(process) => {
+            queue.push_back(root);
+            // These calls also work for a parent that `/proc` hides.
+            let parent = Some(process.parent).filter(|parent| *parent > 0).map(Pid::from_raw);
+            groups.extend(parent.and_then(|parent| getpgid(Some(parent)).ok()).map(Pid::as_raw));
+            sessions.extend(parent.and_then(|parent| getsid(Some(parent)).ok()).map(Pid::as_raw));
+        }
+        None => queue.extend(members(Some(root), Some(root))?),
+    }
+    while let Some(pid) = queue.pop_front() {
+        if found.contains_key(&pid) {
+            continue;
+        }
+        let process = match Process::read(pid) {
+            Ok(Some(process)) => process,
+            Err(error) if !process::is_out_of_sight(&error) => return Err(error),
+            Ok(None) | Err(_) => continue,
+        };
+        // Stopped, it cannot start further processes while the others are looked for.
+        let _ = kill(Pid::from_raw(pid), Signal::SIGSTOP);
+        let group = groups.insert(process.group).then_some(process.group);
+        let session = sessions.insert(process.session).then_some(process.session);
+        found.insert(pid, process);
+        queue.extend(members(group, session)?);
+        queue.extend(process::children(pid)?);
+    }
+    Ok(())
 }
 
 /// A process with those that it started.
@@ -181,15 +160,6 @@ mod tests {
     }
 
     #[test]
-    fn a_name_with_blanks_and_parentheses_is_read() {
-        let process = parse_stat("12 (a) (b c) S 3 4 5 0 -1").unwrap();
-        assert_eq!((process.pid, process.parent, process.group, process.session), (12, 3, 4, 5));
-        assert_eq!(process.command, "a) (b c");
-        assert!(parse_stat("12 (a) Z 3 4 5").unwrap().zombie);
-        assert_eq!(parse_stat("12 (a"), None);
-    }
-
-    #[test]
     fn trees_are_drawn_with_branches() {
         let found = [process(5, 1, "sh"), process(6, 5, "a"), process(7, 6, "b"), process(8, 5, "c"), process(20, 2, "d")];
         let found = found.into_iter().map(|process| (process.pid, process)).collect();
@@ -209,7 +179,7 @@ mod tests {
         let pid = child.id() as i32;
         let deadline = Instant::now() + Duration::from_secs(10);
         let sleeping = |text: &str| {
-            processes().unwrap().iter().any(|process| process.command == text && !process.zombie)
+            process::all().unwrap().iter().any(|stat| command(stat.pid) == text && !stat.zombie)
         };
         while !(sleeping(&format!("sleep 987.{own}")) && sleeping(&format!("sleep 986.{own}"))) {
             assert!(Instant::now() < deadline, "the processes did not start");

@@ -19,9 +19,6 @@ const ENOUGH: u64 = 1 << 20;
 /// How long to wait before the next attempt when there is no descriptor left.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The attempts of ten minutes.
-const ATTEMPTS: u32 = 6000;
-
 /// How long to stay silent about a lack that was logged.
 const SILENCE: Duration = Duration::from_secs(60);
 
@@ -87,17 +84,6 @@ pub fn check_room() -> Result<(), String> {
         ));
     }
     Ok(())
-}
-
-/// Repeats `attempt` while its error says that there is no descriptor left. Blocks.
-pub fn patiently<T>(mut attempt: impl FnMut() -> Result<T, String>) -> Result<T, String> {
-    for _ in 0..ATTEMPTS {
-        match attempt() {
-            Err(error) if error.contains(Errno::EMFILE.desc()) => std::thread::sleep(PAUSE),
-            done => return done,
-        }
-    }
-    attempt()
 }
 
 /// Whether something failed because this program, or the machine, has no descriptor left.

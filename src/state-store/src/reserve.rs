@@ -28,13 +28,24 @@ struct Room {
     in_use: bool,
 }
 
+/// Before Linux 3.11, and on file systems without `O_TMPFILE`, the file has a name for a moment.
+fn unnamed_file(directory: &Path) -> std::io::Result<File> {
+    use nix::libc::{EISDIR, EOPNOTSUPP, O_TMPFILE};
+    let mut options = OpenOptions::new();
+    options.write(true).mode(0o600);
+    match options.clone().custom_flags(O_TMPFILE).open(directory) {
+        Err(error) if matches!(error.raw_os_error(), Some(EISDIR | EOPNOTSUPP)) => {
+            let path = directory.join(format!(".reserve-{}", std::process::id()));
+            let file = options.create_new(true).open(&path)?;
+            std::fs::remove_file(path).map(|()| file)
+        }
+        opened => opened,
+    }
+}
+
 impl Room {
     fn open(directory: &Path, most: u64) -> std::io::Result<Self> {
-        let file = OpenOptions::new()
-            .write(true)
-            .mode(0o600)
-            .custom_flags(nix::libc::O_TMPFILE)
-            .open(directory)?;
+        let file = unnamed_file(directory)?;
         let disk = fstatvfs(&file)?;
         let wanted = most.min(disk.blocks() * disk.fragment_size() / PART);
         let mut room = Self {

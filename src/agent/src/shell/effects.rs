@@ -48,7 +48,7 @@ impl Shell {
             Effect::UpdateResources { ticket, container, resources, limits } => {
                 let containerizer = self.containerizer.clone();
                 self.elsewhere(move || {
-                    let result = libprocess::descriptors::patiently(|| containerizer.update(container.as_str(), resources.clone(), limits.clone()));
+                    let result = containerizer::with_retries(|| containerizer.update(container.as_str(), resources.clone(), limits.clone()));
                     Event::ResourcesUpdated { ticket, result }
                 });
             }

@@ -191,6 +191,7 @@ fn restore(
 
 /// Takes LevelDB's lock without reading the log, which may be damaged.
 fn lock(log: &Path) -> Result<Option<File>, Failure> {
+    use nix::errno::Errno;
     use nix::libc;
     let path = log.join("LOCK");
     let file = match File::options().write(true).open(&path) {
@@ -204,12 +205,14 @@ fn lock(log: &Path) -> Result<Option<File>, Failure> {
         l_len: 0,
         l_pid: 0,
     };
-    match nix::fcntl::fcntl(&file, nix::fcntl::FcntlArg::F_OFD_SETLK(&whole)) {
+    // The kind of lock that LevelDB takes. Closing any descriptor of the file would release it.
+    match nix::fcntl::fcntl(&file, nix::fcntl::FcntlArg::F_SETLK(&whole)) {
         Ok(_) => Ok(Some(file)),
-        Err(_) => Err(Failure::new(format!(
+        Err(Errno::EAGAIN | Errno::EACCES) => Err(Failure::new(format!(
             "A master is using {}: stop all masters first",
             log.display()
         ))),
+        Err(errno) => Err(Failure::of_file(&path, &errno.into())),
     }
 }
 

@@ -69,6 +69,8 @@ pub struct Output {
     pub text: String,
     /// Upstream's text for what went wrong.
     pub result: Result<(), String>,
+    /// Whether it failed because Docker has no such container.
+    pub no_such_container: bool,
 }
 
 /// Runs a command to its end.
@@ -89,7 +91,9 @@ pub async fn run_in(mut command: Command, words: &[String]) -> Result<Output, St
             Err(format!("Failed to run '{command}': {status}; stderr='{}'", errors.text()))
         }
     };
-    Ok(Output { text: output.text(), result })
+    // The client has one exit code for all failures.
+    let no_such_container = result.is_err() && errors.text().contains("No such container");
+    Ok(Output { text: output.text(), result, no_such_container })
 }
 
 /// As [`run`], but not for longer than this.

@@ -234,7 +234,7 @@ fn around_program(image: &str, socket: &str, sandbox: &Path) -> ContainerInfo {
 async fn started(settings: &Settings, name: &str) -> Result<Inspected, String> {
     loop {
         // It may not know it yet, and a daemon that hangs may answer the next one.
-        if let Ok(cli::Output { text, result: Ok(()) }) = cli::ask(&settings.docker.inspect(name)).await {
+        if let Ok(cli::Output { text, result: Ok(()), .. }) = cli::ask(&settings.docker.inspect(name)).await {
             let found = Inspected::parse(&text).map_err(|error| format!("Unable to create container: {error}"))?;
             if found.started {
                 return Ok(found);

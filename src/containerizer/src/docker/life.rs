@@ -125,16 +125,23 @@ pub(crate) async fn watch(shared: Arc<Shared>, container: Arc<Container>, handle
     };
     container.facts().state = State::Destroying;
     tracing::info!("{} container {}", if killed { "Destroying" } else { "Executor has exited of" }, container.id);
-    let pid = handle.pid();
     if killed {
+        let (first, second) = (Arc::clone(handle.watch()), Arc::clone(handle.watch()));
         let signalled = blocking(&shared, &container, move |_, _| {
-            process_tree::signal(pid, Signal::SIGTERM).map(drop).map_err(|error| stout::strerror(&error))
+            let pid = first.pid_unless_reused().map_err(|error| stout::strerror(&error))?;
+            pid.map(|pid| process_tree::signal(pid, Signal::SIGTERM)).transpose().map_err(|error| stout::strerror(&error))
         });
         // It can have ended meanwhile.
         let _ = signalled.await;
         stop(&settings, &container).await;
         if tokio::time::timeout(EXECUTOR_PATIENCE, handle.ended()).await.is_err() {
-            let _ = blocking(&shared, &container, move |_, _| process::kill_all(pid, EXECUTOR_PATIENCE)).await;
+            let ended = blocking(&shared, &container, move |_, _| {
+                let pid = second.pid_unless_reused().map_err(|error| stout::strerror(&error))?;
+                pid.map_or(Ok(()), |pid| process::kill_all(pid, EXECUTOR_PATIENCE))
+            });
+            if let Err(error) = ended.await {
+                tracing::error!("Failed to kill the executor of container {}: {error}", container.id);
+            }
         }
     }
     let status = handle.reap();
@@ -153,9 +160,7 @@ pub(super) async fn stop(settings: &Settings, container: &Container) {
     let Some(facts) = &container.docker else { return };
     let patience = Duration::from_nanos(settings.stop_timeout.as_nanos().saturating_add(STOP_PATIENCE.as_nanos()));
     let stopped = cli::within(patience, &settings.docker.stop(&facts.name, settings.stop_timeout)).await;
-    if let Err(error) = stopped.and_then(|output| output.result)
-        && !error.contains("No such container")
-    {
+    if let Err(error) = stopped.and_then(|output| if output.no_such_container { Ok(()) } else { output.result }) {
         tracing::warn!("Killing the processes of container {} without docker: {error}", container.id);
         let name = facts.name.clone();
         let _ = tokio::task::spawn_blocking(move || kill_processes_of(&name)).await;
@@ -169,7 +174,7 @@ fn kill_processes_of(name: &str) {
         let environment = std::fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
         environment.split(|byte| *byte == 0).any(|one| one == variable.as_bytes())
     };
-    for pid in process::all().unwrap_or_default().into_keys().filter(is_in) {
+    for pid in linux::process::pids().unwrap_or_default().into_iter().filter(is_in) {
         let _ = nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), Signal::SIGKILL);
     }
 }

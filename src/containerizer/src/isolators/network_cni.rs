@@ -22,6 +22,7 @@ use libprocess::descriptors;
 use linux::mounts;
 use proto::mesos::internal::ContainerDnsInfo;
 use proto::mesos::internal::slave::cni::spec;
+use linux::network::DeviceStatus;
 use proto::mesos::network_info::{IpAddress, Protocol};
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::{ContainerInfo, ContainerStatus, Environment, NetworkInfo, ResourceStatistics, container_info};
@@ -242,26 +243,19 @@ fn describe(network: &Network) -> Result<Option<NetworkInfo>, String> {
     Ok(Some(NetworkInfo { ip_addresses, ..network.asked.clone() }))
 }
 
-/// Adds up the lines of `/proc/<pid>/net/dev` for some interfaces.
-fn traffic(table: &str, interfaces: &BTreeSet<&str>) -> ResourceStatistics {
-    let mut sums = [0u64; 16];
-    for (name, numbers) in table.lines().filter_map(|line| line.split_once(':')) {
-        if interfaces.contains(name.trim()) {
-            let numbers = numbers.split_whitespace().map(|number| number.parse().unwrap_or(0));
-            sums.iter_mut().zip(numbers).for_each(|(sum, number): (&mut u64, u64)| *sum = sum.wrapping_add(number));
-        }
-    }
-    let [rx_bytes, rx_packets, rx_errors, rx_dropped, .., ] = sums;
-    let [.., tx_bytes, tx_packets, tx_errors, tx_dropped, _, _, _, _] = sums;
+/// Adds up the counters of some interfaces.
+fn traffic(all: &[DeviceStatus], interfaces: &BTreeSet<&str>) -> ResourceStatistics {
+    let chosen = || all.iter().filter(|one| interfaces.contains(one.name.as_str()));
+    let sum = |counter: fn(&DeviceStatus) -> u64| Some(chosen().map(counter).fold(0, u64::wrapping_add));
     ResourceStatistics {
-        net_rx_packets: Some(rx_packets),
-        net_rx_bytes: Some(rx_bytes),
-        net_rx_errors: Some(rx_errors),
-        net_rx_dropped: Some(rx_dropped),
-        net_tx_packets: Some(tx_packets),
-        net_tx_bytes: Some(tx_bytes),
-        net_tx_errors: Some(tx_errors),
-        net_tx_dropped: Some(tx_dropped),
+        net_rx_packets: sum(|one| one.recv_packets),
+        net_rx_bytes: sum(|one| one.recv_bytes),
+        net_rx_errors: sum(|one| one.recv_errs),
+        net_rx_dropped: sum(|one| one.recv_drop),
+        net_tx_packets: sum(|one| one.sent_packets),
+        net_tx_bytes: sum(|one| one.sent_bytes),
+        net_tx_errors: sum(|one| one.sent_errs),
+        net_tx_dropped: sum(|one| one.sent_drop),
         ..ResourceStatistics::default()
     }
 }
@@ -351,7 +345,7 @@ impl Isolator for NetworkCni {
         let container = containers.get(id).filter(|container| self.metrics && !container.shares && !container.networks.is_empty());
         let Some(container) = container else { return Ok(ResourceStatistics::default()) };
         let interfaces = container.networks.iter().map(|network| network.interface.as_str()).collect();
-        let table = std::fs::read_to_string(format!("/proc/{pid}/net/dev")).map_err(|error| stout::strerror(&error))?;
+        let table = linux::network::interfaces(pid).map_err(|error| stout::strerror(&error))?;
         Ok(traffic(&table, &interfaces))
     }
 
@@ -380,13 +374,17 @@ impl Isolator for NetworkCni {
 
 #[cfg(test)]
 mod tests {
+    use procfs::FromBufRead;
+    use procfs::net::InterfaceDeviceStatus;
+
     use super::*;
 
     #[test]
     fn traffic_is_that_of_the_containers_interfaces_together() {
         let table = "Inter-|   Receive\n face |bytes packets errs drop fifo frame compressed multicast|bytes\n    \
-                     lo: 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9\n  eth0: 1 2 3 4 0 0 0 0 5 6 7 8 0 0 0 0\n  eth1:10 20 30 40 0 0 0 0 50 60 70 80 0 0 0 0\n";
-        let found = traffic(table, &BTreeSet::from(["eth0", "eth1"]));
+                     lo: 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9\n  eth0: 1 2 3 4 0 0 0 0 5 6 7 8 0 0 0 0\n  eth1: 10 20 30 40 0 0 0 0 50 60 70 80 0 0 0 0\n";
+        let table: Vec<_> = InterfaceDeviceStatus::from_buf_read(table.as_bytes()).unwrap().0.into_values().collect();
+        let found = traffic(&table, &BTreeSet::from(["eth0", "eth1"]));
         let received = [found.net_rx_bytes(), found.net_rx_packets(), found.net_rx_errors(), found.net_rx_dropped()];
         let sent = [found.net_tx_bytes(), found.net_tx_packets(), found.net_tx_errors(), found.net_tx_dropped()];
         assert_eq!((received, sent), ([11, 22, 33, 44], [55, 66, 77, 88]));

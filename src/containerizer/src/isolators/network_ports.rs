@@ -6,7 +6,6 @@
 //! Upstream: `src/slave/containerizer/mesos/isolators/network/ports.cpp`.
 
 use std::collections::HashMap;
-use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 
 use linux::cgroups::{Hierarchies, Hierarchy};
@@ -85,8 +84,8 @@ fn watch_all(shared: &Weak<Shared>) {
         let waited = shared.ended.wait_timeout(shared.containers(), shared.settings.watch_interval);
         drop(waited);
         let ids: Vec<ContainerId> = shared.containers().keys().cloned().collect();
-        let listening = match std::fs::read_to_string("/proc/self/net/tcp") {
-            Ok(table) => listening(&table),
+        let listening = match linux::network::listening_ports() {
+            Ok(listening) => listening,
             Err(error) => {
                 tracing::error!("Failed to query listening sockets: {}", stout::strerror(&error));
                 continue;
@@ -101,29 +100,12 @@ fn watch_all(shared: &Weak<Shared>) {
     }
 }
 
-/// The ports on which somebody listens, by the inode of the socket.
-fn listening(table: &str) -> HashMap<u64, u16> {
-    let sockets = table.lines().skip(1).filter_map(|line| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        let (_, port) = fields.get(1)?.split_once(':')?;
-        let listens = *fields.get(3)? == "0A";
-        listens.then_some((fields.get(9)?.parse().ok()?, u16::from_str_radix(port, 16).ok()?))
-    });
-    sockets.collect()
-}
-
-/// The sockets of a process; none if it has ended.
-fn sockets(pid: i32) -> Vec<u64> {
-    let entries = std::fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
-    let socket = |path: &Path| path.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok();
-    entries.filter_map(|entry| socket(&std::fs::read_link(entry.path()).ok()?)).collect()
-}
-
 /// The ports on which a container listens, of those that matter.
 fn ports_of(shared: &Shared, id: &ContainerId, listening: &HashMap<u64, u16>) -> Ranges {
     let cgroup = shared.freezer.cgroup(cgroups::path(&shared.cgroups_root, id));
     // One that is gone listens nowhere.
     let processes = [Some(cgroup.clone()), cgroup.leaf()].into_iter().flatten().flat_map(|one| one.processes().unwrap_or_default());
+    let sockets = |pid| linux::process::sockets(pid).unwrap_or_default();
     let ports = processes.into_iter().flat_map(sockets).filter_map(|inode| listening.get(&inode));
     let one = |port: &u16| Range { begin: u64::from(*port), end: u64::from(*port) };
     let matters = |range: &Range| shared.settings.isolated.as_ref().is_none_or(|all| all.contains(&Ranges::new([*range])));
@@ -216,27 +198,4 @@ impl Isolator for NetworkPorts {
 
 fn ports(resources: &[Resource]) -> Ranges {
     Resources::from_proto(resources).ports().unwrap_or_default()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_sockets_that_listen_count() {
-        let table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n   \
-                     0: 0100007F:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 17 1 0\n   \
-                     1: 0100007F:1F91 0100007F:0050 01 00000000:00000000 00:00000000 00000000     0        0 18 1 0\n";
-        assert_eq!(listening(table), HashMap::from([(17, 8080)]));
-    }
-
-    // upstream: NetworkPortsIsolatorUtilityTest.QueryProcessSockets
-    #[test]
-    fn the_port_of_a_listener_is_found_by_its_process() {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let port = listener.local_addr().unwrap().port();
-        let listening = listening(&std::fs::read_to_string("/proc/self/net/tcp").unwrap());
-        let own = sockets(std::process::id().cast_signed());
-        assert!(own.iter().filter_map(|inode| listening.get(inode)).any(|found| *found == port));
-    }
 }

@@ -3,25 +3,24 @@
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use super::{Stat, clock_ticks};
+use linux::process::{Stat, is_out_of_sight, ticks_per_second, uptime};
 
 /// Times of files and of processes are no finer than this.
 const SLACK: Duration = Duration::from_millis(100);
 
 /// When the machine was started, by the present clock.
 pub fn boot_time() -> Option<SystemTime> {
-    let now = SystemTime::now();
-    let uptime = std::fs::read_to_string("/proc/uptime").ok()?;
-    let seconds = uptime.split(' ').next()?.parse().ok()?;
-    now.checked_sub(Duration::try_from_secs_f64(seconds).ok()?)
+    SystemTime::now().checked_sub(uptime().ok()?)
 }
 
-/// Whether a process was started for this container, or for one with the same root.
+/// Whether a process was started for this container, or for one with the same root. It may have been if its files cannot be read now.
 pub fn bears_name(pid: i32, container: &str) -> bool {
     let root = container.split('.').next().unwrap_or(container);
     ["environ", "cmdline", "cgroup"].into_iter().any(|part| {
-        std::fs::read(format!("/proc/{pid}/{part}"))
-            .is_ok_and(|text| String::from_utf8_lossy(&text).contains(root))
+        match std::fs::read(format!("/proc/{pid}/{part}")) {
+            Ok(text) => String::from_utf8_lossy(&text).contains(root),
+            Err(error) => !is_out_of_sight(&error),
+        }
     })
 }
 
@@ -30,9 +29,9 @@ pub fn bears_name(pid: i32, container: &str) -> bool {
 /// The clock may have been set forward meanwhile, so a process that bears the container's name is never a stranger.
 pub fn is_stranger(pid: i32, file: &Path, container: &str) -> bool {
     let is_younger = || {
-        let stat = Stat::read(pid).filter(|stat| stat.session == pid)?;
-        let started =
-            boot_time()? + Duration::from_secs_f64(stat.start_ticks as f64 / clock_ticks());
+        let stat = Stat::read(pid).ok()?.filter(|stat| stat.session == pid)?;
+        let started = boot_time()?
+            + Duration::from_secs_f64(stat.start_ticks as f64 / ticks_per_second() as f64);
         Some(started > file.metadata().ok()?.modified().ok()? + SLACK)
     };
     let stranger = is_younger() == Some(true) && !bears_name(pid, container);

@@ -3,6 +3,7 @@
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
+use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
@@ -16,7 +17,7 @@ const RUNTIME_VARIABLE: &str = "MESOS_CONTAINERIZER_RUNTIME_DIRECTORY=";
 pub(crate) struct Neighbours<'a> {
     config: &'a Config,
     /// Directories that processes of the machine work in or were launched for.
-    in_use: OnceCell<BTreeSet<PathBuf>>,
+    in_use: OnceCell<io::Result<BTreeSet<PathBuf>>>,
 }
 
 /// Tasks can make directories of any name, but not as the agent's user.
@@ -37,22 +38,24 @@ fn sandbox_in(runtime: &Path) -> Option<PathBuf> {
     )
 }
 
-fn in_use() -> BTreeSet<PathBuf> {
+fn in_use() -> io::Result<BTreeSet<PathBuf>> {
     let mut found = BTreeSet::new();
-    for stat in process::all()
-        .unwrap_or_default()
+    for stat in process::all()?
         .values()
         .filter(|stat| stat.session == stat.pid)
     {
         found.extend(std::fs::read_link(format!("/proc/{}/cwd", stat.pid)));
-        let variables = std::fs::read(format!("/proc/{}/environ", stat.pid)).unwrap_or_default();
+        let variables = match std::fs::read(format!("/proc/{}/environ", stat.pid)) {
+            Err(error) if linux::process::is_out_of_sight(&error) => continue,
+            read => read?,
+        };
         let variables = String::from_utf8_lossy(&variables);
         let runtime = variables
             .split('\0')
             .find_map(|variable| variable.strip_prefix(RUNTIME_VARIABLE));
         found.extend(runtime.and_then(|runtime| sandbox_in(Path::new(runtime))));
     }
-    found
+    Ok(found)
 }
 
 impl<'a> Neighbours<'a> {
@@ -63,18 +66,22 @@ impl<'a> Neighbours<'a> {
         }
     }
 
-    /// Whether this container is another agent's; the log says so. Blocks.
+    /// Whether this container is another agent's, or may be; the log says so. Blocks.
     pub(crate) fn own(&self, container: &str) -> bool {
         let root = container.split('.').next().unwrap_or(container);
-        let running = || {
-            self.in_use
-                .get_or_init(in_use)
-                .iter()
-                .find(|path| path.ends_with(root))
-                .cloned()
+        let sandbox = match sandbox_in(&paths::container(&self.config.runtime_dir, root)) {
+            Some(sandbox) => Some(sandbox),
+            None => match self.in_use.get_or_init(in_use) {
+                Ok(in_use) => in_use.iter().find(|path| path.ends_with(root)).cloned(),
+                Err(error) => {
+                    tracing::warn!(
+                        "Leaving container {container} alone: failed to inspect processes, so it may be another agent's: {}",
+                        stout::strerror(error)
+                    );
+                    return true;
+                }
+            },
         };
-        let sandbox =
-            sandbox_in(&paths::container(&self.config.runtime_dir, root)).or_else(running);
         let Some(sandbox) = sandbox.filter(|sandbox| self.is_elsewhere(sandbox)) else {
             return false;
         };

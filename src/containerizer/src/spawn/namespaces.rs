@@ -17,6 +17,7 @@ use nix::sched::{CloneFlags, clone, setns};
 use nix::sys::signal::{SigSet, SigmaskHow};
 use nix::sys::socket::{ControlMessageOwned, MsgFlags, UnixCredentials, recvmsg, setsockopt, sockopt};
 
+use super::shared_errno::SharedErrno;
 use super::{Command, c_string, pointers};
 
 /// Namespaces and their names under `/proc/<pid>/ns`. Those of mounts are for the new program to enter: it could not be
@@ -36,7 +37,7 @@ pub struct Enter {
 /// As [`spawn`](super::spawn), in new namespaces (`CLONE_NEW...`). With `enter` the child is in these of another process,
 /// and a new process namespace is within that process's.
 pub fn spawn_in(command: &Command<'_>, namespaces: libc::c_int, enter: Option<Enter>) -> io::Result<i32> {
-    let Some(enter) = enter else { return clone_in(command, namespaces, false) };
+    let Some(enter) = enter else { return clone_in(command, namespaces, false, None) };
     let wanted = NAMES.iter().filter(|(flag, _)| enter.namespaces & flag != 0);
     let open = |(flag, name): &(libc::c_int, &str)| Ok((*flag, File::open(format!("/proc/{}/ns/{name}", enter.target))?));
     let opened: Vec<(libc::c_int, File)> = wanted.map(open).collect::<io::Result<_>>()?;
@@ -45,7 +46,12 @@ pub fn spawn_in(command: &Command<'_>, namespaces: libc::c_int, enter: Option<En
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().spawn_scoped(scope, move || {
             opened.iter().try_for_each(|(flag, file)| setns(file, CloneFlags::from_bits_retain(*flag)))?;
-            clone_in(command, namespaces, both)
+            match clone_in(command, namespaces, both, None) {
+                Err(error) if error.raw_os_error() == Some(libc::EINVAL) && enter.namespaces & libc::CLONE_NEWPID != 0 => {
+                    clone_in(command, namespaces, both, Some(SharedErrno::new()?))
+                }
+                cloned => cloned,
+            }
         })?;
         thread.join().unwrap_or_else(|_| Err(io::Error::other("the thread failed")))
     })
@@ -112,7 +118,10 @@ fn stack() -> Vec<u8> {
 
 /// A process can make a process namespace only within its own. If this thread's children are to be in another one (`twice`),
 /// a child there makes the new one, and leaves its own child to this program.
-fn clone_in(command: &Command<'_>, namespaces: libc::c_int, twice: bool) -> io::Result<i32> {
+///
+/// Before Linux 3.13, `CLONE_PARENT` and `CLONE_VM` can be refused across PID namespaces. With `old_kernel` neither is used:
+/// the memory is copied, and with `twice` the program becomes a child of the entered namespace's first process.
+fn clone_in(command: &Command<'_>, namespaces: libc::c_int, twice: bool, old_kernel: Option<SharedErrno>) -> io::Result<i32> {
     let arguments: Vec<CString> = command.arguments.iter().map(|a| c_string(a.as_bytes())).collect::<io::Result<_>>()?;
     let variables = command.environment.iter().map(|(name, value)| c_string(format!("{name}={value}").as_bytes()));
     let variables: Vec<CString> = variables.collect::<io::Result<_>>()?;
@@ -120,16 +129,20 @@ fn clone_in(command: &Command<'_>, namespaces: libc::c_int, twice: bool) -> io::
     if let Some((here, _)) = &pair {
         setsockopt(here, sockopt::PassCred, &true)?;
     }
-    let failure = AtomicI32::new(0);
+    let local = AtomicI32::new(0);
+    let failure = old_kernel.as_ref().map_or(&local, SharedErrno::get);
     let prepared = Prepared {
         command,
         path: c_string(command.path.as_os_str().as_bytes())?,
         argv: pointers(&arguments),
         envp: pointers(&variables),
         announce: pair.as_ref().map(|(_, there)| there.as_raw_fd()),
-        failure: &failure,
+        failure,
     };
-    let lent = CloneFlags::from_bits_retain(libc::CLONE_VM | libc::CLONE_VFORK);
+    let (lent, sibling) = match old_kernel {
+        None => (CloneFlags::CLONE_VFORK | CloneFlags::CLONE_VM, CloneFlags::CLONE_PARENT),
+        Some(_) => (CloneFlags::CLONE_VFORK, CloneFlags::empty()),
+    };
     let flags = lent | CloneFlags::from_bits_retain(namespaces);
     let (mut first, mut second) = (stack(), if twice { stack() } else { Vec::new() });
     // No handler of this program may run in the child, which shares its memory.
@@ -140,8 +153,7 @@ fn clone_in(command: &Command<'_>, namespaces: libc::c_int, twice: bool) -> io::
     let cloned = unsafe {
         if twice {
             let between = || -> isize {
-                let flags = flags | CloneFlags::CLONE_PARENT;
-                if let Err(errno) = clone(Box::new(program), &mut second, flags, Some(libc::SIGCHLD)) {
+                if let Err(errno) = clone(Box::new(program), &mut second, flags | sibling, Some(libc::SIGCHLD)) {
                     failure.store(errno as i32, Ordering::SeqCst);
                 }
                 0

@@ -15,8 +15,21 @@ pub fn tells_of_no_memory(container: &str) -> bool {
 
 fn names(log: &str, container: &str) -> bool {
     log.lines()
-        .filter_map(|line| line.split_once("oom-kill:")?.1.split_once(",task_memcg="))
-        .any(|(_, victim)| victim.contains(container))
+        .filter_map(victim)
+        .any(|victim| victim.contains(container))
+}
+
+/// The cgroup of the killed process, in the wording of Linux 5.0 and later or of older kernels.
+fn victim(line: &str) -> Option<&str> {
+    match line.split_once("oom-kill:") {
+        Some((_, rest)) => Some(rest.split_once(",task_memcg=")?.1),
+        None => Some(
+            line.split_once("Task in ")?
+                .1
+                .split_once(" killed as a result of limit of ")?
+                .0,
+        ),
+    }
 }
 
 #[cfg(test)]
@@ -26,5 +39,8 @@ mod tests {
         let log = "<6>[1.0] veth of cccc\n<6>[2.0] oom-kill:cpuset=aaaa,global_oom,task_memcg=/docker/bbbb,task=sh,pid=7\n";
         let named = ["aaaa", "bbbb", "cccc"].map(|container| super::names(log, container));
         assert_eq!(named, [false, true, false]);
+        let old = "<6>[2.0] Task in /docker/bbbb killed as a result of limit of /aaaa\n";
+        let named = ["aaaa", "bbbb"].map(|container| super::names(old, container));
+        assert_eq!(named, [false, true]);
     }
 }

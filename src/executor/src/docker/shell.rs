@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Instant;
@@ -11,6 +10,7 @@ use docker::{Docker, End, Invocation, Run};
 use launch::capture::Capture;
 use launch::{cgroup, log, machine, wait_status, warning};
 use linux::cgroups::Cgroup;
+use linux::process::Watch;
 use proto::json::Value;
 use proto::mesos::TaskInfo;
 use stout::Duration;
@@ -24,6 +24,9 @@ use crate::child::Process;
 use crate::net::{self, Interest};
 use crate::program::{self, ChildSignals};
 use crate::{Environment, Failed, Notice, Transport, v0};
+
+/// How often the container's process is checked if the kernel has no pidfd.
+const POLL_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// Runs the program; gives its exit status.
 pub fn main(arguments: &[String]) -> i32 {
@@ -110,7 +113,7 @@ struct Shell<'a> {
     run: Option<Process>,
     inspection: Option<Inspection>,
     /// The container's first process, which is no child of this one.
-    container: Option<OwnedFd>,
+    container: Option<Watch>,
     /// Where the container's memory is counted.
     memory: Option<Cgroup>,
     /// `docker stop`, and its complaints.
@@ -136,15 +139,18 @@ impl Shell<'_> {
             interests.push(children.interest());
             self.transport.interests(&mut interests);
             self.checks.interests(&mut interests);
-            let container = self.container.as_ref().map(AsRawFd::as_raw_fd);
-            interests.extend(container.map(|fd| Interest { fd, write: false }));
+            let pidfd = self.container.as_ref().and_then(Watch::descriptor);
+            interests.extend(pidfd.map(|fd| Interest { fd, write: false }));
+            let polled = self.container.as_ref().filter(|_| pidfd.is_none());
+            let poll = polled.map(|_| Instant::now() + POLL_INTERVAL);
             let inspection = self.inspection.as_ref().map(Inspection::deadline);
             let others = [self.executor.next_timeout(), self.transport.deadline(), self.checks.deadline()];
-            let deadline = others.into_iter().chain([inspection]).flatten().min();
+            let deadline = others.into_iter().chain([inspection, poll]).flatten().min();
             let ready = net::wait(&interests, deadline.map(|at| at.saturating_duration_since(Instant::now())));
             let now = Instant::now();
+            let exited = pidfd.is_some_and(|fd| ready.readable(fd)) || polled.is_some_and(Watch::has_exited);
             // Docker removes the cgroup soon.
-            if container.is_some_and(|fd| ready.readable(fd)) {
+            if exited {
                 self.out_of_memory = self.memory.as_ref().is_some_and(cgroup::ran_out_of_memory);
             }
             self.transport.progress(now, &ready);
@@ -154,7 +160,7 @@ impl Shell<'_> {
                     self.reaped(now, pid, status);
                 }
             }
-            if container.is_some_and(|fd| ready.readable(fd)) {
+            if exited {
                 self.container = None;
                 self.decide(now, Input::ProcessEnded);
             }
@@ -193,7 +199,7 @@ impl Shell<'_> {
             let started = found.is_some();
             let pid = found.as_ref().and_then(|(container, _)| container.pid);
             self.memory = pid.and_then(|pid| cgroup::of_process(pid, "memory"));
-            self.container = pid.and_then(watch);
+            self.container = pid.and_then(Watch::open);
             self.decide(now, Input::Inspected(found));
             if started && self.container.is_none() {
                 self.decide(now, Input::ProcessEnded);
@@ -217,12 +223,10 @@ impl Shell<'_> {
 
     /// `docker run` ends before its container when it loses the daemon. Nobody would end that any more.
     fn end_container(&self) {
-        let Some(container) = &self.container else { return };
-        let fd = container.as_raw_fd();
-        if !net::wait(&[Interest { fd, write: false }], Some(std::time::Duration::ZERO)).readable(fd) {
-            warning!("docker run has lost the container, which is killed");
-            // SAFETY: the descriptor is open; no signal information is given.
-            unsafe { libc::syscall(libc::SYS_pidfd_send_signal, fd, libc::SIGKILL, std::ptr::null::<()>(), 0) };
+        let Some(container) = self.container.as_ref().filter(|container| !container.has_exited()) else { return };
+        warning!("docker run has lost the container, which is killed");
+        if let Err(error) = container.signal(libc::SIGKILL) {
+            warning!("Failed to kill process {}: {}", container.pid(), stout::strerror(&error));
         }
     }
 
@@ -338,14 +342,5 @@ impl From<Report> for Input {
             Report::Check(status) => Input::Check(status),
             Report::Health { healthy, kill } => Input::Health { healthy, kill },
         }
-    }
-}
-
-/// A descriptor that is readable when the process has ended; `None` if it has.
-fn watch(pid: i32) -> Option<OwnedFd> {
-    // SAFETY: no pointers; the new descriptor is owned by nobody else.
-    unsafe {
-        let fd = libc::syscall(libc::SYS_pidfd_open, pid, 0);
-        (fd >= 0).then(|| OwnedFd::from_raw_fd(fd as libc::c_int))
     }
 }

@@ -38,6 +38,9 @@ fn set(info: &CapabilityInfo) -> Result<CapsHashSet, Failure> {
     if set.len() == usize::from(NAMED) {
         set.extend(Capabilities::bounding(None)?.into_iter().filter(|one| one.index() >= NAMED));
     }
+    // Such as `CAP_AUDIT_READ` before Linux 3.16.
+    let known = caps::runtime::thread_all_supported();
+    set.retain(|one| known.contains(one));
     Ok(set)
 }
 
@@ -80,7 +83,11 @@ impl Capabilities {
         if let Some(effective) = &self.effective {
             caps::set(None, CapSet::Effective, effective)?;
             caps::set(None, CapSet::Permitted, effective)?;
-            caps::set(None, CapSet::Ambient, effective)?;
+            if linux::kernel::has_ambient_capabilities() {
+                caps::set(None, CapSet::Ambient, effective)?;
+            } else if !effective.is_empty() && !nix::unistd::geteuid().is_root() {
+                eprintln!("Mesos: This kernel lacks ambient capabilities, so only programs with file capabilities get the effective capabilities");
+            }
         }
         Ok(())
     }

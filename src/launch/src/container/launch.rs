@@ -35,18 +35,14 @@ pub fn execute(flags: &LaunchFlags) -> i32 {
     guards::inherit();
     // Started from a sealed copy, it is named after a descriptor.
     let _ = nix::sys::prctl::set_name(c"mesos-containerizer");
-    let mut control = None;
-    let Err(Failure(text)) = try_execute(flags, &mut control);
-    if let Some(control) = &control {
-        refusal::answer(control, &text);
-    }
+    let Err(Failure(text)) = try_execute(flags);
     if !text.is_empty() {
         eprintln!("{text}");
     }
     supervise::exit(1)
 }
 
-fn try_execute(flags: &LaunchFlags, control: &mut Option<OwnedFd>) -> Result<std::convert::Infallible, Failure> {
+fn try_execute(flags: &LaunchFlags) -> Result<std::convert::Infallible, Failure> {
     if let Some(directory) = &flags.runtime_directory {
         supervise::open_status_file(&format!("{directory}/status"))?;
         // A parent that did not give the container a session of its own is helped out. Fails if it did.
@@ -55,7 +51,8 @@ fn try_execute(flags: &LaunchFlags, control: &mut Option<OwnedFd>) -> Result<std
     }
     supervise::install_signal_handlers()?;
     // First, for a parent takes it for a failure of its own when this process ends before it is told to go on.
-    *control = synchronize(flags.pipe_read, flags.pipe_write)?;
+    let control = synchronize(flags.pipe_read, flags.pipe_write)?;
+    let report = |Failure(text): &Failure| control.iter().for_each(|control| refusal::report(control, text));
     let info = launch_info(flags)?;
     if info.tty_slave_path.is_some() {
         take_terminal()?;
@@ -73,11 +70,7 @@ fn try_execute(flags: &LaunchFlags, control: &mut Option<OwnedFd>) -> Result<std
         Some(profile) => Some(filter(profile, capabilities.as_ref())?),
         None => None,
     };
-    prepare(flags, &info).inspect_err(|Failure(text)| {
-        if let Some(control) = control.take() {
-            refusal::report(&control, text);
-        }
-    })?;
+    prepare(flags, &info).inspect_err(report)?;
     if supervise::stays() {
         close_on_exec();
     }
@@ -93,10 +86,10 @@ fn try_execute(flags: &LaunchFlags, control: &mut Option<OwnedFd>) -> Result<std
         limits::install(rlimits)?;
     }
     if let Some(directory) = &info.working_directory {
-        enter_directory(directory, info.rootfs.is_some())?;
+        enter_directory(directory, info.rootfs.is_some(), report)?;
     }
     // No guard refuses anything from here on.
-    *control = None;
+    drop(control);
     if let Some(filter) = &filter {
         filter.load().map_err(|error| Failure(error.to_string()))?;
     }
@@ -231,9 +224,15 @@ fn enter_mount_namespace(target: i32) -> Result<(), Failure> {
     setns(file, CloneFlags::CLONE_NEWNS).map_err(|errno| Failure::errno("Failed to enter mount namespace", errno))
 }
 
-/// Creates the directory if the image forgot to.
-fn enter_directory(directory: &str, in_image: bool) -> Result<(), Failure> {
-    let failed = |error| Failure::io(format!("Failed to chdir into current working directory '{directory}'"), &error);
+/// Creates the directory if the image forgot to. A guard's refusal also goes to `report`.
+fn enter_directory(directory: &str, in_image: bool, report: impl Fn(&Failure)) -> Result<(), Failure> {
+    let failed = |error| {
+        let failure = Failure::io(format!("Failed to chdir into current working directory '{directory}'"), &error);
+        if guards::is_refusal(&error) {
+            report(&failure);
+        }
+        failure
+    };
     let sandbox = if in_image { None } else { Untrusted::inherited().find(directory).map_err(failed)? };
     let held = match sandbox {
         Some(sandbox) => sandbox,

@@ -18,14 +18,7 @@ pub fn pipe() -> io::Result<(PipeReader, PipeWriter)> {
     Ok((OwnedFd::from(helper).into(), OwnedFd::from(parent).into()))
 }
 
-/// Tells the parent of a failure, if it is a refusal.
-pub(super) fn answer(control: &impl AsRawFd, failure: &str) {
-    if guards::names_a_guard(failure) {
-        report(control, failure);
-    }
-}
-
-/// Tells the parent of any failure.
+/// Tells the parent of a failure.
 pub(super) fn report(control: &impl AsRawFd, failure: &str) {
     let end = &failure.as_bytes()[failure.len().saturating_sub(LONGEST)..];
     // It fails on a plain pipe, and when the parent is gone; standard error has the text, too.
@@ -48,11 +41,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_refusal_is_passed_on_and_a_long_one_keeps_its_guard() {
+    fn a_long_refusal_keeps_its_guard() {
         let (helper, parent) = pipe().unwrap();
-        answer(&helper, "Failed to mount");
         assert_eq!(read(&parent), None);
-        answer(
+        report(
             &helper,
             &guards::Guard::SandboxLinks.refusal("ü".repeat(1 << 20)),
         );

@@ -170,10 +170,9 @@ fn kill_orphans() -> bool {
         return false;
     }
     let own = nix::unistd::getpid().as_raw();
-    let left = process_tree::processes().unwrap_or_default();
-    for orphan in left.iter().filter(|process| process.parent == own) {
+    for orphan in linux::process::children(own).unwrap_or_default() {
         // What cannot be killed is left to the agent.
-        let _ = process_tree::signal(orphan.pid, Signal::SIGKILL);
+        let _ = process_tree::signal(orphan, Signal::SIGKILL);
     }
     true
 }

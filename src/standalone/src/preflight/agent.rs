@@ -17,6 +17,9 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         rollback::check_flags(&argv, release::AGENT_FLAGS, target, report);
     }
     let Some(flags) = flags::tell(AgentFlags::examine(&argv, &flags::environment()), report) else { return };
+    let running = agent::kernel::Kernel::probe();
+    report.fine(agent::kernel::summary(&running));
+    agent::kernel::warnings(&flags, &running).iter().for_each(|warning| report.warn(warning));
     let launcher_dir = launcher_dir::find(&flags);
     let missing = launcher_dir::missing(&launcher_dir);
     match missing.as_slice() {

@@ -83,9 +83,8 @@ fn validate(call: &Call) -> Result<(), String> {
         }
         Type::UpdateState => identified().and_then(|()| present(call.update_state.is_some(), "update_state")),
         Type::UpdatePublishResourcesStatus => {
-            let name = "update_publish_resources_status";
-            let found = identified().and_then(|()| present(call.update_publish_resources_status.is_some(), name));
-            found.map_err(|error| if error.contains(name) { error + "." } else { error })
+            identified()?;
+            present(call.update_publish_resources_status.is_some(), "update_publish_resources_status").map_err(|error| error + ".")
         }
     }
 }

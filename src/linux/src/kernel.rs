@@ -1,0 +1,113 @@
+//! What the running kernel supports.
+//!
+//! Features are probed, never inferred from the version, because distributions backport them.
+
+use std::path::Path;
+
+use nix::errno::Errno;
+
+use crate::process::{Stat, Watch};
+use crate::{memory_file, overlay};
+
+/// The oldest supported version, as major and minor number.
+pub const OLDEST: (u32, u32) = (3, 10);
+
+/// The optional features that Mesos uses, except for cgroups.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Kernel {
+    /// As `uname -r` prints it.
+    pub release: String,
+    /// Whether `/proc` shows this process under its own ID.
+    pub proc: bool,
+    /// `pidfd_open`, Linux 5.3.
+    pub pidfd: bool,
+    /// Whether [`memory_file::create`] works.
+    pub memory_files: bool,
+    /// `PR_CAP_AMBIENT`, Linux 4.3.
+    pub ambient_capabilities: bool,
+    /// `CONFIG_SECCOMP_FILTER`.
+    pub seccomp_filters: bool,
+    /// The overlay file system, Linux 3.18.
+    pub overlay: bool,
+    /// Which of the namespaces `ipc`, `mnt` and `pid` it has.
+    pub namespaces: Vec<&'static str>,
+}
+
+fn prctl(option: libc::c_int, argument: libc::c_ulong) -> nix::Result<libc::c_int> {
+    let zero: libc::c_ulong = 0;
+    // SAFETY: takes integers and null pointers only.
+    Errno::result(unsafe { libc::prctl(option, argument, zero, zero, zero) })
+}
+
+/// Whether a process can keep capabilities across `execve` without being root.
+pub fn has_ambient_capabilities() -> bool {
+    prctl(
+        libc::PR_CAP_AMBIENT,
+        libc::PR_CAP_AMBIENT_IS_SET as libc::c_ulong,
+    ) != Err(Errno::EINVAL)
+}
+
+impl Kernel {
+    /// Probes the running kernel. Changes nothing.
+    pub fn probe() -> Kernel {
+        let own = std::process::id().cast_signed();
+        let has_namespace = |name: &&str| Path::new("/proc/self/ns").join(name).exists();
+        Kernel {
+            release: nix::sys::utsname::uname()
+                .map(|names| names.release().to_string_lossy().into_owned())
+                .unwrap_or_default(),
+            proc: matches!(Stat::read(own), Ok(Some(_))),
+            pidfd: Watch::open(own).is_some_and(|watch| watch.descriptor().is_some()),
+            memory_files: memory_file::create(c"probe").is_ok(),
+            ambient_capabilities: has_ambient_capabilities(),
+            // A kernel with filters fails on the null pointer instead.
+            seccomp_filters: prctl(libc::PR_SET_SECCOMP, libc::SECCOMP_MODE_FILTER.into())
+                != Err(Errno::EINVAL),
+            overlay: overlay::known_to_kernel("overlay").unwrap_or(false),
+            namespaces: ["ipc", "mnt", "pid"]
+                .into_iter()
+                .filter(has_namespace)
+                .collect(),
+        }
+    }
+
+    /// Whether the release is older than [`OLDEST`]. One that cannot be parsed is not.
+    pub fn is_too_old(&self) -> bool {
+        let mut numbers = self
+            .release
+            .split(|letter: char| !letter.is_ascii_digit())
+            .map(str::parse::<u32>);
+        matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) < OLDEST)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn releases_are_compared_by_their_numbers() {
+        let too_old = |release: &str| {
+            Kernel {
+                release: release.to_owned(),
+                ..Kernel::probe()
+            }
+            .is_too_old()
+        };
+        assert_eq!(
+            ["2.6.32-754.el6.x86_64", "3.9.11", "3.2-rc1"].map(too_old),
+            [true; 3]
+        );
+        assert_eq!(
+            [
+                "3.10.0-1160.el7.x86_64",
+                "4.4.0-210-generic",
+                "10.0",
+                "custom",
+                ""
+            ]
+            .map(too_old),
+            [false; 5]
+        );
+    }
+}
