@@ -418,7 +418,7 @@ impl Containerizer {
         id: &str,
         resources: Vec<Resource>,
         limits: BTreeMap<String, value::Scalar>,
-    ) -> Result<(), String> {
+    ) -> Result<(), crate::Error> {
         let Some(container) = self.shared.containers().get(id).cloned() else { return Ok(()) };
         let (directory, before) = {
             let facts = container.facts();

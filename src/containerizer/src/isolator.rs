@@ -20,6 +20,7 @@ use prost::Message;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerLimitation};
 use proto::mesos::{ContainerInfo, ContainerStatus, Resource, ResourceStatistics, value};
 
+use crate::error::Error;
 use crate::process::{self, Stat};
 use crate::{ContainerId, paths};
 
@@ -101,7 +102,7 @@ pub trait Isolator: Debug + Send + Sync {
     }
 
     /// Changes what the container may use.
-    fn update(&self, _id: &ContainerId, _update: &Update<'_>) -> Result<(), String> {
+    fn update(&self, _id: &ContainerId, _update: &Update<'_>) -> Result<(), Error> {
         Ok(())
     }
 
@@ -195,9 +196,8 @@ impl Isolators {
     }
 
     /// Asks all, and gives the errors together.
-    pub fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), String> {
-        let errors: Vec<String> = self.of(id).filter_map(|isolator| isolator.update(id, update).err()).collect();
-        if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }
+    pub fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), Error> {
+        Error::join("", self.of(id).map(|isolator| isolator.update(id, update)))
     }
 
     /// What the isolators that can tell say together.

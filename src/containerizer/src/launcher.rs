@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use proto::mesos::slave::ContainerLaunchInfo;
 
+use crate::error::Error;
 use crate::ContainerId;
 use crate::config::{Config, LauncherKind};
 use crate::{process, umask};
@@ -77,7 +78,7 @@ impl Launcher {
     }
 
     /// Kills every process of a container; `pid` is its first one, if that is known. Comes back when nothing is alive.
-    pub fn destroy(&self, id: &ContainerId, pid: Option<i32>) -> Result<(), String> {
+    pub fn destroy(&self, id: &ContainerId, pid: Option<i32>) -> Result<(), Error> {
         if let Launcher::Linux(launcher) = self
             && launcher.destroy(id)?
         {

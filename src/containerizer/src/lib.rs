@@ -55,7 +55,7 @@ pub mod umask;
 
 pub use config::{Config, LauncherKind, NetworkSettings, PortSettings, Privileges};
 pub use containerizer::{Containerizer, Counters, LaunchRequest, Notice, Pending};
-pub use error::with_retries;
+pub use error::{Error, ErrorKind, with_retries};
 pub use id::ContainerId;
 pub use logger::Logger;
 pub use nested::Launched;

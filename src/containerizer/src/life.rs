@@ -399,8 +399,9 @@ async fn end(shared: &Arc<Shared>, container: &Arc<Container>, handle: &Handle) 
             let pid = process.as_ref().map_or(Ok(None), |process| process.pid_unless_reused());
             // A cgroup can be destroyed without the ID.
             shared.launcher.destroy(container.name(), pid.as_ref().ok().copied().flatten())?;
-            pid.map(drop).map_err(|error| format!("Failed to inspect the first process: {}", stout::strerror(&error)))
+            pid.map(drop).map_err(|error| crate::Error::io("Failed to inspect the first process", &error))
         })
+        .map_err(String::from)
     })
     .await;
     drop(turn);

@@ -21,6 +21,7 @@ use nix::unistd::{Pid, getsid};
 pub use self::handle::Handle;
 pub use self::stranger::{bears_name, boot_time, is_stranger};
 use self::table::Table;
+use crate::error::Error;
 
 /// All processes that can be seen.
 pub fn all() -> io::Result<BTreeMap<i32, Stat>> {
@@ -86,15 +87,15 @@ pub fn task_elsewhere(first: i32) -> Option<i32> {
 /// until nothing new appears, then kills all. Comes back when nothing is alive any more. Blocks.
 ///
 /// The first process leads its session, therefore what is left can be found after it ended.
-pub fn kill_all(root: i32, patience: Duration) -> Result<(), String> {
+pub fn kill_all(root: i32, patience: Duration) -> Result<(), Error> {
     if root <= 1 {
-        return Err(format!("refusing to kill process {root}"));
+        return Err(format!("refusing to kill process {root}").into());
     }
     let deadline = Instant::now() + patience;
     loop {
         let mut stopped = BTreeSet::new();
         loop {
-            let table = Table::fresh().map_err(|error| format!("failed to list processes: {}", stout::strerror(&error)))?;
+            let table = Table::fresh().map_err(|error| Error::io("failed to list processes", &error))?;
             let new: Vec<i32> = table.members(root).into_iter().filter(|pid| !stopped.contains(pid)).collect();
             if new.is_empty() {
                 break;
@@ -111,7 +112,7 @@ pub fn kill_all(root: i32, patience: Duration) -> Result<(), String> {
             let _ = kill(Pid::from_raw(*pid), Signal::SIGKILL);
         }
         if Instant::now() >= deadline {
-            return Err(format!("{} processes of the container did not end", stopped.len()));
+            return Err(format!("{} processes of the container did not end", stopped.len()).into());
         }
         std::thread::sleep(Duration::from_millis(2));
     }

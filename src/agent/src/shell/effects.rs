@@ -49,7 +49,7 @@ impl Shell {
                 let containerizer = self.containerizer.clone();
                 self.elsewhere(move || {
                     let result = containerizer::with_retries(|| containerizer.update(container.as_str(), resources.clone(), limits.clone()));
-                    Event::ResourcesUpdated { ticket, result }
+                    Event::ResourcesUpdated { ticket, result: result.map_err(String::from) }
                 });
             }
             Effect::QueryContainerStatus { ticket, container } => {

@@ -109,7 +109,7 @@ fn mount_volumes(shared: &Shared, request: &LaunchRequest) -> Result<(), String>
         }
         return Ok(());
     }
-    volumes(shared).change(Path::new(&config.directory), &[], &config.resources)
+    Ok(volumes(shared).change(Path::new(&config.directory), &[], &config.resources)?)
 }
 
 pub(super) fn volumes(shared: &Shared) -> FilesystemLinux {
@@ -137,7 +137,7 @@ pub(crate) async fn watch(shared: Arc<Shared>, container: Arc<Container>, handle
         if tokio::time::timeout(EXECUTOR_PATIENCE, handle.ended()).await.is_err() {
             let ended = blocking(&shared, &container, move |_, _| {
                 let pid = second.pid_unless_reused().map_err(|error| stout::strerror(&error))?;
-                pid.map_or(Ok(()), |pid| process::kill_all(pid, EXECUTOR_PATIENCE))
+                Ok(pid.map_or(Ok(()), |pid| process::kill_all(pid, EXECUTOR_PATIENCE))?)
             });
             if let Err(error) = ended.await {
                 tracing::error!("Failed to kill the executor of container {}: {error}", container.id);

@@ -12,6 +12,7 @@ use proto::mesos::{Resource, ResourceStatistics, value};
 use resources::{Resources, Scalar};
 
 use super::{Settings, cli};
+use crate::error::Error;
 use crate::cgroups::Settings as Cgroups;
 use crate::containerizer::Container;
 use crate::isolators::cgroups::cpu;
@@ -27,13 +28,13 @@ pub fn update(
     requests: &[Resource],
     limits: &BTreeMap<String, value::Scalar>,
     settings: &Cgroups,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let limits = Limits::new(requests, limits, settings.enable_cfs);
     if let Some(cgroup) = cgroup(pid, "cpu") {
-        set_cpus(&cgroup, &limits).map_err(|error| format!("Failed to update 'cpu.shares': {error}"))?;
+        set_cpus(&cgroup, &limits).map_err(|error| Error::caused("Failed to update 'cpu.shares'", &error))?;
     }
     if let Some(cgroup) = cgroup(pid, "memory") {
-        set_memory(&cgroup, &limits).map_err(|error| format!("Failed to set 'memory.limit_in_bytes': {error}"))?;
+        set_memory(&cgroup, &limits).map_err(|error| Error::caused("Failed to set 'memory.limit_in_bytes'", &error))?;
     }
     Ok(())
 }

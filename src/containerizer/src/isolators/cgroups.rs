@@ -28,6 +28,7 @@ use proto::mesos::{ContainerInfo, ContainerStatus, ResourceStatistics};
 use resources::Resources;
 
 use self::subsystem::Subsystem;
+use crate::error::Error;
 use crate::cgroups::{self, Settings};
 use crate::isolator::{Isolator, Limited, Processes, Recovered, Update};
 use crate::{Config, ContainerId, checkpoint, paths, sandbox};
@@ -186,7 +187,7 @@ impl Cgroups {
         let config: Option<ContainerConfig> = checkpoint::read_message(&runtime.join(paths::CONFIG)).map_err(|error| error.to_string())?;
         let cpu = self.subsystems(id).unwrap_or_default().into_iter().find(|(subsystem, _)| subsystem.name() == "cpu");
         let (Some(config), Some((cpu, cgroup))) = (config, cpu) else { return Ok(()) };
-        cpu.update(id, &cgroup, &Resources::from_proto(&config.resources), &config.limits)
+        Ok(cpu.update(id, &cgroup, &Resources::from_proto(&config.resources), &config.limits)?)
     }
 
     fn recover_one(&self, id: &ContainerId) -> Result<(), String> {
@@ -330,13 +331,13 @@ impl Isolator for Cgroups {
         upwards.find_map(|id| subsystems().find_map(|subsystem| subsystem.exceeded(id)))
     }
 
-    fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), String> {
+    fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), Error> {
         let subsystems = self.subsystems(id).ok_or("Unknown container")?;
         let requests = Resources::from_proto(update.resources);
         let updates = subsystems.iter().map(|(subsystem, cgroup)| subsystem.update(id, cgroup, &requests, update.limits));
-        together("Failed to update subsystems", "; ", updates.filter_map(Result::err).collect())?;
+        Error::join("Failed to update subsystems: ", updates)?;
         let _alone = self.nesting.lock().unwrap_or_else(PoisonError::into_inner);
-        self.copy_limits(id).map_err(|error| format!("Failed to update subsystems: {error}"))
+        self.copy_limits(id).map_err(|error| Error::caused("Failed to update subsystems", &error))
     }
 
     fn usage(&self, id: &ContainerId, _: i32, _: &Processes) -> Result<ResourceStatistics, String> {

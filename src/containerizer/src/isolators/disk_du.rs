@@ -20,6 +20,7 @@ use resources::Resources;
 use stout::Bytes;
 use tokio::sync::watch;
 
+use crate::error::Error;
 use crate::{ContainerId, provisioner};
 use crate::isolator::{Isolator, Limited, Processes, Update};
 
@@ -184,7 +185,7 @@ impl Isolator for DiskDu {
         })
     }
 
-    fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), String> {
+    fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), Error> {
         let mut containers = self.0.containers();
         let container = containers.entry(id.clone()).or_default();
         container.sandbox = update.directory.to_owned();

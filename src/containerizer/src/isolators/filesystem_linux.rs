@@ -16,6 +16,7 @@ use proto::mesos::volume::Mode;
 
 use super::filesystem_posix::{one_at_a_time, own, persistence_id, volume_path, volumes};
 use super::{host_volumes, rootfs};
+use crate::error::Error;
 use crate::{Config, ContainerId, checkpoint, confinement, paths, sandbox};
 use crate::host_paths::Creatable;
 use crate::isolator::{Isolator, Update};
@@ -91,23 +92,23 @@ impl FilesystemLinux {
         FilesystemLinux { work_dir: work_dir.to_owned(), ..FilesystemLinux::default() }
     }
 
-    fn mount(&self, directory: &Path, volume: &Resource, name: &str) -> Result<(), String> {
+    fn mount(&self, directory: &Path, volume: &Resource, name: &str) -> Result<(), Error> {
         let target = directory.join(name);
         let _alone = one_at_a_time(volume);
         // Known from before the agent was restarted; a link is from a time with `filesystem/posix`.
-        let table = mounts::table().map_err(|error| format!("Failed to get mount table: {}", stout::strerror(&error)))?;
+        let table = mounts::table().map_err(|error| Error::io("Failed to get mount table", &error))?;
         let linked = target.read_link().is_ok_and(|original| Some(original) == volume_path(&self.work_dir, volume));
         if linked || directory.canonicalize().is_ok_and(|real| table.iter().any(|mount| mount.target == real.join(name))) {
             return Ok(());
         }
         let Some(source) = volume_path(&self.work_dir, volume) else {
-            return Err(format!("Unsupported disk source of persistent volume '{}'", persistence_id(volume)));
+            return Err(format!("Unsupported disk source of persistent volume '{}'", persistence_id(volume)).into());
         };
         let is_source = |path: &Path| Held::trusted(path).and_then(|held| held.is(&Held::trusted(&source)?)).unwrap_or(false);
         own(directory, volume, &source, || table.iter().any(|mount| container_of(&mount.target).is_some() && is_source(&mount.target)))?;
         let made = sandbox::hold(directory).and_then(|sandbox| Ok((sandbox.make_directories(name)?, sandbox)));
         let (point, sandbox) = made.map_err(|error| {
-            format!("Failed to create persistent volume mount point at '{}': {}", target.display(), stout::strerror(&error))
+            Error::io(format_args!("Failed to create persistent volume mount point at '{}'", target.display()), &error)
         })?;
         let mode = volume.disk.as_ref().and_then(|disk| disk.volume.as_ref()).map(|volume| volume.mode());
         let mounted = mounts::bind(&source, &point.path(), false).and_then(|()| {
@@ -119,17 +120,12 @@ impl FilesystemLinux {
             if mode == Some(Mode::Ro) { mounts::make_read_only(&found.path()) } else { Ok(()) }
         });
         mounted.map_err(|error| {
-            format!(
-                "Failed to mount persistent volume from '{}' to '{}': {}",
-                source.display(),
-                target.display(),
-                stout::strerror(&error)
-            )
+            Error::io(format_args!("Failed to mount persistent volume from '{}' to '{}'", source.display(), target.display()), &error)
         })
     }
 
     /// Brings what is mounted in a sandbox from what `before` asks for to what `now` asks for.
-    pub fn change(&self, directory: &Path, before: &[Resource], now: &[Resource]) -> Result<(), String> {
+    pub fn change(&self, directory: &Path, before: &[Resource], now: &[Resource]) -> Result<(), Error> {
         let has = |all: &[Resource], one: &Resource| volumes(all).any(|(other, _)| persistence_id(other) == persistence_id(one));
         for (_, name) in volumes(before).filter(|(volume, _)| !has(now, volume)) {
             let target = directory.join(name);
@@ -141,7 +137,7 @@ impl FilesystemLinux {
                 sandbox.remove(name)
             });
             removed.map_err(|error| {
-                format!("Failed to unmount unneeded persistent volume at '{}': {}", target.display(), stout::strerror(&error))
+                Error::io(format_args!("Failed to unmount unneeded persistent volume at '{}'", target.display()), &error)
             })?;
         }
         volumes(now).filter(|(volume, _)| !has(before, volume)).try_for_each(|(volume, name)| self.mount(directory, volume, name))
@@ -195,7 +191,7 @@ impl Isolator for FilesystemLinux {
         Ok(info)
     }
 
-    fn update(&self, _: &ContainerId, new: &Update<'_>) -> Result<(), String> {
+    fn update(&self, _: &ContainerId, new: &Update<'_>) -> Result<(), Error> {
         self.change(new.directory, new.before, new.resources)
     }
 

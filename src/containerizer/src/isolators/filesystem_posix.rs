@@ -11,6 +11,7 @@ use proto::mesos::resource::disk_info::source;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::Resource;
 
+use crate::error::Error;
 use crate::{ContainerId, checkpoint, paths, sandbox};
 use crate::isolator::{Isolator, Update};
 
@@ -55,8 +56,8 @@ impl Isolator for FilesystemPosix {
         Ok(ContainerLaunchInfo::default())
     }
 
-    fn update(&self, _: &ContainerId, new: &Update<'_>) -> Result<(), String> {
-        update(self, new.directory, new.before, new.resources)
+    fn update(&self, _: &ContainerId, new: &Update<'_>) -> Result<(), Error> {
+        Ok(update(self, new.directory, new.before, new.resources)?)
     }
 }
 

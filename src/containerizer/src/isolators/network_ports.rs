@@ -15,6 +15,7 @@ use proto::mesos::{ContainerInfo, Resource, value};
 use resources::{Range, Ranges, Resources};
 use tokio::sync::watch;
 
+use crate::error::Error;
 use crate::ContainerId;
 use crate::cgroups;
 use crate::config::{Config, LauncherKind, PortSettings};
@@ -183,7 +184,7 @@ impl Isolator for NetworkPorts {
         })
     }
 
-    fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), String> {
+    fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), Error> {
         if let Some(container) = self.0.containers().get_mut(id).filter(|_| id.parent.is_none()) {
             container.allocated = Some(ports(update.resources));
         }

@@ -13,6 +13,7 @@ use proto::mesos::volume::Mode;
 use proto::mesos::volume::source::{self, SandboxPath, sandbox_path};
 
 use super::filesystem_posix::{volume_path, volumes};
+use crate::error::Error;
 use crate::{ContainerId, sandbox};
 use crate::isolator::{Isolator, Update};
 
@@ -62,7 +63,7 @@ impl Isolator for VolumeSandboxPath {
         Ok(ContainerLaunchInfo::default())
     }
 
-    fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), String> {
+    fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), Error> {
         self.remember(id, update.resources);
         Ok(())
     }

@@ -9,6 +9,7 @@ use linux::cgroups::{Hierarchies, Hierarchy, Version, destroy};
 use proto::mesos::slave::ContainerLaunchInfo;
 
 use super::start;
+use crate::error::Error;
 use crate::ContainerId;
 use crate::cgroups::{self, Settings};
 use crate::process;
@@ -90,12 +91,12 @@ impl LinuxLauncher {
     }
 
     /// Whether there was a cgroup.
-    pub(super) fn destroy(&self, id: &ContainerId) -> Result<bool, String> {
+    pub(super) fn destroy(&self, id: &ContainerId) -> Result<bool, Error> {
         let mut found = false;
         for hierarchy in &self.hierarchies {
             let cgroup = hierarchy.cgroup(self.path(id));
             found |= cgroup.exists();
-            destroy(&cgroup, self.settings.destroy_timeout).map_err(|error| error.to_string())?;
+            destroy(&cgroup, self.settings.destroy_timeout).map_err(|error| Error::new(error.to_string(), &error))?;
         }
         Ok(found)
     }

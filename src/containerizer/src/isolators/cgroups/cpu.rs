@@ -9,6 +9,7 @@ use proto::mesos::ResourceStatistics;
 use resources::Resources;
 
 use super::subsystem::{Limits, Subsystem};
+use crate::error::Error;
 use crate::ContainerId;
 use crate::cgroups::Settings;
 
@@ -60,14 +61,14 @@ impl Subsystem for Cpu {
         "cpu"
     }
 
-    fn update(&self, id: &ContainerId, cgroup: &Cgroup, requests: &Resources, limits: &Limits) -> Result<(), String> {
+    fn update(&self, id: &ContainerId, cgroup: &Cgroup, requests: &Resources, limits: &Limits) -> Result<(), Error> {
         let cpus = requests.cpus().ok_or("Failed to update subsystem 'cpu': No cpus resource given")?.value();
         let shares = self.shares(requests, cpus);
         let cpu = cgroups::Cpu(cgroup);
-        cpu.set_shares(shares).map_err(|error| format!("Failed to update 'cpu.shares': {error}"))?;
+        cpu.set_shares(shares).map_err(|error| Error::caused("Failed to update 'cpu.shares'", &error))?;
         tracing::info!("Updated 'cpu.shares' to {shares} (cpus {cpus}) for container {}", id);
         if let Some(quota) = self.quota(cpus, limits.get("cpus").map(|limit| limit.value)) {
-            cpu.set_quota(quota, PERIOD).map_err(|error| format!("Failed to update 'cpu.cfs_quota_us': {error}"))?;
+            cpu.set_quota(quota, PERIOD).map_err(|error| Error::caused("Failed to update 'cpu.cfs_quota_us'", &error))?;
             tracing::info!("Updated 'cpu.cfs_quota_us' to {quota:?} for container {}", id);
         }
         Ok(())

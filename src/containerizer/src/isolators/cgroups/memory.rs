@@ -21,6 +21,7 @@ use tokio::io::unix::AsyncFd;
 use super::exceeded::Exceeded;
 use super::sharing;
 use super::subsystem::{Limits, Subsystem};
+use crate::error::Error;
 use crate::ContainerId;
 use crate::cgroups::Settings;
 use crate::detect;
@@ -207,16 +208,16 @@ impl Subsystem for Memory {
         })
     }
 
-    fn update(&self, id: &ContainerId, cgroup: &Cgroup, requests: &Resources, limits: &Limits) -> Result<(), String> {
+    fn update(&self, id: &ContainerId, cgroup: &Cgroup, requests: &Resources, limits: &Limits) -> Result<(), Error> {
         let requested = requests.mem().ok_or("Failed to update subsystem 'memory': No memory resource given")?;
         let requested = Bytes::megabytes(requested.whole()).max(MIN_MEMORY);
         let memory = cgroups::Memory(cgroup);
         memory
             .set_soft_limit(requested.bytes())
-            .map_err(|error| format!("Failed to set 'memory.soft_limit_in_bytes': {error}"))?;
+            .map_err(|error| Error::caused("Failed to set 'memory.soft_limit_in_bytes'", &error))?;
         self.cover(id, requested.bytes());
         tracing::info!("Updated 'memory.soft_limit_in_bytes' to {requested} for container {}", id);
-        let current = memory.limit().map_err(|error| format!("Failed to read 'memory.limit_in_bytes': {error}"))?;
+        let current = memory.limit().map_err(|error| Error::caused("Failed to read 'memory.limit_in_bytes'", &error))?;
         let limit = hard_limit(requested, limits).map(Bytes::bytes);
         let limited = self.containers().get(id).is_some_and(|container| container.limited);
         if limited && limit.is_some_and(|limit| limit <= current) {
@@ -224,13 +225,13 @@ impl Subsystem for Memory {
         }
         let set_swap = || {
             let set = if self.limit_swap { memory.set_swap_limit(limit) } else { Ok(()) };
-            set.map_err(|error| format!("Failed to set 'memory.memsw.limit_in_bytes': {error}"))
+            set.map_err(|error| Error::caused("Failed to set 'memory.memsw.limit_in_bytes'", &error))
         };
         // The limit with swap must never be the smaller one.
         if limited {
             set_swap()?;
         }
-        memory.set_limit(limit).map_err(|error| format!("Failed to set 'memory.limit_in_bytes': {error}"))?;
+        memory.set_limit(limit).map_err(|error| Error::caused("Failed to set 'memory.limit_in_bytes'", &error))?;
         if !limited {
             set_swap()?;
         }

@@ -11,6 +11,7 @@ use proto::mesos::{ContainerStatus, ResourceStatistics, value};
 use resources::Resources;
 
 use super::{blkio, cpu, cpuacct, devices, memory, net_cls, perf_event};
+use crate::error::Error;
 use crate::ContainerId;
 use crate::cgroups::Settings;
 use crate::isolator::Limited;
@@ -49,7 +50,7 @@ pub trait Subsystem: Debug + Send + Sync {
     }
 
     /// Sets limits.
-    fn update(&self, _id: &ContainerId, _cgroup: &Cgroup, _requests: &Resources, _limits: &Limits) -> Result<(), String> {
+    fn update(&self, _id: &ContainerId, _cgroup: &Cgroup, _requests: &Resources, _limits: &Limits) -> Result<(), Error> {
         Ok(())
     }
 
