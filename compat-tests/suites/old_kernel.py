@@ -96,9 +96,10 @@ def test_a_docker_task_gets_its_variables_from_memory_and_is_taken_over():
         site.until_idle()
 
 
-def test_preflight_and_the_agent_name_what_the_kernel_lacks(tmp_path):
+def test_preflight_and_the_agent_name_what_the_kernel_lacks(site, daemons):
+    flags = daemons(clusters.OurAgent(site.master.address, {"isolation": "linux/capabilities"})).arguments()
+
     def run(*command):
-        flags = ["--master=127.0.0.1:1", f"--work_dir={tmp_path}", "--launcher=posix", "--ip=127.0.0.1", "--isolation=linux/capabilities"]
         done = subprocess.run([*command, *flags], env=clusters.plain_environment(), capture_output=True, text=True, timeout=60)
         return done.returncode, done.stdout + done.stderr
 
