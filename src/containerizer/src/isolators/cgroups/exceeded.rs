@@ -52,7 +52,7 @@ mod tests {
     #[test]
     fn a_limitation_outlives_its_cgroup_until_the_id_is_reused_or_many_others_came() {
         let exceeded = Exceeded::default();
-        let id = |number: usize| ContainerId::top_level(&number.to_string());
+        let id = |number: usize| ContainerId::top_level(number.to_string());
         let is_recorded = |number| exceeded.get_or_look(&id(number), || None).is_some();
         assert!(!is_recorded(0));
         for number in 0..=CAPACITY {
