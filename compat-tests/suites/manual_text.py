@@ -40,9 +40,13 @@ def links(page):
     return [((page.parent / path).resolve() if path else page, anchor) for path, anchor in found]
 
 
+def anchor_of(heading):
+    return re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-")
+
+
 def anchors(page):
     headings = re.findall("^#+ (.*)", re.sub(r"(?ms)^ *```.*?^ *```", "", page.read_text()), re.M)
-    return [re.sub(r"[^\w -]", "", text).lower().replace(" ", "-") for text in headings]
+    return [anchor_of(heading) for heading in headings]
 
 
 def unusual_terms(text):
@@ -62,6 +66,21 @@ def test_every_page_is_at_most_two_links_from_the_readme():
     first = {target for target, _ in links(README)}
     second = {target for page in first if page.suffix == ".md" for target, _ in links(page)}
     assert [page for page in DOCS if not {page, page.parent} & (first | second)] == []
+
+
+@pytest.mark.parametrize("question, answer", [
+    ("Will it run on my OS?", "glibc"),
+    ("Can I come from 1.7?", "1.7"),
+    ("Why does nothing start?", "mesos explain offers"),
+    ("How do I replace a master?", "empty work directory"),
+    ("What replaces my C++ module?", "org_apache_mesos_LogrotateContainerLogger"),
+    ("How do I roll back?", "--allow-downgrades"),
+])
+def test_the_readme_links_to_the_answer(question, answer):
+    ((path, anchor),) = re.findall(rf"\[{re.escape(question)}\]\(([^)#]*)#?(.*?)\)", README.read_text())
+    text = (REPOSITORY / path).read_text()
+    sections = {anchor_of(section.partition("\n")[0]): section for section in text.split("\n## ")}
+    assert answer in (sections[anchor] if anchor else text)
 
 
 def test_pages_that_programs_and_scripts_name_exist():
