@@ -156,8 +156,8 @@ def test_the_aarch64_tarball_runs_a_task_over_tls_under_qemu(daemons, packages, 
     # Registering qemu with the kernel would affect the whole machine. Native programs in the helpers' places start it instead.
     qemu = shutil.which("qemu-aarch64")
     for helper in list((prefix / "libexec/mesos").iterdir()):
-        emulated = helper.rename(tmp_path / helper.name)
+        emulated = helper.rename(f"{helper}.aarch64")
         output("gcc", "-xc", "-", "-o", helper, input=LAUNCHER % (qemu, system, emulated))
     master, agent = start(daemons, [qemu, "-L", system], prefix, tls | {"SSL_CERT_FILE": str(tmp_path / "ca")})
     agent.start()
-    run_task(master, f"grep -q {tmp_path}/mesos-executor /proc/$PPID/maps")
+    run_task(master, "grep -q mesos-executor.aarch64 /proc/$PPID/maps")
