@@ -107,10 +107,13 @@ def test_maintenance_of_one_machine_keeps_the_windows_of_others(mesos, busy):
     mesos("maintenance schedule node7")
     busy[1].wait("INVERSE_OFFERS")
     assert "Touches 1 task" in mesos("maintenance down node7", status=5)
-    mesos("maintenance down node7 --yes")
+    for _ in range(2):
+        mesos("maintenance down node7 --yes")
     busy[0].wait("ShutdownMessage")
     assert column(mesos.json("maintenance"), "state") == ["scheduled", "down"]
     mesos("maintenance up node7")
+    mesos("maintenance up node7=127.0.0.1")
+    mesos("maintenance up spare", status=1)
     assert mesos.json("maintenance status") == [spare]
     mesos("maintenance cancel spare")
     assert mesos.json("maintenance") == []

@@ -231,10 +231,12 @@ def test_a_quota_plan_agrees_with_the_master_and_unknown_names_get_a_warning(sin
     for words in [*accepted, *refused, "b --guarantee cpus:9 --force"]:
         mesos(f"quota set {words} --plan", status=int(words in refused))
         mesos(f"quota set {words}", status=int(words in refused))
-    for words in "quota set a --limit typo:1 --force", "weight set typo 2", "maintenance schedule typo=10.0.0.1", "volume list --role typo":
+    mistyped = ["quota set a --limit typo:1 --force", "weight set typo 2", "maintenance schedule typo=10.0.0.1", "volume list --role typo"]
+    for words in [*mistyped, "events --task typo", "quota remove typo2", "maintenance cancel typo=10.0.0.2"]:
         done = run(mesos, f"mesos {words}")
         assert done.returncode == 0
         assert "'typo" in done.stderr
+    assert "the resource 'typo'" in run(mesos, "mesos reservation remove sim db --resource cpus,typo --plan").stderr
     assert run(mesos, "mesos weight set db 2").stderr == ""
 
 

@@ -243,6 +243,12 @@ impl Query {
         if let Some(typed) = &self.agent {
             self.agent = Some(names::find(&cluster.all_agents().await?, typed)?.id.clone());
         }
+        if let Some(prefix) = &self.task {
+            let tasks = cluster.tasks(None).await?;
+            if !tasks.iter().any(|task| task.id.starts_with(prefix)) {
+                super::output::note(&format!("Warning: no task's ID begins with '{prefix}'"));
+            }
+        }
         if !self.follow {
             let state = cluster
                 .ask("GET_STATE")

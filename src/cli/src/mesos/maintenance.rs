@@ -1,5 +1,7 @@
 //! `mesos maintenance`. The API replaces the whole schedule; these commands change the named machines and keep the others.
 
+mod switch;
+
 use std::time::Duration;
 
 use proto::mesos::v1::allocator::inverse_offer_status::Status;
@@ -178,15 +180,6 @@ impl Command {
         };
         let snapshot = cluster.snapshot().await?;
         let machines = target.find(&snapshot.agents, &schedule)?;
-        let unscheduled = machines
-            .iter()
-            .find(|machine| !scheduled(&schedule).any(|one| one == **machine));
-        let hint = unscheduled.map(|machine| {
-            format!(
-                "'mesos maintenance schedule {}' comes first",
-                machine.hostname
-            )
-        });
         let names = Vec::from_iter(
             machines
                 .iter()
@@ -217,18 +210,9 @@ impl Command {
             check_whole(cluster, &schedule, target.preview).await?;
         }
         let machine_ids: Vec<_> = machines.iter().map(Machine::message).collect();
-        let part = json!({ "machines": Vec::from_iter(machine_ids.iter().map(to_json)) });
         match self {
-            Self::Down(_) => {
-                cluster
-                    .change("START_MAINTENANCE", part)
-                    .await
-                    .map_err(|failure| match hint {
-                        Some(hint) if failure.kind == Kind::Other => failure.and(&hint),
-                        _ => failure,
-                    })?
-            }
-            Self::Up(_) => cluster.change("STOP_MAINTENANCE", part).await?,
+            Self::Down(_) => switch::down(cluster, &machines, &schedule).await?,
+            Self::Up(_) => switch::up(cluster, &machines, &schedule).await?,
             Self::Schedule {
                 start, duration, ..
             } => {

@@ -285,6 +285,13 @@ impl Release {
         if found.is_empty() {
             return Err(Kind::NotFound.because(format!("No reservation {whose} matches")));
         }
+        for name in &self.resource {
+            if !found.iter().any(|one| one.name == *name) {
+                super::output::note(&format!(
+                    "Warning: no reservation {whose} has the resource '{name}'"
+                ));
+            }
+        }
         found.retain(|one| one.dynamic);
         if found.is_empty() {
             return Err(Failure::new(format!(

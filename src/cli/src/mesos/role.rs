@@ -259,7 +259,8 @@ impl Quota {
         };
         let (target, new, force) = match self {
             Self::Show { role } => return show_quota(&roles, role.as_deref(), cluster.format),
-            Self::Remove(target) => (target, Bounds::default(), false),
+            // Without force the master refuses even this while other guarantees exceed the cluster.
+            Self::Remove(target) => (target, Bounds::default(), true),
             Self::Set {
                 target,
                 guarantee,
