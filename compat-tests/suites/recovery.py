@@ -1,15 +1,21 @@
 """The manual's recovery procedures, and mistakes in them, while a task runs."""
 
+import os
 import shutil
 import signal
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from harness import http
+from harness.batch import Batch
+from harness.cli import Mesos
+from harness.cluster import OurAgent, OurMaster
 from harness.election import path, zookeeper  # noqa: F401
 from harness.ensemble import Ensemble, manual_blocks, run, wait_finding
 from harness.long import long
 from harness.waiting import eventually, never
+from suites.manual_procedures import follow
 
 pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs("mesos", "mesos-master", "mesos-agent")]
 
@@ -103,6 +109,71 @@ def test_a_restore_brings_back_no_order_that_kills_tasks(start, tmp_path, order)
     eventually(lambda: mesos.json("task list"), 60, interval=0.2)
     site.check_task()
     assert mesos.json("agent show localhost")["state"] == {"drain": "deactivated", "down": "active"}[order]
+
+
+@long
+def test_the_remedies_for_a_dead_zookeeper_and_for_lost_disks_keep_a_task(start, zookeeper, tmp_path):  # noqa: F811
+    site = start()
+    mesos, backup = site.mesos, tmp_path / "registry.json"
+    mesos("quota set dev --limit cpus:3")
+    mesos(f"registry backup {backup}")
+    site.start_agent()
+    site.start_task()
+    leader = site.leader()
+    zookeeper.stop()
+    wait_finding(mesos, "no_leader", "ZooKeeper")
+    leader.wait_ended(60)
+    zookeeper.start()
+    leader.start()
+    eventually(lambda: run(mesos, "mesos task list | grep db").returncode == 0, 90, interval=0.3)
+    site.check_task()
+
+    for master in site.followers():
+        master.kill()
+        shutil.rmtree(master.work_dir / "replicated_log")
+    wait_finding(mesos, "quorum_lost")
+    (restore,) = (block for block in manual_blocks("backup.md") if "registry restore" in block)
+    for master in site.masters:
+        master.stop()
+        shutil.copy(backup, master.work_dir)
+        run(mesos, restore.replace("/var/lib/mesos", str(master.work_dir))).check_returncode()
+    for master in site.masters:
+        master.start()
+    eventually(lambda: run(mesos, "mesos task list | grep db").returncode == 0, 90, interval=0.3)
+    site.check_task()
+    assert "cpus:3" in mesos("quota")
+
+
+@long
+def test_rebooting_and_readding_an_agent_end_only_its_own_tasks(daemons, tmp_path):
+    master = daemons(OurMaster({"allocation_interval": "50ms"})).start()
+    mesos, batch, quick = Mesos(tmp_path, master.address), Batch(master.address, "shop"), {"registration_backoff_factor": "10ms"}
+    daemons(OurAgent(master.address, quick)).start()
+    batch.start("neighbour", f"echo $$ >{tmp_path}/pid; exec sleep 600")
+    mesos("agent deactivate localhost")
+    agent = daemons(OurAgent(master.address, quick | {"hostname": "agent1"})).start()
+
+    def drain(name):
+        batch.start(name, "sleep 600")
+        # A drain ends only when the framework has acknowledged the kill.
+        with ThreadPoolExecutor() as pool:
+            drained = pool.submit(follow, mesos, agent, "drain")
+            assert batch.wait([name])[0]["state"] == "TASK_KILLED"
+            drained.result()
+
+    drain("before-reboot")
+    agent.stop()
+    (agent.work_dir / "meta/boot_id").unlink()
+    (agent.work_dir / "meta/boot_id").write_text("00000000-0000-0000-0000-000000000000")
+    agent.start(wait=False)
+    eventually(lambda: "Re-registered with master" in agent.log(), 60)
+    follow(mesos, agent, "undrain")
+    drain("before-readd")
+    agent.flags["resources"] = "cpus:1;mem:512"
+    follow(mesos, agent, "readd")
+    batch.start("afterwards", "sleep 600")
+    assert batch.states("neighbour") == ["TASK_STARTING", "TASK_RUNNING"]
+    os.kill(int((tmp_path / "pid").read_text()), 0)
 
 
 def test_a_terminated_leader_resigns_and_ended_tasks_are_still_found(start):
