@@ -71,6 +71,7 @@ MASTER = [
     Route("GET /agent-proxy?agent_id=$AGENT&endpoint=/files/read&path=/slave/log", "access_mesos_logs"),
     Route("GET /agent-proxy?agent_id=$AGENT&endpoint=/state", "view_frameworks view_tasks view_executors view_roles view_flags"),
     Route("GET /agent-proxy?agent_id=$AGENT&endpoint=/containers", "view_frameworks view_tasks view_executors view_containers get_endpoints"),
+    Route("GET /agent-proxy?agent_id=$AGENT&endpoint=/task-launch&framework_id=$FRAMEWORK&task_id=t", "view_frameworks view_tasks view_executors"),
     Route("GET_MASTER"),
     *views("SUBSCRIBE /frameworks /state-summary", "view_frameworks", "the-framework"),
     *views("SUBSCRIBE GET_STATE GET_TASKS /state /frameworks /tasks", "view_frameworks view_tasks", "the-task"),
@@ -110,6 +111,7 @@ MASTER = [
     Route("DEACTIVATE_AGENT", "deactivate_agents", NO_AGENT),
     Route("REACTIVATE_AGENT", "reactivate_agents", NO_AGENT),
     Route("MARK_AGENT_GONE", "mark_agents_gone", NO_AGENT),
+    Route("POST /kill-task", "teardown_frameworks", {"framework_id": "$FIRST", "task_id": "none"}, form=True),
     Route("TEARDOWN", "teardown_frameworks", {"framework_id": {"value": "$FIRST"}}),
     Route("POST /teardown", "teardown_frameworks", {"frameworkId": "$SECOND"}, form=True),
 ]
@@ -121,6 +123,7 @@ OF_AGENT = [
     *files("/slave/log", "access_mesos_logs"),
     *files("$SANDBOX/stdout", "access_sandboxes"),
     Route("GET_AGENT"),
+    *views("/task-launch?framework_id=$FRAMEWORK&task_id=t", "view_frameworks view_executors view_tasks", "began"),
     *views("GET_STATE GET_TASKS /state", "view_frameworks view_executors view_tasks", "the-task"),
     *views("/state", "view_roles", '"the-role"'),
     *views("/containerizer/debug /monitor/statistics", "get_endpoints", ""),

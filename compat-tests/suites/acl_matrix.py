@@ -103,7 +103,7 @@ def populate(master, agent, ending):
     scheduler.call("SUPPRESS")
     scheduler.launch([offer], [launched])
     sandbox = eventually(lambda: list(agent.work_dir.glob("slaves/*/frameworks/*/executors/*/runs/latest/stdout")))[0].parent.resolve()
-    ids = {"AGENT": offer["agent_id"]["value"], "SANDBOX": str(sandbox), "CONTAINER": sandbox.name}
+    ids = {"AGENT": offer["agent_id"]["value"], "SANDBOX": str(sandbox), "CONTAINER": sandbox.name, "FRAMEWORK": scheduler.framework_id}
     ids |= {name: ending.enter_context(framework(master, "all", roles=[])).subscribe().framework_id for name in ("FIRST", "SECOND")}
     alone = {"container_id": {"value": "the-container"}, "command": {"value": "sleep 1000"}, "resources": messages.resources(0.1)}
     for daemon, name, body in [

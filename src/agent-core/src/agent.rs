@@ -25,6 +25,7 @@ mod launch_turn;
 mod operation_status;
 mod ping;
 mod preempt;
+mod reconfigure;
 mod records;
 mod recover;
 mod recover_framework;
@@ -180,6 +181,7 @@ pub struct Agent {
     prepared_launches: BTreeMap<ContainerId, Box<crate::effect::Launch>>,
     pub(crate) status_queries: BTreeMap<(FrameworkId, TaskId), VecDeque<StatusQuery>>,
 
+    launches: crate::launches::Launches,
     metrics: Metrics,
     exited: bool,
 }
@@ -235,6 +237,7 @@ impl Agent {
             waiting_launches: BTreeMap::new(),
             prepared_launches: BTreeMap::new(),
             status_queries: BTreeMap::new(),
+            launches: Default::default(),
             metrics: Metrics::default(),
             exited: false,
             config,
@@ -283,6 +286,7 @@ impl Agent {
             drain_start: self.drain_start,
             frameworks: self.frameworks.clone(),
             completed_frameworks: self.completed_frameworks.clone(),
+            launches: self.launches.clone(),
             metrics: Metrics { gc_path_removals_pending: self.gc.pending(), ..self.metrics },
             containers_recovered: self.containers_recovered,
             executor_directory_max_allowed_age: self.max_allowed_age,

@@ -15,6 +15,7 @@ pub(crate) fn check(policy: ReconfigurationPolicy, previous: &SlaveInfo, current
     match policy {
         ReconfigurationPolicy::Equal => equal(previous, current),
         ReconfigurationPolicy::Additive => additive(previous, current),
+        ReconfigurationPolicy::Safe => same_machine("safe", previous, current),
     }
 }
 
@@ -49,8 +50,9 @@ fn text(info: &SlaveInfo) -> String {
     proto::json::to_string(info)
 }
 
-fn additive(previous: &SlaveInfo, current: &SlaveInfo) -> Result<(), String> {
-    let refused = |why: String| Err(format!("Configuration change not permitted under `additive` policy: {why}"));
+/// Host name and port stay, and so does a domain.
+fn same_machine(policy: &str, previous: &SlaveInfo, current: &SlaveInfo) -> Result<(), String> {
+    let refused = |why: String| Err(format!("Configuration change not permitted under `{policy}` policy: {why}"));
     if previous.hostname != current.hostname {
         return refused(format!("Hostname changed from {} to {}", previous.hostname, current.hostname));
     }
@@ -67,6 +69,11 @@ fn additive(previous: &SlaveInfo, current: &SlaveInfo) -> Result<(), String> {
             domain(current.domain.as_ref())
         ));
     }
+    Ok(())
+}
+
+fn additive(previous: &SlaveInfo, current: &SlaveInfo) -> Result<(), String> {
+    same_machine("additive", previous, current)?;
     let current_resources = Resources::from_proto(&current.resources);
     for resource in Resources::from_proto(&previous.resources).iter() {
         keeps_resource(resource, &current_resources)?;

@@ -28,6 +28,8 @@ pub enum ReconfigurationPolicy {
     Equal,
     /// Resources and attributes may be added.
     Additive,
+    /// Resources and attributes may change in any way that tasks, reservations and volumes still fit.
+    Safe,
 }
 
 /// Everything the core needs to know about its process; fixed for its life.

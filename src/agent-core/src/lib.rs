@@ -24,6 +24,7 @@ mod gc;
 mod homes;
 pub mod ids;
 pub mod invariants;
+pub mod launches;
 mod limits;
 pub mod message;
 pub mod paths;

@@ -81,6 +81,8 @@ pub struct Snapshot {
     pub frameworks: OrdMap<FrameworkId, Arc<Framework>>,
     /// Oldest first, at most 50.
     pub completed_frameworks: Vector<Arc<Framework>>,
+    /// When the latest tasks were launched.
+    pub launches: crate::launches::Launches,
     /// Counters.
     pub metrics: Metrics,
     /// The containerizer has taken over the containers from before the restart (executor calls are possible).

@@ -13,6 +13,7 @@ mod operator;
 mod provider_configs;
 mod permissions;
 mod resource_provider;
+mod task_launch;
 mod validation;
 
 use std::collections::BTreeMap;
@@ -156,5 +157,6 @@ pub fn install(node: &Node, context: Arc<Context>) {
         .route("/api/v1/resource_provider", provider.realm(RESOURCE_PROVIDER).help(help("The API of resource providers.")));
     let router = endpoints::routes(router, &context);
     let router = containers::routes(router, &context);
+    let router = task_launch::routes(router, &context);
     node.route(PROCESS_ID, Arc::new(router));
 }

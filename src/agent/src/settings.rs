@@ -188,6 +188,7 @@ pub fn config(flags: &AgentFlags, address: Address) -> Result<Config, SettingsEr
     config.reconfiguration_policy = match executors.reconfiguration().map_err(|error| refuse(error.to_string()))? {
         Reconfiguration::Equal => ReconfigurationPolicy::Equal,
         Reconfiguration::Additive => ReconfigurationPolicy::Additive,
+        Reconfiguration::Safe => ReconfigurationPolicy::Safe,
     };
     config.strict = executors.strict;
     let by_cores = std::thread::available_parallelism().map_or(0, |cores| 4 * cores.get());

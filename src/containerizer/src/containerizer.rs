@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use proto::mesos::slave::{ContainerConfig, ContainerTermination};
+use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerTermination};
 use proto::mesos::{ContainerInfo, ContainerStatus, Image, Resource, ResourceStatistics, container_info, value};
 use tokio::sync::{mpsc, watch};
 
@@ -233,6 +233,7 @@ pub(crate) struct Shared {
     pub counters: Counters,
     pub cache: Arc<Cache>,
     queues: Arc<Queues>,
+    pub timelines: crate::timeline::History,
     containers: Mutex<HashMap<String, Arc<Container>>>,
     notices: mpsc::UnboundedSender<Notice>,
 }
@@ -321,6 +322,7 @@ impl Containerizer {
         let shared = Shared {
             cache,
             queues: Queues::new(config.queue_limits),
+            timelines: Default::default(),
             launcher: Launcher::new(&config).map_err(|error| failed(format!("Failed to create launcher: {error}")))?,
             isolators: isolators::create(&config, &provisioner).map_err(failed)?,
             provisioner,
@@ -375,6 +377,9 @@ impl Containerizer {
         }
         let (shared, launched) = (Arc::clone(&self.shared), Arc::clone(&container));
         let job = Job::new(&shared.queues);
+        if request.config.container_class() != ContainerClass::Debug {
+            shared.timelines.add(&container.id, job.timeline.clone());
+        }
         if owner == Owner::Agent {
             tokio::spawn(Arc::clone(&shared).report_queueing(Arc::clone(&container), job.clone()));
         }

@@ -51,6 +51,7 @@ mod statistics;
 mod store_dir;
 mod switchboard;
 mod systemd;
+mod timeline;
 pub mod umask;
 
 pub use config::{Config, LauncherKind, NetworkSettings, PortSettings, Privileges};
@@ -60,6 +61,7 @@ pub use id::ContainerId;
 pub use logger::Logger;
 pub use nested::Launched;
 pub use private::close_disks;
+pub use timeline::Phase;
 pub use queues::Limits as QueueLimits;
 pub use recovery::{Kind, Recoverable};
 pub use isolators::check;

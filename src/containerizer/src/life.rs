@@ -297,6 +297,7 @@ pub(crate) async fn fetch(shared: &Arc<Shared>, container: &Arc<Container>, conf
 }
 
 async fn run_fetcher(shared: &Arc<Shared>, container: &Arc<Container>, config: ContainerConfig) -> Result<(), String> {
+    let _span = crate::timeline::during(crate::Phase::Fetch);
     let config = Arc::new(config);
     let sizes = tokio::select! {
         sizes = fetcher::ask_sizes(&shared.config, &shared.cache, &config) => sizes,

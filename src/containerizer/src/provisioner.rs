@@ -107,6 +107,7 @@ impl Provisioner {
     /// Gets an image and makes a root file system of it. Dropping this gives up; what was made by then is removed with
     /// [`Provisioner::destroy`].
     pub async fn provision(&self, id: &ContainerId, image: &Image) -> Result<Provisioned, String> {
+        let _span = crate::timeline::during(crate::Phase::Pull);
         let _images = self.images.read().await;
         let store = self.docker.as_ref().filter(|_| image.r#type() == image::Type::Docker);
         let store = store.ok_or_else(|| format!("Unsupported container image type: {}", image.r#type().as_str_name()))?;

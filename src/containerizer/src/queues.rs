@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 
 use crate::lanes::Lanes;
+use crate::timeline::{self, Phase, Timeline};
 
 /// How much work of each kind runs at a time: the agent's `--max_concurrent_*` flags.
 #[derive(Debug, Clone, Copy)]
@@ -73,6 +74,7 @@ pub struct Job {
     queues: Arc<Queues>,
     /// How many of its parts are queued.
     queued: watch::Sender<usize>,
+    pub(crate) timeline: Timeline,
 }
 
 tokio::task_local! {
@@ -101,6 +103,7 @@ impl Job {
         Job {
             queues: Arc::clone(queues),
             queued: watch::Sender::new(0),
+            timeline: Timeline::begin(),
         }
     }
 
@@ -149,7 +152,7 @@ impl Job {
 
     /// Awaits a `result` of this job. The caller's job is queued whenever this one is.
     pub async fn join<T>(&self, result: impl Future<Output = T>) -> T {
-        let mut held = None;
+        let (mut held, result) = (None, self.timeline.follow(result));
         self.observe(result, |queued| held = queued.then(Queued::begin))
             .await
     }
@@ -177,6 +180,7 @@ pub async fn enter(queue: Queue<'_>) -> Option<OwnedSemaphorePermit> {
         Queue::Unpack => queues.unpacks.turn("unpack"),
         Queue::Copy => queues.unpacks.turn("copy"),
     };
+    let _span = timeline::during(Phase::Queue);
     wait(slot).await
 }
 

@@ -47,7 +47,7 @@ pub use effect::{Effect, OperatorEvent, Response, Sender};
 pub use event::{ContentType, Event, NewStream, Recipient};
 pub use hints::Allowance;
 pub use master::Master;
-pub use operator::OperatorCall;
+pub use operator::{KillTask, OperatorCall};
 pub use message::{IncomingMessage, OutgoingMessage};
 pub use resources::Resources;
 pub use state::State;

@@ -7,6 +7,7 @@ mod changes;
 mod check;
 mod diagnosis;
 mod explain;
+mod kill_task;
 mod operator;
 mod reads;
 mod scheduler;
@@ -110,6 +111,7 @@ pub fn install(node: &Node, context: Arc<Context>, webui: &Path) {
     let mut router = Router::new();
     router = reads::routes(router, &context);
     router = changes::routes(router, &context);
+    router = kill_task::routes(router, &context);
     router = diagnosis::routes(router, &context);
     router = explain::routes(router, &context);
     router = agent_proxy::routes(router, &context);

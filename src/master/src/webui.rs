@@ -15,7 +15,7 @@ macro_rules! files {
 }
 
 const APP: BuiltIn = files!("app": "actions.js" "api.js" "cluster.js" "columns.js" "dialog.js" "doctor.js" "dom.js" "format.js" "main.js"
-    "model.js" "pages/agents.js" "pages/executor.js" "pages/frameworks.js" "pages/home.js" "pages/maintenance.js" "pages/offers.js"
+    "launch.js" "model.js" "pages/agents.js" "pages/executor.js" "pages/frameworks.js" "pages/home.js" "pages/maintenance.js" "pages/offers.js"
     "pages/roles.js" "pages/sandbox.js" "pages/task.js" "relay.html" "sources.js" "stream.js" "table.js" "usage.js" "explain.js");
 const ASSETS: BuiltIn = files!("assets": "mesos.css");
 

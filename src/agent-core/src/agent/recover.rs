@@ -13,7 +13,7 @@ use stout::Duration;
 
 use super::{Agent, Continuation};
 use crate::compatibility;
-use crate::config::Recover;
+use crate::config::{ReconfigurationPolicy, Recover};
 use crate::effect::{Effect, Write};
 use crate::paths;
 use crate::readings;
@@ -28,6 +28,11 @@ impl Agent {
         }
         self.timers.set(self.now + self.config.disk_watch_interval, Timer::CheckDiskUsage);
         self.metrics.recovery_errors += state.errors;
+        if self.config.reconfiguration_policy == ReconfigurationPolicy::Safe
+            && let Some(refusal) = self.check_fit(&state)
+        {
+            return self.exit(1, format!("Failed to perform recovery: {refusal}"));
+        }
         self.checkpointed_resources = Resources::from_proto(&state.resources);
         let own = Resources::from_proto(&self.info.resources);
         match apply_checkpointed_resources(&own, &self.checkpointed_resources) {
@@ -65,7 +70,8 @@ impl Agent {
         match compatibility::check(self.config.reconfiguration_policy, &previous, &info) {
             Ok(()) => {
                 self.requires_agent_update = !compatibility::same(&slave.info, &info);
-                if previous != slave.info {
+                let reconfigured = self.requires_agent_update && self.config.reconfiguration_policy == ReconfigurationPolicy::Safe;
+                if previous != slave.info || reconfigured {
                     // So that Apache Mesos, which reads the flags as this agent does, can take over, too.
                     let write = Write::SlaveInfo { slave: slave.id.clone(), info: Box::new(info.clone()) };
                     self.store(vec![write], Continuation::Written("agent info"));

@@ -146,6 +146,9 @@ impl Agent {
             self.warn(format!("Ignoring running {what} because the task '{twice}' is already here"));
             return;
         }
+        for task in &assignment.tasks {
+            self.launches.begin(&framework, TaskId::from(&task.task_id), self.wall);
+        }
         let mut awaited = self.ensure_framework(&framework, &assignment);
         if let Err(error) = crate::limits::validate(&assignment.tasks, &self.config.isolation) {
             self.drop_tasks(&framework, &assignment.framework, &assignment.tasks, None, Reason::GcError, &error);

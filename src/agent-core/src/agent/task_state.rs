@@ -21,6 +21,7 @@ impl Agent {
             return Err("Executor is unknown".to_owned());
         };
         apply(executor, status)?;
+        self.launches.update(framework, status, self.wall);
         if is_terminal(status.state) {
             count(&mut self.metrics, status.state);
         }

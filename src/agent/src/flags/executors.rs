@@ -67,8 +67,9 @@ stout::flags! {
         /// unreachable task.
         recovery_timeout: Duration = Duration::from_mins(15), Implemented;
         /// Configuration changes allowed when the agent restarts: `equal` allows none,
-        /// and `additive` allows adding resources, attributes and a fault domain. The
-        /// master may still reject other changes, such as a new port.
+        /// and `additive` allows adding resources, attributes and a fault domain. `safe`
+        /// also allows changing or removing resources and attributes, provided that the
+        /// agent's tasks, reservations and volumes still fit.
         reconfiguration_policy: String = "equal", Implemented;
         /// Refuse to start if a checkpoint cannot be opened, or if the reservations are
         /// lost and no task is running. Other damage is logged, and only the contents of
@@ -146,6 +147,8 @@ pub enum Reconfiguration {
     Equal,
     /// Resources, attributes and the domain may have grown.
     Additive,
+    /// Resources and attributes in any way that tasks, reservations and volumes still fit.
+    Safe,
 }
 
 impl ExecutorFlags {
@@ -165,6 +168,7 @@ impl ExecutorFlags {
         match self.reconfiguration_policy.as_str() {
             "equal" => Ok(Reconfiguration::Equal),
             "additive" => Ok(Reconfiguration::Additive),
+            "safe" => Ok(Reconfiguration::Safe),
             other => Err(FlagsError::Invalid(format!(
                 "Unknown option for 'reconfiguration_policy' flag {other}. \
                  Please run the agent with '--help' to see the valid options."

@@ -9,7 +9,7 @@ pub fn hint(request: &str) -> String {
         "DEACTIVATE_AGENT" => "deactivate_agents",
         "REACTIVATE_AGENT" => "reactivate_agents",
         "MARK_AGENT_GONE" => "mark_agents_gone",
-        "TEARDOWN" => "teardown_frameworks",
+        "TEARDOWN" | super::kill::ROUTE => "teardown_frameworks",
         "UPDATE_QUOTA" => "update_quotas",
         "UPDATE_WEIGHTS" => "update_weights",
         "UPDATE_MAINTENANCE_SCHEDULE" => "update_maintenance_schedules",

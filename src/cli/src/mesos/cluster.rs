@@ -19,6 +19,7 @@ use super::{Failure, Kind};
 
 pub const REGISTRY: &str = "/registrar(1)/registry";
 
+#[derive(Clone)]
 pub struct Cluster {
     pub master: Server,
     pub format: Format,

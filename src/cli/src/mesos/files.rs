@@ -35,6 +35,39 @@ pub struct Route {
     via: Via,
 }
 
+impl Route {
+    /// Whom to ask, with the agent's ID if that is the master in front of it.
+    pub async fn to_agent(
+        self,
+        cluster: &Cluster,
+        id: &str,
+    ) -> Result<(Server, Option<String>), Failure> {
+        let agent = cluster.agent_of(id).await?;
+        let mut probe = agent.clone();
+        probe.access.timeout.get_or_insert(PROBE_TIMEOUT);
+        let out_of_reach = if self.via == Via::Auto {
+            probe.connect().await.err()
+        } else {
+            None
+        };
+        if self.via != Via::Master && out_of_reach.is_none() {
+            return Ok((agent, None));
+        }
+        let master = cluster.master.clone();
+        let response = master
+            .send("/master/agent-proxy", master.headers()?, Bytes::new())
+            .await?;
+        if response.status == StatusCode::NOT_FOUND {
+            let text = format!("{master} {NO_PROXY}");
+            return Err(out_of_reach.map_or(Failure::new(&text), |failure| failure.and(&text)));
+        }
+        Ok((master, Some(id.to_owned())))
+    }
+}
+
+/// Takes the bytes of a file.
+type Sink<'a> = &'a mut dyn FnMut(&[u8]) -> Result<(), Failure>;
+
 #[derive(Clone, Copy, clap::Args)]
 pub struct Extent {
     /// Keep printing as the file grows
@@ -100,28 +133,10 @@ impl Remote {
         path: String,
         route: Route,
     ) -> Result<Self, Failure> {
-        let agent = cluster.agent_of(id).await?;
-        let mut probe = agent.clone();
-        probe.access.timeout.get_or_insert(PROBE_TIMEOUT);
-        let out_of_reach = if route.via == Via::Auto {
-            probe.connect().await.err()
-        } else {
-            None
-        };
-        if route.via != Via::Master && out_of_reach.is_none() {
-            return Ok(Self::new(agent, path));
-        }
-        let master = cluster.master.clone();
-        let response = master
-            .send("/master/agent-proxy", master.headers()?, Bytes::new())
-            .await?;
-        if response.status == StatusCode::NOT_FOUND {
-            let text = format!("{master} {NO_PROXY}");
-            return Err(out_of_reach.map_or(Failure::new(&text), |failure| failure.and(&text)));
-        }
+        let (server, behind) = route.to_agent(cluster, id).await?;
         Ok(Self {
-            server: master,
-            behind: Some(id.to_owned()),
+            server,
+            behind,
             path,
         })
     }
@@ -164,6 +179,10 @@ impl Remote {
 
     /// Prints the whole file, and returns its length.
     pub async fn download(&self) -> Result<u64, Failure> {
+        self.download_to(&mut print).await
+    }
+
+    async fn download_to(&self, sink: Sink<'_>) -> Result<u64, Failure> {
         let (mut response, mut length) = (self.open("download", "").await?, 0);
         while let Some(piece) = self
             .server
@@ -171,7 +190,7 @@ impl Remote {
             .await?
         {
             length += piece.len() as u64;
-            print(&piece)?;
+            sink(&piece)?;
         }
         Ok(length)
     }
@@ -198,7 +217,7 @@ impl Remote {
     }
 
     /// Prints from `offset` to the present end, or from the beginning if the file has shrunk.
-    async fn catch_up(&self, offset: &mut u64) -> Result<(), Failure> {
+    async fn catch_up(&self, offset: &mut u64, sink: Sink<'_>) -> Result<(), Failure> {
         let size = self.size().await?;
         if size < *offset {
             note("The file was truncated or rotated");
@@ -210,7 +229,7 @@ impl Remote {
                 break;
             }
             *offset += data.len() as u64;
-            print(&data)?;
+            sink(&data)?;
         }
         Ok(())
     }
@@ -219,16 +238,26 @@ impl Remote {
     pub async fn print(
         &self,
         extent: Extent,
+        ended: impl AsyncFnMut() -> bool,
+    ) -> Result<(), Failure> {
+        self.copy(extent, ended, &mut print).await
+    }
+
+    /// Like [`Remote::print`], into `sink`.
+    pub async fn copy(
+        &self,
+        extent: Extent,
         mut ended: impl AsyncFnMut() -> bool,
+        sink: Sink<'_>,
     ) -> Result<(), Failure> {
         let mut offset = match extent.tail {
             Some(lines) => self.start_of_last(lines, self.size().await?).await?,
-            None => self.download().await?,
+            None => self.download_to(sink).await?,
         };
         let mut failing = false;
         loop {
             let last = !extent.follow || ended().await;
-            match self.catch_up(&mut offset).await {
+            match self.catch_up(&mut offset, sink).await {
                 result if last => return result,
                 Ok(()) => failing = false,
                 Err(failure) if matches!(failure.kind, Kind::Unreachable | Kind::NotFound) => {

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::cluster::{Cluster, add_names};
 use super::files::Route;
+use super::launch_time::{self, LaunchTime};
 use super::model::{Task, health, name_and_id};
 use super::names::Named as _;
 use super::output::{self, Format, escaped, note, painted, say};
@@ -79,6 +80,7 @@ struct Life {
     command: Option<String>,
     history: Vec<Step>,
     exit_status: Option<u8>,
+    launch: Option<LaunchTime>,
     stderr: Option<String>,
 }
 
@@ -101,12 +103,22 @@ pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(),
         task,
         history,
         exit_status,
+        launch: None,
         stderr: None,
     };
     if cluster.format != Format::Json {
         // Before the agent is asked, which may take long to fail.
         print(&life)?;
     }
+    let launch = launch_time::of(cluster, &life.task, route).await;
+    if cluster.format != Format::Json {
+        output::heading("Launch")?;
+        say(&launch.as_ref().map_or_else(
+            |failure| format!("Not available: {failure}"),
+            ToString::to_string,
+        ))?;
+    }
+    life.launch = launch.ok();
     if !life.task.is_current() && life.task.state != "TASK_FINISHED" {
         match end_of_stderr(cluster, &life.task, route).await {
             Ok(text) => life.stderr = Some(text),

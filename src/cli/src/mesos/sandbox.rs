@@ -114,7 +114,7 @@ pub async fn files(
     cluster.format.list(&entries, &table)
 }
 
-fn explained(failure: Failure, task: &Task) -> Failure {
+pub fn explained(failure: Failure, task: &Task) -> Failure {
     match failure.kind {
         Kind::NotFound if !task.is_current() => {
             failure.and("The task has ended: its sandbox may have been removed")

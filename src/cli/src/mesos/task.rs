@@ -9,14 +9,14 @@ use super::names::{self, Named as _};
 use super::options::Options;
 use super::output::say;
 use super::table::Table;
-use super::{Failure, history, sandbox, session, time};
+use super::{Failure, history, kill, replicas, sandbox, session, time};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
     /// List the running tasks
     #[command(after_help = "Example: mesos task list --state failed --agent node7")]
     List(Filter),
-    /// Show where a task ran, each of its states, and why it ended
+    /// Show where a task ran, how long its launch took, its states, and why it ended
     #[command(after_help = "Example: mesos task show web-1")]
     Show {
         #[command(flatten)]
@@ -35,11 +35,17 @@ pub enum Command {
         /// Print the file stderr
         #[arg(long, conflicts_with = "file")]
         stderr: bool,
+        /// Print all replicas: tasks named TASK, or TASK with a number
+        #[arg(short, long)]
+        all: bool,
         #[command(flatten)]
         extent: Extent,
         #[command(flatten)]
         route: Route,
     },
+    /// Kill tasks; their frameworks see TASK_KILLED and may launch them again
+    #[command(after_help = "Example: mesos task kill web-1 --grace-period 10s --wait")]
+    Kill(kill::Kill),
     /// List a directory of a task's sandbox, or print a file
     #[command(after_help = "Example: mesos task files web-1 conf/app.ini")]
     Files {
@@ -122,15 +128,27 @@ impl Command {
             Self::Show { which, route } => {
                 history::show(cluster, find(which).await?, route).await?
             }
+            Self::Kill(kill) => kill.run(cluster.clone()).await?,
             Self::Logs {
                 which,
                 file,
                 stderr,
+                all,
                 extent,
                 route,
             } => {
                 let file = if stderr { "stderr" } else { &file };
-                sandbox::logs(cluster, &find(which).await?, file, extent, route).await?;
+                if all {
+                    let (file, framework) = (file.to_owned(), which.framework.as_deref());
+                    let source = replicas::Source {
+                        file,
+                        extent,
+                        route,
+                    };
+                    replicas::logs(cluster.clone(), &which.task, framework, source).await?;
+                } else {
+                    sandbox::logs(cluster, &find(which).await?, file, extent, route).await?;
+                }
             }
             Self::Files { which, path, route } => {
                 sandbox::files(

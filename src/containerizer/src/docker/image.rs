@@ -20,6 +20,7 @@ pub fn docker_info(config: &ContainerConfig) -> Option<&DockerInfo> {
 
 /// Comes back when the image is on this machine, with what docker says about it.
 pub async fn pull(settings: &Settings, config: &ContainerConfig) -> Result<Option<Image>, String> {
+    let _span = crate::timeline::during(crate::Phase::Pull);
     let Some(info) = docker_info(config) else { return Err("No docker info found in container info".to_owned()) };
     if !info.force_pull_image()
         && let Some(image) = find(settings, &info.image).await

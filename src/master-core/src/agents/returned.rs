@@ -39,6 +39,7 @@ impl Master {
         }
         let mut duplicates = Duplicates::default();
         tasks.retain(|task| self.adopt_task(task, &mut duplicates));
+        let killed = self.killed_while_unreachable(&tasks);
         self.announce_tasks(&id, if recovered { &duplicates.accepted } else { &tasks });
         self.forget_unreachable_tasks(&id);
         self.state.removed_agents.remove(&id);
@@ -58,6 +59,7 @@ impl Master {
         self.send_drain(&agent);
         self.send_reregistered(&agent);
         self.send_frameworks(&agent, &frameworks, &known);
+        self.send_deferred_kills(&killed);
         for task in duplicates.refused.values() {
             self.add_stray(&id, task);
         }
@@ -219,6 +221,10 @@ impl Master {
                 return;
             }
         };
+        if agent.info != told.info {
+            // It restarted unnoticed. Each offer may fit its new resources while their sum does not.
+            agent.offers.iter().for_each(|offer| self.rescind_offer(offer));
+        }
         self.rescind_offers_beyond(&agent, &total);
         self.move_agent(&id, &agent.pid, &from);
         let wall = self.now.wall;

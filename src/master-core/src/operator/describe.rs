@@ -63,6 +63,11 @@ impl About for OperatorCall {
             Self::Reactivate(id) => ("REACTIVATE_AGENT", named(Field::Agent, id.as_str())),
             Self::MarkGone(id) => ("MARK_AGENT_GONE", named(Field::Agent, id.as_str())),
             Self::Teardown(id) => ("TEARDOWN", named(Field::Framework, id.as_str())),
+            Self::KillTask(call) => {
+                let task = named(Field::Task, call.task.as_str());
+                let framework = named(Field::Framework, call.framework.as_str());
+                ("KILL_TASK", format!("{task} of {framework}"))
+            }
             Self::Convert { id, operation } => {
                 let call = match operation.r#type() {
                     Type::Reserve => "RESERVE_RESOURCES",

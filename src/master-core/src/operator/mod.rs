@@ -8,6 +8,7 @@
 mod describe;
 mod drain;
 mod gone;
+mod kill;
 mod maintenance;
 mod permit;
 mod quota;
@@ -53,6 +54,8 @@ pub enum OperatorCall {
     Convert { id: AgentId, operation: Box<Operation> },
     /// Removes a framework.
     Teardown(FrameworkId),
+    /// Kills one task.
+    KillTask(KillTask),
 }
 
 /// What the registry holds now.
@@ -103,6 +106,10 @@ impl Master {
                 self.remove_framework(&id);
                 None
             }),
+            OperatorCall::KillTask(call) => {
+                let (Ok((status, text)) | Err((status, text))) = self.kill_for_operator(&call, permit);
+                return self.respond(request, status, text);
+            }
             OperatorCall::Convert { id, operation } => {
                 match self.convert_for_operator(&id, *operation, principal) {
                     Ok(()) => self.respond(request, 202, ""),
@@ -153,6 +160,7 @@ impl Master {
     }
 }
 
+pub use kill::KillTask;
 pub(crate) use quota::{config_of, quota_of};
 
 /// What to store, and what is then true; nothing if it is true already.

@@ -45,6 +45,9 @@ impl Master {
             OperatorCall::Reactivate(_) => may(Action::ReactivateAgent, None),
             OperatorCall::MarkGone(_) => may(Action::MarkAgentGone, None),
             OperatorCall::Teardown(id) => may(Action::TeardownFramework, self.framework(id).and_then(|framework| framework.info.principal.as_deref())),
+            OperatorCall::KillTask(call) => {
+                may(Action::TeardownFramework, self.remembered_framework(&call.framework).and_then(|framework| framework.info.principal.as_deref()))
+            }
             // What it needs is known once its resources are.
             OperatorCall::Convert { .. } => true,
         })

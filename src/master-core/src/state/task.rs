@@ -57,6 +57,8 @@ pub struct Task {
     pub resources: Resources,
     /// Known only to the master that launched the task. A thin pointer keeps the other tasks small.
     pub command: Option<std::sync::Arc<String>>,
+    /// An operator killed it. The kill is sent again if it returns from being unreachable.
+    pub(crate) killed_by_operator: bool,
     record: Box<[u8]>,
 }
 
@@ -85,7 +87,7 @@ impl Task {
         let head = &message.rest()[..message.rest().len() - fields.rest().len()];
         let list = pool.read(&mut fields, number::RESOURCES).map_err(|text| format!("Task uses invalid resources: {text}"))?;
         let record = [head, &list.refined, fields.below(number::CONTAINER), &redacted(fields, secrets)].concat().into();
-        Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, resources: list.resources.clone(), command: None, record })
+        Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, resources: list.resources.clone(), command: None, killed_by_operator: false, record })
     }
 
     /// Its `mesos.Task`.

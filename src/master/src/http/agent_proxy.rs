@@ -27,9 +27,16 @@ use crate::views::entities::all_tasks;
 
 const FILES: [&str; 3] = ["/files/browse", "/files/read", "/files/download"];
 /// These are below the agent's process, and tell of all its frameworks.
-const VIEWS: [&str; 3] = ["/state", "/containers", "/monitor/statistics"];
+const VIEWS: [&str; 4] = [
+    "/state",
+    "/containers",
+    "/monitor/statistics",
+    "/task-launch",
+];
 const METRICS: &str = "/metrics/snapshot";
-const PARAMETERS: [&str; 6] = [
+const PARAMETERS: [&str; 8] = [
+    "framework_id",
+    "task_id",
     "path",
     "offset",
     "length",
@@ -187,6 +194,7 @@ fn allowed(asker: &Asker, state: &State, agent: &Agent, endpoint: &str, path: &s
     match endpoint {
         METRICS => asker.approves(Action::GetEndpoint, Some(endpoint)),
         "/state" => sees_all && always(&[Action::ViewRole]) && asker.may(Action::ViewFlags),
+        "/task-launch" => sees_all,
         _ if VIEWS.contains(&endpoint) => {
             sees_all
                 && always(&[Action::ViewContainer])

@@ -1,5 +1,5 @@
-// What operators change, each by one call of the operator API: the master authenticates and authorizes it like any other.
-import { call } from './api.js'
+// What operators change, each by one request: the master authenticates and authorizes it like any other.
+import { call, postForm } from './api.js'
 import { agents, model } from './cluster.js'
 import { reservations } from './columns.js'
 import { ask, field } from './dialog.js'
@@ -62,6 +62,19 @@ export const tearDown = (framework) => ask({
     plan(activeTasks((task) => task.framework_id === framework.id), reservationsOf((role) => rolesOf(framework).includes(role)), [framework.id])],
   change: () => call('TEARDOWN', { framework_id: { value: framework.id } }),
 })
+
+export function killTask({ id, framework_id, slave_id, executor_id }) {
+  const sharing = () => activeTasks((task) => executor_id && task.executor_id === executor_id && task.framework_id === framework_id && task.slave_id === slave_id && task.id !== id)
+  const missing = (error) => (error.status === 404 ? new Error('This master cannot kill single tasks: Apache Mesos has no such endpoint') : error)
+  ask({
+    verb: 'Kill task', subject: id, optional: true, fields: [field('Grace period, seconds', 'grace', { ...AMOUNT, placeholder: "the task's own" })],
+    preview: () => [effect('Its framework sees TASK_KILLED and may launch it again.', true),
+      !agents().get(slave_id)?.active && effect('If its agent is away, the task is killed when the agent returns, unless the leading master changes first.'),
+      sharing().length > 0 && [effect("A task group (pod) is killed as a whole, which may include the executor's other tasks."), list('other task', sharing().map((task) => task.id))]],
+    change: ({ grace }) => postForm('kill-task', { framework_id, task_id: id, agent_id: slave_id, ...(grace && { grace_period: `${Number(grace)}secs` }) })
+      .catch((error) => Promise.reject(missing(error))),
+  })
+}
 
 const roleNamed = (name) => read('roles').roles.find((role) => role.name === name)
 const roleField = (role) => (role ? [] : [field('Role', 'name', { required: true, autocapitalize: 'none' })])

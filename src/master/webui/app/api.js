@@ -61,6 +61,9 @@ export async function master(path, parameters = {}) {
 export const post = (message, signal) => request('api/v1', {
   method: 'POST', headers: { 'Content-Type': 'application/json', Accept: 'application/json' }, body: JSON.stringify(message), signal })
 
+// POST of a form to a master's endpoint, and the text of the response.
+export const postForm = async (path, fields) => (await request(path, { method: 'POST', body: new URLSearchParams(fields) })).text()
+
 // A call of the operator API, and its part of the response. Nanoseconds become strings: as numbers they would be rounded.
 export async function call(type, part) {
   const text = await (await post({ type, [type.toLowerCase()]: part })).text()

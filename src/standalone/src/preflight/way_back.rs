@@ -73,6 +73,9 @@ fn of_value(name: &str, value: &str) -> Option<&'static str> {
         "network_cni_config_dir" if std::fs::read_dir(value).ok()?.flatten().any(is_list) => {
             "does not know the networks of *.conflist"
         }
+        "reconfiguration_policy" if value == "safe" => {
+            "exits at the value 'safe'; use 'equal' or 'additive' for a rollback"
+        }
         "hostname" if value.trim().is_empty() => "takes an empty value for the name",
         "launcher_dir" if Path::new(value).is_relative() => "needs an absolute path",
         _ => return None,

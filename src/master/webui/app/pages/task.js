@@ -1,8 +1,10 @@
 // The life of one task: each state with its cause, where it ran, and its last words if it failed.
+import { killTask } from '../actions.js'
 import { mayCall, model, watch } from '../cluster.js'
 import { agentLink, frameworkLink, sandboxLink, taskTable } from '../columns.js'
-import { cards, facts, link, note, section } from '../dom.js'
+import { button, cards, facts, link, note, section, tools } from '../dom.js'
 import { health, moment, resources, span, started, state, when, words } from '../format.js'
+import { launchTimes } from '../launch.js'
 import { isActive, taskKey } from '../model.js'
 import { attempt, part, read } from '../sources.js'
 import { plainTable } from '../table.js'
@@ -55,9 +57,11 @@ export function task({ framework, task: id, started: start }) {
   const logs = attempt(() => ['stdout', 'stderr'].map((name) => [' · ', link(['agents', agent, 'browse'], name, { file: file(name) })])).made
   const failed = found.state === 'TASK_FAILED' || found.statuses.at(-1)?.healthy === false
   return { title: `Task ${found.name || id}`, body: [
+    tools(isActive(found) && button('Kill task', () => killTask(found))),
     cards(section('Task', about(found)),
       section('Where', facts([['Framework', frameworkLink(framework)], ['Agent', agentLink(agent)],
         ['Executor', link(['agents', agent, 'frameworks', framework, 'executors', executor], executor)], ['Files', [sandboxLink(found), logs]]])),
+      found === model().latest.get(taskKey(framework, id)) && section('Launch', part(() => launchTimes(found))),
       isActive(found) && section('Used by its executor', part(() => executorCharts(agent, framework, executor)))),
     section('History', plainTable(columns, found.statuses, { empty: 'No status yet' }), !mayCall() && note('Sign in to see reasons and messages.')),
     failed && section('End of stderr', part(() => tail(agent, file('stderr'), STDERR))),

@@ -1,0 +1,166 @@
+//! An operator kills one task. The agent gets the same message as for a framework's KILL, so the framework sees an
+//! ordinary TASK_KILLED. Apache Mesos has no such call.
+
+use std::sync::Arc;
+
+use proto::mesos::{KillPolicy, internal as m};
+use record::info;
+
+use super::permit::Permit;
+use super::{Refusal, bad};
+use crate::ids::{AgentId, FrameworkId, TaskId};
+use crate::master::Master;
+use crate::state::{Framework, Task, is_terminal};
+
+/// Which task to kill, and how.
+#[derive(Clone, Debug, PartialEq)]
+pub struct KillTask {
+    pub framework: FrameworkId,
+    pub task: TaskId,
+    /// Only the task on this agent: a framework may reuse an ID.
+    pub agent: Option<AgentId>,
+    /// Overrides the task's own policy.
+    pub policy: Option<KillPolicy>,
+}
+
+impl KillTask {
+    fn means(&self, task: &Task) -> bool {
+        task.id == self.task && self.agent.as_ref().is_none_or(|id| *id == task.agent_id)
+    }
+}
+
+/// Status and text of the response.
+type Outcome = (u16, String);
+
+fn deferred(task: &Task, agent_state: &str) -> Outcome {
+    let text = format!(
+        "The agent of task '{}' is {agent_state}. The task is killed when the agent returns, unless the leading master changes first.",
+        task.id
+    );
+    (202, text)
+}
+
+impl Master {
+    /// The framework of that ID, also if it has completed.
+    pub(super) fn remembered_framework(&self, id: &FrameworkId) -> Option<&Arc<Framework>> {
+        let state = &self.state;
+        state
+            .frameworks
+            .get(id)
+            .or_else(|| state.completed_frameworks.get(id))
+    }
+
+    pub(super) fn kill_for_operator(
+        &mut self,
+        call: &KillTask,
+        permit: Permit,
+    ) -> Result<Outcome, Refusal> {
+        let framework = self.remembered_framework(&call.framework).cloned();
+        let framework = framework.ok_or_else(|| bad("No framework found with specified ID"))?;
+        permit.check()?;
+        let live = framework
+            .tasks
+            .get(&call.task)
+            .filter(|task| call.means(task));
+        if let Some(task) = live.filter(|task| !is_terminal(task.state)) {
+            self.mark_killed(task);
+            return Ok(self.send_kill(task, call.policy));
+        }
+        let unreachable = framework.unreachable_tasks.get(&call.task);
+        let unreachable = unreachable.filter(|task| call.means(task));
+        if let Some(task) =
+            unreachable.filter(|task| self.state.unreachable_agents.contains_key(&task.agent_id))
+        {
+            self.mark_killed(task);
+            return Ok(deferred(task, "unreachable"));
+        }
+        let completed = || {
+            framework
+                .completed_tasks
+                .iter()
+                .filter(|task| call.means(task))
+                .last()
+        };
+        let ended = live.or(unreachable).or_else(completed);
+        let ended = ended.ok_or_else(|| bad("No task found with specified ID"))?;
+        Ok((
+            200,
+            format!(
+                "Task '{}' has already ended as {}.",
+                ended.id,
+                ended.state.as_str_name()
+            ),
+        ))
+    }
+
+    /// The mark stays with the task while its agent is unreachable.
+    fn mark_killed(&mut self, task: &Arc<Task>) {
+        let Some(framework) = self.framework_mut(&task.framework_id) else {
+            return;
+        };
+        let entries = [
+            framework.tasks.get_mut(&task.id),
+            framework.unreachable_tasks.get_mut(&task.id),
+        ];
+        for entry in entries
+            .into_iter()
+            .flatten()
+            .filter(|entry| entry.agent_id == task.agent_id)
+        {
+            Arc::make_mut(entry).killed_by_operator = true;
+        }
+    }
+
+    fn send_kill(&mut self, task: &Task, kill_policy: Option<KillPolicy>) -> Outcome {
+        let (id, framework) = (&task.id, &task.framework_id);
+        let agent = self.agent_mut(&task.agent_id).map(|agent| {
+            // Repeated when the agent re-registers.
+            agent
+                .killed_tasks
+                .entry(framework.clone())
+                .or_default()
+                .insert(id.clone());
+            (agent.pid.clone(), agent.connected)
+        });
+        let Some((pid, true)) = agent else {
+            return deferred(task, "disconnected");
+        };
+        info!(
+            self,
+            [framework, id, task.agent_id],
+            "Telling agent {} to kill task {id} of framework {} at an operator's request",
+            self.agent_name(&task.agent_id),
+            self.framework_name(framework)
+        );
+        let message = m::KillTaskMessage {
+            framework_id: framework.to_proto(),
+            task_id: id.to_proto(),
+            kill_policy,
+        };
+        self.send(&pid, message);
+        (202, format!("Task '{id}' is being killed."))
+    }
+
+    /// Those of a returning agent's tasks that an operator killed. Call it before their unreachable entries are removed.
+    pub(crate) fn killed_while_unreachable(&self, tasks: &[Arc<Task>]) -> Vec<Arc<Task>> {
+        let is_marked = |task: &&Arc<Task>| {
+            let framework = self.framework(&task.framework_id);
+            let entry = framework.and_then(|framework| framework.unreachable_tasks.get(&task.id));
+            entry.is_some_and(|entry| entry.killed_by_operator && entry.agent_id == task.agent_id)
+        };
+        tasks
+            .iter()
+            .filter(is_marked)
+            .filter(|task| !is_terminal(task.state))
+            .cloned()
+            .collect()
+    }
+
+    /// Sends the kills that waited for an agent, which has now been told that it is registered.
+    pub(crate) fn send_deferred_kills(&mut self, tasks: &[Arc<Task>]) {
+        for task in tasks {
+            self.mark_killed(task);
+            self.send_kill(task, None);
+        }
+    }
+}
