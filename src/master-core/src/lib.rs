@@ -16,11 +16,13 @@
 
 pub mod config;
 pub mod effect;
+pub mod election;
 pub mod event;
 pub mod explain;
 pub mod ids;
 pub mod invariants;
 pub mod message;
+pub mod registrar;
 pub mod registry;
 pub mod state;
 pub mod time;

@@ -1,27 +1,23 @@
 //! Where the registry is kept (upstream: src/master/registrar.cpp).
 //!
-//! One store is in flight at a time. What was asked for meanwhile is applied, in order, to one copy, which is stored
-//! at once; only then come the answers. A store that fails ends the master: what is stored is not known any more.
+//! [`master_core::registrar`] decides; a task for each term carries that out.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, RwLock};
 
 use libprocess::metrics::Timer;
-use master_core::Event;
 use master_core::ids::Ticket;
-use master_core::registry::{Contents, OperationError, RegistryOperation};
-use prost::Message as _;
+use master_core::registrar::{LogOptions, MAX_DIFFERENCES};
+use master_core::registry::{Contents, RegistryOperation};
 use proto::mesos::MasterInfo;
-use proto::mesos::internal::Registry;
 use state_store::{Log, LogStatus};
 use tokio::sync::mpsc;
 
-use self::store::Store;
-use crate::shell::{Input, Inputs};
+use self::term::Term;
+use crate::shell::Inputs;
 
-mod store;
+mod term;
 
-type Applied = (Ticket, Result<bool, OperationError>);
 type Operation = (Ticket, RegistryOperation);
 type Operations = mpsc::UnboundedSender<Operation>;
 
@@ -72,27 +68,20 @@ impl Registrar {
 
     /// The master `info` leads: reads the registry and works for it from now on, and for nobody who led before in
     /// this process. Answers to `inputs`: first with the registry as it was before this master, then with one event
-    /// for each operation; [`Input::Failed`] if the registry cannot be read or written.
+    /// for each operation; `Input::Failed` if the registry cannot be read or written.
     pub fn recover(&self, info: MasterInfo, inputs: Inputs) {
         let (operations, inbox) = mpsc::unbounded_channel();
         self.queued.store(0, Ordering::Relaxed);
-        let store = match &self.storage {
-            Storage::Memory => Store::Memory,
-            Storage::Log { log, fetch_timeout, store_timeout } => Store::of(log.clone(), *fetch_timeout, *store_timeout),
-        };
-        let mut term = Term {
-            store,
-            timers: self.timers.clone(),
-            copy: self.copy.clone(),
-            queued: self.queued.clone(),
-            registry: Contents::default(),
-        };
-        let work = async move {
-            if let Err(reason) = term.serve(info, inbox, &inputs).await {
-                tracing::error!("Registrar aborting: {reason}");
-                let _ = inputs.send(Input::Failed(reason)).await;
+        let (log, options) = match self.storage.clone() {
+            Storage::Memory => (None, None),
+            Storage::Log { log, fetch_timeout, store_timeout } => {
+                let seed = uuid::Uuid::new_v4().as_u128();
+                (Some(log), Some(LogOptions { fetch_timeout, store_timeout, max_differences: MAX_DIFFERENCES, seed }))
             }
         };
+        let core = master_core::registrar::Registrar::new(options);
+        let term = Term { core, log, timers: self.timers.clone(), copy: self.copy.clone(), queued: self.queued.clone(), inputs };
+        let work = term.serve(info, inbox);
         // Begun under the lock: who hears of the registry asks for operations at once.
         if let Ok(mut present) = self.present.write() {
             *present = Some(Present { operations, task: tokio::spawn(work).abort_handle() });
@@ -133,91 +122,6 @@ impl Registrar {
         match &self.storage {
             Storage::Memory => None,
             Storage::Log { log, .. } => Some(log.status()),
-        }
-    }
-}
-
-fn failed(reason: String) -> String {
-    format!("Failed to update registry: {reason}")
-}
-
-/// The work for one term of one leader.
-struct Term {
-    store: Store,
-    timers: Option<Timers>,
-    copy: Arc<RwLock<Option<Contents>>>,
-    queued: Arc<AtomicUsize>,
-    registry: Contents,
-}
-
-impl Term {
-    async fn serve(
-        &mut self,
-        info: MasterInfo,
-        mut inbox: mpsc::UnboundedReceiver<Operation>,
-        inputs: &Inputs,
-    ) -> Result<(), String> {
-        let recovered = self.recover(info).await.map_err(|reason| format!("Recovery failed: Failed to recover registrar: {reason}"))?;
-        if inputs.send(Input::Event(Event::RegistryRecovered(Box::new(recovered)))).await.is_err() {
-            return Ok(());
-        }
-        // Not earlier: whoever sees the registry may count on a master that listens.
-        self.publish();
-        while let Some(first) = inbox.recv().await {
-            let mut operations = vec![first];
-            while let Ok(next) = inbox.try_recv() {
-                operations.push(next);
-            }
-            let count = operations.len();
-            let results = self.update(operations).await?;
-            self.publish();
-            for (ticket, result) in results {
-                self.queued.fetch_sub(1, Ordering::Relaxed);
-                if inputs.send(Input::Event(Event::RegistryApplied { ticket, result })).await.is_err() {
-                    return Ok(());
-                }
-            }
-            tracing::debug!("Applied {count} operations to the registry");
-            self.store.tidy_up(&self.registry).await.map_err(failed)?;
-        }
-        Ok(())
-    }
-
-    /// Reads the registry, and writes who leads now before anything else.
-    async fn recover(&mut self, info: MasterInfo) -> Result<Registry, String> {
-        let began = std::time::Instant::now();
-        let before = self.store.fetch().await?;
-        let took = began.elapsed();
-        self.timers.iter().for_each(|timers| timers.fetch.record(took));
-        tracing::info!("Successfully fetched the registry ({}B) in {took:?}", before.encoded_len());
-        self.registry = before.clone().into();
-        let operation = RegistryOperation::Recover(Box::new(info));
-        self.update(vec![(Ticket(0), operation)])
-            .await
-            .map_err(|reason| format!("Failed to persist MasterInfo: {reason}"))?;
-        self.store.tidy_up(&self.registry).await?;
-        tracing::info!("Successfully recovered registrar");
-        Ok(before)
-    }
-
-    /// Applies the operations to a copy, stores it, and makes it the registry.
-    async fn update(&mut self, operations: Vec<Operation>) -> Result<Vec<Applied>, String> {
-        let mut updated = self.registry.clone();
-        let apply = |(ticket, operation): Operation| (ticket, operation.apply(&mut updated));
-        let results: Vec<Applied> = operations.into_iter().map(apply).collect();
-        if results.iter().any(|(_, result)| matches!(result, Ok(true))) {
-            let began = std::time::Instant::now();
-            self.store.store(&self.registry, &updated).await.map_err(failed)?;
-            self.timers.iter().for_each(|timers| timers.store.record(began.elapsed()));
-            tracing::info!("Successfully updated the registry in {}ms", began.elapsed().as_micros() as f64 / 1000.0);
-            self.registry = updated;
-        }
-        Ok(results)
-    }
-
-    fn publish(&self) {
-        if let Ok(mut copy) = self.copy.write() {
-            *copy = Some(self.registry.clone());
         }
     }
 }

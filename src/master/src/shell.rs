@@ -323,12 +323,8 @@ impl Shell {
     }
 
     /// Ends everything that the master had begun, and starts another in its place.
-    fn forget(&mut self, mut config: master_core::Config) {
-        config.rate_limits = self.master.rate_limits().clone();
-        config.authorizer = self.master.authorizer().clone();
-        let whitelist = self.master.whitelist().cloned();
-        self.master = Master::new(config, wall_time());
-        self.master.handle(self.now(), Event::Whitelist(whitelist));
+    fn forget(&mut self, config: master_core::Config) {
+        self.master = self.master.successor(config, self.now());
         self.streams = Streams::default();
         self.subscribers.disconnect();
         self.answers.clear();

@@ -16,7 +16,8 @@
 //!
 //! [`replica`] answers proposers and keeps the positions; [`round`] counts the answers of a quorum; [`fill`] agrees
 //! on one position; [`catch_up`] on many; [`recovery`] joins; [`coordinator`] is elected and writes; [`log`] is the
-//! whole member.
+//! whole member; [`wire`] encodes its messages. [`variables`] interprets the entries as named values, which [`svndiff`] can store
+//! as differences.
 //!
 //! # Invariants
 //!
@@ -36,6 +37,9 @@ mod positions;
 pub mod recovery;
 pub mod replica;
 pub mod round;
+pub mod svndiff;
+pub mod variables;
+pub mod wire;
 
 pub use log::{Config, Effect, Event, Log};
 pub use messages::{Caller, Peer, Request, RequestId, Response, Ticket};

@@ -3,7 +3,7 @@
 //!
 //! [`leveldb`] keeps one replica's records on disk in upstream's format, [`log::Log`] runs the pure
 //! [`replicated_log::Log`] between that disk and the other members. [`State`] fetches and stores variables, which are
-//! operations in a log, keys of a directory or nodes of ZooKeeper; [`svndiff`] is how a value differs from what it was.
+//! operations in a log, keys of a directory or nodes of ZooKeeper.
 //!
 //! # Invariants
 //!
@@ -16,10 +16,8 @@ pub mod leveldb;
 pub mod log;
 mod reserve;
 pub mod state;
-pub mod svndiff;
 
 pub use leveldb::{Damage, StorageError};
 pub use log::{Elected, Log, LogConfig, LogError, LogStatus, Term};
 pub use reserve::Reserve;
 pub use state::{LevelDbStorage, LogStorage, State, StateError, Variable, ZooKeeperStorage};
-pub use svndiff::Difference;

@@ -18,7 +18,6 @@ use crate::leveldb::{Storage, StorageError};
 mod actor;
 mod hold;
 mod senders;
-mod wire;
 
 /// Where the log is and who has to agree.
 #[derive(Clone, Debug)]

@@ -22,12 +22,8 @@ pub use zookeeper::ZooKeeperStorage;
 pub enum StateError {
     #[error(transparent)]
     Log(#[from] LogError),
-    /// An entry of the log is no operation on variables.
-    #[error("Failed to deserialize Operation at position {position} of the log: {reason}")]
-    Operation { position: u64, reason: String },
-    /// A difference does not fit the value before it.
-    #[error("Failed to apply the diff at position {position} of the log")]
-    Diff { position: u64 },
+    #[error(transparent)]
+    Variables(#[from] replicated_log::variables::VariablesError),
     /// What is kept under the name is no variable.
     #[error("Failed to deserialize Entry '{name}': {reason}")]
     Entry { name: String, reason: String },

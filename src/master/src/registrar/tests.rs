@@ -1,12 +1,15 @@
 use std::path::{Path, PathBuf};
 
 use libprocess::{Config, Node};
+use master_core::Event;
+use master_core::registrar::VARIABLE;
+use proto::mesos::internal::Registry;
 use proto::mesos::internal::state::Operation;
 use proto::mesos::{SlaveId, SlaveInfo};
 use state_store::{LogConfig, LogStorage, State};
 
-use super::store::VARIABLE;
 use super::*;
+use crate::shell::Input;
 
 struct Directory(PathBuf);
 
@@ -110,7 +113,7 @@ async fn single_changes_are_written_as_differences_with_a_whole_registry_now_and
     }
     // Those of little registries are no shorter than all of it.
     let (lengths, differences) = entries(&log).await;
-    assert!((20..=store::MOST).contains(&differences) && differences + 1 >= lengths.len(), "{differences} differences of {}", lengths.len());
+    assert!((20..=MAX_DIFFERENCES).contains(&differences) && differences + 1 >= lengths.len(), "{differences} differences of {}", lengths.len());
     assert!(lengths.iter().skip(1).all(|length| *length < 200), "{lengths:?}");
     let (_inbox, second) = recovered(&registrar, "second").await;
     let ids: Vec<String> = second.slaves.into_iter().flat_map(|slaves| slaves.slaves).filter_map(|slave| Some(slave.info.id?.value)).collect();

@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use libprocess::{Address, Event as Arrival, LinkMode, Mailbox, Node, SpawnError, Upid};
 use proto::mesos::internal::log::action;
+use replicated_log::wire::{self, Incoming};
 use replicated_log::{Caller, Config, Effect, Event, Peer, RequestId, Response, Restored, Ticket};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
 use super::senders::{self, Senders};
-use super::wire::{self, Incoming};
 use super::{Addresses, Command, Elected, LogConfig, LogError, LogStatus, Term};
 use crate::leveldb::{Storage, StorageError};
 

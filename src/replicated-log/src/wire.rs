@@ -5,7 +5,8 @@ use prost::{Message, Name};
 use proto::mesos::internal::log::{
     Action, LearnedMessage, PromiseRequest, PromiseResponse, RecoverRequest, RecoverResponse, WriteRequest, WriteResponse,
 };
-use replicated_log::{Request, Response};
+
+use crate::{Request, Response};
 
 /// What comes to a replica.
 pub enum Incoming {
