@@ -33,6 +33,7 @@ mod register;
 mod register_executor;
 mod registered;
 mod remove;
+mod report;
 mod resource_provider;
 mod reregister_executor;
 mod reregistered;
@@ -122,6 +123,7 @@ pub struct Agent {
     /// The wall clock, for timestamps. Unlike `now` it can jump.
     wall: Time,
     effects: Vec<Effect>,
+    detail: record::Detail,
 
     pub(crate) state: AgentState,
     pub(crate) info: Arc<mesos::SlaveInfo>,
@@ -165,6 +167,9 @@ pub struct Agent {
 
     timers: Timers,
     registration_timer: Option<TimerId>,
+    report: report::Report,
+    /// A re-registration was sent since the last answer.
+    report_unanswered: bool,
     proof: authenticate::Proof,
     ping_timer: Option<TimerId>,
     ping_timeout: stout::Duration,
@@ -198,6 +203,7 @@ impl Agent {
             now: Time::default(),
             wall: Time::default(),
             effects: Vec::new(),
+            detail: record::Detail::default(),
             state: AgentState::Recovering,
             info: Arc::new(mesos::SlaveInfo { id: None, ..config.info.clone() }),
             id: None,
@@ -226,6 +232,8 @@ impl Agent {
             max_allowed_age: crate::gc::max_allowed_age(config.gc_delay, config.gc_disk_headroom, 0.0),
             timers: Timers::default(),
             registration_timer: None,
+            report: report::Report::Due,
+            report_unanswered: false,
             proof: authenticate::Proof::default(),
             ping_timer: None,
             ping_timeout: ping::DEFAULT_MASTER_PING_TIMEOUT,
@@ -259,6 +267,7 @@ impl Agent {
         self.now = self.now.max(now);
         self.dispatch(event);
         self.grant_turns();
+        self.update_drain_status();
         std::mem::take(&mut self.effects)
     }
 
@@ -346,7 +355,7 @@ impl Agent {
             IncomingMessage::ApplyOperation(m) => self.apply_operation(from, *m),
             IncomingMessage::ReconcileOperations(m) => self.reconcile_operations(from, &m),
             IncomingMessage::StatusUpdateAcknowledgement(m) => self.status_update_acknowledgement(from, &m),
-            IncomingMessage::AcknowledgeOperationStatus(m) => self.operation_status_acknowledgement(&m),
+            IncomingMessage::AcknowledgeOperationStatus(m) => self.operation_status_acknowledgement(from, &m),
             IncomingMessage::RegisterExecutor(m) => self.register_executor(from, &m),
             IncomingMessage::ReregisterExecutor(m) => self.reregister_executor(from, *m),
             IncomingMessage::StatusUpdate(m) => self.status_update_message(*m),

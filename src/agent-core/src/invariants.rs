@@ -108,6 +108,7 @@ fn check_continuations(agent: &Agent) -> Result<(), String> {
                 }
             }
             Continuation::Written(_)
+            | Continuation::FrameworkStored(_)
             | Continuation::OperationStored(_)
             | Continuation::AgentInfoStored
             | Continuation::ProviderAdmitted { .. }

@@ -287,6 +287,15 @@ impl TaskStatusUpdateManager {
         self.retries.retain(|(_, (id, _))| id != framework);
     }
 
+    /// Forgets one task's stream.
+    pub(crate) fn discard(&mut self, framework: &FrameworkId, task: &TaskId) {
+        let key = (framework.clone(), task.clone());
+        self.clear_retry(&key);
+        if let Some(stream) = self.streams.remove(&key) {
+            self.bytes = self.bytes.saturating_sub(stream.bytes());
+        }
+    }
+
     /// Rebuilds a stream from its records.
     pub fn recover(&mut self, run: RunPath, task: &TaskId, records: &[StatusUpdateRecord]) {
         let key = (run.framework.clone(), task.clone());

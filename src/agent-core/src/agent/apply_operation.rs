@@ -23,6 +23,10 @@ impl Agent {
     pub(super) fn apply_operation(&mut self, from: &Pid, message: ApplyOperationMessage) {
         if !self.is_master(from) {
             warning!(self, [from], "Ignoring operation from {from} because it is not from the master");
+            if self.master.is_none() {
+                // The sender may be detected again. It takes the operation for granted unless the version has changed.
+                self.resource_version = self.random.uuid();
+            }
             return;
         }
         let Some(uuid) = Uuid::from_bytes(&message.operation_uuid.value) else {

@@ -33,6 +33,7 @@ impl Agent {
             let text = format!("Updated checkpointed resources from {old} to {resources}");
             self.note(text);
             self.checkpointed_resources = resources;
+            self.report_changed();
         }
         self.share_resources();
         changed

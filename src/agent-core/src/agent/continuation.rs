@@ -13,6 +13,9 @@ use crate::ids::{ContainerId, ExecutorId, FrameworkId, RequestId, ResourceProvid
 pub(crate) enum Continuation {
     /// Nothing waits for it; the text says what it is.
     Written(&'static str),
+    /// A framework's info, or the last write of one of its executors. On a full disk, it can be held until after the
+    /// framework's directory was collected.
+    FrameworkStored(FrameworkId),
     /// An operation; only then the master hears of it.
     OperationStored(Uuid),
     /// The agent's id; only then the agent speaks of it.
@@ -59,6 +62,7 @@ impl Agent {
             },
             Continuation::UpdateStored { update, uuid, source } => self.update_durable(&update, uuid, &source),
             Continuation::AcknowledgementStored { framework, task, uuid } => self.acknowledgement_durable(&framework, &task, uuid),
+            Continuation::FrameworkStored(framework) => self.framework_stored(&framework),
             Continuation::OperationStored(uuid) => self.operation_stored(uuid),
             Continuation::AgentInfoStored => self.agent_info_stored(),
             Continuation::ProviderAdmitted { request, info } => self.provider_subscribed(request, *info),
@@ -96,6 +100,7 @@ impl Agent {
                 self.hand_to_manager(*update, source);
             }
             Continuation::Written(_)
+            | Continuation::FrameworkStored(_)
             | Continuation::OperationStored(_)
             | Continuation::AgentInfoStored
             | Continuation::ProviderAdmitted { .. }

@@ -60,6 +60,7 @@ impl Agent {
         self.timers.cancel(self.registration_timer.take());
         self.forget_authentication();
         self.master = None;
+        self.report_lost();
     }
 
     /// A random part of `most`.
@@ -72,6 +73,7 @@ impl Agent {
         info!(self, [pid], "Got exited event for {pid}");
         if self.master.as_ref().is_none_or(|master| master.pid == *pid) {
             self.warn("Master disconnected! Waiting for a new master to be elected");
+            self.report_lost();
         }
     }
 }

@@ -9,6 +9,7 @@ use record::info;
 use super::{Agent, Continuation};
 use crate::effect::Write;
 use crate::ids::TaskId;
+use crate::state::{AgentState, Framework};
 
 impl Agent {
     pub(super) fn drain(&mut self, config: mesos::DrainConfig) {
@@ -57,9 +58,15 @@ impl Agent {
         }
     }
 
-    /// Draining ends when nothing is left.
+    /// Draining ends when no task or operation is left, as it does on the master. Idle executors do not count.
     pub(super) fn update_drain_status(&mut self) {
-        if self.drain_config.is_none() || !self.frameworks.is_empty() || !self.operations.is_empty() || !self.providers.operations.is_empty() {
+        if self.drain_config.is_none() || self.state == AgentState::Recovering || self.exited {
+            return;
+        }
+        let has_tasks = |framework: &Arc<Framework>| {
+            !framework.pending.is_empty() || framework.executors.values().any(|executor| executor.has_incomplete_tasks())
+        };
+        if self.frameworks.values().any(has_tasks) || !self.operations.is_empty() || !self.providers.operations.is_empty() {
             return;
         }
         self.note("Agent finished draining");

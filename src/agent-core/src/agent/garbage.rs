@@ -29,6 +29,13 @@ impl Agent {
         self.effects.push(Effect::InspectPath { path });
     }
 
+    /// The write may have made the directory of a removed framework again.
+    pub(super) fn framework_stored(&mut self, id: &FrameworkId) {
+        if !self.frameworks.contains_key(id) {
+            self.collect_later(paths::framework(&self.meta_dir, &self.slave_id(), id), Vec::new());
+        }
+    }
+
     pub(super) fn collect_recovered(&mut self, path: RecoveredPath) {
         self.gc.schedule(path.path, path.modified + self.config.gc_delay, Vec::new());
     }

@@ -175,6 +175,7 @@ impl Agent {
             status,
         };
         self.send_to_master(message);
+        self.report_changed();
     }
 
     fn add_executor(&mut self, framework: &Framework, id: &ExecutorId, pending: &PendingLaunch) {
@@ -226,6 +227,9 @@ impl Agent {
         // Nothing of it is written before its turn.
         executor.checkpoint = false;
         self.homes.add(&executor);
+        if !pending.generated {
+            self.report_changed();
+        }
         if let Some(framework) = self.framework_mut(&framework.id) {
             framework.executors.insert(id.clone(), Arc::new(executor));
         }

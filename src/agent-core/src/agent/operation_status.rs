@@ -6,6 +6,7 @@ use proto::mesos::internal::{
     reconcile_operations_message as reconcile,
 };
 use proto::mesos::{self, OperationState};
+use record::warning;
 use stout::Duration;
 
 use super::{Agent, Continuation};
@@ -67,7 +68,12 @@ impl Agent {
         self.send_to_master(UpdateOperationStatusMessage { framework_id, slave_id, status, latest_status: None, operation_uuid });
     }
 
-    pub(super) fn operation_status_acknowledgement(&mut self, message: &AcknowledgeOperationStatusMessage) {
+    pub(super) fn operation_status_acknowledgement(&mut self, from: &Pid, message: &AcknowledgeOperationStatusMessage) {
+        // The leader may list the operation already, and would wait forever for a status that is not sent again.
+        if !self.is_master(from) {
+            warning!(self, [from], "Ignoring operation status acknowledgement from {from} because it is not from the master");
+            return;
+        }
         let sent = |kept: &KeptOperation| kept.durable && kept.operation.latest_status.uuid.as_ref() == Some(&message.status_uuid);
         let uuid = Uuid::from_bytes(&message.operation_uuid.value);
         if let Some(uuid) = uuid.filter(|uuid| self.providers.operations.contains_key(uuid)) {

@@ -21,6 +21,7 @@ impl Agent {
             );
             self.redetect();
         }
+        self.report_again_if_needed(from);
         self.restart_ping_timer();
         self.send(from, PongSlaveMessage {});
     }

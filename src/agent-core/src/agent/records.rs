@@ -1,6 +1,6 @@
 //! The agent as a maker of records, and the fields of what it knows.
 
-use record::{About, Field, Fields, Record, Sink, Source};
+use record::{About, Detail, Field, Fields, Record, Sink, Source};
 
 use super::Agent;
 use crate::effect::Effect;
@@ -28,7 +28,18 @@ impl About for Executor {
     }
 }
 
+impl Agent {
+    /// Sets which records are made from now on.
+    pub fn set_detail(&mut self, detail: Detail) {
+        self.detail = detail;
+    }
+}
+
 impl Sink for Agent {
+    fn detail(&self) -> Detail {
+        self.detail
+    }
+
     fn put(&mut self, mut record: Record) {
         self.id.describe(&mut record.fields);
         self.effects.push(Effect::Log(record));

@@ -38,6 +38,7 @@ impl Agent {
             let message = self.reregister_message();
             self.send(&master.pid, message);
         }
+        self.report_sent();
         let backoff = backoff.min(REGISTER_RETRY_INTERVAL_MAX);
         let wait = self.jitter(backoff);
         let next = Duration::from_nanos(backoff.as_nanos().saturating_mul(2));
@@ -54,7 +55,7 @@ impl Agent {
         }
     }
 
-    fn reregister_message(&self) -> ReregisterSlaveMessage {
+    pub(super) fn reregister_message(&self) -> ReregisterSlaveMessage {
         let mut message = ReregisterSlaveMessage {
             slave: self.downgraded_info(),
             checkpointed_resources: downgraded(self.checkpointed_resources.to_proto()),

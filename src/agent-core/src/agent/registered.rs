@@ -16,6 +16,7 @@ impl Agent {
         if !self.is_master(from) {
             let expected = self.master_text();
             warning!(self, [from], "Ignoring registration message from {from} because it is not the expected master: {expected}");
+            self.registration_ignored();
             return;
         }
         self.learn_ping_timeout(message.connection.as_ref());
@@ -49,6 +50,7 @@ impl Agent {
             }
             AgentState::Recovering => return,
         }
+        self.report_answered();
         self.send_update_slave();
     }
 

@@ -5,7 +5,7 @@ use record::info;
 use crate::effect::Write;
 use crate::ids::{ExecutorId, FrameworkId};
 use crate::paths;
-use crate::state::Connection;
+use crate::state::{Connection, FrameworkState};
 
 use super::{Agent, Continuation, MAX_COMPLETED_FRAMEWORKS};
 use crate::effect::Effect;
@@ -20,7 +20,7 @@ impl Agent {
         }
         if executor.checkpoint {
             let write = Write::Sentinel { run: executor.run.clone() };
-            self.store(vec![write], Continuation::Written("executor sentinel"));
+            self.store(vec![write], Continuation::FrameworkStored(framework_id.clone()));
         }
         let awaited = |f: &crate::state::Framework| {
             f.pending.iter().any(|p| p.executor.executor_id.value == id.as_str())
@@ -60,7 +60,10 @@ impl Agent {
     fn remove_framework(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.remove(id) else { return };
         info!(self, [id], "Cleaning up framework {id}");
-        self.updates.cleanup(id);
+        // The update of a refused task outlives an idle framework: the master lists the task until it is acknowledged.
+        if framework.state == FrameworkState::Terminating {
+            self.updates.cleanup(id);
+        }
         let slave = self.slave_id();
         self.touch_and_collect(paths::framework(&self.config.work_dir, &slave, id), Vec::new());
         if framework.checkpoint() {

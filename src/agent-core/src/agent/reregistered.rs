@@ -41,6 +41,7 @@ impl Agent {
             }
             AgentState::Recovering => return,
         }
+        self.report_answered();
         self.send_update_slave();
         for reconcile in &message.reconciliations {
             self.reconcile(reconcile);

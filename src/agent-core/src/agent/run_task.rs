@@ -149,6 +149,12 @@ impl Agent {
         for task in &assignment.tasks {
             self.launches.begin(&framework, TaskId::from(&task.task_id), self.wall);
         }
+        for task in assignment.tasks.iter().map(|task| TaskId::from(&task.task_id)) {
+            // An unacknowledged update of an earlier, refused task with this ID would end the new task's stream.
+            if !self.has_task(&framework, &task) {
+                self.updates.discard(&framework, &task);
+            }
+        }
         let mut awaited = self.ensure_framework(&framework, &assignment);
         if let Err(error) = crate::limits::validate(&assignment.tasks, &self.config.isolation) {
             self.drop_tasks(&framework, &assignment.framework, &assignment.tasks, None, Reason::GcError, &error);
@@ -252,7 +258,7 @@ impl Agent {
             info: Box::new((*framework.info).clone()),
             pid: framework.pid.clone().unwrap_or_else(|| Pid::new("")),
         };
-        self.store(vec![write], Continuation::Written("framework"));
+        self.store(vec![write], Continuation::FrameworkStored(id.clone()));
     }
 
     /// Keeps a directory; returns it if it is already being removed.

@@ -29,10 +29,11 @@ impl Agent {
                     "Ignoring shutdown framework message for {id} because the agent has not yet registered with the \
                      master"
                 );
+                self.report_changed();
                 return;
             }
         }
-        let Some(framework) = self.framework(id) else { return };
+        let Some(framework) = self.framework(id) else { return self.updates.cleanup(id) };
         match framework.state {
             FrameworkState::Terminating => {
                 warning!(self, [id], "Ignoring shutdown framework {id} because it is terminating");

@@ -15,6 +15,7 @@ mod executors;
 mod exited;
 mod gc;
 mod history;
+mod in_flight;
 pub(crate) mod observer;
 mod reconcile;
 mod recover;
@@ -29,11 +30,11 @@ mod strays;
 mod unreachable;
 mod update;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use proto::mesos::{DrainInfo, SlaveInfo, TimeInfo};
 
-use crate::ids::{AgentId, Pid, RequestId};
+use crate::ids::{AgentId, ExecutorId, FrameworkId, OperationUuid, Pid, RequestId};
 
 pub use reregistration::Reregistration;
 use reregistration::Returning;
@@ -81,6 +82,10 @@ pub(crate) struct PendingAgents {
     pub(crate) marking_unreachable: BTreeSet<AgentId>,
     pub(crate) marking_gone: BTreeSet<AgentId>,
     pub(crate) marking_drained: BTreeSet<AgentId>,
+    /// The latest operations whose final status a framework acknowledged. Their agents may not know that yet.
+    pub(crate) acknowledged_operations: VecDeque<OperationUuid>,
+    /// Executors that an agent's last re-registration lacked while their launch was in flight.
+    pub(crate) unconfirmed_executors: BTreeMap<AgentId, BTreeSet<(FrameworkId, ExecutorId)>>,
 }
 
 /// What operators decided about an agent; it outlives the agent's registration.

@@ -15,7 +15,7 @@ use crate::state::{Agent, Task, is_terminal};
 impl Master {
     /// Asks the agent about tasks that it did not report, drops executors that it did not, and repeats
     /// kills and shutdowns that it may have missed.
-    pub(super) fn reconcile_known_agent(&mut self, id: &AgentId, tasks: &[Arc<Task>], executors: &[ExecutorInfo]) {
+    pub(super) fn reconcile_known_agent(&mut self, id: &AgentId, tasks: &[Arc<Task>], executors: &[ExecutorInfo], uninterrupted: bool) {
         let Some(agent) = self.agent(id).cloned() else { return };
         let mut reported: BTreeMap<FrameworkId, BTreeSet<TaskId>> = BTreeMap::new();
         for task in tasks {
@@ -27,7 +27,7 @@ impl Master {
             connection: Some(self.agent_connection()),
         };
         self.send(&agent.pid, reregistered);
-        self.drop_unreported_executors(&agent, executors);
+        self.drop_unreported_executors(&agent, executors, uninterrupted.then_some(&reported));
         for task in tasks.iter().filter(|task| !is_terminal(task.state)) {
             let killed = agent.killed_tasks.get(&task.framework_id).is_some_and(|tasks| tasks.contains(&task.id));
             if killed {
@@ -85,14 +85,22 @@ impl Master {
         }
     }
 
-    fn drop_unreported_executors(&mut self, agent: &Agent, executors: &[ExecutorInfo]) {
+    /// `tasks` are the reported ones, if others may still be on their way to the agent.
+    fn drop_unreported_executors(&mut self, agent: &Agent, executors: &[ExecutorInfo], tasks: Option<&BTreeMap<FrameworkId, BTreeSet<TaskId>>>) {
+        self.pending.unconfirmed_executors.remove(&agent.id);
         let reported: BTreeSet<(FrameworkId, ExecutorId)> = executors
             .iter()
             .filter_map(|info| Some((info.framework_id.as_ref()?.into(), (&info.executor_id).into())))
             .collect();
         for (framework, executors) in &agent.executors {
             for executor in executors.keys() {
-                if !reported.contains(&(framework.clone(), executor.clone())) {
+                let key = (framework.clone(), executor.clone());
+                if reported.contains(&key) {
+                    continue;
+                }
+                if tasks.is_some_and(|tasks| self.awaits_launch(agent, framework, executor, tasks.get(framework))) {
+                    self.pending.unconfirmed_executors.entry(agent.id.clone()).or_default().insert(key);
+                } else {
                     warning!(self, [executor, framework], "Executor '{executor}' of framework {framework} is unknown to agent {}", agent.id);
                     self.remove_executor(&agent.id, framework, executor);
                 }

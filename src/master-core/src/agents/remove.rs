@@ -91,6 +91,7 @@ impl Master {
         self.rescind_inverse_offers_of_agent(id);
         self.state.agents.remove(id);
         self.state.removed_agents.set(id.clone(), ());
+        self.pending.unconfirmed_executors.remove(id);
         self.observers.remove(&agent.observer);
         self.remove_agent_pid(&agent.pid, id);
     }

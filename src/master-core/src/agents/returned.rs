@@ -9,8 +9,8 @@ use proto::mesos::internal as m;
 use proto::mesos::{ExecutorInfo, FrameworkInfo, TaskState, task_status};
 use record::{info, warning};
 
-use super::Returning;
 use super::duplicates::Duplicates;
+use super::{Returning, in_flight};
 use crate::Resources;
 use crate::effect::Effect;
 use crate::frameworks::update_message;
@@ -201,7 +201,7 @@ impl Master {
     /// The registry has what the agent, which never left the books, is now.
     pub(super) fn returned(&mut self, back: Returning) {
         let told = back.agent;
-        let (id, from) = (told.id, told.pid);
+        let (id, from) = (told.id.clone(), told.pid.clone());
         self.pending.reregistering.remove(&id);
         if self.refuse_gone(&from, &id) {
             return;
@@ -212,6 +212,8 @@ impl Master {
         };
         let was_connected = agent.connected;
         let provides = agent.capabilities.has(AgentCapability::ResourceProvider);
+        let uninterrupted = in_flight::is_uninterrupted(&agent, &told);
+        let provides = provides && !(uninterrupted && in_flight::awaits_conversion(&agent));
         let checkpointed = if provides { told.checkpointed } else { agent.checkpointed_resources.clone() };
         let total = match self.total_resources(&told.info, &checkpointed) {
             Ok(total) => total,
@@ -226,6 +228,9 @@ impl Master {
             agent.offers.iter().for_each(|offer| self.rescind_offer(offer));
         }
         self.rescind_offers_beyond(&agent, &total);
+        if checkpointed != agent.checkpointed_resources {
+            self.drop_launches_beyond(&agent, &total);
+        }
         self.move_agent(&id, &agent.pid, &from);
         let wall = self.now.wall;
         if let Some(agent) = self.agent_mut(&id) {
@@ -239,7 +244,8 @@ impl Master {
             agent.reregistered_time = Some(wall);
         }
         self.allocator.update_agent(&id, told.options, Some(total));
-        self.reconcile_known_agent(&id, &back.tasks, &back.executors);
+        self.forget_lost_acknowledgements(&back.tasks);
+        self.reconcile_known_agent(&id, &back.tasks, &back.executors, uninterrupted);
         self.reconnect_agent(&id);
         let Some(agent) = self.agent(&id).cloned() else { return };
         self.record_holders(&agent);
@@ -248,9 +254,7 @@ impl Master {
         self.update_frameworks_of_agent(&from, &back.frameworks, &known);
         self.recover_frameworks(&back.frameworks);
         self.find_strays(&id, &back.tasks, was_connected);
-        if !was_connected {
-            self.find_stray_executors(&id, &back.executors);
-        }
+        self.find_stray_executors(&id, &back.executors, was_connected);
         self.send_checkpointed_resources(&id);
         self.check_drained_on_return(&agent);
     }

@@ -30,7 +30,7 @@ impl Master {
         let framework = FrameworkId::from(&update.framework_id);
         let task = TaskId::from(&update.status.task_id);
         info!(self, [update], "Status update {} from agent {}", words::update(&update), self.agent_name(&agent));
-        if self.take_stray_update(&agent, &update) {
+        if self.take_stray_update(&agent, &update) || self.take_update_of_earlier_task(&agent, &update) {
             self.state.counters.invalid_status_updates += 1;
             return;
         }
@@ -50,6 +50,10 @@ impl Master {
             self.record_task_end(&update);
             self.state.counters.invalid_status_updates += 1;
             return;
+        }
+        if let Some(known) = self.framework(&framework).and_then(|framework| framework.tasks.get(&task)).cloned() {
+            self.kill_if_reported_over(&known, &update);
+            self.settle_unconfirmed_executor(&agent, &known, &update);
         }
         self.update_task(&framework, &task, &update);
         if connected {

@@ -25,7 +25,7 @@ fn key(task: &Task) -> Key {
     (task.framework_id.clone(), task.id.clone())
 }
 
-fn last_uuid(task: &Task) -> Option<&[u8]> {
+pub(super) fn last_uuid(task: &Task) -> Option<&[u8]> {
     task.statuses().last()?.bytes(task_status::UUID)
 }
 
@@ -58,8 +58,13 @@ impl Master {
         }
     }
 
-    /// Takes back the executors that a disconnected agent reports, and shuts down those that the master had given up.
-    pub(super) fn find_stray_executors(&mut self, id: &AgentId, executors: &[ExecutorInfo]) {
+    /// Takes back the executors that an agent reports, and shuts down those that the master had given up.
+    pub(super) fn find_stray_executors(
+        &mut self,
+        id: &AgentId,
+        executors: &[ExecutorInfo],
+        was_connected: bool,
+    ) {
         for info in executors {
             let framework = info
                 .framework_id
@@ -72,10 +77,12 @@ impl Master {
             if agent.has_executor(&framework.id, &executor) {
                 continue;
             }
+            // Its resources may be in an offer.
+            self.rescind_offers_of_agent(id);
             self.add_executor(id, &framework.id, info);
             self.allocator
                 .note_used(&framework.id, id, &Resources::from_proto(&info.resources));
-            if !framework.info.checkpoint() {
+            if !was_connected && !framework.info.checkpoint() {
                 warning!(
                     self,
                     [id, framework.id, executor],
@@ -167,7 +174,12 @@ impl Master {
         self.acknowledge_stray(agent, &key(task), uuid);
     }
 
-    fn acknowledge_stray(&mut self, agent: &AgentId, (framework, task): &Key, uuid: &[u8]) {
+    pub(super) fn acknowledge_stray(
+        &mut self,
+        agent: &AgentId,
+        (framework, task): &Key,
+        uuid: &[u8],
+    ) {
         let Some(pid) = self.agent(agent).map(|agent| agent.pid.clone()) else {
             return;
         };

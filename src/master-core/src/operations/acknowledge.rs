@@ -9,6 +9,9 @@ use crate::ids::{AgentId, FrameworkId};
 use crate::master::Master;
 use crate::state::{Operation, is_final};
 
+/// The number of acknowledged operations that are recognized in an agent's outdated report.
+const REMEMBERED: usize = 1000;
+
 impl Master {
     pub(crate) fn acknowledge_operation_status(&mut self, id: &FrameworkId, call: &call::AcknowledgeOperationStatus) {
         self.state.counters.messages_operation_status_update_acknowledgement += 1;
@@ -30,6 +33,9 @@ impl Master {
         self.state.counters.valid_operation_status_update_acknowledgements += 1;
         self.acknowledge_operation(&operation, proto::mesos::Uuid { value: call.uuid.clone() });
         if is_final(status.state()) {
+            let acknowledged = &mut self.pending.acknowledged_operations;
+            acknowledged.truncate(REMEMBERED - 1);
+            acknowledged.push_front(operation.uuid);
             self.remove_operation(&operation.agent_id, &operation.uuid);
         }
     }

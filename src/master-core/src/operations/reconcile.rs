@@ -86,6 +86,9 @@ impl Master {
                 if resource_provider(&operation.info).is_some() {
                     self.note_reported(id, &uuid, &operation.latest_status);
                 }
+            } else if let Some(status) = operation.latest_status.uuid.clone().filter(|_| self.pending.acknowledged_operations.contains(&uuid)) {
+                // The report crossed the acknowledgement, or the acknowledgement was lost.
+                self.acknowledge_operation(&taken_over(id, uuid, operation), status);
             } else {
                 self.take_over(taken_over(id, uuid, operation));
             }

@@ -1,0 +1,93 @@
+//! Whether the master's picture of this agent may be wrong.
+//!
+//! Status updates are retried, but the master learns of executors and reservations only from the registration message and
+//! from messages that are sent once. If that knowledge may be wrong, the agent repeats its re-registration while it stays
+//! registered. It waits for the next ping to do so: that shows that the master is alive, and limits the rate.
+
+use super::Agent;
+use crate::effect::Effect;
+use crate::ids::Pid;
+use crate::state::{AgentState, FrameworkState};
+
+/// The state of the registration message that describes this agent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Report {
+    /// None was sent since the master was detected, or since the connection to it broke.
+    Due,
+    Sent,
+    /// Executors or reservations have changed since, or a shutdown was ignored. That matters only if the master has yet to read the report.
+    Changed,
+    /// The master has, or will have, a wrong picture.
+    Outdated,
+}
+
+impl Agent {
+    /// A retry does not replace a report that has changed, because the master may ignore the retry.
+    pub(super) fn report_sent(&mut self) {
+        self.report_unanswered = self.id.is_some();
+        // No update will end the tasks of a framework that is shutting down, and a new master takes them for live ones.
+        if self
+            .frameworks
+            .values()
+            .any(|framework| framework.state == FrameworkState::Terminating)
+        {
+            self.report = Report::Outdated;
+        } else if self.report == Report::Due {
+            self.report = Report::Sent;
+        }
+    }
+
+    /// The next report starts afresh, unless the master may still read an outdated one in its place, or it is a first
+    /// registration, which does not list tasks.
+    pub(super) fn report_lost(&mut self) {
+        self.report = match self.report {
+            Report::Changed | Report::Outdated if self.report_unanswered => Report::Outdated,
+            Report::Outdated if self.id.is_none() => Report::Outdated,
+            _ => Report::Due,
+        };
+    }
+
+    /// The launches that follow an ignored answer are ignored too.
+    pub(super) fn registration_ignored(&mut self) {
+        if self.id.is_none() && self.master.is_none() {
+            self.report = Report::Outdated;
+        }
+    }
+
+    pub(super) fn report_changed(&mut self) {
+        if self.report == Report::Sent {
+            self.report = Report::Changed;
+        } else if self.report == Report::Due && self.report_unanswered {
+            self.report = Report::Outdated;
+        }
+    }
+
+    pub(super) fn report_answered(&mut self) {
+        self.report_unanswered = false;
+        if self.report == Report::Changed {
+            self.report = Report::Outdated;
+        }
+    }
+
+    /// Called for each ping.
+    pub(super) fn report_again_if_needed(&mut self, from: &Pid) {
+        let needed = self.state == AgentState::Running
+            && matches!(self.report, Report::Due | Report::Outdated);
+        let Some(master) = self
+            .master
+            .clone()
+            .filter(|master| needed && master.pid.address() == from.address())
+        else {
+            return;
+        };
+        self.note("Re-registering because the master may have missed a change of this agent");
+        self.effects.push(Effect::Link {
+            to: master.pid.clone(),
+            reconnect: false,
+        });
+        let message = self.reregister_message();
+        self.send(&master.pid, message);
+        self.report = Report::Due;
+        self.report_sent();
+    }
+}

@@ -1,0 +1,213 @@
+//! Messages between the master and an agent that cross on the wire.
+//!
+//! A re-registration can be older than a launch or an operation that the master has already sent, and a retried status
+//! update can be older than the task that now has its ID.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use proto::mesos::{TaskState, internal as m, task_status::Reason};
+use record::{info, warning, words};
+
+use super::add::NewAgent;
+use super::strays::last_uuid;
+use crate::Resources;
+use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
+use crate::master::Master;
+use crate::state::{Agent, Framework, Task, is_final, is_terminal};
+use crate::tasks::MasterUpdate;
+
+/// Whether everything sent to the agent has arrived or still will: neither the connection nor the process has changed.
+pub(super) fn is_uninterrupted(agent: &Agent, told: &NewAgent) -> bool {
+    agent.connected
+        && told.resource_version.is_some()
+        && agent.resource_version == told.resource_version
+}
+
+/// Whether the agent has yet to confirm a change of its own resources.
+pub(super) fn awaits_conversion(agent: &Agent) -> bool {
+    let mut own = agent
+        .operations
+        .values()
+        .filter(|operation| resources::resource_provider(&operation.info).is_none());
+    own.any(|operation| !is_final(operation.latest.state()))
+}
+
+/// A reservation or volume on the agent's own resources. A re-registration does not list those of resource providers.
+fn is_own_conversion(resource: &resources::Resource) -> bool {
+    resource.provider_id().is_none() && resources::needs_checkpointing(resource)
+}
+
+fn is_launching(task: &Task) -> bool {
+    task.state == TaskState::TaskStaging && task.statuses().next().is_none()
+}
+
+/// Whether the framework has acknowledged the terminal update `uuid` of an earlier task with this ID.
+fn was_acknowledged(framework: &Framework, id: &TaskId, uuid: Option<&[u8]>) -> bool {
+    uuid.is_some()
+        && framework
+            .completed_tasks
+            .iter()
+            .any(|task| task.id == *id && last_uuid(task) == uuid)
+}
+
+impl Master {
+    /// Whether a task for this executor may still be on its way to the agent.
+    pub(super) fn awaits_launch(
+        &self,
+        agent: &Agent,
+        framework: &FrameworkId,
+        executor: &ExecutorId,
+        reported: Option<&BTreeSet<TaskId>>,
+    ) -> bool {
+        let (Some(ids), Some(framework)) = (agent.tasks.get(framework), self.framework(framework))
+        else {
+            return false;
+        };
+        let mut tasks = ids
+            .iter()
+            .filter(|id| reported.is_none_or(|reported| !reported.contains(*id)))
+            .filter_map(|id| framework.tasks.get(id));
+        tasks.any(|task| is_launching(task) && task.executor_id() == Some(executor.as_str()))
+    }
+
+    /// Drops the launches that rely on a reservation or volume that never reached the agent. The agent would refuse
+    /// them, but until then their disk space would also be offered in its original form.
+    pub(super) fn drop_launches_beyond(&mut self, agent: &Agent, total: &Resources) {
+        for (id, tasks) in &agent.tasks {
+            let Some(framework) = self.framework(id).cloned() else {
+                continue;
+            };
+            let state = if framework.capabilities.partition_aware {
+                TaskState::TaskDropped
+            } else {
+                TaskState::TaskLost
+            };
+            let verdict = MasterUpdate::new(
+                state,
+                Reason::ResourcesUnknown,
+                "The checkpointed resources being used by the task are unknown to the agent",
+            );
+            let launching = tasks
+                .iter()
+                .filter_map(|task| framework.tasks.get(task))
+                .filter(|task| is_launching(task));
+            for task in launching.filter(|task| {
+                !total.contains(&task.resources.unallocated().filter(is_own_conversion))
+            }) {
+                let update = self.update_for_task(task, &verdict);
+                self.update_task(id, &task.id, &update);
+                self.remove_task(id, &task.id, false);
+                if framework.connected() {
+                    self.forward_own(id, update);
+                }
+            }
+        }
+    }
+
+    /// The first update of a task on an executor that the agent did not report shows whether that executor was launched.
+    pub(super) fn settle_unconfirmed_executor(
+        &mut self,
+        agent: &AgentId,
+        task: &Task,
+        update: &m::StatusUpdate,
+    ) {
+        let (Some(executor), Some(unconfirmed)) = (
+            task.executor_id(),
+            self.pending.unconfirmed_executors.get_mut(agent),
+        ) else {
+            return;
+        };
+        let key = (task.framework_id.clone(), ExecutorId::from(executor));
+        let refused = matches!(
+            update.status.state(),
+            TaskState::TaskDropped | TaskState::TaskLost
+        ) && is_launching(task);
+        if unconfirmed.remove(&key) && refused {
+            self.remove_executor(agent, &key.0, &key.1);
+        }
+    }
+
+    /// Acknowledges a retry of an earlier task's terminal update, which would otherwise end the new task with that ID.
+    /// Returns whether the update is such a retry.
+    pub(super) fn take_update_of_earlier_task(
+        &mut self,
+        agent: &AgentId,
+        update: &m::StatusUpdate,
+    ) -> bool {
+        let key = (
+            FrameworkId::from(&update.framework_id),
+            TaskId::from(&update.status.task_id),
+        );
+        let Some(framework) = self
+            .framework(&key.0)
+            .filter(|_| is_terminal(update.status.state()))
+        else {
+            return false;
+        };
+        let relaunched = framework
+            .tasks
+            .get(&key.1)
+            .is_some_and(|task| is_launching(task));
+        let earlier = relaunched && was_acknowledged(framework, &key.1, update.uuid.as_deref());
+        if earlier {
+            info!(
+                self,
+                [update],
+                "Acknowledging status update {} of an earlier task with that ID",
+                words::update(update)
+            );
+            self.acknowledge_stray(agent, &key, update.uuid.as_deref().unwrap_or_default());
+        }
+        earlier
+    }
+
+    /// An agent that lost an acknowledgement has also lost, or refused, the launch that followed it. The earlier task's
+    /// update then has to end the new task after all.
+    pub(super) fn forget_lost_acknowledgements(&mut self, reported: &[Arc<Task>]) {
+        for task in reported.iter().filter(|task| is_terminal(task.state)) {
+            if let Some(framework) = self.framework_mut(&task.framework_id)
+                && framework
+                    .tasks
+                    .get(&task.id)
+                    .is_some_and(|live| live.agent_id == task.agent_id && is_launching(live))
+            {
+                framework.completed_tasks.retain(|earlier| {
+                    earlier.id != task.id || last_uuid(earlier) != last_uuid(task)
+                });
+            }
+        }
+    }
+
+    /// Kills a task that runs although an earlier task's update has ended it here and freed its resources.
+    pub(super) fn kill_if_reported_over(&mut self, task: &Task, update: &m::StatusUpdate) {
+        let runs = update
+            .latest_state
+            .and_then(|state| TaskState::try_from(state).ok())
+            .is_some_and(|state| !is_terminal(state));
+        let Some(pid) = self
+            .agent(&task.agent_id)
+            .filter(|_| runs && is_terminal(task.state))
+            .map(|agent| agent.pid.clone())
+        else {
+            return;
+        };
+        warning!(
+            self,
+            [update],
+            "Killing task {} on agent {}: it was reported as {}",
+            task.id,
+            task.agent_id,
+            task.state.as_str_name()
+        );
+        let (framework_id, task_id) = (task.framework_id.to_proto(), task.id.to_proto());
+        self.send(
+            &pid,
+            m::KillTaskMessage {
+                framework_id,
+                task_id,
+                kill_policy: None,
+            },
+        );
+    }
+}
