@@ -1,0 +1,95 @@
+//! Runs the simulator from the command line.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::process::ExitCode;
+
+use simulator::{COUNTED, Scenario, Tracing, generate, report, run};
+
+const USAGE: &str = "\
+usage: simulate seeds FIRST COUNT    run many seeds, and print failures and counts
+       simulate shrink SEED|FILE     print the shortest failing scenario with its trace
+       simulate trace SEED|FILE      print every message and log line of one run";
+
+/// A run of this many seeds must have seen every fault and operation.
+const ENOUGH_FOR_COUNTS: u64 = 1000;
+/// The number of failing seeds that are listed for each invariant.
+const LISTED: usize = 10;
+
+fn seeds(first: u64, count: u64) -> bool {
+    let mut counts: BTreeMap<_, u64> = COUNTED.iter().map(|what| (*what, 0)).collect();
+    let mut failures: BTreeMap<_, Vec<u64>> = BTreeMap::new();
+    for seed in first..first + count {
+        let outcome = run(&generate(seed), Tracing::Off);
+        outcome
+            .counts
+            .into_iter()
+            .for_each(|(what, count)| *counts.entry(what).or_default() += count);
+        if let Some(violation) = outcome.violation {
+            let seeds = failures.entry(violation.invariant).or_default();
+            seeds.push(seed);
+            if seeds.len() <= LISTED {
+                println!(
+                    "FAILED: seed {seed}: {}: {}",
+                    violation.invariant, violation.detail
+                );
+            }
+        }
+    }
+    counts
+        .iter()
+        .for_each(|(what, count)| println!("{count:10}  {what}"));
+    failures
+        .iter()
+        .for_each(|(invariant, seeds)| println!("{} seeds break: {invariant}", seeds.len()));
+    let missing: Vec<_> = counts
+        .iter()
+        .filter(|(_, seen)| **seen == 0 && count >= ENOUGH_FOR_COUNTS)
+        .collect();
+    missing
+        .iter()
+        .for_each(|(what, _)| println!("FAILED: never happened: {what}"));
+    println!(
+        "{count} seeds from {first}, {} failed",
+        failures.values().map(Vec::len).sum::<usize>()
+    );
+    failures.is_empty() && missing.is_empty()
+}
+
+fn load(source: &str) -> Result<Scenario, Box<dyn Error>> {
+    match source.parse() {
+        Ok(seed) => Ok(generate(seed)),
+        Err(_) => Ok(std::fs::read_to_string(source)
+            .map_err(|error| format!("{source}: {error}"))?
+            .parse()?),
+    }
+}
+
+/// Returns whether every invariant held.
+fn command(arguments: &[&str]) -> Result<bool, Box<dyn Error>> {
+    match arguments {
+        ["seeds", first, count] => Ok(seeds(first.parse()?, count.parse()?)),
+        ["shrink", source] => {
+            let scenario = load(source)?;
+            print!("{}", report(&scenario));
+            Ok(run(&scenario, Tracing::Off).violation.is_none())
+        }
+        ["trace", source] => {
+            let outcome = run(&load(source)?, Tracing::Everything);
+            println!("{}", outcome.trace.join("\n"));
+            Ok(outcome.violation.is_none())
+        }
+        _ => Err(USAGE.into()),
+    }
+}
+
+fn main() -> ExitCode {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    match command(&arguments.iter().map(String::as_str).collect::<Vec<_>>()) {
+        Ok(passed) => ExitCode::from(u8::from(!passed)),
+        Err(error) => {
+            eprintln!("{error}");
+            ExitCode::from(2)
+        }
+    }
+}

@@ -1,0 +1,247 @@
+//! Hosts the agent's core.
+
+use std::collections::BTreeSet;
+
+use agent_core::effect::{Response, StreamEvent};
+use agent_core::event::DetectedMaster;
+use agent_core::ids::{ContainerId, Pid};
+use agent_core::message::{IncomingMessage, OutgoingMessage};
+use agent_core::{Agent, Config, Effect, Event, Time};
+use prost::Message as _;
+use proto::mesos::slave_info::{Capability, capability::Type};
+use proto::mesos::{MasterInfo, SlaveInfo};
+
+use crate::Tracing;
+use crate::disk::{Disk, WORK_DIR};
+use crate::network::{Link, Message, address, node_of};
+use crate::test_worlds::build;
+use crate::world::{EPOCH, Node, SECOND, World};
+
+/// `--gc_delay` in a cluster with the option `gc`.
+const GC_DELAY: stout::Duration = stout::Duration::from_secs(6);
+
+#[derive(Default)]
+pub struct AgentHost {
+    pub core: Option<Agent>,
+    pub disk: Disk,
+    /// The containers whose end the current agent process is told.
+    pub watched: BTreeSet<ContainerId>,
+    /// The agent was told that it is gone for good, so the operator empties its work directory.
+    retired: bool,
+}
+
+pub fn agent_pid(agent: usize) -> String {
+    format!("slave(1)@{}", address(Node::Agent(agent)))
+}
+
+impl World {
+    pub fn agent_now(&self) -> Time {
+        Time(EPOCH + self.now)
+    }
+
+    fn agent_config(&mut self, agent: usize) -> Config {
+        let node = Node::Agent(agent);
+        let resources = build::resources("cpus:8;mem:4096;disk:4096");
+        let info = SlaveInfo {
+            hostname: node.to_string(),
+            port: Some(5051),
+            resources,
+            checkpoint: Some(true),
+            ..SlaveInfo::default()
+        };
+        let mut seed = [0; 32];
+        seed[..8].copy_from_slice(&self.identity(node).to_le_bytes());
+        let capabilities = [
+            Type::MultiRole,
+            Type::HierarchicalRole,
+            Type::ReservationRefinement,
+            Type::ResourceProvider,
+            Type::ResizeVolume,
+            Type::AgentOperationFeedback,
+            Type::AgentDraining,
+            Type::TaskResourceLimits,
+        ];
+        let config = Config::new(Pid::new(agent_pid(agent)), info, WORK_DIR, seed);
+        Config {
+            capabilities: capabilities
+                .map(|kind| Capability {
+                    r#type: Some(kind as i32),
+                })
+                .into(),
+            default_executor: Ok("mesos-default-executor".to_owned()),
+            http_command_executor: true,
+            time_to_settle: agent_core::config::TIME_TO_SETTLE,
+            gc_delay: if self.cluster.has("gc") {
+                GC_DELAY
+            } else {
+                config.gc_delay
+            },
+            ..config
+        }
+    }
+
+    pub fn start_agent(&mut self, agent: usize) {
+        let mut core = Agent::new(self.agent_config(agent));
+        core.set_detail(self.detail());
+        let host = &mut self.agents[agent];
+        if std::mem::take(&mut host.retired) {
+            host.disk.erase();
+        }
+        host.core = Some(core);
+        let recovered = host.disk.recover();
+        self.agent_event(agent, Event::Recovered(Box::new(recovered)));
+    }
+
+    pub fn agent_detects(&mut self, agent: usize, leader: Option<MasterInfo>) {
+        let leader = leader.map(|info| {
+            Box::new(DetectedMaster {
+                pid: Pid::new(info.pid()),
+                info,
+            })
+        });
+        self.agent_event(agent, Event::MasterDetected(leader));
+    }
+
+    pub fn agent_receives(&mut self, agent: usize, message: &Message) {
+        let Some(Ok(decoded)) = IncomingMessage::decode(&message.name, &message.body) else {
+            return self.violate(
+                "messages decode",
+                format!("{} from {}", message.name, message.from),
+            );
+        };
+        if let IncomingMessage::Shutdown(shutdown) = &decoded {
+            self.agents[agent].retired |= shutdown.message().contains("gone");
+        }
+        self.agent_event(
+            agent,
+            Event::Message {
+                from: Pid::new(&message.from),
+                message: decoded,
+            },
+        );
+    }
+
+    /// Delivers the answer to an effect as a later event.
+    pub fn answer_agent(&mut self, agent: usize, delay: u64, event: Event) {
+        self.after(Node::Agent(agent), delay, move |world| {
+            world.agent_event(agent, event)
+        });
+    }
+
+    pub fn agent_event(&mut self, agent: usize, event: Event) {
+        let (node, now) = (Node::Agent(agent), self.agent_now());
+        let Some(core) = &mut self.agents[agent].core else {
+            return;
+        };
+        let effects = core.handle(now, event);
+        let due = core.next_timeout().map(|at| at.0.saturating_sub(EPOCH));
+        if let Err(detail) = agent_core::invariants::check(core) {
+            self.violate(
+                "the agent's state is consistent",
+                format!("{node}: {detail}"),
+            );
+        }
+        self.set_timer(node, due, move |world| {
+            world.agent_event(agent, Event::Timeout)
+        });
+        for effect in effects {
+            let invisible = matches!(
+                effect,
+                Effect::Log(_) | Effect::AttachFile { .. } | Effect::DetachFile { .. }
+            );
+            if !self.process(node).up || (!invisible && self.crashes_now(node)) {
+                return;
+            }
+            self.agent_effect(agent, effect);
+        }
+    }
+
+    fn agent_effect(&mut self, agent: usize, effect: Effect) {
+        let node = Node::Agent(agent);
+        match effect {
+            Effect::Send { to, message } => {
+                if let OutgoingMessage::UpdateOperationStatus(update) = &message
+                    && update.status.uuid.is_some()
+                    && !self.agents[agent]
+                        .disk
+                        .has_operation(update.operation_uuid.as_ref())
+                {
+                    self.violate(
+                        "nothing is acknowledged before it is durable",
+                        format!("{node} reports an operation as finished"),
+                    );
+                }
+                let (name, body) = (message.name().to_owned(), message.encode_to_vec().into());
+                self.send(
+                    node,
+                    Message {
+                        from: agent_pid(agent),
+                        to: to.to_string(),
+                        name,
+                        body,
+                    },
+                );
+            }
+            Effect::Link { to, .. } => {
+                self.link(node, node_of(to.as_str()), Link::Process(to.to_string()))
+            }
+            Effect::Respond {
+                response: Response::Accepted,
+                ..
+            } => {}
+            Effect::Respond { request, .. } => self.refuse_call(request),
+            Effect::OpenStream { request, .. } => self.open_stream(request),
+            Effect::StreamEvent {
+                stream,
+                event: StreamEvent::Executor(event),
+            } => self.write_stream(stream, event.encode_to_vec().into()),
+            Effect::StreamClose { stream } => self.close_stream(stream),
+            Effect::Store { ticket, writes } => self.store(agent, ticket, writes),
+            Effect::InspectPath { path } => self.inspect_path(agent, path),
+            Effect::RemovePath { path } => self.remove_path(agent, path),
+            Effect::QueryDiskUsage => {
+                let used = if self.now < self.agents[agent].disk.full_until {
+                    1.0
+                } else {
+                    0.0
+                };
+                self.answer_agent(agent, 0, Event::DiskUsage { used: Some(used) });
+            }
+            Effect::RecoverContainers { containers } => self.recover_containers(agent, containers),
+            Effect::Launch(launch) => self.launch_container(agent, &launch),
+            Effect::Destroy { container } => self.destroy_container(agent, container),
+            Effect::UpdateResources { ticket, .. } => {
+                let delay = self.chance(node, ticket.0 as usize, self.disk_latency);
+                self.answer_agent(
+                    agent,
+                    delay,
+                    Event::ResourcesUpdated {
+                        ticket,
+                        result: Ok(()),
+                    },
+                );
+            }
+            Effect::QueryContainerStatus { ticket, .. } => self.answer_agent(
+                agent,
+                0,
+                Event::ContainerStatus {
+                    ticket,
+                    status: None,
+                },
+            ),
+            Effect::Detect => self.watch(node),
+            Effect::Log(record) => self.note(Tracing::Everything, node, || record.text),
+            // As in 1.11.0, an agent exits if a retried registration earns it a second ID.
+            Effect::Exit { code, text }
+                if code == 0 || text.starts_with("Registered but got wrong id") =>
+            {
+                self.flush_disk(agent);
+                self.stop(node, 5 * SECOND, false);
+            }
+            Effect::Exit { text, .. } => {
+                self.violate("no daemon gives up", format!("{node}: {text}"))
+            }
+            _ => {}
+        }
+    }
+}

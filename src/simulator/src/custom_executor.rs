@@ -1,0 +1,191 @@
+//! A framework's own executor. It speaks the v0 protocol, runs any number of tasks, and stays when it is idle.
+
+use executor::UuidSource;
+use prost::Name;
+use proto::mesos::{SlaveId, TaskId, TaskInfo, TaskState, TaskStatus, internal as m};
+
+use crate::agents::agent_pid;
+use crate::containers::{Program, SIGKILL};
+use crate::network::{Message, address};
+use crate::world::{Node, World};
+
+pub struct CustomExecutor {
+    /// Known once it is registered.
+    agent_id: Option<SlaveId>,
+    connected: bool,
+    uuids: UuidSource,
+    unacknowledged_updates: Vec<m::StatusUpdate>,
+    /// Tasks of which no update was acknowledged.
+    unacknowledged_tasks: Vec<TaskInfo>,
+}
+
+fn pid(number: usize) -> String {
+    format!("executor(1)@{}", address(Node::Executor(number)))
+}
+
+fn decode<M: prost::Message + Name + Default>(message: &Message) -> Option<M> {
+    proto::is_name_of::<M>(&message.name)
+        .then(|| proto::decode(message.body.clone()).expect("a valid message"))
+}
+
+impl World {
+    fn custom_executor(&mut self, number: usize) -> Option<&mut CustomExecutor> {
+        match &mut self.containers.get_mut(&number)?.program {
+            Program::Custom(executor) => Some(executor),
+            Program::Starting | Program::Http(_) => None,
+        }
+    }
+
+    pub fn uuids(&mut self, number: usize) -> UuidSource {
+        UuidSource::new((u128::from(self.identity(Node::Executor(number))) << 64).to_be_bytes())
+    }
+
+    fn tell_agent<M: prost::Message + Name>(&mut self, number: usize, message: &M) {
+        let to = agent_pid(self.containers[&number].agent);
+        let body = message.encode_to_vec().into();
+        self.send(
+            Node::Executor(number),
+            Message {
+                from: pid(number),
+                to,
+                name: M::full_name(),
+                body,
+            },
+        );
+    }
+
+    pub fn start_custom_executor(&mut self, number: usize) {
+        let uuids = self.uuids(number);
+        let Some(container) = self.containers.get_mut(&number) else {
+            return;
+        };
+        let executor = CustomExecutor {
+            agent_id: None,
+            connected: false,
+            uuids,
+            unacknowledged_updates: Vec::new(),
+            unacknowledged_tasks: Vec::new(),
+        };
+        container.program = Program::Custom(Box::new(executor));
+        let message = m::RegisterExecutorMessage {
+            framework_id: container.framework.to_proto(),
+            executor_id: container.executor.to_proto(),
+        };
+        self.tell_agent(number, &message);
+    }
+
+    pub fn custom_executor_loses_agent(&mut self, number: usize) {
+        let checkpoint = self.containers[&number].checkpoint;
+        match self.custom_executor(number) {
+            Some(executor) if checkpoint && executor.agent_id.is_some() => {
+                executor.connected = false
+            }
+            _ => self.end_container(number, 0),
+        }
+    }
+
+    pub fn custom_executor_receives(&mut self, number: usize, message: &Message) {
+        let Some(executor) = self.custom_executor(number) else {
+            return;
+        };
+        if let Some(registered) = decode::<m::ExecutorRegisteredMessage>(message) {
+            (executor.agent_id, executor.connected) = (Some(registered.slave_id), true);
+        } else if decode::<m::ExecutorReregisteredMessage>(message).is_some() {
+            executor.connected = true;
+        } else if let Some(acknowledged) = decode::<m::StatusUpdateAcknowledgementMessage>(message)
+        {
+            executor
+                .unacknowledged_updates
+                .retain(|update| update.uuid.as_ref() != Some(&acknowledged.uuid));
+            executor
+                .unacknowledged_tasks
+                .retain(|task| task.task_id != acknowledged.task_id);
+        } else if let Some(m::RunTaskMessage { task, .. }) = decode(message) {
+            executor.unacknowledged_tasks.push(task.clone());
+            let command = proto::mesos::CommandInfo {
+                value: Some(task.name),
+                ..Default::default()
+            };
+            self.start_task(number, task.task_id.value.clone(), &command);
+            self.custom_update(number, task.task_id, TaskState::TaskRunning);
+        } else if let Some(kill) = decode::<m::KillTaskMessage>(message) {
+            self.signal_task(number, &kill.task_id.value, SIGKILL);
+        } else if decode::<m::ReconnectExecutorMessage>(message).is_some() {
+            let (tasks, updates) = (
+                executor.unacknowledged_tasks.clone(),
+                executor.unacknowledged_updates.clone(),
+            );
+            let container = &self.containers[&number];
+            let (framework_id, executor_id) = (
+                container.framework.to_proto(),
+                container.executor.to_proto(),
+            );
+            self.tell_agent(
+                number,
+                &m::ReregisterExecutorMessage {
+                    framework_id,
+                    executor_id,
+                    tasks,
+                    updates,
+                },
+            );
+        } else if decode::<m::ShutdownExecutorMessage>(message).is_some()
+            && number.is_multiple_of(2)
+        {
+            // Every other executor ignores the request, so that the agent must destroy it.
+            self.end_container(number, 0);
+        }
+    }
+
+    pub fn custom_task_ended(&mut self, number: usize, task: &str, status: i32) {
+        let state = if status == 0 {
+            TaskState::TaskFinished
+        } else {
+            TaskState::TaskKilled
+        };
+        self.custom_update(
+            number,
+            TaskId {
+                value: task.to_owned(),
+            },
+            state,
+        );
+    }
+
+    fn custom_update(&mut self, number: usize, task_id: TaskId, state: TaskState) {
+        let container = &self.containers[&number];
+        let (framework_id, executor_id) = (
+            container.framework.to_proto(),
+            Some(container.executor.to_proto()),
+        );
+        let Some(executor) = self.custom_executor(number) else {
+            return;
+        };
+        let (uuid, slave_id) = (Some(executor.uuids.next_uuid()), executor.agent_id.clone());
+        let status = TaskStatus {
+            task_id,
+            state: state as i32,
+            slave_id: slave_id.clone(),
+            uuid: uuid.clone(),
+            ..TaskStatus::default()
+        };
+        let update = m::StatusUpdate {
+            framework_id,
+            executor_id,
+            slave_id,
+            status,
+            uuid,
+            ..Default::default()
+        };
+        executor.unacknowledged_updates.push(update.clone());
+        if executor.connected {
+            self.tell_agent(
+                number,
+                &m::StatusUpdateMessage {
+                    update,
+                    pid: Some(pid(number)),
+                },
+            );
+        }
+    }
+}

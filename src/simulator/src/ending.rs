@@ -1,0 +1,206 @@
+//! What follows every scenario: with no more faults, the cluster must recover, tell the truth, work, and clean up.
+
+use proto::mesos::TaskState;
+
+use crate::Tracing;
+use crate::checks::{Check, ensure};
+use crate::frameworks::Framework;
+use crate::test_worlds::Words;
+use crate::world::{MASTERS, Node, SECOND, World};
+
+/// Longer than the longest interval between two retries in the product, which is 10 minutes.
+const DEADLINE: u64 = 12 * 60 * SECOND;
+/// The framework that launches a task on every agent. Scenarios do not use its number.
+const PROBE: Node = Node::Framework(9);
+
+impl World {
+    pub fn end(&mut self) {
+        type Stage = fn(&mut World) -> Check;
+        let stages: [(&str, Stage); 6] = [
+            ("faults have stopped", Self::recover),
+            ("frameworks reconcile", Self::reconcile_all),
+            ("a new framework launches on every agent", Self::probe),
+            ("frameworks kill their tasks", Self::kill_all),
+            ("frameworks tear down", Self::tear_down_all),
+            ("all masters lose power", Self::restart_masters),
+        ];
+        for (name, stage) in stages {
+            if self.violation.is_some() {
+                return;
+            }
+            self.note(Tracing::Summary, Node::Outside, || format!("END {name}"));
+            if let Err((invariant, detail)) = stage(self) {
+                self.violate(invariant, detail);
+            }
+        }
+    }
+
+    /// Runs until the condition holds, and returns its last error after the deadline.
+    fn eventually(&mut self, mut condition: impl FnMut(&mut World) -> Check) -> Check {
+        let began = self.now;
+        loop {
+            self.run_for(SECOND.max((self.now - began) / 4));
+            let result = condition(self);
+            if result.is_ok()
+                || self.violation.is_some()
+                || self.now > began.max(self.calm_at) + DEADLINE
+            {
+                return result;
+            }
+        }
+    }
+
+    fn live_frameworks(&self) -> Vec<Node> {
+        self.frameworks
+            .iter()
+            .filter(|framework| !framework.gone)
+            .map(|framework| framework.node)
+            .collect()
+    }
+
+    /// The cluster must stay in order until no delayed message is in flight, and no missed ping can still count.
+    fn recover(&mut self) -> Check {
+        let mut since = None;
+        self.eventually(|world| {
+            world.wake_drivers();
+            let restored = world.restore_service();
+            let result = world
+                .converged()
+                .and(ensure(restored, "operator calls succeed", || {
+                    "the operator cannot restore service".to_owned()
+                }));
+            since = since.or(Some(world.now)).filter(|_| result.is_ok());
+            result?;
+            let stable = since.is_some_and(|since| {
+                world.now >= since.max(world.calm_at + 5 * SECOND) + 4 * SECOND
+            });
+            ensure(stable, "the cluster settles", || {
+                "it keeps changing".to_owned()
+            })
+        })
+    }
+
+    /// A v0 driver does not notice that the master has dropped it, so its supervisor has to restart it.
+    fn wake_drivers(&mut self) {
+        for node in self.live_frameworks() {
+            let Framework {
+                http: false,
+                connected: true,
+                ..
+            } = self.framework(node)
+            else {
+                continue;
+            };
+            let id = self.framework(node).id().to_owned();
+            if self.leader_state().is_ok_and(|state| {
+                state
+                    .frameworks
+                    .get(id.as_str())
+                    .is_none_or(|known| !known.active)
+            }) {
+                self.stop(node, 0, false);
+            }
+        }
+    }
+
+    fn reconcile_all(&mut self) -> Check {
+        self.live_frameworks()
+            .into_iter()
+            .for_each(|node| self.reconcile(node));
+        self.run_for(SECOND);
+        for framework in self.frameworks.iter().filter(|framework| !framework.gone) {
+            for (id, task) in &framework.tasks {
+                let runs = self.runs(framework.id(), id);
+                ensure(
+                    task.answered && runs == (task.state == TaskState::TaskRunning),
+                    "reconciliation tells the truth",
+                    || {
+                        format!(
+                            "{} has {id} as {}; answered: {}, running: {runs}",
+                            framework.node,
+                            task.state.as_str_name(),
+                            task.answered
+                        )
+                    },
+                )?;
+            }
+        }
+        Ok(())
+    }
+
+    fn probe(&mut self) -> Check {
+        self.frameworks
+            .push(Framework::new(PROBE, &Words::new("v1 role=probe")));
+        self.start(PROBE);
+        let agents = self.agents.len();
+        for agent in 0..agents {
+            // An agent that the scenario has filled up is not offered.
+            let state = self.leader_state()?;
+            let known = self
+                .agent_id(agent)
+                .and_then(|id| state.agents.get(id.as_str()));
+            let free = known
+                .map(|known| &known.total_resources - &known.total_used_resources().unallocated())
+                .unwrap_or_default();
+            if free.contains(&crate::frameworks::room()) {
+                self.framework(PROBE).wishes.push((
+                    u64::MAX,
+                    Words::new(&format!("launch {PROBE} a{agent} probe{agent} command")),
+                ));
+            }
+        }
+        self.eventually(|world| {
+            let probe = world.framework(PROBE);
+            ensure(probe.wishes.is_empty(), "every agent is offered", || {
+                format!("no offer for {:?}", probe.wishes[0].1.plain)
+            })?;
+            probe.tasks.iter().try_for_each(|(id, task)| {
+                ensure(
+                    task.state == TaskState::TaskRunning,
+                    "an offered agent accepts a valid launch",
+                    || format!("{id} is {}", task.state.as_str_name()),
+                )
+            })
+        })
+    }
+
+    fn kill_all(&mut self) -> Check {
+        for node in self.live_frameworks() {
+            let running = self
+                .framework(node)
+                .tasks
+                .iter()
+                .filter(|(_, task)| task.state == TaskState::TaskRunning);
+            for task in running.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+                self.kill(node, &task);
+            }
+        }
+        self.eventually(|world| {
+            let survivor = world
+                .containers
+                .values()
+                .flat_map(|container| &container.tasks)
+                .next();
+            ensure(
+                survivor.is_none(),
+                "every running task can be killed",
+                || format!("{:?} survives KILL", survivor.map(|process| &process.task)),
+            )?;
+            world.converged()
+        })
+    }
+
+    fn tear_down_all(&mut self) -> Check {
+        self.live_frameworks()
+            .into_iter()
+            .for_each(|node| self.tear_down(node));
+        self.eventually(|world| world.nothing_is_left())
+    }
+
+    /// The next leader's recovery checks the last registry writes. Nothing else needs to run for that.
+    fn restart_masters(&mut self) -> Check {
+        (0..self.agents.len()).for_each(|agent| self.set_up(Node::Agent(agent), false));
+        (0..MASTERS).for_each(|master| self.stop(Node::Master(master), SECOND, true));
+        self.eventually(|world| world.leader_state().map(drop))
+    }
+}

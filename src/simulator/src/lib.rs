@@ -1,0 +1,109 @@
+//! A whole Mesos cluster in one thread, on a virtual clock, under faults that follow from a seed.
+//!
+//! ```
+//! let scenario = simulator::generate(1);
+//! let outcome = simulator::run(&scenario, simulator::Tracing::Off);
+//! assert_eq!(outcome.violation, None);
+//! ```
+//!
+//! Masters, registrars, log replicas, agents, the command and default executors and the v0 scheduler driver are the
+//! product's cores, and exchange encoded messages. See docs/simulator.md for what is modelled.
+//!
+//! # Code map
+//!
+//! | part | modules |
+//! |---|---|
+//! | scenarios | `scenario` (text form), `generate` (from a seed), `shrink`, `steps` (what each line does) |
+//! | time and transport | `world`, `network`, `zookeeper`, `faults` |
+//! | hosts of the cores | `masters`, `replicas`, `agents`, `executors`, `schedulers` |
+//! | models | `disk`, `containers`, `custom_executor`, `frameworks`, `operator` |
+//! | invariants | `history` (registry writes), `checks` (the cluster's state), `ending` (after the faults) |
+
+mod agents;
+mod checks;
+mod containers;
+mod custom_executor;
+mod disk;
+mod ending;
+mod executors;
+mod faults;
+mod frameworks;
+mod generate;
+mod history;
+mod masters;
+mod network;
+mod operator;
+mod random;
+mod replicas;
+mod scenario;
+mod schedulers;
+mod shrink;
+mod steps;
+mod test_worlds;
+mod world;
+mod zookeeper;
+
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+pub use generate::generate;
+pub use scenario::{Scenario, ScenarioError};
+pub use shrink::shrink;
+pub use steps::COUNTED;
+
+/// How much of a run is recorded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Tracing {
+    Off,
+    /// Steps, elections, task processes, and the statuses that frameworks receive.
+    Summary,
+    /// Also every message and the daemons' logs.
+    Everything,
+}
+
+/// A broken invariant.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Violation {
+    pub invariant: &'static str,
+    pub detail: String,
+}
+
+/// The result of one run.
+#[derive(Debug)]
+pub struct Outcome {
+    /// The first violation, which ends the run.
+    pub violation: Option<Violation>,
+    /// How often each fault and operation took effect.
+    pub counts: BTreeMap<&'static str, u64>,
+    pub trace: Vec<String>,
+}
+
+/// Plays a scenario, lets the cluster recover, and checks the invariants.
+pub fn run(scenario: &Scenario, tracing: Tracing) -> Outcome {
+    let mut world = world::World::new(scenario, tracing);
+    let played = catch_unwind(AssertUnwindSafe(|| {
+        world.play(scenario);
+        world.end();
+    }));
+    if let Err(panic) = played {
+        let text = panic.downcast_ref::<String>().map(String::as_str);
+        let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
+        world.violate("nothing panics", text.unwrap_or_default().to_owned());
+    }
+    Outcome {
+        violation: world.violation,
+        counts: world.counts,
+        trace: world.trace,
+    }
+}
+
+/// Shrinks a failing scenario and returns it with its trace.
+pub fn report(scenario: &Scenario) -> String {
+    let shrunk = shrink(scenario);
+    let trace: Vec<String> = run(&shrunk, Tracing::Summary)
+        .trace
+        .iter()
+        .map(|line| format!("# {line}\n"))
+        .collect();
+    format!("{shrunk}\n{}", trace.concat())
+}
