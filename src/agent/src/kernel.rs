@@ -128,7 +128,7 @@ mod tests {
         let host = Host {
             temp_dir: "/tmp".to_owned(),
             var_run_accessible: false,
-            linux_launcher_available: false,
+            linux_launcher_available: true,
         };
         let mut flags = AgentFlags::defaults(&host);
         (
@@ -147,7 +147,7 @@ mod tests {
             ambient_capabilities: false,
             seccomp_filters: false,
             overlay: false,
-            namespaces: Vec::new(),
+            namespaces: vec!["mnt"],
         }
     }
 
@@ -155,7 +155,7 @@ mod tests {
     fn a_missing_feature_is_refused_by_name_only_if_the_flags_need_it() {
         assert_eq!(errors(&flags("posix/cpu", "mesos"), &bare()), [""; 0]);
         for (isolation, containerizers, feature) in [
-            ("namespaces/ipc", "mesos", "CONFIG_IPC_NS"),
+            ("filesystem/linux,namespaces/ipc", "mesos", "CONFIG_IPC_NS"),
             ("linux/seccomp", "mesos", "CONFIG_SECCOMP_FILTER"),
             ("linux/seccomp", "docker", "memfd_create"),
         ] {
