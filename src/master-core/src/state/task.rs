@@ -53,6 +53,8 @@ pub struct Task {
     /// The latest state the agent told.
     pub state: TaskState,
     pub origin: Origin,
+    /// Its end was counted before its terminal status, which has the reason, arrived.
+    pub reason_uncounted: bool,
     /// With allocation info set.
     pub resources: Resources,
     /// Known only to the master that launched the task. A thin pointer keeps the other tasks small.
@@ -87,7 +89,7 @@ impl Task {
         let head = &message.rest()[..message.rest().len() - fields.rest().len()];
         let list = pool.read(&mut fields, number::RESOURCES).map_err(|text| format!("Task uses invalid resources: {text}"))?;
         let record = [head, &list.refined, fields.below(number::CONTAINER), &redacted(fields, secrets)].concat().into();
-        Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, resources: list.resources.clone(), command: None, killed_by_operator: false, record })
+        Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, reason_uncounted: false, resources: list.resources.clone(), command: None, killed_by_operator: false, record })
     }
 
     /// Its `mesos.Task`.

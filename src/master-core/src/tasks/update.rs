@@ -103,6 +103,9 @@ impl Master {
         let news = record(task, update, false);
         let (after, agent) = (task.state, task.agent_id.clone());
         let resources = task.resources.clone();
+        let is_final_status = update.status.state() == after;
+        let count_reason = task.reason_uncounted && is_final_status;
+        task.reason_uncounted = !is_final_status && is_terminal(after) && (task.reason_uncounted || !is_over(before));
         info!(
             self,
             [update],
@@ -119,13 +122,13 @@ impl Master {
         }
         if !is_over(before) && is_over(after) {
             self.free_task_resources(framework, &agent, &resources);
-            if update.status.state() == after {
+            if is_final_status {
                 self.count_end(&update.status);
             } else {
                 // The terminal status, which has the reason, is still queued on the agent.
                 self.state.counters.task_ended(after, update.status.source(), None);
             }
-        } else if news && is_terminal(before) && update.status.state() == before && update.status.reason.is_some() {
+        } else if count_reason && update.status.reason.is_some() {
             let key = (before as i32, update.status.source() as i32, update.status.reason() as i32);
             *self.state.counters.reasons.entry(key).or_insert(0) += 1;
         }
