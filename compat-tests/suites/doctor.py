@@ -242,6 +242,7 @@ def test_a_quota_plan_agrees_with_the_master_and_unknown_names_get_a_warning(sin
 
 def test_the_doctor_examines_a_master_or_says_why_not(single, target):
     _, mesos = single
+    assert "invalid value 'typo'" in mesos("doctor --ignore typo", status=3)
     if target == "ours":
         assert "0 findings" in mesos("doctor --ignore disk_filling")
     else:

@@ -100,6 +100,9 @@ fn run(arguments: &[OsString]) -> Result<u8, Failure> {
             if usage.kind() == ErrorKind::DisplayHelp && words.len() == 1 {
                 programs::list(&Arguments::command())?;
             }
+            if usage.use_stderr() && names_doctor(words) {
+                return Ok(doctor::UNKNOWN);
+            }
             return Ok(usage.use_stderr().into());
         }
     };
@@ -111,6 +114,13 @@ fn run(arguments: &[OsString]) -> Result<u8, Failure> {
             failure
         }
     })
+}
+
+/// Whether the first command among the words is `doctor`, whose exit status 1 means "warnings" to a monitor.
+fn names_doctor(words: &[OsString]) -> bool {
+    let program = Arguments::command();
+    let first = words.iter().find_map(|word| program.find_subcommand(word));
+    first.is_some_and(|command| command.get_name() == "doctor")
 }
 
 fn asynchronously<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {

@@ -19,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const HEALTHY: u8 = 0;
 const WARNING: u8 = 1;
 const CRITICAL: u8 = 2;
-const UNKNOWN: u8 = 3;
+pub const UNKNOWN: u8 = 3;
 
 #[derive(clap::Args)]
 pub struct Doctor {
