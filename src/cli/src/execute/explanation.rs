@@ -16,9 +16,12 @@ use crate::mesos::explain::{self, Query};
 const FIRST_WAIT: Duration = Duration::from_secs(5);
 /// The interval of later questions. Their answers are printed only if the reasons have changed.
 const LATER_WAIT: Duration = Duration::from_secs(30);
+/// The question names amounts only, so the answer cannot tell that a reservation is missing.
+const RESERVED: &str = "  The task asks for reserved resources, but this answer also counts unreserved ones. Check 'mesos reservation list'.";
 
 pub struct Explanation {
     resources: String,
+    needs_reservation: bool,
     credential: Option<(String, String)>,
     /// `ip:port`, as the scheduler client last detected it.
     leader: watch::Sender<Option<String>>,
@@ -53,6 +56,7 @@ impl Explanation {
             .collect();
         Self {
             resources: resources.join(";"),
+            needs_reservation: required.iter().any(|resource| resource.is_reserved()),
             credential: credential
                 .map(|credential| (credential.principal.clone(), credential.secret().to_owned())),
             leader: watch::Sender::new(None),
@@ -84,18 +88,28 @@ impl Explanation {
                 role: None,
                 resources: Some(self.resources.clone()),
             };
-            self.asking = JoinSet::from_iter([keep_asking(leader, self.credential.clone(), query)]);
+            let credential = self.credential.clone();
+            let asking = keep_asking(leader, credential, query, self.needs_reservation);
+            self.asking = JoinSet::from_iter([asking]);
         }
     }
 }
 
-async fn keep_asking(leader: String, credential: Option<(String, String)>, query: Query) {
+async fn keep_asking(
+    leader: String,
+    credential: Option<(String, String)>,
+    query: Query,
+    needs_reservation: bool,
+) {
     sleep(FIRST_WAIT).await;
     let mut printed = None;
     loop {
         let answer = explain::answer(&leader, credential.clone(), &query).await;
         if printed.as_ref() != Some(&answer.reasons) {
             logging::errln!("{}", answer.lines.join("\n"));
+            if needs_reservation && !answer.reasons.is_empty() {
+                logging::errln!("{}", RESERVED);
+            }
             printed = Some(answer.reasons);
         }
         sleep(LATER_WAIT).await;
