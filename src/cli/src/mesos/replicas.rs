@@ -57,6 +57,9 @@ struct Selection {
 
 impl Selection {
     fn has(&self, task: &Task) -> bool {
+        if self.name.is_empty() {
+            return false;
+        }
         let matches = |text: &String| {
             if self.is_prefix {
                 text.starts_with(&self.name)
