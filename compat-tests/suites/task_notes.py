@@ -42,6 +42,13 @@ def test_a_private_tmp_disables_setgid_with_a_note(site, target, executor):
     assert (site.finish(name), named_guards(site, name)) == (("4242", set()) if target == "upstream" else ("65534", {"volume_setuid"}))
 
 
+def test_an_unused_host_path_does_not_exempt_a_sandbox_volume(site, target):
+    source = {"type": "SANDBOX_PATH", "sandbox_path": {"type": "SELF", "path": ".tmp"}, "host_path": {"path": "/var/tmp"}}
+    volume = {"mode": "RW", "container_path": "/var/tmp", "source": source}
+    name = site.launch(f"{site.directory}/id -g", container=with_volumes(volume))
+    assert site.finish(name) == ("4242" if target == "upstream" else "65534")
+
+
 @pytest.mark.parametrize("user, guards", [("root", set()), ("nobody", {"image_setuid", "check_user", "private_directories"})])
 def test_a_log_shipper_in_an_image_has_its_variables_and_its_check(site, target, user, guards):
     check = {"type": "COMMAND", "command": {"value": "echo $GLOG_v > $MESOS_SANDBOX/checked"}, "delay_seconds": 0, "interval_seconds": 0.2}

@@ -8,6 +8,7 @@ use guards::Guard;
 use launch::container::UNTRUSTED_DIRECTORIES;
 use proto::mesos::environment::Variable;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
+use proto::mesos::volume::source::Type;
 use proto::mesos::{Environment, Volume};
 
 use crate::launch_info::variable;
@@ -112,11 +113,12 @@ pub fn is_unprivileged(config: &ContainerConfig) -> bool {
         .is_some_and(|user| !sandbox::ids(user).is_ok_and(|(uid, _)| uid == 0))
 }
 
-/// The source of a HOST_PATH volume.
+/// The source of a HOST_PATH volume. Other types may set `source.host_path` too, but do not mount it.
 pub fn host_path(volume: &Volume) -> Option<&Path> {
     let source = volume
         .source
         .as_ref()
+        .filter(|source| source.r#type() == Type::HostPath)
         .and_then(|source| source.host_path.as_ref());
     let path = volume
         .host_path
