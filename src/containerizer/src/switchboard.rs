@@ -17,7 +17,7 @@ use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLimitation};
 use proto::mesos::task_status::Reason;
 use tokio::sync::watch;
 
-use crate::process::{Handle, Leader};
+use crate::process::{Handle, Leader, bears_name};
 use crate::sandbox::{Output, chown_to_user};
 use crate::spawn::{Command, spawn};
 use crate::{Config, checkpoint, paths};
@@ -157,8 +157,8 @@ impl Switchboard {
     /// Takes one over that an earlier agent started; `None` if there is none, or it has ended.
     pub fn recover(runtime: &Path) -> Option<Switchboard> {
         let pid = checkpoint::read_number(&runtime.join(paths::SWITCHBOARD).join(paths::PID)).ok()??;
-        // It leads its session, as none does that got the same id by chance.
-        if Leader::of(pid) != Leader::Running {
+        // Another session leader may have its ID by now, and would be signalled when the container ends.
+        if Leader::of(pid) != Leader::Running || !bears_name(pid, "mesos-io-switchboard") {
             return None;
         }
         Some(Switchboard::watched(Handle::open(pid).ok()?))
