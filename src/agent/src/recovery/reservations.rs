@@ -72,8 +72,9 @@ fn is_superseded(
     if let Found::Sound(interrupted) = list(reader, &files.old_target)? {
         return Ok(interrupted.resources != first.resources);
     }
-    // Without checksums, an empty file may also be a damaged one. An agent deletes the data of volumes that it gives up.
-    let is_damaged = old.resources.is_empty() && holds_data(&reader.work_dir, &first.resources);
+    // Without checksums, a shorter file may also be a truncated one. An agent deletes the data of volumes that it gives up.
+    let missing = first.resources.strip_prefix(old.resources.as_slice());
+    let is_damaged = missing.is_some_and(|missing| holds_data(&reader.work_dir, missing));
     Ok(old.resources != first.resources && !is_damaged)
 }
 
