@@ -50,7 +50,9 @@ impl LinuxLauncher {
             tracing::info!("Using {} as the systemd hierarchy for the Linux launcher", named.path.display());
             hierarchies.push(named);
             // On a hybrid machine, systemd finds the processes of a service in the v2 hierarchy.
-            hierarchies.extend(found.of_systemd().into_iter().filter(|hierarchy| hierarchy.version == Version::V2));
+            // It may be read-only in a container.
+            let is_usable = |hierarchy: &Hierarchy| hierarchy.version == Version::V2 && hierarchy.cgroup(&settings.root).create().is_ok();
+            hierarchies.extend(found.of_systemd().into_iter().filter(is_usable));
         }
         Ok(LinuxLauncher { hierarchies, settings })
     }
