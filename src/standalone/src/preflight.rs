@@ -126,6 +126,12 @@ pub fn main() -> ExitCode {
             say("\nIt would start here.");
             ExitCode::SUCCESS
         }
+        count if rollback_to.is_some() => {
+            say(&format!(
+                "\nThe start here or the rollback would fail, or lose something: {count} problem(s)."
+            ));
+            ExitCode::FAILURE
+        }
         count => {
             say(&format!(
                 "\nIt would not start here as things are, or lose something: {count} problem(s)."
