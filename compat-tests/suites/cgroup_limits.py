@@ -47,7 +47,9 @@ RELEASED = pathlib.Path(os.environ.get("COMPAT_RELEASED", "/nowhere"))
 def site(target):
     # HotSpot ignores cgroups v1 unless it also finds cpuset.
     isolation = FLAGS["isolation"] + ",docker/runtime" + ("" if V2 else ",cgroups/cpuset")
-    with guarded.started("linux", target=target, **FLAGS | {"isolation": isolation}) as started:
+    # With swap, a task over its limit would be paged out and not killed.
+    swap = {"cgroups_limit_swap": "true"} if len(pathlib.Path("/proc/swaps").read_text().splitlines()) > 1 else {}
+    with guarded.started("linux", target=target, **FLAGS | swap | {"isolation": isolation}) as started:
         yield started
 
 

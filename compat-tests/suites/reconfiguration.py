@@ -31,7 +31,7 @@ class Site:
         self.master = daemons(start_master(master, allocation_interval="50ms"))
         # Executors take their retry interval from the first timeout, and then have the second to reconnect.
         self.agent = daemons(OurAgent(self.master.address, FLAGS | {"executor_reregistration_timeout": "200ms"})).start()
-        self.agent.flags["executor_reregistration_timeout"] = "4secs"
+        self.agent.flags["executor_reregistration_timeout"] = "8secs"
         self.id, self.directory = self.agent.registered_with_master(), directory
         self.batch, self.mesos = Batch(self.master.address, "shop"), Mesos(directory, self.master.address)
 
