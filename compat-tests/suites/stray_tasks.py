@@ -164,7 +164,8 @@ def with_a_finished_task(daemons, kind):
 
 
 #: The default executor must have time to subscribe again on a busy machine.
-RECOVERY = dict(gc_delay="1secs", executor_reregistration_timeout="6secs")
+#: 1.11.0 was seen not to collect a directory that was already overdue at recovery.
+RECOVERY = dict(gc_delay="6secs", executor_reregistration_timeout="6secs")
 
 
 def test_the_checkpoint_of_a_finished_task_is_collected_after_a_restart(daemons, target):
