@@ -60,8 +60,14 @@ impl Agent {
                 Ok(()) => self.delivery_progressed(delivery),
                 Err(error) => self.delivery_not_stored(delivery, &error),
             },
-            Continuation::UpdateStored { update, uuid, source } => self.update_durable(&update, uuid, &source),
-            Continuation::AcknowledgementStored { framework, task, uuid } => self.acknowledgement_durable(&framework, &task, uuid),
+            Continuation::UpdateStored { update, uuid, source } => {
+                self.framework_stored(&FrameworkId::from(&update.framework_id));
+                self.update_durable(&update, uuid, &source);
+            }
+            Continuation::AcknowledgementStored { framework, task, uuid } => {
+                self.framework_stored(&framework);
+                self.acknowledgement_durable(&framework, &task, uuid);
+            }
             Continuation::FrameworkStored(framework) => self.framework_stored(&framework),
             Continuation::OperationStored(uuid) => self.operation_stored(uuid),
             Continuation::AgentInfoStored => self.agent_info_stored(),

@@ -144,6 +144,10 @@ impl Agent {
         });
         if let Some(twice) = twice {
             self.warn(format!("Ignoring running {what} because the task '{twice}' is already here"));
+            if !assignment.generated {
+                let executor = ExecutorId::from(&assignment.executor.executor_id);
+                self.launch_ignored(&framework, &executor, assignment.launch_executor);
+            }
             return;
         }
         for task in &assignment.tasks {

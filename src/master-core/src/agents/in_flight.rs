@@ -71,6 +71,31 @@ impl Master {
         tasks.any(|task| is_launching(task) && task.executor_id() == Some(executor.as_str()))
     }
 
+    /// Whether a retried registration earned an agent this ID, and it then re-registered under its own. Such an agent
+    /// answers the pings for both. An ID under which a task has been reported is never taken for unused.
+    pub(super) fn is_unused_id(&self, id: &AgentId) -> bool {
+        let Some(agent) = self
+            .agent(id)
+            .filter(|agent| agent.connected && agent.reregistered_time.is_none())
+        else {
+            return false;
+        };
+        // Observers are numbered in the order in which their agents were added.
+        let same_address = self.agent_pids.get(&agent.pid).into_iter().flatten();
+        let superseded = same_address
+            .filter_map(|other| self.agent(other))
+            .filter(|other| other.connected && other.reregistered_time.is_some())
+            .any(|other| other.observer > agent.observer);
+        superseded
+            && agent.tasks.iter().all(|(framework, ids)| {
+                self.framework(framework).is_some_and(|framework| {
+                    ids.iter()
+                        .filter_map(|id| framework.tasks.get(id))
+                        .all(|task| is_launching(task))
+                })
+            })
+    }
+
     /// Drops the launches that rely on a reservation or volume that never reached the agent. The agent would refuse
     /// them, but until then their disk space would also be offered in its original form.
     pub(super) fn drop_launches_beyond(&mut self, agent: &Agent, total: &Resources) {
@@ -106,6 +131,7 @@ impl Master {
     }
 
     /// The first update of a task on an executor that the agent did not report shows whether that executor was launched.
+    /// A task that the agent did report belongs to an earlier run of the executor, and shows nothing.
     pub(super) fn settle_unconfirmed_executor(
         &mut self,
         agent: &AgentId,
@@ -123,7 +149,12 @@ impl Master {
             update.status.state(),
             TaskState::TaskDropped | TaskState::TaskLost
         ) && is_launching(task);
-        if unconfirmed.remove(&key) && refused {
+        let reported = unconfirmed.get(&key);
+        if reported.is_none_or(|reported| reported.contains(&task.id)) {
+            return;
+        }
+        unconfirmed.remove(&key);
+        if refused {
             self.remove_executor(agent, &key.0, &key.1);
         }
     }

@@ -34,7 +34,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use proto::mesos::{DrainInfo, SlaveInfo, TimeInfo};
 
-use crate::ids::{AgentId, ExecutorId, FrameworkId, OperationUuid, Pid, RequestId};
+use crate::ids::{AgentId, ExecutorId, FrameworkId, OperationUuid, Pid, RequestId, TaskId};
 
 pub use reregistration::Reregistration;
 use reregistration::Returning;
@@ -85,7 +85,8 @@ pub(crate) struct PendingAgents {
     /// The latest operations whose final status a framework acknowledged. Their agents may not know that yet.
     pub(crate) acknowledged_operations: VecDeque<OperationUuid>,
     /// Executors that an agent's last re-registration lacked while their launch was in flight.
-    pub(crate) unconfirmed_executors: BTreeMap<AgentId, BTreeSet<(FrameworkId, ExecutorId)>>,
+    /// Each has the tasks of its framework that the agent did report.
+    pub(crate) unconfirmed_executors: BTreeMap<AgentId, BTreeMap<(FrameworkId, ExecutorId), BTreeSet<TaskId>>>,
 }
 
 /// What operators decided about an agent; it outlives the agent's registration.

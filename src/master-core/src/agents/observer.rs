@@ -86,6 +86,9 @@ impl Master {
 
     /// PongSlaveMessage: the agent is well, and not removed if that was pending.
     pub(crate) fn pong(&mut self, id: ObserverId) {
+        if self.observers.get(&id).is_some_and(|observer| self.is_unused_id(&observer.agent)) {
+            return;
+        }
         let Some(observer) = self.observers.get_mut(&id) else { return };
         observer.timeouts = 0;
         observer.pinged = false;

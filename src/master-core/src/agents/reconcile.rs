@@ -99,7 +99,8 @@ impl Master {
                     continue;
                 }
                 if tasks.is_some_and(|tasks| self.awaits_launch(agent, framework, executor, tasks.get(framework))) {
-                    self.pending.unconfirmed_executors.entry(agent.id.clone()).or_default().insert(key);
+                    let earlier = tasks.and_then(|tasks| tasks.get(framework)).cloned().unwrap_or_default();
+                    self.pending.unconfirmed_executors.entry(agent.id.clone()).or_default().insert(key, earlier);
                 } else {
                     warning!(self, [executor, framework], "Executor '{executor}' of framework {framework} is unknown to agent {}", agent.id);
                     self.remove_executor(&agent.id, framework, executor);
