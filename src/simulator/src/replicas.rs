@@ -99,9 +99,19 @@ impl Replica {
                     .get(&Some(vote.position))
                     .and_then(|record| record.action.as_ref());
                 action.is_some_and(|action| action.performed() >= vote.proposal)
+                    || self.is_truncated(vote.position)
             }
             _ => true,
         }
+    }
+
+    /// One sync can cover both a vote and the truncation that deletes it.
+    fn is_truncated(&self, position: u64) -> bool {
+        self.synced
+            .values()
+            .filter_map(|record| record.action.as_ref())
+            .filter(|action| action.learned())
+            .any(|action| action.truncate.is_some_and(|below| position < below.to))
     }
 
     pub fn next_timeout(&self) -> Option<u64> {
