@@ -99,13 +99,17 @@ def test_a_disk_is_made_filled_and_kept_whoever_is_the_agent(node, tmp_path):
         return dict(made, disk=dict(made["disk"], persistence={"id": "p", "principal": "p"}, volume={"container_path": "data", "mode": "RW"}))
 
     def run(name, command, create=False):
-        def operations(offers):
-            task, data = command_task(name, offers[0], {"value": command}), volume(find(offers, "MOUNT"))
+        """A provider that is still recovering outdates offers. The master or the agent then drops the launch, and the framework must use a new offer."""
+        for number in range(10):
+            offers, id = standing(node, "MOUNT"), f"{name}-{number}"
+            task, data = command_task(id, offers[0], {"value": command}), volume(find(offers, "MOUNT"))
             task["resources"].append(data)
-            return [{"type": "CREATE", "create": {"volumes": [data]}}] * create + [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
-        since = node.scheduler.mark()
-        perform(node, "MOUNT", operations, "UPDATE")
-        assert node.scheduler.update_to(name, ["TASK_FINISHED", "TASK_FAILED"], since)["state"] == "TASK_FINISHED"
+            operations = [{"type": "CREATE", "create": {"volumes": [data]}}] * create + [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
+            node.scheduler.accept(offers, operations, filters=NO_FILTER)
+            status = next(s for s in node.scheduler.acknowledged(id) if s["state"] not in ("TASK_STARTING", "TASK_RUNNING"))
+            if status.get("reason") != "REASON_INVALID_OFFERS":
+                break
+        assert status["state"] == "TASK_FINISHED", status
     run("writes", "echo kept > data/file", create=True)
     file, = (tmp_path / "volumes").glob("*/data/file")
     assert file.read_text() == "kept\n"
