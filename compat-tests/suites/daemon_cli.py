@@ -127,6 +127,7 @@ def test_sigusr1_unregisters_the_agent(daemons):
     # upstream: Slave::signaled
     master = daemons(clusters.OurMaster()).start()
     agent = daemons(clusters.OurAgent(master.address)).start()
+    eventually(lambda: agent.state()["id"], 10, "the agent knows its ID")  # the master lists it earlier
     agent.signal(signal.SIGUSR1)
     eventually(lambda: not http.get_json(master.address, "/slaves")["slaves"], 10, "unregistered")
     eventually(lambda: not agent.alive(), 10, "the agent ended")
