@@ -1,0 +1,1 @@
+//! Plug-ins as programs: their gRPC contract, supervision and calls.
