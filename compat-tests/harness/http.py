@@ -8,6 +8,7 @@ import socket
 import ssl
 
 from .identity import AGENT_CREDENTIALS, CREDENTIALS, FRAMEWORK_CREDENTIALS, READ_ONLY
+from .waiting import NotReady
 
 
 def guest_tls():
@@ -191,6 +192,8 @@ def get(address, path, headers=()):
 def get_json(address, path):
     """The JSON of a GET that must be answered with 200."""
     response = get(address, path)
+    if response.status in (404, 503):
+        raise NotReady(f"GET {path}: {response}")
     assert response.status == 200, f"GET {path}: {response}"
     return response.json()
 

@@ -9,6 +9,10 @@ class Timeout(AssertionError):
     """A condition did not hold before its deadline."""
 
 
+class NotReady(AssertionError):
+    """A daemon answered as it does while it starts. `eventually` tries again."""
+
+
 def eventually(condition, seconds=15.0, what="condition", interval=0.03):
     """Polls `condition` until it returns something true, which is returned; raises Timeout with the last answer, not before `seconds` nor
     PATIENCE are over."""
@@ -20,7 +24,7 @@ def eventually(condition, seconds=15.0, what="condition", interval=0.03):
             last = condition()
             if last:
                 return last
-        except (OSError, EOFError, KeyError, IndexError) as e:
+        except (OSError, EOFError, KeyError, IndexError, NotReady) as e:
             last = e
         if time.monotonic() > deadline:
             raise Timeout(f"{what} did not hold within {seconds} s; last seen: {last!r}")

@@ -19,6 +19,7 @@ def encoded(call, version="1.1", **headers):
     return "\r\n".join(lines).encode() + b"\r\n\r\n" + body
 
 
+@pytest.mark.ours_only("1.11.0 reorders such calls when its threads are preempted")
 def test_calls_on_two_connections_are_handled_in_the_order_in_which_they_were_written(master, schedulers):
     scheduler = schedulers().subscribe()
     host, port = master.address.split(":")
