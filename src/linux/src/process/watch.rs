@@ -23,9 +23,11 @@ enum Relation {
     Child {
         reaped: Mutex<bool>,
     },
-    /// The start time comes from the first successful read.
     Other {
+        /// From the first successful read.
         start_ticks: OnceLock<u64>,
+        /// When the watch was opened, if the start time could not be read then. The process cannot be younger.
+        started_by: Option<u64>,
     },
 }
 
@@ -43,6 +45,14 @@ fn pidfd_open(pid: i32) -> Option<OwnedFd> {
         let fd = libc::syscall(libc::SYS_pidfd_open, pid, 0);
         (fd >= 0).then(|| OwnedFd::from_raw_fd(fd as RawFd))
     }
+}
+
+/// The current time in the unit of [`Stat::start_ticks`], rounded up. It needs no descriptor.
+fn ticks_since_boot() -> u64 {
+    let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    let per_second = procfs::ticks_per_second();
+    let fraction = (now.tv_nsec.cast_unsigned() * per_second).div_ceil(1_000_000_000);
+    now.tv_sec.cast_unsigned() * per_second + fraction
 }
 
 /// The wait status of a child, if it has exited. Does not block.
@@ -80,16 +90,21 @@ impl Watch {
                 },
             });
         }
-        let watch = Watch {
-            pid,
-            pidfd,
-            relation: Relation::Other {
+        let relation = match Stat::read(pid) {
+            Ok(Some(stat)) => Relation::Other {
+                start_ticks: stat.start_ticks.into(),
+                started_by: None,
+            },
+            Ok(None) | Err(_) => Relation::Other {
                 start_ticks: OnceLock::new(),
+                started_by: Some(ticks_since_boot()),
             },
         };
-        // Records the start time. After a failure the next call does.
-        let _ = watch.state();
-        (!is_free(pid)).then_some(watch)
+        (!is_free(pid)).then_some(Watch {
+            pid,
+            pidfd,
+            relation,
+        })
     }
 
     /// The process ID.
@@ -119,7 +134,13 @@ impl Watch {
                 Ok(Some(_)) | Err(Errno::ECHILD) => Ok(State::Exited),
                 Err(errno) => Err(errno.into()),
             },
-            Relation::Other { start_ticks } => Ok(match Stat::read(self.pid)? {
+            Relation::Other {
+                start_ticks,
+                started_by,
+            } => Ok(match Stat::read(self.pid)? {
+                Some(stat) if started_by.is_some_and(|latest| stat.start_ticks > latest) => {
+                    State::Replaced
+                }
                 Some(stat) if *start_ticks.get_or_init(|| stat.start_ticks) != stat.start_ticks => {
                     State::Replaced
                 }
@@ -275,11 +296,30 @@ mod tests {
             pidfd: None,
             relation: Relation::Other {
                 start_ticks: earlier.into(),
+                started_by: None,
             },
         };
         assert!(watch.has_exited());
         assert_eq!(watch.pid_unless_reused().unwrap(), None);
         watch.signal(libc::SIGKILL).unwrap();
+        assert_eq!(shell.wait().unwrap().code(), Some(0));
+    }
+
+    #[test]
+    fn after_a_failed_first_read_only_an_older_process_is_adopted() {
+        let (mut shell, pid) = grandchild();
+        let unread = |started_by| Watch {
+            pid,
+            pidfd: None,
+            relation: Relation::Other {
+                start_ticks: OnceLock::new(),
+                started_by: Some(started_by),
+            },
+        };
+        assert!(!unread(ticks_since_boot()).has_exited());
+        let earlier = unread(Stat::read(pid).unwrap().unwrap().start_ticks - 1);
+        assert!(earlier.has_exited());
+        earlier.signal(libc::SIGKILL).unwrap();
         assert_eq!(shell.wait().unwrap().code(), Some(0));
     }
 }
