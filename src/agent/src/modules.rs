@@ -19,7 +19,8 @@ use crate::settings::{SettingsError, refuse};
 /// How often the load is looked at: the kernel computes it that often.
 const LOAD_INTERVAL: Duration = Duration::from_secs(5);
 
-fn named(flags: &AgentFlags) -> Named {
+/// What `--modules` or `--modules_dir` name.
+pub(crate) fn named(flags: &AgentFlags) -> Named {
     Named::read(flags.operation.modules.as_deref(), flags.operation.modules_dir.as_deref())
 }
 

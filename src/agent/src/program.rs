@@ -124,6 +124,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     if let Some(error) = modules::errors(flags).into_iter().next() {
         return Err(settings::refuse(error).into());
     }
+    let plugin_host = modules::named(flags).host(plugins::Daemon::Agent, Some(&flags.directories.work_dir));
     let isolators: Vec<String> = flags.containerizer.isolation()?.isolators.into_iter().collect();
     daemon::hardening::disable_guards(flags.security.disabled_guards.as_deref());
     let node = Node::bind(listen(&flags.address).config()?).await?;
@@ -154,6 +155,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     config.authorizer = authorizer.clone();
     let authorizer = authorization::SharedAuthorizer::new(authorizer);
     let lock = work_dir_lock::take(&config.work_dir).await.map_err(settings::refuse)?;
+    plugin_host.start();
     let executor_socket = executor_socket::open(flags).map_err(StartError::ExecutorSocket)?;
     config.domain_socket = executor_socket.as_ref().map(|socket| socket.path.clone());
     let load_limits = modules::load_limits(flags)?;
@@ -201,6 +203,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     let version = daemon::build_version();
     let all_metrics = Metrics::new();
     daemon::requests::measure(&all_metrics);
+    daemon::modules::measure(&all_metrics, &plugin_host);
     let follower = handle.clone();
     daemon::vitals::serve(&node, Some(work_dir.clone().into()), move |asker| {
         let leader = follower.state().master.as_ref()?.pid.to_string();

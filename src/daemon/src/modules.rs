@@ -1,13 +1,18 @@
-//! `--modules` and `--modules_dir`: which modules they name, and which of these are built in.
+//! `--modules` and `--modules_dir`: which modules they name. Each is either built in or a plug-in program.
 //!
-//! Of the modules that Apache Mesos itself ships, agents have four. Others are libraries in C++, which cannot be loaded.
+//! Libraries in C++ cannot be loaded; the error for one names its replacement.
 //!
 //! Upstream: `src/module/manager.cpp`.
+
+mod replacements;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use libprocess::metrics::Metrics;
+use plugins::{FileError, ModuleError};
 use proto::mesos::Modules;
+use proto::mesos::modules::Library;
 
 /// Keeps the logs of containers within a size.
 pub const LOGROTATE: &str = "org_apache_mesos_LogrotateContainerLogger";
@@ -18,7 +23,14 @@ pub const LOAD: &str = "org_apache_mesos_LoadQoSController";
 /// Reads what disk profiles mean from a file or a web server.
 pub const URI_PROFILES: &str = "org_apache_mesos_UriDiskProfileAdaptor";
 
-const BUILT_IN: [&str; 4] = [LOGROTATE, FIXED, LOAD, URI_PROFILES];
+/// These names win over whatever "file" says.
+const BUILT_IN: &[&str] = &[
+    // Shipped with Apache Mesos.
+    LOGROTATE,
+    FIXED,
+    LOAD,
+    URI_PROFILES,
+];
 
 /// Keys and values in the order given.
 pub type Parameters = Vec<(String, String)>;
@@ -28,6 +40,8 @@ pub type Parameters = Vec<(String, String)>;
 pub struct Named {
     /// The modules that are built in, by name.
     pub built_in: BTreeMap<String, Parameters>,
+    /// The modules that are plug-in programs, by name.
+    pub programs: BTreeMap<String, plugins::Module>,
     /// All that keeps a daemon from starting.
     pub errors: Vec<String>,
 }
@@ -64,36 +78,80 @@ impl Named {
     }
 
     fn add(&mut self, manifest: &Modules) {
-        for module in manifest
-            .libraries
-            .iter()
-            .flat_map(|library| &library.modules)
-        {
-            let name = module.name().to_owned();
-            if !BUILT_IN.contains(&name.as_str()) {
-                self.errors.push(format!(
-                    "Error loading modules: '{name}' is not built in, and modules in C++ cannot be loaded. Leave it out, and out of the \
-                     flags that name it. Built in: {}",
-                    BUILT_IN.join(", ")
-                ));
-                continue;
-            }
-            let parameters: Parameters = module
-                .parameters
-                .iter()
-                .map(|parameter| (parameter.key.clone(), parameter.value.clone()))
-                .collect();
-            match self.built_in.get(&name) {
-                Some(known) if *known != parameters => self.errors.push(format!(
-                    "Error loading modules: Error loading module '{name}'; this is potentially due to duplicate module names; A module \
-                     with same name but different parameters already exists"
-                )),
-                _ => {
-                    self.built_in.insert(name, parameters);
-                }
+        for library in &manifest.libraries {
+            for module in &library.modules {
+                let parameters = module
+                    .parameters
+                    .iter()
+                    .map(|parameter| (parameter.key.clone(), parameter.value.clone()));
+                let added = if BUILT_IN.contains(&module.name()) {
+                    insert(&mut self.built_in, module.name(), parameters.collect())
+                } else {
+                    program(library, module.name(), parameters.collect())
+                        .and_then(|program| insert(&mut self.programs, module.name(), program))
+                };
+                self.errors.extend(
+                    added
+                        .err()
+                        .map(|error| format!("Error loading modules: {error}")),
+                );
             }
         }
     }
+
+    /// The host for the programs. It executes nothing until it is started.
+    pub fn host(&self, daemon: plugins::Daemon, work_dir: Option<&str>) -> plugins::Host {
+        plugins::Host::new(self.programs.values().cloned(), daemon, work_dir)
+    }
+}
+
+/// Adds the metrics of the plug-ins, if there are any.
+pub fn measure(metrics: &Metrics, host: &plugins::Host) {
+    if !host.is_empty() {
+        let host = host.clone();
+        // Fails only if the name is taken.
+        let _ = metrics.source("plugins", move || {
+            Box::pin(std::future::ready(host.metrics()))
+        });
+    }
+}
+
+/// A module may be repeated only with the same configuration.
+fn insert<T: PartialEq>(
+    modules: &mut BTreeMap<String, T>,
+    name: &str,
+    module: T,
+) -> Result<(), String> {
+    if modules.get(name).is_some_and(|known| *known != module) {
+        return Err(format!(
+            "Error loading module '{name}'; this is potentially due to duplicate module names; A module with same name but different \
+             parameters already exists"
+        ));
+    }
+    modules.insert(name.to_owned(), module);
+    Ok(())
+}
+
+/// The plug-in for a module that is not built in.
+fn program(
+    library: &Library,
+    name: &str,
+    parameters: Parameters,
+) -> Result<plugins::Module, String> {
+    let advice = replacements::advice(name);
+    let Some(file) = library.file.as_deref().filter(|file| !file.is_empty()) else {
+        return Err(format!(
+            "'{name}' is not built in, and has no \"file\" that names a program (modules in C++ cannot be loaded). {advice}"
+        ));
+    };
+    plugins::Module::new(name, file, parameters).map_err(|error| match error {
+        ModuleError::File {
+            source: FileError::SharedLibrary,
+            ..
+        } => format!("'{name}' is not built in, and {error}. {advice}"),
+        ModuleError::File { .. } => format!("'{name}' is not built in, and {error}"),
+        _ => format!("'{name}': {error}"),
+    })
 }
 
 /// In the order of their names.
@@ -144,6 +202,16 @@ mod tests {
             "{found:?}"
         );
         assert!(read("{}").errors.is_empty() && read(r#"{"libraries": []}"#).errors.is_empty());
+    }
+
+    #[test]
+    fn a_built_in_name_wins_over_a_program() {
+        let found = read(&format!(
+            r#"{{"libraries": {{"file": "/bin/sh", "modules": [{{"name": "{LOAD}"}}, {{"name": "org_a"}}]}}}}"#
+        ));
+        assert_eq!(found.errors, [""; 0]);
+        assert_eq!(Vec::from_iter(found.built_in.keys()), [LOAD]);
+        assert_eq!(Vec::from_iter(found.programs.keys()), ["org_a"]);
     }
 
     #[test]

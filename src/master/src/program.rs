@@ -46,7 +46,7 @@ pub enum StartError {
     Environment(#[from] libprocess::ConfigError),
     #[error(transparent)]
     Bind(#[from] libprocess::BindError),
-    /// `--modules` or `--modules_dir` name what is not built in.
+    /// `--modules` or `--modules_dir` name a module that cannot be used.
     #[error("{0}")]
     Modules(String),
     /// The URL of `--zk` is wrong.
@@ -121,12 +121,15 @@ pub struct Running {
 pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Running, StartError> {
     flags.registry.storage(flags.election.zk.is_some())?;
     let operation = &flags.operation;
-    if let Some(error) = Named::read(operation.modules.as_deref(), operation.modules_dir.as_deref()).errors.into_iter().next() {
-        return Err(StartError::Modules(error));
+    let modules = Named::read(operation.modules.as_deref(), operation.modules_dir.as_deref());
+    if let Some(error) = modules.errors.first() {
+        return Err(StartError::Modules(error.clone()));
     }
+    let plugin_host = modules.host(plugins::Daemon::Master, flags.registry.work_dir.as_deref());
     flags.security.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
     daemon::hardening::disable_guards(flags.security.disabled_guards.as_deref());
     let node = bind(flags).await?;
+    plugin_host.start();
     let info = settings::master_info(flags, uuid::Uuid::new_v4().to_string(), node.address());
     let config = settings::config(flags, info.clone())?;
     tracing::info!("Master {} ({}) started on {}", info.id, info.hostname(), node.address());
@@ -162,6 +165,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     let version = daemon::build_version();
     let all_metrics = Metrics::new();
     daemon::requests::measure(&all_metrics);
+    daemon::modules::measure(&all_metrics, &plugin_host);
     let membership = Membership::default();
     let storage = storage(flags, &node, &membership).await?;
     let registrar = Registrar::new(storage.clone(), registrar_timers(&all_metrics));

@@ -1,0 +1,101 @@
+//! The plug-ins of one daemon.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+
+use crate::metrics::Counters;
+use crate::supervisor::{State, Supervisor};
+use crate::{Daemon, Kind, Module, Plugin};
+
+/// Gives access to modules by name. The default has none, and does no work.
+#[derive(Debug, Clone, Default)]
+pub struct Host {
+    modules: BTreeMap<String, Arc<Hosted>>,
+    programs: Vec<Arc<Supervisor>>,
+    runtime: Arc<OnceLock<Handle>>,
+}
+
+/// A module and the program that serves it.
+#[derive(Debug)]
+pub(crate) struct Hosted {
+    pub(crate) module: Module,
+    pub(crate) program: Arc<Supervisor>,
+    pub(crate) counters: Counters,
+    /// Set by [`Host::start`].
+    pub(crate) runtime: Arc<OnceLock<Handle>>,
+}
+
+impl Host {
+    /// Executes nothing yet, and needs no runtime.
+    pub fn new(
+        modules: impl IntoIterator<Item = Module>,
+        daemon: Daemon,
+        work_dir: Option<&str>,
+    ) -> Self {
+        let mut by_file: BTreeMap<PathBuf, Vec<Module>> = BTreeMap::new();
+        for module in modules {
+            by_file.entry(module.file.clone()).or_default().push(module);
+        }
+        let mut host = Self::default();
+        for (file, modules) in by_file {
+            let program = Arc::new(Supervisor {
+                file,
+                modules,
+                daemon,
+                work_dir: work_dir.map(str::to_owned),
+                state: watch::Sender::new(State::Starting),
+                generation: watch::Sender::new(0),
+            });
+            for module in &program.modules {
+                let hosted = Hosted {
+                    module: module.clone(),
+                    program: program.clone(),
+                    counters: Counters::default(),
+                    runtime: host.runtime.clone(),
+                };
+                host.modules.insert(module.name.clone(), Arc::new(hosted));
+            }
+            host.programs.push(program);
+        }
+        host
+    }
+
+    /// Starts the programs without waiting for them. They run until the current runtime or the process ends.
+    pub fn start(&self) {
+        if self.runtime.set(Handle::current()).is_ok() {
+            for program in &self.programs {
+                tokio::spawn(program.clone().run());
+            }
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.modules.is_empty()
+    }
+
+    /// The module with this name, to be called as `kind`. Whether it is of that kind shows when its program has started.
+    pub fn plugin(&self, module: &str, kind: Kind) -> Option<Plugin> {
+        self.modules
+            .get(module)
+            .map(|hosted| Plugin::new(hosted.clone(), kind))
+    }
+
+    /// Names and values for `/metrics/snapshot`.
+    pub fn metrics(&self) -> Vec<(String, f64)> {
+        let mut all = Vec::new();
+        for (module, hosted) in &self.modules {
+            let up = matches!(&*hosted.program.state.borrow(), State::Up(instance) if instance.connection.is_open());
+            let process = [
+                ("up", f64::from(up)),
+                ("starts", *hosted.program.generation.borrow() as f64),
+            ];
+            let values = process.into_iter().chain(hosted.counters.values());
+            all.extend(values.map(|(name, value)| (format!("plugins/{module}/{name}"), value)));
+        }
+        all
+    }
+}

@@ -1,0 +1,235 @@
+//! Calls to one module.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Message;
+use tokio::time::{Instant, timeout_at};
+
+use crate::host::Hosted;
+use crate::instance::Instance;
+use crate::supervisor::State;
+use crate::{Error, ErrorKind, Kind, Method, connection};
+
+/// Added to the deadline that a plug-in is told, so that its own timer does not expire before ours.
+const ANNOUNCED_SLACK: Duration = Duration::from_millis(100);
+
+/// A module, used as one kind. Cheap to clone.
+#[derive(Clone)]
+pub struct Plugin {
+    hosted: Arc<Hosted>,
+    kind: Kind,
+    /// The only generation that calls may reach.
+    pin: Option<u64>,
+}
+
+impl Plugin {
+    pub(crate) fn new(hosted: Arc<Hosted>, kind: Kind) -> Self {
+        Self {
+            hosted,
+            kind,
+            pin: None,
+        }
+    }
+
+    pub fn name(&self) -> &str {
+        &self.hosted.module.name
+    }
+
+    pub fn parameters(&self) -> &[(String, String)] {
+        &self.hosted.module.parameters
+    }
+
+    /// The operator's deadline for this module, or else `default`.
+    pub fn deadline(&self, default: Duration) -> Duration {
+        self.hosted.module.deadline.unwrap_or(default)
+    }
+
+    /// Calls `method` once. [`Self::deadline`] includes any wait for a program that is starting. The caller logs errors.
+    pub async fn call<Q: Message, A: Message + Default>(
+        &self,
+        method: Method<Q, A>,
+        request: &Q,
+        deadline: Duration,
+    ) -> Result<A, Error> {
+        let answer = self
+            .exchange(method.path, request.encode_to_vec().into(), deadline)
+            .await;
+        self.decode(method, answer)
+    }
+
+    /// [`Self::call`] for a thread that may block.
+    pub fn call_blocking<Q: Message, A: Message + Default>(
+        &self,
+        method: Method<Q, A>,
+        request: &Q,
+        deadline: Duration,
+    ) -> Result<A, Error> {
+        let (plugin, path, request) = (self.clone(), method.path, request.encode_to_vec().into());
+        let answer = self.block_on(async move { plugin.exchange(path, request, deadline).await });
+        self.decode(method, answer)
+    }
+
+    /// Counts and describes an answer that the caller found to be invalid.
+    pub fn invalid(&self, why: impl fmt::Display) -> Error {
+        self.failed(None, Error::new(ErrorKind::Invalid, why))
+    }
+
+    /// The number of the start that is running, from 1; `None` while the module cannot be called.
+    pub fn generation(&self) -> Option<u64> {
+        self.usable(&self.hosted.program.state.borrow())
+            .map(|instance| instance.generation)
+    }
+
+    /// Completes with the generation when the module is up with one above `generation`.
+    pub async fn started_after(&self, generation: u64) -> u64 {
+        let mut state = self.hosted.program.state.subscribe();
+        loop {
+            if let Some(current) = self.generation().filter(|current| *current > generation) {
+                return current;
+            }
+            // The sender lives as long as `self`.
+            let _ = state.changed().await;
+        }
+    }
+
+    /// Waits for a program that is starting, as a call does, and returns its generation.
+    pub async fn ready(&self, deadline: Duration) -> Result<u64, Error> {
+        let instance = self
+            .instance(Instant::now() + self.deadline(deadline))
+            .await;
+        instance
+            .map(|instance| instance.generation)
+            .map_err(|error| self.failed(None, error))
+    }
+
+    /// [`Self::ready`] for a thread that may block.
+    pub fn ready_blocking(&self, deadline: Duration) -> Result<u64, Error> {
+        let plugin = self.clone();
+        self.block_on(async move { plugin.ready(deadline).await })
+            .map_err(|error| error.of(self.name(), None))
+    }
+
+    /// A handle whose calls fail rather than reach a process other than that of `generation`.
+    pub fn pinned(&self, generation: u64) -> Self {
+        Self {
+            pin: Some(generation),
+            ..self.clone()
+        }
+    }
+
+    fn usable<'a>(&self, state: &'a State) -> Option<&'a Arc<Instance>> {
+        let State::Up(instance) = state else {
+            return None;
+        };
+        let declared = instance
+            .kinds
+            .get(self.name())
+            .is_some_and(|kinds| kinds.contains(&self.kind));
+        (declared && instance.connection.is_open()).then_some(instance)
+    }
+
+    async fn instance(&self, end: Instant) -> Result<Arc<Instance>, Error> {
+        let settled = |state: &State| match state {
+            State::Starting => self.pin.is_some(),
+            State::Up(instance) => instance.connection.is_open() || self.pin.is_some(),
+            State::Down(_) => true,
+        };
+        let mut state = self.hosted.program.state.subscribe();
+        let state = match timeout_at(end, state.wait_for(settled)).await {
+            Ok(Ok(state)) => state.clone(),
+            _ => State::Starting,
+        };
+        let why = match (self.usable(&state), &state) {
+            (Some(instance), _) if self.pin.is_none_or(|pin| pin == instance.generation) => {
+                return Ok(instance.clone());
+            }
+            (Some(_), _) => "its program was restarted".to_owned(),
+            (None, State::Down(why)) => why.clone(),
+            (None, State::Up(instance)) if instance.connection.is_open() => {
+                format!("it does not declare the kind {}", self.kind.as_str_name())
+            }
+            (None, _) => "its program is starting".to_owned(),
+        };
+        Err(Error::new(ErrorKind::Down, why))
+    }
+
+    async fn exchange(
+        &self,
+        path: &'static str,
+        request: Bytes,
+        deadline: Duration,
+    ) -> Result<Bytes, Error> {
+        let (began, deadline) = (Instant::now(), self.deadline(deadline));
+        let answer = async {
+            let instance = self.instance(began + deadline).await?;
+            let (sent, end) = (Instant::now(), began + deadline);
+            let call = async {
+                let _in_flight = instance.calls.read().await;
+                instance
+                    .connection
+                    .call(self.name(), path, request, end - sent + ANNOUNCED_SLACK)
+                    .await
+            };
+            match timeout_at(end, call).await {
+                // An error after the deadline is the plug-in's own timer.
+                Ok(answer) if answer.is_ok() || Instant::now() < end => {
+                    instance.record_answer();
+                    answer
+                }
+                _ => {
+                    instance.record_miss(sent);
+                    Err(Error::new(
+                        ErrorKind::Timeout,
+                        format_args!("within {}", stout::Duration::from(deadline)),
+                    ))
+                }
+            }
+        };
+        let answer = answer.await;
+        self.hosted.counters.record_call(began.elapsed());
+        answer
+    }
+
+    fn decode<Q, A: Message + Default>(
+        &self,
+        method: Method<Q, A>,
+        answer: Result<Bytes, Error>,
+    ) -> Result<A, Error> {
+        let answer = answer.and_then(|bytes| connection::decode(method, &bytes));
+        answer.map_err(|error| self.failed(Some(method.name()), error))
+    }
+
+    fn failed(&self, method: Option<&'static str>, error: Error) -> Error {
+        self.hosted.counters.record_error(error.kind());
+        error.of(self.name(), method)
+    }
+
+    fn block_on<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = Result<T, Error>> + Send + 'static,
+    ) -> Result<T, Error> {
+        let stopped = || Error::new(ErrorKind::Down, "the daemon is not running its plug-ins");
+        let (sender, result) = std::sync::mpsc::channel();
+        let runtime = self.hosted.runtime.get().ok_or_else(stopped)?;
+        runtime.spawn(async move { sender.send(work.await).is_ok() });
+        result.recv().map_err(|_| stopped())?
+    }
+}
+
+impl fmt::Debug for Plugin {
+    /// Omits the parameters, which may be secret.
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "Plugin({}, {:?})", self.name(), self.kind)
+    }
+}
+
+impl PartialEq for Plugin {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.hosted, &other.hosted) && (self.kind, self.pin) == (other.kind, other.pin)
+    }
+}
+
+impl Eq for Plugin {}
