@@ -37,6 +37,7 @@ mod inverse_offers;
 mod invariants;
 mod operations;
 mod options;
+mod order;
 mod pattern;
 mod quota;
 mod shared;
@@ -50,5 +51,6 @@ pub use ids::{AgentId, FrameworkId};
 pub use options::{
     AgentOptions, FrameworkCapabilities, FrameworkOptions, Options, SorterKind, refuse_timeout, region,
 };
+pub use order::Order;
 pub use pattern::PatternLimits;
 pub use quota::Quota;

@@ -80,6 +80,8 @@ pub struct Config {
     pub heartbeat_interval: Duration,
     /// How many removed agents are remembered.
     pub max_removed_agents: usize,
+    /// How many plug-ins `--hooks` names.
+    pub hook_modules: usize,
 }
 
 impl Config {
@@ -128,6 +130,12 @@ impl Config {
             publish_per_framework_metrics: true,
             heartbeat_interval: Duration::from_secs(15),
             max_removed_agents: 100_000,
+            hook_modules: 0,
         }
+    }
+
+    /// Whether a call may have to wait for a plug-in.
+    pub(crate) fn holds_calls(&self) -> bool {
+        self.hook_modules > 0
     }
 }

@@ -73,6 +73,10 @@ pub enum Effect {
     ApplyRegistry { ticket: Ticket, operation: RegistryOperation },
     /// A framework's per-framework metrics end (it was removed and dropped from the cache).
     FrameworkForgotten(FrameworkId),
+    /// Call the launch hooks; `Event::Decorated` must follow.
+    Decorate(Box<crate::hooks::LaunchHooks>),
+    /// Call the hooks for a lost agent. Nothing waits for them.
+    AgentLost(Box<proto::mesos::SlaveInfo>),
     /// For the log and the audit file.
     Log(record::Record),
     /// The master must exit with status 1 and this text.

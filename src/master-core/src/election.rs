@@ -98,6 +98,7 @@ impl Master {
         config.rate_limits = self.rate_limits().clone();
         config.authorizer = self.authorizer().clone();
         let mut successor = Master::new(config, now.wall);
+        successor.waiting = self.waiting.successor();
         successor.handle(now, Event::Whitelist(self.whitelist().cloned()));
         successor
     }

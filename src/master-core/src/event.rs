@@ -106,6 +106,10 @@ pub enum Event {
     Acls(authorizer::Authorizer),
     /// The file of `--rate_limits` was read again.
     RateLimits(Box<proto::mesos::RateLimits>),
+    /// The hooks of an [`Effect::Decorate`](crate::Effect::Decorate) were called.
+    Decorated(Box<crate::hooks::LaunchHooks>),
+    /// The allocation policy's latest order. It replaces the previous one; an empty order leaves everything to the sorters.
+    AllocationOrder(Box<crate::Order>),
     /// `Master::next_timeout` is reached (or not: an early one is harmless).
     Timeout,
 }

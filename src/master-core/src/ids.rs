@@ -48,6 +48,10 @@ number_id!(
     Ticket
 );
 number_id!(
+    /// One call that may wait for a plug-in. Later calls have higher tickets.
+    CallTicket
+);
+number_id!(
     /// The number N of the process `slave-observer(N)` that pings one agent.
     ObserverId
 );

@@ -19,6 +19,7 @@ pub mod effect;
 pub mod election;
 pub mod event;
 pub mod explain;
+pub mod hooks;
 pub mod ids;
 pub mod invariants;
 pub mod message;
@@ -42,8 +43,9 @@ mod records;
 mod tasks;
 mod throttle;
 mod timers;
+mod waiting;
 
-pub use allocator::PatternLimits;
+pub use allocator::{Order, PatternLimits};
 pub use config::{Config, RateLimit};
 pub use effect::{Effect, OperatorEvent, Response, Sender};
 pub use event::{ContentType, Event, NewStream, Recipient};

@@ -24,6 +24,7 @@ use crate::state::{Agent, Framework, Leadership, State};
 use crate::time::{Instant, Now, WallTime};
 use crate::throttle::Throttle;
 use crate::timers::{Timer, Timers};
+use crate::waiting::{Held, HttpCall, Waiting};
 
 /// The master. See the crate's documentation for the contract.
 #[derive(Debug)]
@@ -65,6 +66,8 @@ pub struct Master {
     pub(crate) decisions: BTreeMap<AgentId, crate::agents::Decision>,
     pub(crate) removals: Limiter<RemovalRequest>,
     pub(crate) throttle: Throttle,
+    pub(crate) waiting: Waiting,
+    pub(crate) hooks: crate::hooks::Hooks,
     /// By framework and topic.
     pub(crate) hints: crate::Allowance<(FrameworkId, &'static str)>,
     /// How many agents the registry held at recovery.
@@ -102,6 +105,8 @@ impl Master {
             connections: BTreeMap::new(),
             unreachable_tasks: BTreeMap::new(),
             decisions: BTreeMap::new(),
+            waiting: Waiting::default(),
+            hooks: Default::default(),
             hints: crate::Allowance::default(),
             recovered_count: 0,
         }
@@ -129,15 +134,17 @@ impl Master {
             Event::Message { from, to, message, principal } => self.receive(from, to, message, principal.as_ref()),
             Event::Exited { pid } => self.exited(&pid),
             Event::SchedulerCall { client, request, call, stream_id, stream, principal } => {
-                self.caller = Some((principal.clone(), client));
-                self.scheduler_call(request, *call, stream_id, stream, principal.as_ref());
-                self.caller = None;
+                let http = HttpCall { client, request, call, stream_id, stream, principal };
+                if self.config.holds_calls() { self.handle_in_order(Held::Http(http)) } else { self.http_call(http) }
             }
+            Event::StreamClosed { connection } if self.config.holds_calls() => self.handle_in_order(Held::StreamClosed(connection)),
             Event::StreamClosed { connection } => self.stream_closed(connection),
             Event::OperatorCall { request, call, principal } => self.operator_call(request, *call, principal.as_ref()),
             Event::Whitelist(hosts) => self.update_whitelist(hosts),
             Event::Acls(authorizer) => self.config.authorizer = authorizer,
             Event::RateLimits(limits) => self.update_rate_limits(*limits),
+            Event::Decorated(hooks) => self.decorated(*hooks),
+            Event::AllocationOrder(order) => self.allocator.set_order(&order),
             Event::Timeout => {}
         }
     }
@@ -203,8 +210,15 @@ impl Master {
         }
     }
 
-    /// Hands a message to its handler.
     pub(crate) fn process(&mut self, from: Pid, message: IncomingMessage, principal: Option<&Principal>) {
+        if self.config.holds_calls() {
+            return self.handle_in_order(Held::Message { from, message, principal: principal.cloned() });
+        }
+        self.dispatch(from, message, principal);
+    }
+
+    /// Hands a message to its handler.
+    pub(crate) fn dispatch(&mut self, from: Pid, message: IncomingMessage, principal: Option<&Principal>) {
         self.caller = Some((principal.cloned(), from.address));
         match message {
             IncomingMessage::RegisterSlave(message) => self.register_agent(from, *message, principal),
@@ -268,7 +282,7 @@ impl Master {
         }
     }
 
-    fn stream_closed(&mut self, connection: ConnectionId) {
+    pub(crate) fn stream_closed(&mut self, connection: ConnectionId) {
         if let Some(id) = self.connections.get(&connection).cloned() {
             self.framework_disconnected(&id);
         }
@@ -286,7 +300,7 @@ impl Master {
                 Timer::Failover(framework) => self.failover_timeout(&framework),
                 Timer::AgentReregister(agent) => self.agent_reregister_timeout(&agent),
                 Timer::RecoveredAgents => self.recovered_agents_timeout(),
-                Timer::Offer(offer) => self.rescind_offer(&offer),
+                Timer::Offer(offer) => self.offer_timeout(offer),
                 Timer::InverseOffer(offer) => self.rescind_inverse_offer(&offer),
                 Timer::RegistryGc => self.collect_registry_garbage(),
             }

@@ -179,11 +179,14 @@ impl Master {
                 let name = sender.as_ref().and_then(|framework| framework.info.principal.as_deref());
                 self.process_of_framework(name, from, message, principal.as_ref());
             }
-            Arrival::Exited(pid) => {
-                if let Some(id) = self.framework_pids.get(&pid).cloned() {
-                    self.framework_exited(&id);
-                }
-            }
+            Arrival::Exited(pid) if self.config.holds_calls() => self.handle_in_order(crate::waiting::Held::Exited(pid)),
+            Arrival::Exited(pid) => self.driver_exited(&pid),
+        }
+    }
+
+    pub(crate) fn driver_exited(&mut self, pid: &Pid) {
+        if let Some(id) = self.framework_pids.get(pid).cloned() {
+            self.framework_exited(&id);
         }
     }
 

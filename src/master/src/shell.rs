@@ -407,7 +407,7 @@ impl Shell {
                 Some(registrar) => registrar.apply(ticket, operation),
                 None => return Err("there is no registrar".to_owned()),
             },
-            Effect::FrameworkForgotten(_) | Effect::Log(_) => {}
+            Effect::Decorate(_) | Effect::AgentLost(_) | Effect::FrameworkForgotten(_) | Effect::Log(_) => {}
             Effect::Abort { reason } => return Err(reason),
         }
         Ok(())

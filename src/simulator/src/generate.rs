@@ -54,8 +54,9 @@ pub fn generate(seed: u64) -> Scenario {
     );
     let (disk, gc) = (random.pick(&[1, 10, 100]), random.maybe(2, "gc"));
     let (recontend, empty) = (random.maybe(2, "recontend"), random.maybe(10, "empty-log"));
+    let hooks = ["hooks=1", "hooks=2", "", "", "", "", "", ""][(seed % 8) as usize];
     let cluster = tidy(&format!(
-        "cluster seed={seed} agents={agents} latency={latency} disk={disk} {gc} {recontend} {empty}"
+        "cluster seed={seed} agents={agents} latency={latency} disk={disk} {gc} {recontend} {empty} {hooks}"
     ));
     let lines = (0..frameworks)
         .map(|number| framework(&mut random, number))

@@ -16,7 +16,7 @@
 //! | scenarios | `scenario` (text form), `generate` (from a seed), `shrink`, `steps` (what each line does) |
 //! | time and transport | `world`, `network`, `zookeeper`, `faults` |
 //! | hosts of the cores | `masters`, `replicas`, `agents`, `executors`, `schedulers` |
-//! | models | `disk`, `containers`, `custom_executor`, `frameworks`, `operator` |
+//! | models | `disk`, `containers`, `custom_executor`, `frameworks`, `hooks`, `operator` |
 //! | invariants | `history` (registry writes), `checks` (the cluster's state), `ending` (after the faults) |
 
 mod agents;
@@ -30,6 +30,7 @@ mod faults;
 mod frameworks;
 mod generate;
 mod history;
+mod hooks;
 mod masters;
 mod network;
 mod operator;

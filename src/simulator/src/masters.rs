@@ -10,6 +10,7 @@ use master_core::{Config, Effect, Event, IncomingMessage, Master, Now, Recipient
 use proto::mesos::MasterInfo;
 use proto::mesos::master_info::{Capability, capability::Type};
 
+use crate::hooks::HookHistory;
 use crate::network::{Link, Message, address, node_of};
 use crate::random::hash;
 use crate::replicas::{Replica, Term};
@@ -23,6 +24,7 @@ pub struct MasterHost {
     /// Set while this master leads.
     pub term: Option<Term>,
     pub replica: Replica,
+    pub hooks: HookHistory,
 }
 
 impl MasterHost {
@@ -34,6 +36,7 @@ impl MasterHost {
             info,
             term: None,
             replica: Replica::new(initialized),
+            hooks: HookHistory::default(),
         }
     }
 }
@@ -70,6 +73,7 @@ impl World {
             allocator_recovery_timeout: Duration::from_secs(10),
             offer_timeout: Some(Duration::from_secs(10)),
             heartbeat_interval: Duration::from_secs(3600),
+            hook_modules: self.cluster.number("hooks").unwrap_or(0) as usize,
             ..Config::new(info)
         }
     }
@@ -85,6 +89,7 @@ impl World {
         let host = &mut self.masters[master];
         host.info = config.info.clone();
         host.standing = Standing::new(config.info.clone());
+        host.hooks = HookHistory::default();
         let mut core = match host.core.take() {
             Some(deposed) => deposed.successor(config, now),
             None => Master::new(config, now.wall),
@@ -172,6 +177,7 @@ impl World {
 
     pub fn master_event(&mut self, master: usize, event: Event) {
         let (node, now) = (Node::Master(master), self.master_now());
+        let queued = self.call_behind_launch(master, &event);
         let Some(core) = &mut self.masters[master].core else {
             return;
         };
@@ -204,6 +210,9 @@ impl World {
             && let Err((invariant, detail)) = checks::master(core)
         {
             self.violate(invariant, format!("{node}: {detail}"));
+        }
+        if let Some(framework) = queued {
+            self.check_call_is_queued(master, &framework);
         }
         for effect in effects {
             if !matches!(effect, Effect::Log(_) | Effect::Publish(_)) && self.crashes_now(node) {
@@ -240,7 +249,10 @@ impl World {
     fn master_effect(&mut self, master: usize, effect: Effect) {
         let node = Node::Master(master);
         match effect {
+            Effect::Decorate(hooks) => self.decorate(master, hooks),
+            Effect::AgentLost(_) => self.count("hook for a lost agent"),
             Effect::Send { from, to, message } => {
+                self.check_decorated(master, &message);
                 let from = match from {
                     Sender::Master => self.masters[master].info.pid().to_owned(),
                     Sender::Observer(observer) => {

@@ -50,6 +50,13 @@ pub const COUNTED: &[&str] = &[
     "operator: teardown",
     "teardown",
     "garbage collection",
+    "launch waits for hooks",
+    "call behind a waiting launch",
+    "KILL behind a waiting launch",
+    "decorated task",
+    "hook timeout",
+    "wrong answer of a hook",
+    "hook for a lost agent",
     "TASK_LOST",
     "TASK_UNREACHABLE",
 ];

@@ -5,16 +5,28 @@ use simulator::{Scenario, Tracing, generate, report, run};
 /// For each of the two tests below. Together they take about 30 CPU-seconds in a debug build.
 const SEEDS: u64 = 200;
 
+/// What each range of seeds must reach.
+const OF_HOOKS: [&str; 5] = [
+    "decorated task",
+    "call behind a waiting launch",
+    "hook timeout",
+    "wrong answer of a hook",
+    "hook for a lost agent",
+];
+
 fn pass(seeds: std::ops::Range<u64>) {
+    let mut unseen = OF_HOOKS.to_vec();
     for seed in seeds {
         let scenario = generate(seed);
-        let violation = run(&scenario, Tracing::Off).violation;
+        let outcome = run(&scenario, Tracing::Off);
         assert!(
-            violation.is_none(),
+            outcome.violation.is_none(),
             "seed {seed} fails:\n{}",
             report(&scenario)
         );
+        unseen.retain(|what| !outcome.counts.contains_key(what));
     }
+    assert!(unseen.is_empty(), "never happened: {unseen:?}");
 }
 
 #[test]

@@ -229,8 +229,22 @@ impl<'a> Question<'a> {
             framework: allocation.framework.clone(),
             role: allocation.role.clone(),
             has_unmet_guarantee: lacking.is_some() && allocation.role != self.role.name,
+            is_preferred_by_policy: self.is_preferred_by_policy(allocation),
             share: share.unwrap_or_default(),
             own_share: own_share.unwrap_or_default(),
+        }
+    }
+
+    fn is_preferred_by_policy(&self, rival: &Allocation) -> bool {
+        let allocator = &self.explainer.current.allocator;
+        if rival.role == self.role.name {
+            let sorter = &self.role.sorter;
+            let key = allocator.framework_keys.get(&rival.framework);
+            key.is_some_and(|key| sorter.rank(*key) < sorter.rank(self.framework_key))
+        } else {
+            let sorter = &allocator.role_sorter;
+            let key = allocator.role_keys.get(&rival.role);
+            key.is_some_and(|key| sorter.rank(*key) < sorter.rank(self.role_key))
         }
     }
 

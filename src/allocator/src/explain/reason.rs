@@ -92,6 +92,8 @@ pub struct Rival {
     pub role: Arc<str>,
     /// Whether its role is below its quota guarantee, which goes before any share.
     pub has_unmet_guarantee: bool,
+    /// Whether the allocation policy ranks it higher, which overrides shares.
+    pub is_preferred_by_policy: bool,
     /// The rival's weighted dominant share: the framework's if both are in one role, otherwise its role's.
     pub share: f64,
     /// The corresponding share of the framework in question.

@@ -40,7 +40,7 @@ impl<K: Copy + Ord> Sorter<K> {
         }
         let mut active = Vec::with_capacity(self.tree.len());
         self.collect_active(NodeId::ROOT, &mut active);
-        let order: Arc<[K]> = active.into();
+        let order = self.ranked(active);
         self.order = Some(order.clone());
         order
     }

@@ -17,7 +17,7 @@ mod random;
 mod tests;
 mod tree;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use resources::{Name, ResourceQuantities, Resources};
@@ -73,11 +73,13 @@ pub(crate) struct Sorter<K> {
     /// Which totals the shares belong to.
     totals_version: u64,
     order: Option<Arc<[K]>>,
+    /// Set by an allocation policy. Lower ranks go first, clients without a rank go last, and the sorter orders equals.
+    ranks: BTreeMap<K, usize>,
 }
 
 impl<K: Copy + Ord> Sorter<K> {
     pub(crate) fn new(kind: SorterKind) -> Self {
-        Self { kind, tree: Tree::new(), weights: HashMap::new(), dirty: true, totals_version: 0, order: None }
+        Self { kind, tree: Tree::new(), weights: HashMap::new(), dirty: true, totals_version: 0, order: None, ranks: BTreeMap::new() }
     }
 
     /// Adds an inactive client; does nothing if there is one of this key.
@@ -122,6 +124,25 @@ impl<K: Copy + Ord> Sorter<K> {
 
     pub(crate) fn weight(&self, path: &str) -> f64 {
         if self.weights.is_empty() { 1.0 } else { self.weights.get(path).copied().unwrap_or(1.0) }
+    }
+
+    pub(crate) fn set_ranks(&mut self, ranks: BTreeMap<K, usize>) {
+        if ranks != self.ranks {
+            self.ranks = ranks;
+            self.order = None;
+        }
+    }
+
+    pub(crate) fn rank(&self, client: K) -> usize {
+        self.ranks.get(&client).copied().unwrap_or(usize::MAX)
+    }
+
+    /// Applies the policy's ranks to the sorter's own order.
+    fn ranked(&self, mut clients: Vec<K>) -> Arc<[K]> {
+        if !self.ranks.is_empty() {
+            clients.sort_by_cached_key(|client| self.rank(*client));
+        }
+        clients.into()
     }
 
     /// Charges the client and those above it; keeps the order if it is known.

@@ -12,7 +12,7 @@ impl<K: Copy + Ord> Sorter<K> {
         let mut clients = Vec::with_capacity(self.tree.len());
         self.collect_weighted(NodeId::ROOT, 1.0, &mut clients);
         chance.weighted_shuffle(&mut clients);
-        clients.into_iter().map(|(client, _)| client).collect()
+        self.ranked(clients.into_iter().map(|(client, _)| client).collect())
     }
 
     /// A node shares its parent's weight with its siblings that have something active in them.

@@ -124,6 +124,7 @@ impl Script {
                 let quota = Quota { guarantees: guarantees.unwrap_or_default(), limits: limits.unwrap_or_default() };
                 self.allocator.update_quotas([(first.to_owned(), quota)]);
             }
+            "order" => self.allocator.set_order(&allocator::Order { roles: words.tiers("roles"), frameworks: words.tiers("frameworks") }),
             "advance" => self.now += Duration::from_millis(first.parse().expect("milliseconds")),
             "interval" => return self.allocator.allocate_all(self.now),
             other => panic!("no command {other}"),
@@ -150,6 +151,12 @@ impl Script {
 struct Words<'a>(Vec<&'a str>);
 
 impl<'a> Words<'a> {
+    /// `key=a,b>c`: `a` and `b` go before `c`.
+    fn tiers<T: for<'b> From<&'b str>>(&self, key: &str) -> Vec<Vec<T>> {
+        let tiers = self.value(key).into_iter().flat_map(|text| text.split('>'));
+        tiers.map(|tier| tier.split(',').map(T::from).collect()).collect()
+    }
+
     fn new(command: &'a str) -> Self {
         Self(command.split_whitespace().collect())
     }

@@ -1,11 +1,11 @@
 //! An agent leaves for good (upstream: src/master/master.cpp `unregisterSlave`, `removeSlave`,
 //! `_removeSlave`).
 
-use proto::mesos::{TaskState, internal as m, task_status};
+use proto::mesos::{SlaveInfo, TaskState, internal as m, task_status};
 use record::{Field, info, warning};
 
 use super::{Continuation, RemovalReason};
-use crate::effect::OperatorEvent;
+use crate::effect::{Effect, OperatorEvent};
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, FrameworkId, Pid};
 use crate::master::Master;
@@ -58,7 +58,7 @@ impl Master {
         let update = MasterUpdate::new(TaskState::TaskLost, task_status::Reason::SlaveRemoved, message);
         self.lose_agent(id, |_, _| (update.clone(), false));
         self.decisions.remove(id);
-        self.tell_lost_agent(id, agent.info.hostname());
+        self.tell_lost_agent(id, agent.info.hostname(), || agent.info.to_proto());
         self.publish(OperatorEvent::AgentRemoved(id.clone()));
     }
 
@@ -96,12 +96,15 @@ impl Master {
         self.remove_agent_pid(&agent.pid, id);
     }
 
-    /// Every connected framework is told, whether it had anything there or not.
-    pub(crate) fn tell_lost_agent(&mut self, id: &AgentId, hostname: &str) {
+    /// Every connected framework is told, whether it had anything there or not. The hooks are called after that.
+    pub(crate) fn tell_lost_agent(&mut self, id: &AgentId, hostname: &str, info: impl FnOnce() -> SlaveInfo) {
         let connected = self.state.frameworks.values().filter(|framework| framework.connected());
         for framework in connected.map(|framework| framework.id.clone()).collect::<Vec<_>>() {
             info!(self, [id, framework], "Notifying framework {} of lost agent {id} ({hostname})", self.framework_name(&framework));
             self.notify(&framework, FrameworkMessage::LostAgent(m::LostSlaveMessage { slave_id: id.to_proto() }));
+        }
+        if self.config.hook_modules > 0 {
+            self.emit(Effect::AgentLost(Box::new(info())));
         }
     }
 }

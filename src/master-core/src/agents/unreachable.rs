@@ -143,6 +143,6 @@ impl Master {
                 (update, true)
             });
         }
-        self.tell_lost_agent(&id, &info.hostname);
+        self.tell_lost_agent(&id, &info.hostname, || info.clone());
     }
 }

@@ -217,27 +217,13 @@ impl Master {
                 return None;
             }
         };
-        let valid = valid.and_then(|()| match operation.id {
-            Some(_) => Err(format!("The `id` field cannot be set on {} operations", kind.as_str_name())),
-            None => Ok(()),
-        });
-        if let Err(text) = valid {
-            let update = MasterUpdate::new(TaskState::TaskError, reason, text);
-            let tasks = tasks_of(&operation).map(<[TaskInfo]>::to_vec).unwrap_or_default();
-            self.refuse_tasks(id, &tasks, &update);
-            return None;
-        }
-        if let Some(launch) = &mut operation.launch {
-            for task in &mut launch.task_infos {
-                prepare_task(task, id, role);
-            }
-        }
-        if let Some(group) = &mut operation.launch_group {
-            allocate(&mut group.executor.resources, role);
-            for task in &mut group.task_group.tasks {
-                allocate(&mut task.resources, role);
-                let executor = task.executor.get_or_insert_with(|| group.executor.clone());
-                allocate(&mut executor.resources, role);
+        match valid.and_then(|()| complete_launch(&mut operation, id, role)) {
+            Ok(tasks) => self.hooks.decorations.apply_resources(tasks),
+            Err(text) => {
+                let update = MasterUpdate::new(TaskState::TaskError, reason, text);
+                let tasks = tasks_of(&operation).map(<[TaskInfo]>::to_vec).unwrap_or_default();
+                self.refuse_tasks(id, &tasks, &update);
+                return None;
             }
         }
         Some(operation)
@@ -268,8 +254,34 @@ impl Master {
     }
 }
 
+/// Fills in what a framework may leave out of a LAUNCH or LAUNCH_GROUP, and returns its tasks.
+pub(crate) fn complete_launch<'a>(operation: &'a mut Operation, id: &FrameworkId, role: &str) -> Result<&'a mut [TaskInfo], String> {
+    let kind = operation.r#type();
+    if operation.id.is_some() {
+        return Err(format!("The `id` field cannot be set on {} operations", kind.as_str_name()));
+    }
+    match (kind, &mut operation.launch, &mut operation.launch_group) {
+        (operation::Type::Launch, Some(launch), _) => {
+            for task in &mut launch.task_infos {
+                prepare_task(task, id, role);
+            }
+            Ok(&mut launch.task_infos)
+        }
+        (operation::Type::LaunchGroup, _, Some(group)) => {
+            allocate(&mut group.executor.resources, role);
+            for task in &mut group.task_group.tasks {
+                allocate(&mut task.resources, role);
+                let executor = task.executor.get_or_insert_with(|| group.executor.clone());
+                allocate(&mut executor.resources, role);
+            }
+            Ok(&mut group.task_group.tasks)
+        }
+        _ => Ok(&mut []),
+    }
+}
+
 /// The tasks of an operation that launches some.
-fn tasks_of(operation: &Operation) -> Option<&[TaskInfo]> {
+pub(crate) fn tasks_of(operation: &Operation) -> Option<&[TaskInfo]> {
     match operation.r#type() {
         operation::Type::Launch => Some(operation.launch.as_ref().map_or(&[], |launch| &launch.task_infos)),
         operation::Type::LaunchGroup => {
@@ -311,7 +323,7 @@ fn infer_type(check: &mut HealthCheck) {
     check.r#type = Some(kind as i32);
 }
 
-fn allocate(resources: &mut [Resource], role: &str) {
+pub(crate) fn allocate(resources: &mut [Resource], role: &str) {
     for resource in resources {
         resource.allocation_info.get_or_insert_with(|| proto::mesos::resource::AllocationInfo {
             role: Some(role.to_owned()),

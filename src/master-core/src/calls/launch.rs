@@ -16,6 +16,7 @@ use crate::validation;
 
 impl Master {
     pub(super) fn launch(&mut self, id: &FrameworkId, agent: &AgentId, task: TaskInfo, budget: &mut Budget) {
+        let labels = self.hooks.decorations.next_labels();
         let (Some(framework), Some(entry)) = (self.framework(id).cloned(), self.agent(agent).cloned()) else { return };
         if let Err((reason, text)) = self.may_launch(&framework, &entry, &task, &budget.available()) {
             self.refuse_tasks(id, &[task], &MasterUpdate::new(TaskState::TaskError, reason, text));
@@ -49,6 +50,9 @@ impl Master {
             launch_executor: Some(launch_executor),
             ..m::RunTaskMessage::default()
         };
+        if labels.is_some() {
+            message.task.labels = labels;
+        }
         if !entry.capabilities.has(AgentCapability::ReservationRefinement) {
             let executor = message.task.executor.iter_mut().map(|executor| &mut executor.resources);
             for list in executor.chain([&mut message.task.resources]) {

@@ -25,6 +25,7 @@ impl Master {
         group: operation::LaunchGroup,
         budget: &mut Budget,
     ) {
+        let labels = self.hooks.decorations.next_group_labels(group.task_group.tasks.len());
         let (Some(framework), Some(entry)) = (self.framework(id).cloned(), self.agent(agent).cloned()) else { return };
         let operation::LaunchGroup { executor, task_group } = group;
         // As upstream, the last task that may not run is the one that is told of.
@@ -84,6 +85,9 @@ impl Master {
             resource_version_uuids: resource_versions(&entry),
             launch_executor: Some(launch_executor),
         };
+        for (task, labels) in message.task_group.tasks.iter_mut().zip(labels) {
+            task.labels = labels;
+        }
         if !entry.capabilities.has(AgentCapability::ReservationRefinement) {
             downgrade(&mut message);
         }

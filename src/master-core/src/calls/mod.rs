@@ -17,7 +17,7 @@ mod request;
 mod shutdown;
 mod suppress;
 
-pub(crate) use accept::Budget;
+pub(crate) use accept::{Budget, allocate, complete_launch, tasks_of};
 
 use proto::mesos::allocator::inverse_offer_status::Status;
 use proto::mesos::scheduler::{Call, call};
@@ -27,10 +27,17 @@ use crate::event::NewStream;
 use crate::ids::{FrameworkId, Pid, Principal, RequestId};
 use crate::master::Master;
 use crate::validation::call::{FrameworkCall, SchedulerCall, check};
+use crate::waiting::HttpCall;
 
 impl Master {
     /// A call over HTTP.
-    pub(crate) fn scheduler_call(
+    pub(crate) fn http_call(&mut self, HttpCall { client, request, call, stream_id, stream, principal }: HttpCall) {
+        self.caller = Some((principal.clone(), client));
+        self.scheduler_call(request, *call, stream_id, stream, principal.as_ref());
+        self.caller = None;
+    }
+
+    fn scheduler_call(
         &mut self,
         request: RequestId,
         call: Call,

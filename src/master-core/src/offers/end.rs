@@ -11,6 +11,14 @@ use crate::state::Agent;
 use crate::timers::Timer;
 
 impl Master {
+    /// A timer: `--offer_timeout`. An offer that was accepted in time does not expire while the call waits for a plug-in.
+    pub(crate) fn offer_timeout(&mut self, id: OfferId) {
+        if self.is_being_accepted(&id) {
+            return self.timers.set(self.now.instant + std::time::Duration::from_secs(1), Timer::Offer(id));
+        }
+        self.rescind_offer(&id);
+    }
+
     /// Takes an offer back and tells the framework.
     pub(crate) fn rescind_offer(&mut self, id: &OfferId) {
         self.rescind_filtered(id, None);

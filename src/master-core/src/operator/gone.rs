@@ -66,7 +66,7 @@ impl Master {
             // As upstream, tasks of frameworks that know no partitions stay among the unreachable ones.
             self.lose_agent(id, |_, partition_aware| (last_update(partition_aware), !partition_aware));
             self.state.removed_agents.remove(id);
-            self.tell_lost_agent(id, agent.info.hostname());
+            self.tell_lost_agent(id, agent.info.hostname(), || agent.info.to_proto());
         }
         Ok(())
     }

@@ -24,6 +24,8 @@ pub struct Harness {
     pub registry: Contents,
     pub pending: VecDeque<(Ticket, RegistryOperation)>,
     pub streams: BTreeMap<u64, String>,
+    /// The launches that wait for hooks, oldest first.
+    pub decorating: VecDeque<master_core::hooks::LaunchHooks>,
     /// Who was authenticated, in the present command: `by=NAME`.
     principal: Option<Principal>,
     next_request: u64,
@@ -67,6 +69,7 @@ impl Harness {
             registry: Contents::default(),
             pending: VecDeque::new(),
             streams: BTreeMap::new(),
+            decorating: VecDeque::new(),
             principal: None,
             next_request: 0,
             lives: 1,
@@ -93,7 +96,9 @@ impl Harness {
                 Effect::StreamClose { connection } => {
                     self.streams.remove(&connection.0);
                 }
+                Effect::Decorate(hooks) => self.decorating.push_back((**hooks).clone()),
                 Effect::Send { .. }
+                | Effect::AgentLost(_)
                 | Effect::Authenticate { .. }
                 | Effect::Link { .. }
                 | Effect::Respond { .. }
@@ -191,6 +196,11 @@ impl Harness {
             }
             "advance" => return self.run_advance(&words),
             "metrics" => return self.metrics(&words),
+            "hooks" => return self.run_hooks(&words),
+            "demote" => {
+                self.master = self.master.successor(self.config.clone(), Now { instant: Instant(self.now), wall: WallTime(EPOCH) });
+                return String::new();
+            }
             "show" => return render::state(self.master.state()),
             "elect" => self.handle(Event::Elected),
             "recover" => {
@@ -259,6 +269,7 @@ impl Harness {
                     self.config.rate_limits.limits.push(RateLimit { principal, qps, capacity });
                 }
                 "limit_others" => self.config.rate_limits.aggregate_default_qps = value.parse().ok(),
+                "hooks" => self.config.hook_modules = number() as usize,
                 "root_submissions" => self.config.root_submissions = value == "true",
                 "removal_seconds" => {
                     let limit = master_core::RateLimit { permits: 1, period: seconds() };

@@ -5,6 +5,7 @@
 
 pub mod build;
 pub mod harness;
+mod hooks;
 pub mod render;
 mod words;
 

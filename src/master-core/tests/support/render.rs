@@ -38,8 +38,14 @@ fn effect(effect: &Effect) -> String {
         Effect::FrameworkForgotten(id) => format!("forget {id}"),
         Effect::Log(record) if record.level < record::Level::Warning => String::new(),
         Effect::Log(record) => format!("warn {}", record.text),
+        Effect::Decorate(hooks) => format!("decorate for {}", hooks.framework.name),
+        Effect::AgentLost(agent) => format!("hook for lost agent {}", agent.hostname),
         Effect::Abort { reason } => format!("abort {reason}"),
     }
+}
+
+fn task_with_labels(task: &TaskInfo) -> String {
+    task.task_id.value.clone() + &super::hooks::labels(task.labels.as_ref())
 }
 
 fn operator_event(event: &OperatorEvent) -> String {
@@ -166,14 +172,14 @@ fn message(message: &OutgoingMessage) -> String {
         }
         O::RunTask(message) => format!(
             "{} of {} with {} pid {} launch_executor={}",
-            message.task.task_id.value,
+            task_with_labels(&message.task),
             message.framework.id.as_ref().unwrap().value,
             Resources::from_proto(&message.task.resources),
             message.pid(),
             message.launch_executor()
         ),
         O::RunTaskGroup(message) => {
-            let tasks: Vec<_> = message.task_group.tasks.iter().map(|task| task.task_id.value.as_str()).collect();
+            let tasks: Vec<_> = message.task_group.tasks.iter().map(task_with_labels).collect();
             format!("[{}] executor {} launch_executor={}", tasks.join(","), message.executor.executor_id.value, message.launch_executor())
         }
         O::KillTask(message) => message.task_id.value.clone(),

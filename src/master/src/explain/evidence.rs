@@ -254,7 +254,7 @@ impl Witness<'_> {
         };
         let why = if rival.has_unmet_guarantee && self.rights.sees_quota(&rival.role) {
             ", which is below its quota guarantee".to_owned()
-        } else if self.rights.viewer.sees_all_roles() {
+        } else if self.rights.viewer.sees_all_roles() && !rival.is_preferred_by_policy {
             format!(
                 ": weighted share {:.1} % against {:.1} %",
                 rival.share * 100.0,

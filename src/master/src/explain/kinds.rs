@@ -139,6 +139,11 @@ impl Kind {
                 "The resources are held in an unanswered offer.",
                 "The holder must accept or decline it. --offer_timeout makes the master rescind old offers.",
             ),
+            Reason::Behind(rival) if rival.is_preferred_by_policy => blocking(
+                "allocation_policy",
+                "The allocation policy serves another framework or role first.",
+                "If this lasts, have that framework SUPPRESS or decline with a longer refuse_seconds, give this role a guarantee, or change the policy (--allocator).",
+            ),
             Reason::Behind(_) => blocking(
                 "fair_share",
                 "The next allocation serves another framework or role first.",

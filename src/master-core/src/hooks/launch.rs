@@ -1,0 +1,113 @@
+//! The hook calls for one ACCEPT, and how their answers are merged (upstream: src/hook/manager.cpp).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use proto::mesos::{FrameworkInfo, Labels, Resource, SlaveInfo, TaskInfo};
+
+use crate::Resources;
+use crate::calls::allocate;
+use crate::ids::{CallTicket, FrameworkId};
+
+/// The two hooks that can change a task.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Decorator {
+    Resources,
+    Labels,
+}
+
+/// One call of a module.
+#[derive(Clone, Copy, Debug)]
+pub struct HookCall<'a> {
+    /// The module's position in `--hooks`.
+    pub module: usize,
+    pub decorator: Decorator,
+    /// The task with the changes of all earlier calls.
+    pub task: &'a TaskInfo,
+}
+
+/// The result of a [`HookCall`].
+#[derive(Clone, Debug)]
+pub enum HookAnswer {
+    /// The module changes nothing, lacks the hook, or has failed.
+    Unchanged,
+    /// Replaces the task's resources.
+    Resources(Vec<Resource>),
+    /// Replaces the task's labels.
+    Labels(Labels),
+    /// The module missed its deadline. It is skipped for the rest of this call, and for the calls that are queued behind it.
+    TimedOut,
+}
+
+/// A module returned resources that are not valid. The task keeps those that it had.
+#[derive(Debug, thiserror::Error)]
+#[error("invalid resources: {0}")]
+pub struct InvalidResources(String);
+
+/// The tasks of one ACCEPT on their way through the hooks.
+///
+/// The shell alternates between [`next_call`](Self::next_call) and [`answer`](Self::answer), and then returns this value in
+/// [`Event::Decorated`](crate::Event::Decorated). Each task passes all resource decorators and then all label decorators.
+#[derive(Clone, Debug)]
+pub struct LaunchHooks {
+    pub framework: Arc<FrameworkInfo>,
+    pub agent: SlaveInfo,
+    /// The agent's total, which includes dynamic reservations and resource providers.
+    pub agent_resources: Resources,
+    pub(super) ticket: CallTicket,
+    pub(super) framework_id: FrameworkId,
+    /// The role of the offers.
+    pub(super) role: String,
+    pub(super) tasks: Vec<TaskInfo>,
+    /// The modules to call. Never empty.
+    pub(super) modules: Vec<usize>,
+    pub(super) timed_out: BTreeSet<usize>,
+    /// How many calls were made or skipped.
+    pub(super) position: usize,
+}
+
+impl LaunchHooks {
+    /// `None` when all tasks are decorated.
+    pub fn next_call(&self) -> Option<HookCall<'_>> {
+        let round = self.position / self.modules.len();
+        Some(HookCall {
+            module: self.modules[self.position % self.modules.len()],
+            decorator: [Decorator::Resources, Decorator::Labels][round % 2],
+            task: self.tasks.get(round / 2)?,
+        })
+    }
+
+    /// Merges the answer to [`next_call`](Self::next_call), and moves on to the following call even after an error.
+    pub fn answer(&mut self, answer: HookAnswer) -> Result<(), InvalidResources> {
+        let Some(HookCall { module, .. }) = self.next_call() else {
+            return Ok(());
+        };
+        let task = &mut self.tasks[self.position / self.modules.len() / 2];
+        let mut merged = Ok(());
+        match answer {
+            HookAnswer::Unchanged => {}
+            HookAnswer::Resources(resources) => {
+                merged =
+                    normalize(resources, &self.role).map(|resources| task.resources = resources)
+            }
+            HookAnswer::Labels(labels) => task.labels = Some(labels),
+            HookAnswer::TimedOut => drop(self.timed_out.insert(module)),
+        }
+        self.position += 1;
+        while self
+            .next_call()
+            .is_some_and(|call| self.timed_out.contains(&call.module))
+        {
+            self.position += 1;
+        }
+        merged
+    }
+}
+
+/// Brings resources into the form that the master gives those of a framework.
+fn normalize(mut resources: Vec<Resource>, role: &str) -> Result<Vec<Resource>, InvalidResources> {
+    resources::validate(&resources).map_err(InvalidResources)?;
+    resources::upgrade_resources(&mut resources);
+    allocate(&mut resources, role);
+    Ok(Resources::from_proto(&resources).to_proto())
+}

@@ -1,0 +1,117 @@
+//! A call in the form in which it arrived, so that it can be handled later.
+
+use std::borrow::Cow;
+use std::net::SocketAddr;
+
+use prost::Message as _;
+use proto::mesos::offer::{Operation, operation};
+use proto::mesos::scheduler::{Call, call};
+use proto::mesos::{FrameworkInfo, OfferId};
+
+use crate::event::NewStream;
+use crate::ids::{ConnectionId, FrameworkId, Pid, Principal, RequestId};
+use crate::message::IncomingMessage;
+
+/// The fields of [`Event::SchedulerCall`](crate::Event::SchedulerCall).
+#[derive(Debug)]
+pub(crate) struct HttpCall {
+    pub(crate) client: SocketAddr,
+    pub(crate) request: RequestId,
+    pub(crate) call: Box<Call>,
+    pub(crate) stream_id: Option<String>,
+    pub(crate) stream: Option<NewStream>,
+    pub(crate) principal: Option<Principal>,
+}
+
+/// A call, or the disconnection that follows a scheduler's last call.
+#[derive(Debug)]
+pub(crate) enum Held {
+    Http(HttpCall),
+    /// A message that has passed `--rate_limits`.
+    Message {
+        from: Pid,
+        message: IncomingMessage,
+        principal: Option<Principal>,
+    },
+    Exited(Pid),
+    StreamClosed(ConnectionId),
+}
+
+impl Held {
+    fn call(&self) -> Option<&Call> {
+        match self {
+            Self::Http(HttpCall { call, .. })
+            | Self::Message {
+                message: IncomingMessage::Call(call),
+                ..
+            } => Some(call),
+            Self::Message { .. } | Self::Exited(_) | Self::StreamClosed(_) => None,
+        }
+    }
+
+    /// The offers and operations of an ACCEPT, or of the older message with the same meaning.
+    pub(crate) fn launches(&self) -> Option<(&[OfferId], Cow<'_, [Operation]>)> {
+        if let Self::Message {
+            message: IncomingMessage::LaunchTasks(message),
+            ..
+        } = self
+        {
+            let launch = Operation {
+                r#type: Some(operation::Type::Launch as i32),
+                launch: Some(operation::Launch {
+                    task_infos: message.tasks.clone(),
+                }),
+                ..Operation::default()
+            };
+            return Some((&message.offer_ids, Cow::Owned(vec![launch])));
+        }
+        let accept = self
+            .call()
+            .filter(|call| call.r#type() == call::Type::Accept)?
+            .accept
+            .as_ref()?;
+        Some((&accept.offer_ids, Cow::Borrowed(&accept.operations)))
+    }
+
+    /// The offers that the call accepts.
+    pub(super) fn offers(&self) -> &[OfferId] {
+        match self {
+            Self::Message {
+                message: IncomingMessage::LaunchTasks(message),
+                ..
+            } => &message.offer_ids,
+            _ => self
+                .call()
+                .and_then(|call| call.accept.as_ref())
+                .map_or(&[], |accept| &accept.offer_ids),
+        }
+    }
+
+    /// The framework that a SUBSCRIBE names.
+    pub(super) fn resubscribes(&self) -> Option<FrameworkId> {
+        let info: &FrameworkInfo = match self {
+            Self::Message {
+                message: IncomingMessage::ReregisterFramework(message),
+                ..
+            } => &message.framework,
+            _ => {
+                &self
+                    .call()
+                    .filter(|call| call.r#type() == call::Type::Subscribe)?
+                    .subscribe
+                    .as_ref()?
+                    .framework_info
+            }
+        };
+        info.id.as_ref().map(FrameworkId::from)
+    }
+
+    /// The encoded size in bytes. `None` for a disconnection, which is never refused.
+    pub(super) fn size(&self) -> Option<usize> {
+        match self {
+            Self::Http(http) => Some(http.call.encoded_len()),
+            Self::Message { message, .. } => Some(message.encode_to_vec().len()),
+            Self::Exited(_) | Self::StreamClosed(_) => None,
+        }
+    }
+}
