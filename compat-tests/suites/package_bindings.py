@@ -68,6 +68,7 @@ export PKG_CONFIG_PATH=/usr/lib64/pkgconfig
 test -f $(pkg-config --variable=libdir mesos)/libmesos.so
 test -f $(pkg-config --variable=includedir mesos)/mesos/executor.hpp
 protoc -I/usr/include -o /dev/null mesos/scheduler/scheduler.proto mesos/v1/master/master.proto mesos/slave/containerizer.proto
+protoc -I/usr/include -o /dev/null /usr/include/mesos/plugin/v1/*.proto
 cmp /usr/lib/libmesos-1.11.0.so /usr/local/lib/libmesos.so
 remove
 test -z "$(find /usr/lib /usr/lib64 /usr/local/lib /usr/share /usr/include -maxdepth 3 -name mesos -o -name '*mesos.p*' -o -name 'libmesos*')"

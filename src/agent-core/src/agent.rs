@@ -23,6 +23,7 @@ mod launch_container;
 mod launch_executor;
 mod launch_turn;
 mod operation_status;
+mod oversubscribe;
 mod ping;
 mod preempt;
 mod reconfigure;
@@ -149,6 +150,8 @@ pub struct Agent {
     pub(crate) checkpointed_resources: Resources,
     /// Without those of resource providers.
     pub(crate) total_resources: Resources,
+    /// All revocable resources, allocated or not; `None` until an estimator gives a value.
+    oversubscribed: Option<Arc<[mesos::Resource]>>,
     /// Operations on these whose status the master has not acknowledged.
     pub(crate) operations: BTreeMap<Uuid, KeptOperation>,
     pub(crate) providers: ResourceProviders,
@@ -219,6 +222,7 @@ impl Agent {
             homes: Homes::default(),
             completed_frameworks: Vector::new(),
             checkpointed_resources: Resources::new(),
+            oversubscribed: (!config.oversubscribed_resources.is_empty()).then(|| config.oversubscribed_resources.as_slice().into()),
             shared_resources: SharedResources::of(&total_resources, &Resources::new(), &BTreeMap::new(), &ResourceProviders::default()),
             operations: BTreeMap::new(),
             providers: ResourceProviders::default(),
@@ -287,6 +291,7 @@ impl Agent {
             info: self.info.clone(),
             capabilities: self.capabilities.clone(),
             total_resources: self.shared_resources.total.clone(),
+            oversubscribed_resources: self.oversubscribed.clone(),
             checkpointed_resources: self.shared_resources.checkpointed.clone(),
             operations: self.shared_resources.operations.clone(),
             resource_providers: self.shared_resources.providers.clone(),
@@ -326,7 +331,9 @@ impl Agent {
             Event::ContainerExited { container, termination } => {
                 self.container_exited(&container, termination.map(|t| *t));
             }
-            Event::Overloaded => self.overloaded(),
+            Event::Overloaded => self.preempt(|_| true),
+            Event::Evict(containers) => self.evict(&containers),
+            Event::Oversubscribable(estimate) => self.oversubscribable(&estimate),
             Event::SandboxLeft { path } => self.collect_old(path, Vec::new()),
             Event::SandboxTaken { path } => drop(self.unschedule(path)),
             Event::PathInspected { path, modified } => self.path_inspected(&path, modified),

@@ -179,6 +179,10 @@ pub enum Event {
     },
     /// This machine has more to do than `--qos_controller` allows.
     Overloaded,
+    /// The plug-in of `--qos_controller` wants these executors' containers destroyed.
+    Evict(std::collections::BTreeSet<ContainerId>),
+    /// The plug-in of `--resource_estimator` allows these revocable resources in addition to those in use.
+    Oversubscribable(Vec<mesos::Resource>),
     /// `Effect::QueryDiskUsage` answered.
     DiskUsage {
         /// Used share of the disk that holds the work directory, 0 to 1; `None` if it could not be found out.

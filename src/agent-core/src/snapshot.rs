@@ -65,6 +65,8 @@ pub struct Snapshot {
     pub capabilities: Arc<[mesos::slave_info::Capability]>,
     /// Resources with checkpointed reservations and volumes applied.
     pub total_resources: Arc<[mesos::Resource]>,
+    /// The revocable resources, which `total_resources` does not include.
+    pub oversubscribed_resources: Option<Arc<[mesos::Resource]>>,
     /// Dynamic reservations and persistent volumes.
     pub checkpointed_resources: Arc<[mesos::Resource]>,
     /// Operations whose status is not acknowledged.

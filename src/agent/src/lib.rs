@@ -23,6 +23,7 @@ pub mod metrics;
 mod modules;
 mod native_library;
 pub mod obstacles;
+mod oversubscription;
 mod process_one;
 pub mod program;
 pub mod recovery;

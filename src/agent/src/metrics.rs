@@ -152,7 +152,8 @@ fn with_images(snapshot: &Snapshot) -> u64 {
 fn resource_gauges(values: &mut Values, snapshot: &Snapshot) {
     let total = Resources::from_proto(&snapshot.total_resources);
     let used = views::allocated_resources(snapshot);
-    let kinds = [("", total.non_revocable(), used.non_revocable()), ("_revocable", total.revocable(), used.revocable())];
+    let oversubscribed = Resources::from_proto(snapshot.oversubscribed_resources.as_deref().unwrap_or_default());
+    let kinds = [("", total.non_revocable(), used.non_revocable()), ("_revocable", oversubscribed, used.revocable())];
     for (kind, total, used) in kinds {
         for name in ["cpus", "gpus", "mem", "disk"] {
             let amount = |resources: &Resources| resources.scalar(name).map_or(0.0, |scalar| scalar.value());

@@ -60,9 +60,14 @@ pub fn container_logger(flags: &AgentFlags) -> Result<Logger, SettingsError> {
     Ok(logger.unwrap_or(Logger::Sandbox))
 }
 
+/// The module that a flag names, unless it is a plug-in program: see [`crate::oversubscription`].
+fn unless_plugin<'a>(flags: &AgentFlags, name: &'a Option<String>) -> Option<&'a String> {
+    name.as_ref().filter(|name| !named(flags).programs.contains_key(*name))
+}
+
 /// `--resource_estimator`: what can be oversubscribed.
 pub fn oversubscribed_resources(flags: &AgentFlags) -> Result<Vec<mesos::Resource>, SettingsError> {
-    let given = ("resource estimator", flags.resources.resource_estimator.as_ref());
+    let given = ("resource estimator", unless_plugin(flags, &flags.resources.resource_estimator));
     let resources = create(flags, given, FIXED, |parameters| {
         let text = parameters.into_iter().rev().find(|(key, _)| key == "resources");
         let (_, text) = text.ok_or("The parameter 'resources' is missing")?;
@@ -92,7 +97,7 @@ pub struct LoadLimits {
 /// Reads them; `None` without the flag.
 pub fn load_limits(flags: &AgentFlags) -> Result<Option<LoadLimits>, SettingsError> {
     let interval = flags.resources.qos_correction_interval_min.to_std().max(LOAD_INTERVAL);
-    let given = ("QoS Controller", flags.resources.qos_controller.as_ref());
+    let given = ("QoS Controller", unless_plugin(flags, &flags.resources.qos_controller));
     create(flags, given, LOAD, |parameters| {
         let mut limits = LoadLimits { five: None, fifteen: None, interval };
         for (key, value) in parameters {

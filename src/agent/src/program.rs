@@ -196,6 +196,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     })?;
     reload::acls(&mut reload, &flags.security, &authorizer, handle.inputs().clone());
     intake::forward(mailbox, handle.inputs().clone());
+    crate::oversubscription::start(flags, &plugin_host, &handle, &containerizer);
     if let Some(limits) = load_limits {
         tokio::spawn(limits.watch(handle.inputs().clone()));
     }

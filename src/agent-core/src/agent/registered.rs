@@ -87,13 +87,13 @@ impl Agent {
         if self.storing_agent_info {
             return; // it follows when the agent's id is stored
         }
-        let oversubscribed_resources = self.config.oversubscribed_resources.clone();
-        if !speaks && oversubscribed_resources.is_empty() {
+        let oversubscribed_resources = self.oversubscribed.as_deref().unwrap_or_default().to_vec();
+        if !speaks && self.oversubscribed.is_none() {
             self.report_operations();
             return;
         }
         let message = UpdateSlaveMessage {
-            update_oversubscribed_resources: Some(!oversubscribed_resources.is_empty()),
+            update_oversubscribed_resources: Some(self.oversubscribed.is_some()),
             oversubscribed_resources,
             ..self.providers_message()
         };

@@ -7,9 +7,8 @@ stout::flags! {
     /// What is loaded into the process.
     pub struct OperationFlags {
         /// Modules to use, as JSON or a JSON file (protobuf message `Modules`). Cannot be
-        /// used with `--modules_dir`. C++ modules cannot be loaded. For the built-in
-        /// modules, see `--container_logger`, `--disk_profile_adaptor`,
-        /// `--qos_controller` and `--resource_estimator`.
+        /// used with `--modules_dir`. Each module is either built in, or its `file` is a
+        /// plug-in program (see docs/plugins.md). C++ libraries cannot be loaded.
         modules: Option<TextMessage<Modules>>, Implemented;
         /// Directory of JSON files in the format of `--modules`, loaded in alphabetical
         /// order. Cannot be used with `--modules`.

@@ -38,16 +38,18 @@ stout::flags! {
         /// resource providers. `org_apache_mesos_UriDiskProfileAdaptor` is built in.
         disk_profile_adaptor: Option<String>, Implemented;
         /// Name of the module in `--modules` that estimates resources for
-        /// oversubscription. `org_apache_mesos_FixedResourceEstimator` is built in.
+        /// oversubscription: a plug-in, or the built-in
+        /// `org_apache_mesos_FixedResourceEstimator`.
         resource_estimator: Option<String>, Implemented;
-        /// Interval between reports of oversubscribed resources to the master. The fixed
-        /// estimator's value never changes, so it is sent at registration.
+        /// Interval between calls to a resource estimator plug-in. The fixed estimator's
+        /// value never changes, so it is sent at registration.
         oversubscribed_resources_interval: Duration = Duration::from_secs(15), Implemented;
-        /// Name of the module in `--modules` that evicts revocable tasks.
-        /// `org_apache_mesos_LoadQoSController` is built in.
+        /// Name of the module in `--modules` that evicts revocable tasks: a plug-in, or
+        /// the built-in `org_apache_mesos_LoadQoSController`.
         qos_controller: Option<String>, Implemented;
         /// Minimum interval between corrections by the QoS controller. The load is
-        /// checked at most once every 5 seconds.
+        /// checked at most once every 5 seconds, and a plug-in is called at most once a
+        /// second.
         qos_correction_interval_min: Duration = Duration::ZERO, Implemented;
     }
 }

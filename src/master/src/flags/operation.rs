@@ -26,8 +26,8 @@ stout::flags! {
         /// Enable memory profiling, which needs a memory allocator that supports it.
         memory_profiling: bool = false, WithoutEffect("memory profiling is not built in");
         /// Modules to load, as JSON or a JSON file (protobuf message `Modules`). Cannot
-        /// be used with `--modules_dir`. C++ modules cannot be loaded: the master accepts
-        /// only the names of the agent's built-in modules.
+        /// be used with `--modules_dir`. Each module is either built in, or its `file` is
+        /// a plug-in program (see docs/plugins.md). C++ libraries cannot be loaded.
         modules: Option<TextMessage<Modules>>, Implemented;
         /// Directory of JSON files in the format of `--modules`, loaded in alphabetical
         /// order. Cannot be used with `--modules`.
