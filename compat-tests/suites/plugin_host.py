@@ -6,9 +6,11 @@ import subprocess
 
 import pytest
 
-from harness.cluster import BIN_DIR, OurMaster, plain_environment
+from harness import old_kernel
+from harness.cluster import BIN_DIR, Daemon, OurMaster, plain_environment
 from harness.long import long
 from harness.plugins import Plugin, is_running, modules, write_atomically
+from harness.ports import free_port
 from harness.waiting import eventually
 
 pytestmark = pytest.mark.ours_only("Apache Mesos has no plug-in programs")
@@ -143,3 +145,16 @@ def test_two_daemons_each_run_their_own_process_of_a_program(master_with, tmp_pa
     first.stop()
     eventually(lambda: sorted(map(is_running, plugin.pids())) == [False, True], 30, "only one program has ended")
     plugin.wait_ready(second)
+
+
+@long
+@pytest.mark.needs("mesos-local")
+def test_mesos_local_on_an_old_kernel_runs_a_program_for_each_of_its_daemons(daemons, tmp_path):
+    plugin = Plugin(tmp_path, NAME, [])
+    local = daemons(Daemon("mesos-local", free_port()))
+    environment = plain_environment() | {"TMPDIR": str(local.directory), "MESOS_LAUNCHER": "posix", "MESOS_MODULES": modules(plugin)}
+    local.spawn([*old_kernel.PREFIX, BIN_DIR / "mesos-local", "--ip=127.0.0.1", f"--port={local.port}"], environment)
+    local.until(lambda: local.log().count("is ready (pid") == 2, 60, "both programs are ready")
+    assert sorted(call["daemon"] for call in plugin.calls("Initialize")) == ["AGENT", "MASTER"]
+    local.stop()
+    eventually(lambda: not any(map(is_running, plugin.pids())), 30, "both programs have ended")
