@@ -7,16 +7,19 @@
 //!   [`subscribers`] the operators', [`backlog`] says how much may wait on them.
 //! * [`election`]: who leads, and what that means for this master; [`membership`]: the other masters; [`doctor`]: what is wrong.
 //! * `explain`: why a framework gets no offers.
+//! * `hooks` and `allocation_policy`: the calls to these kinds of plug-ins.
 //! * [`http`]: the endpoints and APIs; [`views`]: what they show, built from snapshots; [`metrics`];
 //!   [`webui`]: the pages for people.
 //!
 //! Upstream: src/master/{main,master,http}.cpp.
 
+mod allocation_policy;
 pub mod backlog;
 pub mod doctor;
 pub mod election;
 mod explain;
 pub mod flags;
+mod hooks;
 pub mod http;
 pub mod intake;
 pub mod membership;

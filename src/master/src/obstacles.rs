@@ -15,13 +15,13 @@ use crate::{program, settings};
 /// Looks at flags, and at the files that they name.
 pub fn find(flags: &MasterFlags) -> Vec<FlagsError> {
     let operation = &flags.operation;
+    let modules = Named::read(
+        operation.modules.as_deref(),
+        operation.modules_dir.as_deref(),
+    );
     let texts = [
         program::listen(&flags.address).errors(),
-        Named::read(
-            operation.modules.as_deref(),
-            operation.modules_dir.as_deref(),
-        )
-        .errors,
+        module_errors(flags, &modules),
         work_dir(flags),
         election(flags),
         settings::errors(flags),
@@ -36,6 +36,17 @@ pub fn find(flags: &MasterFlags) -> Vec<FlagsError> {
     before
         .chain(texts.into_iter().flatten().map(FlagsError::Invalid))
         .collect()
+}
+
+/// What is wrong with `--modules`, and with the flags that name hooks and an allocation policy.
+pub(crate) fn module_errors(flags: &MasterFlags, modules: &Named) -> Vec<String> {
+    let mut errors = modules.errors.clone();
+    errors.extend(crate::hooks::errors(
+        flags.operation.hooks.as_deref(),
+        modules,
+    ));
+    errors.extend(crate::allocation_policy::error(&flags.allocation, modules));
+    errors
 }
 
 fn work_dir(flags: &MasterFlags) -> Vec<String> {
@@ -112,6 +123,7 @@ mod tests {
             "--foo",
             "--port=70000",
             "--hooks=org_hook",
+            "--allocator=org_policy",
             "--weights=a=0",
             "--credentials=/nowhere",
             "--authenticate_http_readonly",
@@ -123,11 +135,12 @@ mod tests {
         let expected = [
             "Failed to load unknown flag 'foo'",
             "Failed to load flag 'port': ",
-            "Flag 'hooks' is not supported by this build yet",
             "'DEBUG' is not a valid logging level",
             "Invalid value '0ns' for --offer_timeout",
             "Error loading modules: 'org_one'",
             "Error loading modules: 'org_two'",
+            "Error installing hooks: No hook module named 'org_hook' available",
+            "Failed to create allocator 'org_policy': Module 'org_policy' unknown",
             "Failed to create a master contender: Expecting a (chroot) path",
             "Invalid weight: 'a=0'",
             "Failed to read credentials file '/nowhere'",

@@ -122,8 +122,8 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     flags.registry.storage(flags.election.zk.is_some())?;
     let operation = &flags.operation;
     let modules = Named::read(operation.modules.as_deref(), operation.modules_dir.as_deref());
-    if let Some(error) = modules.errors.first() {
-        return Err(StartError::Modules(error.clone()));
+    if let Some(error) = obstacles::module_errors(flags, &modules).into_iter().next() {
+        return Err(StartError::Modules(error));
     }
     let plugin_host = modules.host(plugins::Daemon::Master, flags.registry.work_dir.as_deref());
     flags.security.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
@@ -131,7 +131,9 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     let node = bind(flags).await?;
     plugin_host.start();
     let info = settings::master_info(flags, uuid::Uuid::new_v4().to_string(), node.address());
-    let config = settings::config(flags, info.clone())?;
+    let hooks = crate::hooks::Hooks::start(operation.hooks.as_deref(), &plugin_host);
+    let mut config = settings::config(flags, info.clone())?;
+    config.hook_modules = hooks.module_count();
     tracing::info!("Master {} ({}) started on {}", info.id, info.hostname(), node.address());
     daemon::hardening::warn_of_open_access(&node, &flags.security.accesses());
     tracing::info!("Flags at startup: {flags}");
@@ -152,6 +154,8 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     tokio::spawn(crate::views::cache::expire());
     let subscribers = Subscribers::start(flags.operation.max_operator_event_stream_subscribers);
     let (mut shell, handle) = Shell::new(config.clone(), node.clone(), subscribers.clone());
+    let policy = flags.allocation.policy_module().and_then(|name| plugin_host.plugin(name, plugins::Kind::AllocationPolicy));
+    shell.set_plugins(hooks, policy.map(|policy| crate::allocation_policy::follow(policy, handle.clone())));
     let mailbox = node.spawn_process("master")?;
     let (mut reload, authorizer) = (Reload::new(&node, flags), authorization::SharedAuthorizer::new(config.authorizer.clone()));
     reload::acls(&mut reload, &flags.security, &authorizer, handle.inputs().clone(), subscribers.clone());

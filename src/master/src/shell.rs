@@ -12,11 +12,12 @@ use libprocess::{LinkMode, Node, Sending, SharedMailbox};
 use logging::Log;
 use master_core::ids::{ConnectionId, ObserverId, RequestId};
 use master_core::state::Leadership;
-use master_core::{Effect, Event, Instant, Master, Now, Sender, State, WallTime};
+use master_core::{Effect, Event, Instant, Master, Now, OperatorEvent, Sender, State, WallTime};
 use record::Sink as _;
 use security::Authenticator;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
+use crate::hooks::Hooks;
 use crate::intake::{self, observer_id};
 use crate::registrar::Registrar;
 use crate::streams::Streams;
@@ -164,6 +165,9 @@ pub struct Shell {
     /// Of all observers. Not the master's: no pong waits behind thousands of registrations.
     pongs: SharedMailbox,
     allocation_timers: Option<AllocationTimers>,
+    hooks: Hooks,
+    /// Asks the allocation policy for a new order.
+    policy: Option<Arc<Notify>>,
     origin: Clock,
 }
 
@@ -209,6 +213,8 @@ impl Shell {
             observers: HashSet::new(),
             pongs,
             allocation_timers: None,
+            hooks: Hooks::default(),
+            policy: None,
             origin: Clock::now(),
         };
         (shell, handle)
@@ -227,6 +233,11 @@ impl Shell {
     /// Records how long allocations take. Must be called before the first input.
     pub fn set_allocation_timers(&mut self, timers: AllocationTimers) {
         self.allocation_timers = Some(timers);
+    }
+
+    /// Uses these hooks and this allocation policy. Must be called before the first input.
+    pub(crate) fn set_plugins(&mut self, hooks: Hooks, policy: Option<Arc<Notify>>) {
+        (self.hooks, self.policy) = (hooks, policy);
     }
 
     fn now(&self) -> Now {
@@ -402,12 +413,19 @@ impl Shell {
                 }
             }
             Effect::StreamClose { connection } => self.streams.close(connection),
-            Effect::Publish(event) => self.subscribers.publish(event),
+            Effect::Publish(event) => {
+                if let (Some(policy), OperatorEvent::FrameworkAdded(_) | OperatorEvent::FrameworkUpdated(_)) = (&self.policy, &event) {
+                    policy.notify_one();
+                }
+                self.subscribers.publish(event);
+            }
             Effect::ApplyRegistry { ticket, operation } => match &self.registrar {
                 Some(registrar) => registrar.apply(ticket, operation),
                 None => return Err("there is no registrar".to_owned()),
             },
-            Effect::Decorate(_) | Effect::AgentLost(_) | Effect::FrameworkForgotten(_) | Effect::Log(_) => {}
+            Effect::Decorate(launch) => self.hooks.decorate(launch, self.inputs.clone()),
+            Effect::AgentLost(agent) => self.hooks.agent_lost(&agent),
+            Effect::FrameworkForgotten(_) | Effect::Log(_) => {}
             Effect::Abort { reason } => return Err(reason),
         }
         Ok(())

@@ -6,7 +6,8 @@ use stout::{Bytes, Duration};
 stout::flags! {
     /// Who gets which resources, and when.
     pub struct AllocationFlags {
-        /// Allocator to use: `hierarchical`. Allocator modules cannot be loaded.
+        /// Allocator to use: `hierarchical`, or an allocation policy from `--modules`,
+        /// which sets the order in which roles and frameworks get offers.
         allocator: String = "hierarchical", Implemented;
         /// Interval between periodic allocations of resources to frameworks.
         allocation_interval: Duration = Duration::from_secs(1), Implemented;
@@ -64,15 +65,13 @@ pub enum Sorter {
 }
 
 impl AllocationFlags {
+    /// The module that `--allocator` names, unless that is the built-in allocator.
+    pub fn policy_module(&self) -> Option<&str> {
+        Some(self.allocator.as_str()).filter(|name| !["hierarchical", "HierarchicalDRF"].contains(name))
+    }
+
     /// The one sorter for roles and frameworks.
     pub fn sorter(&self) -> Result<Sorter, FlagsError> {
-        if self.allocator != "hierarchical" && self.allocator != "HierarchicalDRF" {
-            return Err(FlagsError::UnsupportedValue {
-                name: "allocator".to_owned(),
-                value: self.allocator.clone(),
-                remedy: "there are no modules, only 'hierarchical'".to_owned(),
-            });
-        }
         match (self.role_sorter.as_str(), self.framework_sorter.as_str()) {
             ("drf", "drf") => Ok(Sorter::Drf),
             ("random", "random") => Ok(Sorter::Random),

@@ -32,7 +32,8 @@ stout::flags! {
         /// Directory of JSON files in the format of `--modules`, loaded in alphabetical
         /// order. Cannot be used with `--modules`.
         modules_dir: Option<String>, Implemented;
-        /// Comma-separated list of hook modules.
-        hooks: Option<String>, DefaultOnly;
+        /// Comma-separated list of hook modules from `--modules`, which are called in
+        /// this order when a task is launched or an agent is lost.
+        hooks: Option<String>, Implemented;
     }
 }

@@ -272,8 +272,8 @@ fn old_names_work_warn_and_are_shown() {
 #[test]
 fn what_is_not_built_yet_is_refused_by_name() {
     assert_eq!(
-        load_error(&["--hooks=org_hook"]),
-        "Flag 'hooks' is not supported by this build yet: only its default can be used"
+        load_error(&["--master_contender=org_contender"]),
+        "Flag 'master_contender' is not supported by this build yet: only its default can be used"
     );
 }
 

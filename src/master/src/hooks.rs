@@ -1,0 +1,236 @@
+//! `--hooks`: the calls to the plug-ins. [`master_core::hooks`] decides their order and merges the answers.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use daemon::modules::Named;
+use master_core::Event;
+use master_core::hooks::{Decorator, HookAnswer, HookCall, LaunchHooks};
+use plugins::v1::master_hook::{AGENT_LOST, DECORATE_LAUNCH_LABELS, DECORATE_LAUNCH_RESOURCES};
+use plugins::v1::{AgentLostRequest, LaunchLabelsRequest, LaunchResourcesRequest};
+use plugins::{Error, ErrorKind, Host, Kind, Method, Plugin};
+use prost::Message;
+use proto::evolve::reinterpret;
+use proto::mesos::SlaveInfo;
+use tokio::sync::mpsc;
+
+use crate::shell::{Input, Inputs};
+
+/// Short, because all calls of the framework wait meanwhile.
+const DEADLINE: Duration = Duration::from_secs(2);
+
+/// How many lost agents may be queued for one module.
+const MAX_LOST_AGENTS: usize = 100_000;
+
+fn names(flag: Option<&str>) -> impl Iterator<Item = &str> {
+    flag.unwrap_or_default()
+        .split(',')
+        .map(str::trim)
+        .filter(|name| !name.is_empty())
+}
+
+/// What is wrong with `--hooks`. The built-in modules have hooks for the agent only, so the master accepts and never calls them.
+pub(crate) fn errors(flag: Option<&str>, modules: &Named) -> Vec<String> {
+    let mut seen = std::collections::BTreeSet::new();
+    let errors = names(flag).filter_map(|name| {
+        if !seen.insert(name) {
+            return Some(format!("Hook module '{name}' already loaded"));
+        }
+        let is_hook = modules.programs.contains_key(name) || modules.built_in.contains_key(name);
+        (!is_hook).then(|| format!("No hook module named '{name}' available"))
+    });
+    errors
+        .map(|error| format!("Error installing hooks: {error}"))
+        .collect()
+}
+
+/// One hook of one module.
+struct Hook<Q, A> {
+    plugin: Plugin,
+    method: Method<Q, A>,
+    /// The generation of the program that does not implement it, or 0.
+    missing_in: AtomicU64,
+}
+
+impl<Q: Message, A: Message + Default> Hook<Q, A> {
+    fn new(plugin: &Plugin, method: Method<Q, A>) -> Self {
+        Self {
+            plugin: plugin.clone(),
+            method,
+            missing_in: AtomicU64::new(0),
+        }
+    }
+
+    /// Returns the empty response if the program lacks this hook, and does not call it again until it restarts.
+    async fn call(&self, request: impl FnOnce() -> Q) -> Result<A, Error> {
+        let generation = self.plugin.generation();
+        if generation == Some(self.missing_in.load(Ordering::Relaxed)) {
+            return Ok(A::default());
+        }
+        match self.plugin.call(self.method, &request(), DEADLINE).await {
+            Err(error) if error.kind() == ErrorKind::Unimplemented => {
+                self.missing_in.store(
+                    generation.or_else(|| self.plugin.generation()).unwrap_or(0),
+                    Ordering::Relaxed,
+                );
+                Ok(A::default())
+            }
+            result => result,
+        }
+    }
+}
+
+struct Module {
+    plugin: Plugin,
+    resources: Hook<LaunchResourcesRequest, plugins::v1::LaunchResourcesResponse>,
+    labels: Hook<LaunchLabelsRequest, plugins::v1::LaunchLabelsResponse>,
+    lost_agents: mpsc::Sender<Box<SlaveInfo>>,
+}
+
+impl Module {
+    fn start(plugin: Plugin) -> Self {
+        let (lost_agents, queue) = mpsc::channel(MAX_LOST_AGENTS);
+        tokio::spawn(report_lost_agents(Hook::new(&plugin, AGENT_LOST), queue));
+        Self {
+            resources: Hook::new(&plugin, DECORATE_LAUNCH_RESOURCES),
+            labels: Hook::new(&plugin, DECORATE_LAUNCH_LABELS),
+            lost_agents,
+            plugin,
+        }
+    }
+
+    async fn decorate(
+        &self,
+        launch: &LaunchHooks,
+        call: HookCall<'_>,
+    ) -> Result<HookAnswer, Error> {
+        let answer = match call.decorator {
+            Decorator::Resources => {
+                let request = || LaunchResourcesRequest {
+                    task: reinterpret(call.task),
+                    agent_resources: launch
+                        .agent_resources
+                        .to_proto()
+                        .iter()
+                        .map(reinterpret)
+                        .collect(),
+                };
+                let list = self.resources.call(request).await?.resources;
+                list.map(|list| {
+                    HookAnswer::Resources(list.resources.iter().map(reinterpret).collect())
+                })
+            }
+            Decorator::Labels => {
+                let request = || LaunchLabelsRequest {
+                    task: reinterpret(call.task),
+                    framework: reinterpret(&*launch.framework),
+                    agent: reinterpret(&launch.agent),
+                };
+                self.labels
+                    .call(request)
+                    .await?
+                    .labels
+                    .map(|labels| HookAnswer::Labels(reinterpret(&labels)))
+            }
+        };
+        Ok(answer.unwrap_or(HookAnswer::Unchanged))
+    }
+}
+
+async fn report_lost_agents(
+    hook: Hook<AgentLostRequest, plugins::v1::AgentLostResponse>,
+    mut queue: mpsc::Receiver<Box<SlaveInfo>>,
+) {
+    while let Some(agent) = queue.recv().await {
+        if let Err(error) = hook
+            .call(|| AgentLostRequest {
+                agent: reinterpret(&*agent),
+            })
+            .await
+        {
+            tracing::warn!(
+                "Master agent-lost hook failed for agent {:?}: {error}",
+                agent.hostname
+            );
+        }
+    }
+}
+
+/// The plug-ins of `--hooks`, in order.
+#[derive(Clone, Default)]
+pub(crate) struct Hooks(Arc<[Module]>);
+
+impl Hooks {
+    pub(crate) fn start(flag: Option<&str>, host: &Host) -> Self {
+        Self(
+            names(flag)
+                .filter_map(|name| host.plugin(name, Kind::Hook))
+                .map(Module::start)
+                .collect(),
+        )
+    }
+
+    pub(crate) fn module_count(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Calls the hooks in the background, and then hands the result to the loop.
+    pub(crate) fn decorate(&self, mut launch: Box<LaunchHooks>, inputs: Inputs) {
+        let hooks = self.clone();
+        tokio::spawn(async move {
+            hooks.call_all(&mut launch).await;
+            // Fails only if the master is shutting down.
+            let _ = inputs.send(Input::Event(Event::Decorated(launch))).await;
+        });
+    }
+
+    async fn call_all(&self, launch: &mut LaunchHooks) {
+        while let Some(call) = launch.next_call() {
+            let (module, task, began) = (
+                &self.0[call.module],
+                call.task.task_id.value.clone(),
+                Instant::now(),
+            );
+            let (answer, error) = match module.decorate(launch, call).await {
+                Ok(answer) => (answer, None),
+                // A program that hangs while it starts is reported as down, but costs the same time.
+                Err(error) if began.elapsed() >= module.plugin.deadline(DEADLINE) => {
+                    (HookAnswer::TimedOut, Some(error))
+                }
+                Err(error) => (HookAnswer::Unchanged, Some(error)),
+            };
+            let scope = if matches!(answer, HookAnswer::TimedOut) {
+                " and the launches queued behind it"
+            } else {
+                ""
+            };
+            let invalid = launch
+                .answer(answer)
+                .err()
+                .map(|why| module.plugin.invalid(why));
+            if let Some(error) = error.or(invalid) {
+                let framework = launch.framework.id.as_ref().map_or("", |id| &id.value);
+                tracing::warn!(
+                    "Skipping a master hook for task {task:?} of framework {framework}{scope}: {error}"
+                );
+            }
+        }
+    }
+
+    pub(crate) fn agent_lost(&self, agent: &SlaveInfo) {
+        for module in self.0.iter() {
+            if module
+                .lost_agents
+                .try_send(Box::new(agent.clone()))
+                .is_err()
+            {
+                let name = module.plugin.name();
+                tracing::warn!(
+                    "Master agent-lost hook skipped for agent {:?}: too many calls are queued for '{name}'",
+                    agent.hostname
+                );
+            }
+        }
+    }
+}
