@@ -150,6 +150,31 @@ def test_the_old_copy_of_a_relaunched_task_is_killed_and_the_new_one_stays_runni
     assert is_locked(tmp_path / "new")
 
 
+@pytest.mark.long
+@pytest.mark.ours_only("an agent of 1.11.0 reports the task as running")
+@pytest.mark.parametrize("master_kind", ["ours", "upstream"])
+def test_a_failover_during_a_teardown_leaves_no_task_and_a_working_master(daemons, tmp_path, master_kind):
+    """A master of 1.11.0 aborts if a reregistration lacks a task of a framework that has not subscribed to it."""
+    master = daemons(clusters.start_master(master_kind, **MASTER_FLAGS | dict(max_agent_ping_timeouts="10")))
+    agent = daemons(clusters.OurAgent(master.address, AGENT_FLAGS | dict(executor_shutdown_grace_period="10mins"))).start()
+    framework, hold = Framework(master, checkpoint=True), tmp_path / "hold"
+    offer = framework.offer()
+    framework.launch([offer], [command_task("t", offer, f"trap '' TERM; touch {hold}; while [ -e {hold} ]; do sleep 0.1; done")])
+    eventually(hold.exists, SECONDS, "the task ignores SIGTERM")
+    framework.call("TEARDOWN")
+    eventually(lambda: http.get_json(agent.address, "/metrics/snapshot")["slave/executors_terminating"], SECONDS, "it shuts down")
+    master.kill()
+    master.start()
+    eventually(lambda: agent_entry(master, agent.port), SECONDS, "the agent has reregistered")
+    used = agent_entry(master, agent.port)["used_resources"]["cpus"]
+
+    hold.unlink()
+    eventually(lambda: not agent.state()["frameworks"], SECONDS, "the task has ended")
+    eventually(lambda: agent_entry(master, agent.port)["used_resources"]["cpus"] == 0, SECONDS, "its CPU is free")
+    Framework(master).run("next", tmp_path / "next")
+    assert used == 0
+
+
 def checkpoints(agent):
     return {path.name for path in agent.work_dir.glob("meta/slaves/latest/frameworks/*/executors/e/runs/latest/tasks/*")}
 

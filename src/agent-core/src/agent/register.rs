@@ -8,7 +8,7 @@ use stout::Duration;
 
 use super::Agent;
 use crate::effect::Effect;
-use crate::state::{AgentState, ExecutorState, Framework};
+use crate::state::{AgentState, ExecutorState, Framework, FrameworkState};
 use crate::task::create_task;
 use crate::timers::Timer;
 
@@ -67,7 +67,9 @@ impl Agent {
             agent_capabilities: self.capabilities.to_vec(),
             resource_version_uuid: Some(mesos::Uuid { value: self.resource_version.to_bytes() }),
         };
-        for framework in self.frameworks.values() {
+        // No update will end the tasks of a framework that is shutting down, so a new master must not learn of them.
+        // A master of 1.11.0 would abort when the next re-registration lacks them.
+        for framework in self.frameworks.values().filter(|framework| framework.state != FrameworkState::Terminating) {
             report_framework(framework, &mut message);
         }
         for framework in &self.completed_frameworks {

@@ -25,7 +25,7 @@ impl Agent {
     /// A retry does not replace a report that has changed, because the master may ignore the retry.
     pub(super) fn report_sent(&mut self) {
         self.report_unanswered = self.id.is_some();
-        // No update will end the tasks of a framework that is shutting down, and a new master takes them for live ones.
+        // A framework that is shutting down can subscribe to a new master, and its launches are ignored here.
         if self
             .frameworks
             .values()
