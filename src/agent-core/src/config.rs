@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use authorizer::Authorizer;
 use proto::mesos;
+use proto::mesos::slave_info::{Capability, capability::Type};
 use stout::Duration;
 use validation::secrets::Secrets;
 
@@ -40,7 +41,7 @@ pub struct Config {
     /// Without id. `resources` in post-reservation-refinement format, `checkpoint: true`.
     pub info: mesos::SlaveInfo,
     /// The capabilities to announce.
-    pub capabilities: Vec<mesos::slave_info::Capability>,
+    pub capabilities: Vec<Capability>,
     /// `1.11.0`.
     pub version: String,
     /// Where uuids, container ids and jitter come from: 32 bytes from the operating system's generator.
@@ -119,6 +120,21 @@ pub struct Config {
 /// are registered, and Kubernetes starts the pod again. The containerizer of Apache Mesos 1.11.0 takes some 1.4 ms in between,
 /// which is too short for every fourth of them; once in the life of an executor this is nothing.
 pub const TIME_TO_SETTLE: Duration = Duration::from_millis(20);
+
+/// The capabilities of an agent without `--agent_features`.
+pub fn default_capabilities() -> Vec<Capability> {
+    let all = [
+        Type::MultiRole,
+        Type::HierarchicalRole,
+        Type::ReservationRefinement,
+        Type::ResourceProvider,
+        Type::ResizeVolume,
+        Type::AgentOperationFeedback,
+        Type::AgentDraining,
+        Type::TaskResourceLimits,
+    ];
+    all.into_iter().map(|kind| Capability { r#type: Some(kind as i32) }).collect()
+}
 
 impl Config {
     /// A configuration with upstream's default flag values.

@@ -13,7 +13,6 @@ use containerizer::provisioner::docker::Credentials;
 use containerizer::{LauncherKind, NetworkSettings, PortSettings, Privileges, detect, provisioner};
 use libprocess::Address;
 use proto::mesos::slave_info::Capability;
-use proto::mesos::slave_info::capability::Type;
 use proto::mesos::{self, SlaveInfo};
 use resources::{Attributes, Resources};
 use zookeeper::MasterDetector;
@@ -36,17 +35,7 @@ pub fn capabilities(flags: &AgentFlags) -> Vec<Capability> {
     if let Some(features) = &flags.resources.agent_features {
         return features.capabilities.clone();
     }
-    let all = [
-        Type::MultiRole,
-        Type::HierarchicalRole,
-        Type::ReservationRefinement,
-        Type::ResourceProvider,
-        Type::ResizeVolume,
-        Type::AgentOperationFeedback,
-        Type::AgentDraining,
-        Type::TaskResourceLimits,
-    ];
-    all.into_iter().map(|kind| Capability { r#type: Some(kind as i32) }).collect()
+    agent_core::config::default_capabilities()
 }
 
 /// `--work_dir` as an absolute path, created if it is not there.

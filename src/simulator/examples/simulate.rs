@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
+use std::io::Write as _;
 use std::process::ExitCode;
 
 use simulator::{COUNTED, Scenario, Tracing, generate, report, run};
@@ -68,7 +69,10 @@ fn load(source: &str) -> Result<Scenario, Box<dyn Error>> {
 /// Returns whether every invariant held.
 fn command(arguments: &[&str]) -> Result<bool, Box<dyn Error>> {
     match arguments {
-        ["seeds", first, count] => Ok(seeds(first.parse()?, count.parse()?)),
+        ["seeds", first, count] => match (first.parse::<u64>(), count.parse()) {
+            (Ok(first), Ok(count)) if first.checked_add(count).is_some() => Ok(seeds(first, count)),
+            _ => Err(USAGE.into()),
+        },
         ["shrink", source] => {
             let scenario = load(source)?;
             print!("{}", report(&scenario));
@@ -76,7 +80,8 @@ fn command(arguments: &[&str]) -> Result<bool, Box<dyn Error>> {
         }
         ["trace", source] => {
             let outcome = run(&load(source)?, Tracing::Everything);
-            println!("{}", outcome.trace.join("\n"));
+            // The reader may be `head`.
+            let _ = writeln!(std::io::stdout(), "{}", outcome.trace.join("\n"));
             Ok(outcome.violation.is_none())
         }
         _ => Err(USAGE.into()),

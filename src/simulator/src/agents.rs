@@ -8,7 +8,6 @@ use agent_core::ids::{ContainerId, Pid};
 use agent_core::message::{IncomingMessage, OutgoingMessage};
 use agent_core::{Agent, Config, Effect, Event, Time};
 use prost::Message as _;
-use proto::mesos::slave_info::{Capability, capability::Type};
 use proto::mesos::{MasterInfo, SlaveInfo};
 
 use crate::Tracing;
@@ -51,23 +50,9 @@ impl World {
         };
         let mut seed = [0; 32];
         seed[..8].copy_from_slice(&self.identity(node).to_le_bytes());
-        let capabilities = [
-            Type::MultiRole,
-            Type::HierarchicalRole,
-            Type::ReservationRefinement,
-            Type::ResourceProvider,
-            Type::ResizeVolume,
-            Type::AgentOperationFeedback,
-            Type::AgentDraining,
-            Type::TaskResourceLimits,
-        ];
         let config = Config::new(Pid::new(agent_pid(agent)), info, WORK_DIR, seed);
         Config {
-            capabilities: capabilities
-                .map(|kind| Capability {
-                    r#type: Some(kind as i32),
-                })
-                .into(),
+            capabilities: agent_core::config::default_capabilities(),
             default_executor: Ok("mesos-default-executor".to_owned()),
             http_command_executor: true,
             time_to_settle: agent_core::config::TIME_TO_SETTLE,

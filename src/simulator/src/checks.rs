@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use agent_core::state::AgentState;
 use master_core::registry::Contents;
-use master_core::state::is_terminal;
+use master_core::state::{Task, is_terminal};
 use master_core::{Master, Resources, State};
-use proto::mesos::TaskState;
 use proto::mesos::quota::QuotaConfig;
+use proto::mesos::{TaskState, TaskStatus};
 
 use crate::world::World;
 
@@ -44,7 +44,23 @@ pub fn master(master: &Master) -> Check {
             },
         )?;
     }
-    Ok(())
+    let frameworks = master.state().frameworks.values();
+    frameworks
+        .flat_map(|framework| framework.completed_tasks.iter())
+        .try_for_each(|task| has_ended(task))
+}
+
+/// It is not enough that the agent knows of the end: the framework has yet to receive the terminal update.
+fn has_ended(task: &Task) -> Check {
+    let Some(forwarded) = task.status_update_state() else {
+        return Ok(());
+    };
+    let last = || task.statuses().last().map(|status| status.decode());
+    ensure(
+        is_terminal(forwarded) || last().is_none_or(|last: TaskStatus| is_terminal(last.state())),
+        "a task is completed only after a terminal update",
+        || format!("{} was last {}", task.id, forwarded.as_str_name()),
+    )
 }
 
 impl World {

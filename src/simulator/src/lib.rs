@@ -29,6 +29,7 @@ mod executors;
 mod faults;
 mod frameworks;
 mod generate;
+mod grammar;
 mod history;
 mod hooks;
 mod masters;

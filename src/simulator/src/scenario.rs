@@ -1,4 +1,4 @@
-//! A scenario and its text form. The same text always gives the same run.
+//! A scenario and its text form. The same text always gives the same run. [`crate::grammar`] has the words.
 //!
 //! ```text
 //! cluster seed=7 agents=2 latency=5
@@ -9,6 +9,9 @@
 
 use std::fmt;
 use std::str::FromStr;
+
+use crate::grammar::{LARGEST, Nodes};
+use crate::test_worlds::Words;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scenario {
@@ -41,15 +44,14 @@ impl fmt::Display for Scenario {
 
 /// A line that is not part of a scenario.
 #[derive(Debug)]
-pub struct ScenarioError(String);
+pub struct ScenarioError {
+    line: usize,
+    cause: String,
+}
 
 impl fmt::Display for ScenarioError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "'{}' does not start with 'cluster', 'framework' or a time in milliseconds",
-            self.0
-        )
+        write!(f, "line {}: {}", self.line, self.cause)
     }
 }
 
@@ -60,21 +62,66 @@ impl FromStr for Scenario {
 
     fn from_str(text: &str) -> Result<Self, ScenarioError> {
         let mut scenario = Self {
-            cluster: "cluster".to_owned(),
+            cluster: String::new(),
             frameworks: Vec::new(),
             steps: Vec::new(),
         };
-        let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
-        for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
-            let (first, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
-            match (first, first.parse()) {
-                ("cluster", _) => line.clone_into(&mut scenario.cluster),
-                ("framework", _) => scenario.frameworks.push(line.to_owned()),
-                (_, Ok(at)) => scenario.steps.push((at, rest.trim().to_owned())),
-                (_, Err(_)) => return Err(ScenarioError(line.to_owned())),
-            }
+        let mut nodes = Nodes {
+            agents: 1,
+            frameworks: Vec::new(),
+        };
+        let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+        for (line, text) in (1..).zip(text.split(['\n', '\r'])) {
+            let text = text.split('#').next().unwrap_or_default().trim();
+            let added = scenario.add(text, &mut nodes);
+            added.map_err(|cause| ScenarioError { line, cause })?;
+        }
+        if scenario.cluster.is_empty() {
+            scenario.cluster.push_str("cluster");
         }
         scenario.steps.sort_by_key(|(at, _)| *at);
         Ok(scenario)
+    }
+}
+
+impl Scenario {
+    fn add(&mut self, line: &str, nodes: &mut Nodes) -> Result<(), String> {
+        let (first, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
+        let second = rest.split_whitespace().next().unwrap_or_default();
+        match (first, first.parse()) {
+            ("", _) => {}
+            ("cluster", _) if !self.cluster.is_empty() => {
+                return Err("this is a second 'cluster' line".to_owned());
+            }
+            ("cluster", _) => {
+                nodes.check(line)?;
+                nodes.agents = Words::new(line).number("agents").unwrap_or(1);
+                line.clone_into(&mut self.cluster);
+            }
+            ("framework", _) if nodes.frameworks.iter().any(|name| name == second) => {
+                return Err(format!("{second} is declared twice"));
+            }
+            ("framework", _) => {
+                // f9 is the framework that `ending` adds.
+                if let [b'f', b'0'..=b'8'] = second.as_bytes() {
+                    nodes.frameworks.push(second.to_owned());
+                }
+                nodes.check(line)?;
+                self.frameworks.push(line.to_owned());
+            }
+            (_, Ok(_)) if ["cluster", "framework"].contains(&second) => {
+                return Err(format!("a '{second}' line has no time"));
+            }
+            (_, Ok(at @ ..=LARGEST)) => {
+                nodes.check(rest)?;
+                self.steps.push((at, rest.trim().to_owned()));
+            }
+            _ => {
+                return Err(format!(
+                    "'{line}' does not start with 'cluster', 'framework' or a time of up to {LARGEST} milliseconds"
+                ));
+            }
+        }
+        Ok(())
     }
 }
