@@ -59,7 +59,7 @@ def publish(registry, archives):
     return registry
 
 
-def forge(archives, name, *entries):
+def forge(archives, name, *entries, config=None):
     """An archive as `docker save` writes them, whose one layer is made of entries that no honest tool makes: a path, and text, a target of a
     link, a file to copy or the number of a device."""
     layer = io.BytesIO()
@@ -75,7 +75,7 @@ def forge(archives, name, *entries):
             entry.size = len(data)
             tar.addfile(entry, io.BytesIO(data))
     identity = name.encode().hex().ljust(64, "0")
-    files = {f"{identity}/json": json.dumps({"id": identity, "config": {"Env": ["PATH=/bin"]}}).encode(), f"{identity}/VERSION": b"1.0",
+    files = {f"{identity}/json": json.dumps({"id": identity, "config": config or {"Env": ["PATH=/bin"]}}).encode(), f"{identity}/VERSION": b"1.0",
              f"{identity}/layer.tar": layer.getvalue(), "repositories": json.dumps({name: {"latest": identity}}).encode()}
     with tarfile.open(archives / f"{name}.tar", "w") as tar:
         for path, data in files.items():

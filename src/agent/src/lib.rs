@@ -12,6 +12,7 @@
 
 mod executor_socket;
 pub mod flags;
+mod gpus;
 mod hexadecimal;
 pub mod http;
 mod image_gc;

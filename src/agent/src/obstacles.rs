@@ -126,7 +126,7 @@ mod tests {
         let errors = found(&[
             "--foo",
             "--secret_resolver=org_resolver",
-            "--isolation=gpu/nvidia,org_isolator",
+            "--isolation=network/port_mapping,org_isolator",
             "--gc_disk_headroom=2",
             "--master=zk://host",
             "--resources=cpus:x",
@@ -137,7 +137,7 @@ mod tests {
         let expected = [
             "Failed to load unknown flag 'foo'",
             "Flag 'secret_resolver' is not supported by this build yet",
-            "Flag 'isolation' does not support 'gpu/nvidia' in this build yet: leave it out",
+            "Flag 'isolation' does not support 'network/port_mapping'",
             "Failed to create a containerizer: Could not create MesosContainerizer: Unknown or unsupported isolator 'org_isolator': modules",
             "Invalid value '2' for --gc_disk_headroom",
             "Error loading modules: 'org_logger'",

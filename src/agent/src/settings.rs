@@ -4,11 +4,13 @@
 //! src/slave/constants.cpp.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use agent_core::config::{ReconfigurationPolicy, Recover};
 use agent_core::Config;
 use agent_core::ids::Pid;
 use containerizer::cgroups::{PerfSampling, Settings};
+use containerizer::gpu::Gpus;
 use containerizer::provisioner::docker::Credentials;
 use containerizer::{LauncherKind, NetworkSettings, PortSettings, Privileges, detect, provisioner};
 use libprocess::Address;
@@ -50,6 +52,17 @@ pub fn work_dir(flags: &AgentFlags) -> Result<String, SettingsError> {
 }
 
 fn resources(flags: &AgentFlags, work_dir: &str) -> Result<Vec<mesos::Resource>, SettingsError> {
+    let completed = crate::gpus::complete(flags, configured_resources(flags, work_dir)?);
+    completed.map_err(|error| refuse(format!("Failed to determine agent resources: {error}")))
+}
+
+/// Errors in the GPU flags are reported with the resources.
+fn gpus(flags: &AgentFlags, work_dir: &str, runtime_dir: &Path) -> Option<Arc<Gpus>> {
+    let inventory = crate::gpus::inventory(flags, &configured_resources(flags, work_dir).ok()?).ok()??;
+    Some(Arc::new(Gpus::new(inventory, runtime_dir)))
+}
+
+fn configured_resources(flags: &AgentFlags, work_dir: &str) -> Result<Vec<mesos::Resource>, SettingsError> {
     let text = flags.resources.resources.as_deref().unwrap_or_default();
     let read = |text: &str| detect::resources(text, &flags.resources.default_role, Path::new(work_dir));
     let earlier = |error| hexadecimal::as_checkpointed(text, Path::new(work_dir)).map_or(Err(error), |text| read(&text));
@@ -358,6 +371,7 @@ pub fn containerizer(
         // Wrong resources are refused with the agent's info.
         networks: networks(&flags.network, offered_ports(flags, work_dir).unwrap_or_default()),
         ports,
+        gpus: gpus(flags, work_dir, &absolute(&directories.runtime_dir)?),
         images: provisioner::Settings {
             backend: images.image_provisioner_backend.clone(),
             docker: images.docker().then_some(docker_images),

@@ -92,6 +92,8 @@ pub struct Config {
     pub plugin_volumes: Option<Arc<dyn PluginVolumes>>,
     /// What containers may do that ordinary users may not.
     pub privileges: Privileges,
+    /// With `gpu/nvidia`, for both containerizers.
+    pub gpus: Option<Arc<crate::gpu::Gpus>>,
     /// For `network/cni`.
     pub networks: NetworkSettings,
     /// For `network/ports`.

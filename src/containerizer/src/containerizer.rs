@@ -315,6 +315,7 @@ impl Containerizer {
         }
         let failed = |error| format!("Could not create MesosContainerizer: {error}");
         crate::private::close_directories(&config);
+        isolators::gpu_nvidia::set_up(&config)?;
         config.fetcher_cache_dir = crate::store_dir::choose("fetcher_cache_dir", &config.fetcher_cache_dir, &config.work_dir, "fetch");
         let cache = Cache::new(&config.fetcher_cache_dir, config.fetcher_cache_size.bytes());
         let provisioner = Provisioner::new(&config.work_dir, &config.images);
@@ -438,6 +439,7 @@ impl Containerizer {
             }),
             None => self.shared.isolators.update(container.name(), &update),
         };
+        let updated = updated.and_then(|()| docker::gpus::shrink(&self.shared, &container, &resources));
         if container.facts().state == State::Destroying {
             return Ok(());
         }

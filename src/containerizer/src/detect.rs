@@ -28,9 +28,6 @@ pub fn resources(flag: &str, default_role: &str, work_dir: &Path) -> Result<Vec<
     let mut text: Resources = Resources::parse_combined(flag, default_role)?;
     let named = Resources::from_string(flag, default_role)?;
     let missing = |name: &str| !named.iter().any(|resource| resource.name == name);
-    if !missing("gpus") {
-        tracing::warn!("The gpus in --resources are offered as they are: containers are not kept from each other's GPUs");
-    }
     let mut detected = Vec::new();
     if missing("cpus") {
         detected.push(format!("cpus:{}", cpus().unwrap_or(1)));

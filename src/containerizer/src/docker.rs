@@ -11,6 +11,7 @@
 
 pub(crate) mod cli;
 mod executor;
+pub(crate) mod gpus;
 mod home;
 mod image;
 pub(crate) mod life;
@@ -20,10 +21,11 @@ mod unprivileged;
 mod user;
 
 use std::os::unix::process::ExitStatusExt;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 pub use docker::Docker;
 use launch::wait_status;
+use proto::mesos::Parameter;
 use proto::mesos::internal::ContainerDnsInfo;
 use stout::Duration;
 use tokio::sync::broadcast;
@@ -84,6 +86,8 @@ pub(crate) struct Facts {
     pub name: String,
     /// Whether `mesos-docker-executor` runs it for a task.
     pub command_task: bool,
+    /// Parameters of `docker run` that the agent adds to those of the framework.
+    pub added_parameters: OnceLock<Vec<Parameter>>,
     /// The first process in the container, once somebody asked for it.
     pid: Mutex<Option<i32>>,
 }
@@ -91,7 +95,7 @@ pub(crate) struct Facts {
 impl Facts {
     /// Of a container that may not be there yet.
     pub fn new(name: String, command_task: bool) -> Facts {
-        Facts { name, command_task, pid: Mutex::new(None) }
+        Facts { name, command_task, added_parameters: OnceLock::new(), pid: Mutex::new(None) }
     }
 
     pub fn pid(&self) -> Option<i32> {

@@ -8,6 +8,7 @@ mod driver_volumes;
 pub mod environment_secret;
 pub mod filesystem_linux;
 pub mod filesystem_posix;
+pub mod gpu_nvidia;
 pub mod host_volumes;
 pub mod launch_only;
 pub mod linux_capabilities;
@@ -36,6 +37,7 @@ pub fn check(config: &Config) -> Result<(), String> {
     if config.launcher == LauncherKind::Linux && !launcher::available() {
         return Err("the Linux launcher needs root, and control groups that can be frozen".to_owned());
     }
+    gpu_nvidia::check(config)?;
     if config.isolation.iter().any(|name| name.starts_with("cgroups/")) { cgroups::check(config) } else { Ok(()) }
 }
 
@@ -112,6 +114,10 @@ pub fn create(config: &Config, provisioner: &Arc<Provisioner>) -> Result<Isolato
     }
     if has("linux/nnp") {
         isolators.push(Box::new(launch_only::NoNewPrivileges));
+    }
+    // After the volumes, which must not hide the driver's files.
+    if has("gpu/nvidia") {
+        isolators.push(Box::new(gpu_nvidia::GpuNvidia::new(config)?));
     }
     if has("network/cni") {
         let networks = network_cni::NetworkCni::new(config);

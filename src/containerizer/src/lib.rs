@@ -26,6 +26,7 @@ pub mod detect;
 pub mod docker;
 mod error;
 mod fetcher;
+pub mod gpu;
 mod guard_notes;
 mod helper;
 mod host_paths;

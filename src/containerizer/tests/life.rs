@@ -68,6 +68,7 @@ impl Place {
             chown_docker_volumes: false,
             plugin_volumes: None,
             privileges: Default::default(),
+            gpus: None,
             enforce_disk_quota: false,
             isolation: isolators.to_vec(),
             collect_nested_sandboxes: false,

@@ -76,6 +76,15 @@ impl Docker {
         self.command(how.into_iter().chain(containers))
     }
 
+    /// Lists one label and the host devices of containers: see [`parse_devices`]. Fails if one of them does not exist, but
+    /// lists the others.
+    pub fn devices<'a>(&self, containers: impl Iterator<Item = &'a str>, label: &str) -> Vec<String> {
+        let format = ["{{.Name}}|{{index .Config.Labels \"", label, "\"}}{{range .HostConfig.Devices}}|{{.PathOnHost}}{{end}}"].concat();
+        let mut command = self.command(["inspect", "--type=container", "--format", &format]);
+        command.extend(containers.map(str::to_owned));
+        command
+    }
+
     /// The names of all containers that begin like those of Mesos, one a line.
     pub fn list(&self) -> Vec<String> {
         self.command(["ps", "-a", "--no-trunc", "--filter", "name=mesos-", "--format", "{{.Names}}"])
@@ -110,6 +119,14 @@ pub fn parse_processes(output: &str) -> impl Iterator<Item = (&str, i32)> {
     let lines = output.lines().filter_map(|line| line.split_once(' '));
     let processes = lines.filter_map(|(name, pid)| Some((name.trim_start_matches('/'), pid.trim().parse().ok()?)));
     processes.filter(|(_, pid)| *pid > 0)
+}
+
+/// What [`Docker::devices`] prints: the name of each container, the label's value, and the paths of its devices.
+pub fn parse_devices(output: &str) -> impl Iterator<Item = (&str, &str, Vec<&str>)> {
+    output.lines().filter_map(|line| {
+        let mut fields = line.trim_start_matches('/').split('|');
+        Some((fields.next()?, fields.next()?, fields.collect()))
+    })
 }
 
 /// Without a tag docker would get all images of that name.

@@ -13,7 +13,7 @@ mod end;
 mod limits;
 mod run;
 
-pub use client::{Docker, Invocation, parse_processes};
+pub use client::{Docker, Invocation, parse_devices, parse_processes};
 pub use container::{Container, container_id, container_name};
 pub use end::End;
 pub use limits::{Limits, Most};

@@ -9,7 +9,7 @@ mod volumes;
 use std::collections::BTreeMap;
 
 use proto::mesos::internal::ContainerDnsInfo;
-use proto::mesos::{CommandInfo, ContainerInfo, Resource, value};
+use proto::mesos::{CommandInfo, ContainerInfo, Parameter, Resource, value};
 use stout::Bytes;
 
 use crate::Limits;
@@ -21,6 +21,8 @@ pub struct Run<'a> {
     pub container: &'a ContainerInfo,
     /// What runs in it; nothing, and the image says it.
     pub command: &'a CommandInfo,
+    /// Parameters that the agent adds to those of the framework.
+    pub added_parameters: &'a [Parameter],
     /// What docker is to call it.
     pub name: &'a str,
     /// The sandbox, on this machine.
@@ -66,7 +68,7 @@ impl Run<'_> {
             arguments.extend(["--entrypoint", "/bin/sh"].map(str::to_owned));
         }
         arguments.extend(["--name", self.name].map(str::to_owned));
-        let parameters = docker.parameters.iter().filter(|one| !network::is_network(one));
+        let parameters = self.added_parameters.iter().chain(&docker.parameters).filter(|one| !network::is_network(one));
         arguments.extend(parameters.map(|one| format!("--{}={}", one.key, one.value)));
         // After the parameters: a file that they name counts less than the command's variables.
         arguments.extend((!variables.file.is_empty()).then(|| "--env-file=/dev/stdin".to_owned()));

@@ -4,6 +4,7 @@
 //! The crate `cgroups-rs` sets limits, freezes, and controls the devices of cgroups v1. Statistics, OOM events, the eBPF
 //! device filter and destruction are here, because that crate reports a failed read as zero or panics.
 
+mod attached_filters;
 mod blkio;
 mod cgroup;
 mod cpu;

@@ -19,7 +19,7 @@ stout::flags! {
         /// `filesystem/posix`, `filesystem/linux`, `namespaces/pid`, `namespaces/ipc`,
         /// `network/cni` (always enabled), `network/ports`, `volume/csi`,
         /// `volume/host_path`, `volume/image`, `volume/sandbox_path`, `volume/secret`,
-        /// `cgroups/*` and `linux/*`.
+        /// `gpu/nvidia`, `cgroups/*` and `linux/*`.
         isolation: String = "posix/cpu,posix/mem", Implemented;
         /// Launcher of the Mesos containerizer: `linux`, which isolators that use
         /// namespaces require, or `posix`. The default is `linux` if the agent runs as
@@ -46,19 +46,19 @@ stout::flags! {
 }
 
 /// The isolators that this build has.
-const ISOLATORS: [&str; 33] = [
+const ISOLATORS: [&str; 34] = [
     "cgroups/all", "cgroups/blkio", "cgroups/cpu", "cgroups/cpuset", "cgroups/devices", "cgroups/hugetlb",
     "cgroups/mem", "cgroups/net_cls", "cgroups/net_prio", "cgroups/perf_event", "cgroups/pids", "disk/du",
     "docker/runtime", "docker/volume", "environment_secret", "filesystem/linux", "filesystem/posix", "linux/capabilities", "linux/devices", "linux/nnp",
+    "gpu/nvidia",
     "linux/seccomp", "namespaces/ipc", "namespaces/pid", "network/cni", "network/ports", "posix/cpu", "posix/mem",
     "posix/rlimits", "volume/csi", "volume/host_path", "volume/image", "volume/sandbox_path", "volume/secret",
 ];
 
 /// Those that only upstream has, and what to do instead.
-const ISOLATORS_OF_UPSTREAM: [(&str, &str); 4] = [
+const ISOLATORS_OF_UPSTREAM: [(&str, &str); 3] = [
     ("disk/xfs", "use disk/du"),
     ("filesystem/shared", "use filesystem/linux"),
-    ("gpu/nvidia", "leave it out"),
     ("network/port_mapping", "use network/cni or network/ports"),
 ];
 

@@ -34,8 +34,9 @@ stout::flags! {
         seccomp_config_dir: Option<String>, Implemented;
         /// Default seccomp profile of containers, relative to `--seccomp_config_dir`.
         seccomp_profile_name: Option<String>, Implemented;
-        /// Comma-separated list of the indexes of the GPUs to offer. Requires the
-        /// isolator `gpu/nvidia`.
-        nvidia_gpu_devices: Option<Vec<u32>>, DefaultOnly;
+        /// Comma-separated list of the indexes of the GPUs to offer, as `nvidia-smi` shows
+        /// them. Requires the isolator `gpu/nvidia` and the same number of `gpus` in
+        /// `--resources`. By default, `gpu/nvidia` offers all GPUs.
+        nvidia_gpu_devices: Option<Vec<u32>>, Implemented;
     }
 }

@@ -266,8 +266,8 @@ fn what_is_not_built_yet_is_refused_by_name() {
         "Flag 'secret_resolver' is not supported by this build yet: only its default can be used"
     );
     assert_eq!(
-        check_error(&["--isolation=gpu/nvidia"]),
-        "Flag 'isolation' does not support 'gpu/nvidia' in this build yet: leave it out"
+        check_error(&["--isolation=network/port_mapping"]),
+        "Flag 'isolation' does not support 'network/port_mapping' in this build yet: use network/cni or network/ports"
     );
     assert_eq!(
         check_error(&["--containerizers=docker,rkt"]),

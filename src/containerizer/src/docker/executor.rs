@@ -15,7 +15,7 @@ use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{CommandInfo, ContainerInfo, Parameter, Volume, volume};
 use stout::Duration;
 
-use super::{Facts, Settings, cli, resources, unprivileged};
+use super::{Facts, Settings, cli, gpus, resources, unprivileged};
 use crate::containerizer::{Container, LaunchRequest, Shared};
 use crate::process::Handle;
 use crate::spawn::{Command, spawn};
@@ -58,9 +58,9 @@ pub fn start_program(
 ) -> Result<Handle, String> {
     let config = &request.config;
     let directory = mountable(shared, &container.id, &config.directory)?;
-    let name = container.docker.as_ref().map(|facts| facts.name.as_str()).unwrap_or_default();
+    let facts = container.docker.as_ref().ok_or("No docker info found in container info")?;
     let mut arguments = vec![PROGRAM.to_owned()];
-    arguments.extend(program_arguments(shared, settings, config, name, &directory)?);
+    arguments.extend(program_arguments(shared, settings, config, facts, &directory)?);
     crate::guard_notes::write(&shared.config, config);
     let output = shared.config.logger.open(&shared.config, config, &container.logger_failure)?;
     let failed = |error: std::io::Error| format!("Failed to fork executor: {}", stout::strerror(&error));
@@ -80,9 +80,9 @@ pub fn start_program(
     handle.and_then(|handle| watched(container, request, pid).map(|()| handle)).inspect_err(|_| process::end_child(pid))
 }
 
-fn program_arguments(shared: &Shared, settings: &Settings, config: &ContainerConfig, name: &str, directory: &Path) -> Result<Vec<String>, String> {
+fn program_arguments(shared: &Shared, settings: &Settings, config: &ContainerConfig, facts: &Facts, directory: &Path) -> Result<Vec<String>, String> {
     let mut arguments = vec![
-        format!("--container={name}"),
+        format!("--container={}", facts.name),
         format!("--docker={}", settings.docker.path),
         format!("--docker_socket={}", settings.docker.socket),
         format!("--sandbox_directory={}", directory.display()),
@@ -95,6 +95,7 @@ fn program_arguments(shared: &Shared, settings: &Settings, config: &ContainerCon
     arguments.extend(dns.map(|dns| format!("--default_container_dns={dns}")));
     arguments.extend(unprivileged::user(settings, config)?.map(|user| format!("--container_user={user}")));
     arguments.extend((!Guard::DockerEnvironment.is_on()).then(|| "--hide_variables=false".to_owned()));
+    arguments.extend(facts.added_parameters.get().map(|parameters| gpus::executor_argument(parameters)));
     Ok(arguments)
 }
 
@@ -176,7 +177,7 @@ fn command_line(
     let config: &ContainerConfig = &request.config;
     let directory = mountable(shared, id, &config.directory)?;
     let program = settings.mesos_image.as_ref().filter(|_| facts.command_task);
-    let arguments = program_arguments(shared, settings, config, &facts.name, &directory)?;
+    let arguments = program_arguments(shared, settings, config, facts, &directory)?;
     let program = program.map(|image| {
         let path = shared.config.launcher_dir.join(PROGRAM).display().to_string();
         let command = CommandInfo { shell: Some(false), value: Some(path), arguments, ..CommandInfo::default() };
@@ -192,6 +193,7 @@ fn command_line(
     settings.docker.run(&Run {
         container,
         command,
+        added_parameters: facts.added_parameters.get().filter(|_| program.is_none()).map_or(&[], Vec::as_slice),
         name: &executor_name(settings, facts),
         sandbox: &directory.to_string_lossy(),
         mapped: &settings.sandbox_directory,

@@ -19,7 +19,7 @@ use proto::mesos::Resource;
 use proto::mesos::slave::ContainerTermination;
 use stout::Duration;
 
-use super::{Settings, cli, executor, image, unprivileged, user};
+use super::{Settings, cli, executor, gpus, image, unprivileged, user};
 use crate::containerizer::{Container, LaunchRequest, Shared, State};
 use crate::isolator::Isolator;
 use crate::isolators::filesystem_linux::FilesystemLinux;
@@ -71,6 +71,7 @@ async fn start(
         }
         () = container.doomed() => return Err("Container destroyed while pulling image".to_owned()),
     };
+    let image_config = image.as_ref().map(|image| image.config.clone()).unwrap_or_default();
     if let (Some(image), Some(facts), Some(info)) = (&image.filter(|_| !restricted), &container.docker, image::docker_info(&request.config)) {
         let sandbox = Path::new(&request.config.directory);
         if let Err(error) = user::give_sandbox(settings, &facts.name, info, image, sandbox).await {
@@ -79,7 +80,11 @@ async fn start(
     }
     let mounted = Arc::new(request);
     let request = Arc::clone(&mounted);
-    blocking(shared, container, move |shared, _| mount_volumes(shared, &mounted)).await?;
+    let prepared = blocking(shared, container, move |shared, container| {
+        gpus::allocate(shared, container, &mounted.config, &image_config)?;
+        mount_volumes(shared, &mounted)
+    });
+    prepared.await?;
     if container.is_doomed() {
         return Err("Container destroyed while mounting volumes".to_owned());
     }
@@ -192,6 +197,7 @@ pub(super) async fn clean_up(shared: &Arc<Shared>, container: &Arc<Container>) {
         shared.counters.destroy_errors.fetch_add(1, Ordering::Relaxed);
         tracing::warn!("Failed to remove persistent volumes on destroy for container {}: {error}", container.id);
     }
+    gpus::release(shared, container);
     shared.remove(&container.id);
     let (Some(settings), Some(facts)) = (shared.config.docker.clone(), &container.docker) else { return };
     let names = BTreeSet::from([facts.name.clone(), executor::executor_name(&settings, facts)]);

@@ -11,7 +11,7 @@ use proto::mesos::slave::ContainerTermination;
 use stout::Duration;
 
 use super::executor::EXECUTOR;
-use super::{Facts, Settings, cli, life};
+use super::{Facts, Settings, cli, gpus, life};
 use crate::ContainerId;
 use crate::containerizer::{Container, Owner, Shared};
 use crate::isolator::Isolator;
@@ -33,19 +33,24 @@ pub(crate) async fn recover(shared: &Arc<Shared>, containers: Vec<Recoverable>) 
     listed.result?;
     let names = listed.text.lines().filter_map(|name| Some((container_id(name)?, name)));
     let mut names: BTreeMap<&str, &str> = names.collect();
-    let mut ended = Vec::new();
+    let (mut alive, mut ended) = (Vec::new(), Vec::new());
     for container in containers {
         tracing::info!("Recovering container {}", container.container);
         let id = container.container.clone();
         let name = names.remove(id.as_str()).map_or_else(|| container_name(&id), str::to_owned);
         let facts = Facts::new(name, container.kind == Kind::DockerTask);
         match take_over(container, Owner::Agent, Some(facts)) {
-            Found::Alive(container, handle) => {
-                shared.containers().insert(id, Arc::clone(&container));
-                tokio::spawn(life::watch(Arc::clone(shared), container, handle));
-            }
+            Found::Alive(container, handle) => alive.push((container, handle)),
             Found::Ended(container, pid) => ended.push((container, pid)),
         }
+    }
+    // Before a container can end, which releases its GPUs.
+    let all = alive.iter().map(|(container, _)| container).chain(ended.iter().map(|(container, _)| container));
+    let all: Vec<Arc<Container>> = all.cloned().collect();
+    gpus::recover(shared, &settings, &all, PATIENCE).await?;
+    for (container, handle) in alive {
+        shared.containers().insert(container.id.clone(), Arc::clone(&container));
+        tokio::spawn(life::watch(Arc::clone(shared), container, handle));
     }
     let is_known = |id: &str| shared.containers().contains_key(id) || ended.iter().any(|(container, _)| container.id == id);
     // Executors with containers of their own (`--docker_mesos_image`), which the agent had no time to write down.

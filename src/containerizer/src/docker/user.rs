@@ -9,14 +9,17 @@ use proto::json::{self, Value};
 use proto::mesos::container_info::DockerInfo;
 
 use super::{Settings, cli};
+use crate::gpu::image::{ImageConfig, LABEL};
 
-/// What an image says about its user.
+/// What an image says about its user and about GPUs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Image {
     /// `sha256:...`
     id: String,
     /// `1234`, `app`, `1234:5678`, or nothing.
     user: String,
+    /// Its variables and labels, as far as GPUs need them.
+    pub config: ImageConfig,
 }
 
 impl Image {
@@ -32,13 +35,23 @@ impl Image {
             Some(Value::String(text)) => text.clone(),
             _ => String::new(),
         };
-        let user = match image.get("Config") {
-            Some(Value::Object(config)) => text(config.get("User")),
-            _ => String::new(),
+        let setting = |name: &str| match image.get("Config") {
+            Some(Value::Object(config)) => config.get(name),
+            _ => None,
         };
+        let environment = match setting("Env") {
+            Some(Value::Array(entries)) => entries.iter().map(|entry| text(Some(entry))).collect(),
+            _ => Vec::new(),
+        };
+        let labelled =
+            matches!(setting("Labels"), Some(Value::Object(labels)) if labels.contains_key(LABEL));
         Some(Image {
             id: text(image.get("Id")),
-            user,
+            user: text(setting("User")),
+            config: ImageConfig {
+                environment,
+                labelled,
+            },
         })
     }
 }

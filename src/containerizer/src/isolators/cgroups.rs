@@ -8,7 +8,7 @@
 mod blkio;
 pub mod cpu;
 mod cpuacct;
-mod devices;
+pub mod devices;
 mod exceeded;
 mod memory;
 mod net_cls;
@@ -88,7 +88,7 @@ pub fn check(config: &Config) -> Result<(), String> {
     missing.map_or(Ok(()), |controller| Err(PrepareError::Absent(controller.to_owned()).to_string()))
 }
 
-fn shares_cgroups(id: &ContainerId, info: Option<&ContainerInfo>) -> bool {
+pub(super) fn shares_cgroups(id: &ContainerId, info: Option<&ContainerInfo>) -> bool {
     let asked = info.and_then(|info| info.linux_info.as_ref()).and_then(|linux| linux.share_cgroups);
     id.parent.is_some() && asked.unwrap_or(true)
 }

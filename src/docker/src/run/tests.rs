@@ -30,6 +30,7 @@ impl Task {
         Run {
             container: &self.container,
             command: &self.command,
+            added_parameters: &[],
             name: "mesos-1",
             sandbox: "/work/box",
             mapped: "/mnt/mesos/sandbox",

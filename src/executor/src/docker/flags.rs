@@ -1,5 +1,6 @@
 //! The flags of `mesos-docker-executor`. An agent sets all of them.
 
+use proto::mesos::Parameters;
 use proto::mesos::internal::ContainerDnsInfo;
 use stout::Duration;
 use stout::flags::{JsonObject, LoggingFlags, StandardFlags, TextMessage};
@@ -25,6 +26,8 @@ stout::flags! {
         default_container_dns: Option<TextMessage<ContainerDnsInfo>>, Implemented;
         /// The `uid:gid` that the container runs as, with `no-new-privileges`.
         container_user: Option<String>, Implemented;
+        /// Additional parameters of `docker run`, such as the devices of GPUs, as JSON.
+        container_parameters: Option<TextMessage<Parameters>>, Implemented;
         /// Keep the task's environment variables out of the arguments of `docker run`.
         hide_variables: bool = true, Implemented;
         /// Enforce the container's `cpus` as a hard limit, with a CFS quota.

@@ -279,6 +279,7 @@ impl Shell<'_> {
         let invocation = self.settings.docker.run(&Run {
             container,
             command: command_info,
+            added_parameters: self.flags.container_parameters.as_deref().map_or(&[], |added| &added.parameter),
             name: &self.settings.name,
             sandbox: &self.settings.sandbox,
             mapped: &self.settings.mapped,

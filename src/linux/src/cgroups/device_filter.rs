@@ -14,7 +14,7 @@ use super::devices::{Kind, Rule};
 const PROG_LOAD: libc::c_int = 5;
 const PROG_ATTACH: libc::c_int = 8;
 const PROG_TYPE_CGROUP_DEVICE: u32 = 15;
-const ATTACH_CGROUP_DEVICE: u32 = 6;
+pub(super) const ATTACH_CGROUP_DEVICE: u32 = 6;
 /// Programs of cgroups below can only restrict further.
 const ALLOW_MULTI: u32 = 2;
 
@@ -86,8 +86,8 @@ fn verdict(allowed: bool) -> [Instruction; 2] {
     ]
 }
 
-/// Allows what the rule covers, and jumps past its own end otherwise.
-fn compile(rule: &Rule) -> Vec<Instruction> {
+/// Gives the verdict for what the rule covers, and jumps past its own end otherwise.
+fn compile(rule: &Rule, allowed: bool) -> Vec<Instruction> {
     let bits = [
         (BLOCK, rule.kind != Kind::Char),
         (CHARACTER, rule.kind != Kind::Block),
@@ -108,7 +108,7 @@ fn compile(rule: &Rule) -> Vec<Instruction> {
         (MINOR, JUMP_IF_UNEQUAL, number(rule.minor)),
     ];
     // From the end, so that each jump knows how far it goes.
-    let mut code = Vec::from(verdict(true));
+    let mut code = Vec::from(verdict(allowed));
     for (field, jump, value) in checks {
         let Some(value) = value else { continue };
         code.insert(0, instruction(jump, FIELD, 0, code.len() as i16, value));
@@ -117,13 +117,13 @@ fn compile(rule: &Rule) -> Vec<Instruction> {
     code
 }
 
-/// Denies the cgroup all devices but the allowed ones.
-pub fn attach(cgroup: &Path, allowed: &[Rule]) -> io::Result<()> {
+/// Adds a filter that allows or denies what the rules cover, and does the opposite for all other devices.
+pub fn attach(cgroup: &Path, rules: &[Rule], allowed: bool) -> io::Result<()> {
     let cgroup = File::open(cgroup)?;
-    let code: Vec<Instruction> = allowed
+    let code: Vec<Instruction> = rules
         .iter()
-        .flat_map(compile)
-        .chain(verdict(false))
+        .flat_map(|rule| compile(rule, allowed))
+        .chain(verdict(!allowed))
         .collect();
     let load = Load {
         kind: PROG_TYPE_CGROUP_DEVICE,

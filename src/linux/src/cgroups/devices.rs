@@ -8,7 +8,8 @@ use std::str::FromStr;
 pub use cgroups_rs::devices::DeviceType as Kind;
 use cgroups_rs::devices::{DevicePermissions, DevicesController};
 
-use super::cgroup::{Cgroup, CgroupError};
+use super::attached_filters;
+use super::cgroup::{Cgroup, CgroupError, Version};
 
 /// The controller's files.
 #[derive(Debug, Clone, Copy)]
@@ -83,9 +84,34 @@ impl FromStr for Rule {
 }
 
 impl Devices<'_> {
-    /// Version 2: denies all other devices, for good.
+    /// Version 2: denies all other devices in a new cgroup.
     pub fn allow_only(self, rules: &[Rule]) -> Result<(), CgroupError> {
-        super::device_filter::attach(self.0.path(), rules).map_err(|error| self.0.failed("attach the eBPF device filter to", "", error))
+        self.attach(rules, true)
+    }
+
+    fn attach(self, rules: &[Rule], allowed: bool) -> Result<(), CgroupError> {
+        let attached = super::device_filter::attach(self.0.path(), rules, allowed);
+        attached.map_err(|error| self.0.failed("attach the eBPF device filter to", "", error))
+    }
+
+    /// Version 2: changes what is allowed. Devices in both the old and the new rules stay usable throughout.
+    pub fn replace(self, rules: &[Rule]) -> Result<(), CgroupError> {
+        let failed = |error| self.0.failed("replace the eBPF device filter of", "", error);
+        let old = attached_filters::list(self.0.path()).map_err(failed)?;
+        self.allow_only(rules)?;
+        old.into_iter().try_for_each(|filter| attached_filters::detach(self.0.path(), filter)).map_err(failed)
+    }
+
+    /// Version 2: whether the cgroup has a filter of its own.
+    pub fn is_filtered(self) -> Result<bool, CgroupError> {
+        let filters = attached_filters::list(self.0.path());
+        Ok(!filters.map_err(|error| self.0.failed("list the eBPF device filters of", "", error))?.is_empty())
+    }
+
+    /// Version 1: what is allowed.
+    pub fn list(self) -> Result<Vec<Rule>, CgroupError> {
+        let text = self.0.read("devices.list")?;
+        text.lines().map(|line| line.parse().map_err(|_| self.0.unexpected("devices.list", line))).collect()
     }
 
     /// Adds to what is allowed.
@@ -95,7 +121,10 @@ impl Devices<'_> {
 
     /// Takes from what is allowed.
     pub fn deny(self, rule: &Rule) -> Result<(), CgroupError> {
-        self.change("devices.deny", DevicesController::deny_device, rule)
+        match self.0.version() {
+            Version::V1 => self.change("devices.deny", DevicesController::deny_device, rule),
+            Version::V2 => self.attach(&[*rule], false),
+        }
     }
 
     fn change(

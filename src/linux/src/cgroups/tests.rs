@@ -237,6 +237,31 @@ fn shell_in(cgroup: &Cgroup, script: &str) -> Child {
     child
 }
 
+#[test]
+fn a_device_filter_can_be_replaced_and_narrowed() {
+    let unified = crate::mounts::table().unwrap().into_iter().find(|mount| mount.filesystem == "cgroup2");
+    let cgroup = unified.map(|mount| Cgroup::new(mount.target.join(format!("mesos-test-filter-{}", std::process::id())), Version::V2));
+    let Some(cgroup) = cgroup.filter(|cgroup| cgroup.create().is_ok()) else {
+        return eprintln!("SKIPPED: no cgroup of version 2 can be made here");
+    };
+    let [null, zero] = ["c 1:3 rwm", "c 1:5 rwm"].map(|text| text.parse::<Rule>().unwrap());
+    let opened = || ["null", "zero"].map(|name| shell_in(&cgroup, &format!("exec 2>&- </dev/{name}")).wait().unwrap().success());
+    let devices = Devices(&cgroup);
+    if let Err(error) = devices.is_filtered() {
+        eprintln!("SKIPPED: {error}");
+    } else {
+        assert!(!devices.is_filtered().unwrap());
+        devices.allow_only(&[null]).unwrap();
+        assert_eq!(opened(), [true, false]);
+        devices.replace(&[null, zero]).unwrap();
+        assert_eq!(opened(), [true, true]);
+        devices.deny(&null).unwrap();
+        assert_eq!(opened(), [false, true]);
+        assert!(devices.is_filtered().unwrap());
+    }
+    destroy(&cgroup, Duration::from_secs(60)).unwrap();
+}
+
 // upstream: CgroupsAnyHierarchyWithFreezerTest.ROOT_CGROUPS_Destroy
 #[test]
 fn destroying_ends_processes_that_hide_and_removes_cgroups_below() {

@@ -33,7 +33,7 @@ const USUAL: [&str; 14] = [
 /// The controller.
 #[derive(Debug)]
 pub struct Devices {
-    allowed: Vec<Rule>,
+    pub allowed: Vec<Rule>,
 }
 
 fn rule(allowed: &DeviceAccess) -> Result<Rule, String> {

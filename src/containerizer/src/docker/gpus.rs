@@ -1,0 +1,221 @@
+//! GPUs for Docker containers. They come from the same allocator as those of the Mesos containerizer.
+//!
+//! Docker cannot add devices to a running container, so a container gets only the GPUs that it is launched with. Those
+//! that it releases while it runs are denied in its cgroup.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use linux::cgroups::Devices;
+use proto::mesos::slave::ContainerConfig;
+use proto::mesos::{Parameter, Parameters, Resource};
+use stout::Duration;
+
+use super::{Settings, cli, image};
+use crate::containerizer::{Container, Shared};
+use crate::error::Error;
+use crate::gpu::allocator::Minors;
+use crate::gpu::image::ImageConfig;
+use crate::gpu::volume::MOUNT_POINT;
+use crate::gpu::{self, nodes};
+
+/// The flag of `mesos-docker-executor` that carries the parameters.
+const FLAG: &str = "--container_parameters=";
+/// The label of containers whose GPUs the agent passed. A framework can also name devices in its own parameters.
+const LABEL: (&str, &str) = ("org.apache.mesos.gpus", "allocated");
+
+fn parameter(key: &str, value: String) -> Parameter {
+    Parameter {
+        key: key.to_owned(),
+        value,
+    }
+}
+
+fn label() -> Parameter {
+    parameter("label", format!("{}={}", LABEL.0, LABEL.1))
+}
+
+/// Allocates a container's GPUs, and notes the parameters of `docker run` that pass them. Blocks.
+pub fn allocate(
+    shared: &Shared,
+    container: &Container,
+    config: &ContainerConfig,
+    image: &ImageConfig,
+) -> Result<(), String> {
+    let (Some(gpus), Some(facts)) = (&shared.config.gpus, &container.docker) else {
+        return Ok(());
+    };
+    let count = gpu::count(&config.resources)?;
+    if count == 0 {
+        return Ok(());
+    }
+    let minors = {
+        let mut allocator = gpus.allocator();
+        let minors = allocator
+            .plan(container.name(), count)
+            .map_err(|shortage| shortage.to_string())?;
+        allocator.assign(container.name(), minors.clone(), count);
+        minors
+    };
+    tracing::info!(container = %container.id, "Container {} holds the GPUs with the minor numbers {minors:?}", container.id);
+    let devices = nodes::control()
+        .map(str::to_owned)
+        .chain(minors.into_iter().map(nodes::path));
+    let mut parameters: Vec<Parameter> = devices.map(|path| parameter("device", path)).collect();
+    parameters.push(label());
+    if image.needs_driver() && !brings_driver(config) {
+        parameters.push(parameter(
+            "volume",
+            format!("{}:{MOUNT_POINT}:ro", gpus.volume.path()?.display()),
+        ));
+        let paths = image
+            .search_paths()
+            .into_iter()
+            .filter(|(name, _)| !sets_variable(config, name));
+        parameters.extend(paths.map(|(name, value)| parameter("env", format!("{name}={value}"))));
+    }
+    facts.added_parameters.get_or_init(|| parameters);
+    Ok(())
+}
+
+fn own_parameters(config: &ContainerConfig) -> impl Iterator<Item = &Parameter> {
+    image::docker_info(config)
+        .into_iter()
+        .flat_map(|info| &info.parameters)
+}
+
+/// Whether the framework mounts the driver's files itself. Docker refuses two volumes at one path.
+fn brings_driver(config: &ContainerConfig) -> bool {
+    let of_task = config
+        .task_info
+        .as_ref()
+        .and_then(|task| task.container.as_ref());
+    let mut volumes = of_task
+        .into_iter()
+        .chain(&config.container_info)
+        .flat_map(|info| &info.volumes);
+    let is_mount_point = |path: &str| path.trim_end_matches('/') == MOUNT_POINT;
+    let mut mounts =
+        own_parameters(config).filter(|one| matches!(one.key.as_str(), "volume" | "mount"));
+    volumes.any(|volume| is_mount_point(&volume.container_path))
+        || mounts.any(|one| one.value.split([':', ',', '=']).any(is_mount_point))
+}
+
+fn sets_variable(config: &ContainerConfig, name: &str) -> bool {
+    let command = config
+        .task_info
+        .as_ref()
+        .and_then(|task| task.command.as_ref())
+        .unwrap_or(&config.command_info);
+    let mut variables = command
+        .environment
+        .iter()
+        .flat_map(|environment| &environment.variables);
+    variables.any(|variable| variable.name == name)
+        || own_parameters(config)
+            .any(|one| one.key == "env" && one.value.split('=').next() == Some(name))
+}
+
+/// The argument that hands `parameters` to `mesos-docker-executor`.
+pub fn executor_argument(parameters: &[Parameter]) -> String {
+    format!(
+        "{FLAG}{}",
+        proto::json::to_string(&Parameters {
+            parameter: parameters.to_vec()
+        })
+    )
+}
+
+/// Releases the GPUs that are no longer in a container's resources. The master offers those of a task as soon as the task
+/// has ended, which is before its executor exits. Blocks.
+pub fn shrink(shared: &Shared, container: &Container, resources: &[Resource]) -> Result<(), Error> {
+    let (Some(gpus), Some(facts)) = (&shared.config.gpus, &container.docker) else {
+        return Ok(());
+    };
+    let count = gpu::count(resources)?;
+    let mut allocator = gpus.allocator();
+    let Some(held) = allocator
+        .held(container.name())
+        .filter(|held| count < held.len())
+    else {
+        return Ok(());
+    };
+    let kept = allocator
+        .plan(container.name(), count)
+        .map_err(|shortage| shortage.to_string())?;
+    // The container of a task ends with the task. That of a custom executor keeps running.
+    let revocable = !facts.command_task && facts.added_parameters.get().is_some();
+    let executor = container.facts().pid.filter(|_| revocable);
+    if let Some(cgroup) = executor.and_then(|pid| launch::cgroup::of_process(pid, "devices")) {
+        for minor in held - &kept {
+            let denied = Devices(&cgroup).deny(&nodes::rule(nodes::MAJOR, minor));
+            denied.map_err(|error| Error::caused("Failed to revoke a GPU", &error))?;
+        }
+    }
+    allocator.assign(container.name(), kept, count);
+    Ok(())
+}
+
+/// Releases all GPUs of a container that has ended.
+pub fn release(shared: &Shared, container: &Container) {
+    if let Some(gpus) = &shared.config.gpus {
+        gpus.allocator().release(container.name());
+    }
+}
+
+/// The GPUs in the arguments of a task's executor, whose container Docker may not have created yet.
+fn promised(pid: i32) -> Minors {
+    let arguments = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+    let json = arguments
+        .split(|byte| *byte == 0)
+        .find_map(|argument| argument.strip_prefix(FLAG.as_bytes()));
+    let parameters: Parameters = json
+        .and_then(|json| proto::json::from_str(json).ok())
+        .unwrap_or_default();
+    parameters
+        .parameter
+        .iter()
+        .filter_map(|one| nodes::minor(&one.value))
+        .collect()
+}
+
+/// Finds the GPUs of containers from before a restart.
+pub async fn recover(
+    shared: &Shared,
+    settings: &Settings,
+    containers: &[Arc<Container>],
+    timeout: Duration,
+) -> Result<(), String> {
+    let Some(gpus) = shared
+        .config
+        .gpus
+        .as_ref()
+        .filter(|_| !containers.is_empty())
+    else {
+        return Ok(());
+    };
+    let containers = || {
+        containers
+            .iter()
+            .filter_map(|container| Some((container, container.docker.as_ref()?)))
+    };
+    let names = containers().map(|(_, facts)| facts.name.as_str());
+    let inspected = cli::within(timeout, &settings.docker.devices(names, LABEL.0)).await?;
+    if !inspected.no_such_container {
+        inspected.result?;
+    }
+    let found: HashMap<&str, (&str, Vec<&str>)> = docker::parse_devices(&inspected.text)
+        .map(|(name, label, paths)| (name, (label, paths)))
+        .collect();
+    for (container, facts) in containers() {
+        let (value, paths) = found.get(facts.name.as_str()).cloned().unwrap_or_default();
+        if value == LABEL.1 {
+            facts.added_parameters.get_or_init(|| vec![label()]);
+        }
+        let mut minors: Minors = paths.into_iter().filter_map(nodes::minor).collect();
+        let executor = container.facts().pid.filter(|_| facts.command_task);
+        minors.extend(executor.map(promised).unwrap_or_default());
+        gpus.allocator().recover(container.name(), minors, false);
+    }
+    Ok(())
+}

@@ -1,0 +1,140 @@
+//! The driver's device nodes on the host.
+
+use std::ops::Range;
+use std::os::unix::fs::{FileTypeExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use linux::cgroups::{Kind, Rule};
+
+/// The major number of all GPUs.
+pub const MAJOR: u64 = 195;
+/// The minor numbers of GPUs. The driver uses those below 32; 254 and 255 are control devices.
+pub const MINORS: Range<u32> = 0..64;
+
+const PREFIX: &str = "/dev/nvidia";
+const CONTROL: &str = "/dev/nvidiactl";
+const UNIFIED_MEMORY: &str = "/dev/nvidia-uvm";
+const UNIFIED_MEMORY_TOOLS: &str = "/dev/nvidia-uvm-tools";
+const MODPROBE: &str = "nvidia-modprobe";
+
+/// The node of a GPU.
+pub fn path(minor: u32) -> String {
+    format!("{PREFIX}{minor}")
+}
+
+/// The minor number of the GPU whose node is at `path`.
+pub fn minor(path: &str) -> Option<u32> {
+    path.strip_prefix(PREFIX)?
+        .parse()
+        .ok()
+        .filter(|minor| MINORS.contains(minor))
+}
+
+/// Full access to one character device.
+pub fn rule(major: u64, minor: u32) -> Rule {
+    Rule {
+        kind: Kind::Char,
+        major: Some(major),
+        minor: Some(minor.into()),
+        ..Rule::ALL
+    }
+}
+
+fn is_device(path: &Path) -> bool {
+    path.metadata()
+        .is_ok_and(|found| found.file_type().is_char_device())
+}
+
+/// The nodes that programs need besides those of their GPUs.
+pub fn control() -> impl Iterator<Item = &'static str> {
+    [CONTROL, UNIFIED_MEMORY, UNIFIED_MEMORY_TOOLS]
+        .into_iter()
+        .filter(|path| is_device(Path::new(path)))
+}
+
+/// All character devices that match `/dev/nvidia*`.
+pub fn all() -> std::io::Result<Vec<PathBuf>> {
+    let mut paths = std::fs::read_dir("/dev")?
+        .map(|entry| Ok(entry?.path()))
+        .collect::<std::io::Result<Vec<_>>>()?;
+    paths.retain(|path| path.to_string_lossy().starts_with(PREFIX) && is_device(path));
+    Ok(paths)
+}
+
+/// Finds a program in the agent's `PATH`, or else in the system's directories.
+pub fn find_program(name: &str) -> Option<PathBuf> {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let directories =
+        std::env::split_paths(&path).chain(["/usr/bin", "/usr/sbin", "/sbin"].map(PathBuf::from));
+    let is_program = |path: &PathBuf| {
+        path.metadata()
+            .is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
+    };
+    directories
+        .filter(|directory| directory.is_absolute())
+        .map(|directory| directory.join(name))
+        .find(is_program)
+}
+
+/// Checks that the control devices exist or can be created. Changes nothing.
+pub fn check() -> Result<(), String> {
+    if !is_device(Path::new(CONTROL)) {
+        return Err(format!(
+            "The device '{CONTROL}' does not exist: load the Nvidia kernel module"
+        ));
+    }
+    modprobe().map(drop)
+}
+
+/// The program that creates the device for unified memory, if that device is missing.
+fn modprobe() -> Result<Option<PathBuf>, String> {
+    if is_device(Path::new(UNIFIED_MEMORY)) {
+        return Ok(None);
+    }
+    let missing = || {
+        format!(
+            "The device '{UNIFIED_MEMORY}' does not exist: install {MODPROBE}, which creates it"
+        )
+    };
+    find_program(MODPROBE).map(Some).ok_or_else(missing)
+}
+
+/// CUDA loads the module for unified memory on first use, which a container cannot do. Blocks.
+pub fn load_unified_memory() -> Result<(), String> {
+    check()?;
+    let Some(program) = modprobe()? else {
+        return Ok(());
+    };
+    let cause = match Command::new(program)
+        .args(["-u", "-c", "0"])
+        .stdin(Stdio::null())
+        .status()
+    {
+        Ok(_) if is_device(Path::new(UNIFIED_MEMORY)) => return Ok(()),
+        Ok(status) => status.to_string(),
+        Err(error) => stout::strerror(&error),
+    };
+    Err(format!(
+        "'{MODPROBE} -u -c 0' did not create '{UNIFIED_MEMORY}': {cause}"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_nodes_of_gpus_have_a_minor_number() {
+        assert_eq!(minor(&path(12)), Some(12));
+        for other in [
+            CONTROL,
+            UNIFIED_MEMORY,
+            "/dev/nvidia",
+            "/dev/nvidia255",
+            "/dev/null",
+        ] {
+            assert_eq!(minor(other), None, "{other}");
+        }
+    }
+}
