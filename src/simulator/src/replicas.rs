@@ -92,6 +92,7 @@ impl Replica {
                     .and_then(|record| record.action.as_ref())
                     .map(|action| action.promised);
                 all.max(one) >= Some(promise.proposal)
+                    || promise.position.is_some_and(|at| self.is_truncated(at))
             }
             Response::Write(vote) if vote.okay => {
                 let action = self
@@ -105,7 +106,7 @@ impl Replica {
         }
     }
 
-    /// One sync can cover both a vote and the truncation that deletes it.
+    /// One sync can cover both a promise or vote and the truncation that deletes it.
     fn is_truncated(&self, position: u64) -> bool {
         self.synced
             .values()

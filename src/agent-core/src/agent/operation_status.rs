@@ -21,13 +21,15 @@ pub(crate) struct KeptOperation {
     pub(crate) operation: mesos::Operation,
     /// Stored; only then its status is sent.
     pub(crate) durable: bool,
+    /// A re-registration was sent before it was stored.
+    pub(crate) overtaken: bool,
     /// When the status is sent again.
     pub(crate) retry: Option<TimerId>,
 }
 
 impl KeptOperation {
     pub(super) fn new(operation: mesos::Operation) -> Self {
-        Self { operation, durable: false, retry: None }
+        Self { operation, durable: false, overtaken: false, retry: None }
     }
 }
 
@@ -35,6 +37,9 @@ impl Agent {
     pub(super) fn operation_stored(&mut self, uuid: Uuid) {
         if let Some(kept) = self.operations.get_mut(&uuid) {
             kept.durable = true;
+            if kept.overtaken {
+                self.report_overtook_operation();
+            }
         }
         self.report_operation(uuid, RETRY_INTERVAL_MIN);
     }

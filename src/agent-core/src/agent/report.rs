@@ -25,6 +25,9 @@ impl Agent {
     /// A retry does not replace a report that has changed, because the master may ignore the retry.
     pub(super) fn report_sent(&mut self) {
         self.report_unanswered = self.id.is_some();
+        for kept in self.operations.values_mut() {
+            kept.overtaken |= !kept.durable;
+        }
         // A framework that is shutting down can subscribe to a new master, and its launches are ignored here.
         if self
             .frameworks
@@ -60,6 +63,12 @@ impl Agent {
         } else if self.report == Report::Due && self.report_unanswered {
             self.report = Report::Outdated;
         }
+    }
+
+    /// The master keeps its own reservations while it waits for the status of an operation. A report that overtook
+    /// that status has to be repeated after it.
+    pub(super) fn report_overtook_operation(&mut self) {
+        self.report = Report::Outdated;
     }
 
     pub(super) fn report_answered(&mut self) {
