@@ -180,6 +180,10 @@ impl Master {
             .tasks
             .get(&key.1)
             .is_some_and(|task| is_launching(task));
+        let same_agent = framework
+            .tasks
+            .get(&key.1)
+            .is_some_and(|task| task.agent_id == *agent);
         let earlier = relaunched && was_acknowledged(framework, &key.1, update.uuid.as_deref());
         if earlier {
             info!(
@@ -189,6 +193,10 @@ impl Master {
                 words::update(update)
             );
             self.acknowledge_stray(agent, &key, update.uuid.as_deref().unwrap_or_default());
+            // The acknowledgement also discards an update for the new task that was queued behind this one.
+            if same_agent {
+                self.ask_about_task(&key);
+            }
         }
         earlier
     }

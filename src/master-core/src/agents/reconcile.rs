@@ -48,6 +48,24 @@ impl Master {
         }
     }
 
+    /// Asks the agent about one task. It answers only if it does not have the task.
+    pub(super) fn ask_about_task(&mut self, (framework, task): &(FrameworkId, TaskId)) {
+        let Some(framework) = self.framework(framework) else { return };
+        let Some(task) = framework.tasks.get(task) else { return };
+        let Some(pid) = self.agent(&task.agent_id).filter(|agent| agent.connected).map(|agent| agent.pid.clone()) else { return };
+        let reconciliation = m::ReconcileTasksMessage {
+            framework_id: framework.id.to_proto(),
+            statuses: vec![self.request(task)],
+            framework: Some((*framework.info).clone()),
+        };
+        let question = m::SlaveReregisteredMessage {
+            slave_id: task.agent_id.to_proto(),
+            reconciliations: vec![reconciliation],
+            connection: Some(self.agent_connection()),
+        };
+        self.send(&pid, question);
+    }
+
     fn unreported_tasks(
         &mut self,
         agent: &Agent,
