@@ -368,7 +368,7 @@ impl Agent {
             IncomingMessage::StatusUpdate(m) => self.status_update_message(*m),
             IncomingMessage::ExecutorToFramework(m) => self.executor_to_framework(&m),
             IncomingMessage::Shutdown(m) => self.shutdown(Some(from), m.message.as_deref().unwrap_or_default()),
-            IncomingMessage::DrainSlave(m) => self.drain(m.config),
+            IncomingMessage::DrainSlave(m) => self.drain_requested(m.config),
             IncomingMessage::PingSlave(m) => self.ping(from, m.connected),
         }
     }

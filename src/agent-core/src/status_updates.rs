@@ -232,6 +232,12 @@ impl TaskStatusUpdateManager {
         Ok(stream.record(task, record).map_or(Acknowledged::Durable, Acknowledged::Store))
     }
 
+    /// Whether the task's terminal update was acknowledged, and only the write of that is outstanding.
+    pub fn is_closing(&self, framework: &FrameworkId, task: &TaskId) -> bool {
+        let stream = self.streams.get(&(framework.clone(), task.clone())).filter(|stream| stream.acknowledging);
+        stream.and_then(|stream| stream.pending.front()).is_some_and(|head| is_terminal(head.update.status.state))
+    }
+
     /// The acknowledgement of the head is durable.
     pub fn acknowledgement_stored(
         &mut self,

@@ -12,6 +12,15 @@ use crate::ids::TaskId;
 use crate::state::{AgentState, Framework};
 
 impl Agent {
+    /// During recovery, a kill cannot reach an executor that has yet to reconnect. The master repeats its request when
+    /// the agent reregisters.
+    pub(super) fn drain_requested(&mut self, config: mesos::DrainConfig) {
+        if self.state == AgentState::Recovering {
+            return self.warn("Ignoring DrainConfig because the agent is recovering");
+        }
+        self.drain(config);
+    }
+
     pub(super) fn drain(&mut self, config: mesos::DrainConfig) {
         if self.frameworks.is_empty() && self.operations.is_empty() {
             self.note(

@@ -9,6 +9,7 @@ use stout::Duration;
 use super::Agent;
 use crate::effect::Effect;
 use crate::state::{AgentState, ExecutorState, Framework, FrameworkState};
+use crate::status_updates::TaskStatusUpdateManager;
 use crate::task::create_task;
 use crate::timers::Timer;
 
@@ -70,7 +71,7 @@ impl Agent {
         // No update will end the tasks of a framework that is shutting down, so a new master must not learn of them.
         // A master of 1.11.0 would abort when the next re-registration lacks them.
         for framework in self.frameworks.values().filter(|framework| framework.state != FrameworkState::Terminating) {
-            report_framework(framework, &mut message);
+            report_framework(framework, &self.updates, &mut message);
         }
         for framework in &self.completed_frameworks {
             let ended = framework.completed_executors.iter();
@@ -93,12 +94,14 @@ impl Agent {
     }
 }
 
-fn report_framework(framework: &Framework, message: &mut ReregisterSlaveMessage) {
+fn report_framework(framework: &Framework, updates: &TaskStatusUpdateManager, message: &mut ReregisterSlaveMessage) {
     message.frameworks.push((*framework.info).clone());
     let staging = |task: &mesos::TaskInfo| downgraded_task(create_task(task, TaskState::TaskStaging, &framework.id));
     message.tasks.extend(framework.pending.iter().flat_map(|p| p.tasks.iter()).map(staging));
     for executor in framework.executors.values() {
-        let sent = executor.launched_tasks.values().chain(executor.terminated_tasks.values());
+        // A new master would wait forever for an acknowledgement that has already been given.
+        let unacknowledged = executor.terminated_tasks.iter().filter(|(id, _)| !updates.is_closing(&framework.id, id));
+        let sent = executor.launched_tasks.values().chain(unacknowledged.map(|(_, task)| task));
         message.tasks.extend(sent.map(|task| downgraded_task((**task).clone())));
         message.tasks.extend(executor.queued_tasks.iter().map(|task| staging(task)));
         if !executor.generated_for_command_task && executor.state != ExecutorState::Terminated {
