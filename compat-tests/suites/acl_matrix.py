@@ -12,9 +12,12 @@ import urllib.parse
 import pytest
 
 from harness import acl_routes as table
+from harness import auth_plugins
 from harness import cluster as clusters
 from harness import http, messages
 from harness.acl_routes import Route
+from harness.long import long
+from harness.plugins import modules
 from harness.sim_agent import SimAgent
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, NO_FILTER, task, with_executor
@@ -74,18 +77,24 @@ def framework(master, who, **more):
     return contextlib.closing(V1Scheduler(master.address, **{"principal": who, "roles": ["dev"], "capabilities": MULTI} | more))
 
 
-@pytest.fixture(scope="module")
-def site(tmp_path_factory):
+@pytest.fixture(scope="module", params=["acls", pytest.param("plugin", marks=long)])
+def site(request, tmp_path_factory):
     directory = tmp_path_factory.mktemp("acls")
     (directory / "acls").write_text(json.dumps({"permissive": False} | {name: [rule(name)] for name in LISTS}))
     (directory / "all").write_text(json.dumps({"credentials": [{"principal": who, "secret": "secret"} for who in PRINCIPALS]}))
     (directory / "own").write_text(json.dumps({"principal": "all", "secret": "secret"}))
     both = {"acls": f"file://{directory}/acls", "authenticate_http_readonly": "true", "authenticate_http_readwrite": "true", "log_dir": directory}
     unhurried = {"LIBPROCESS_METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT": ""}
-    master = clusters.OurMaster()
-    flags = both | {"credentials": directory / "all", "registry": "in_memory", "ip": "127.0.0.1", "port": master.port, "allocation_interval": "10ms"}
+    master, of_master, of_agent = clusters.OurMaster(), {}, {}
+    if request.param == "plugin":
+        plugin = auth_plugins.authorizer(directory)
+        rules = {who: [auth_plugins.rule(True, " ".join(may))] for who, may in PRINCIPALS.items()}
+        auth_plugins.set_policy(plugin, rules, others=[], lifetime=600)
+        del both["acls"]
+        both["modules"], of_master, of_agent = modules(plugin), {"authorizers": plugin.name}, {"authorizer": plugin.name}
+    flags = both | of_master | {"credentials": directory / "all", "registry": "in_memory", "ip": "127.0.0.1", "port": master.port, "allocation_interval": "10ms"}
     own = {"http_credentials": directory / "all", "credential": directory / "own", "resources": "cpus:4;mem:4096;disk:100;disk(the-role):10"}
-    agent = clusters.OurAgent(master.address, both | own | {"registration_backoff_factor": "10ms"}, environment=unhurried)
+    agent = clusters.OurAgent(master.address, both | of_agent | own | {"registration_backoff_factor": "10ms"}, environment=unhurried)
     with contextlib.ExitStack() as ending:
         for step in (master.remove, agent.remove, agent.reap):
             ending.callback(step)

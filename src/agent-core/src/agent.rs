@@ -6,6 +6,7 @@ mod abandon;
 mod acknowledgement;
 mod apply_operation;
 pub(crate) mod authenticate;
+mod authorize_launch;
 mod checkpoint_resources;
 mod continuation;
 pub(crate) mod deliver;
@@ -339,6 +340,7 @@ impl Agent {
             Event::PathInspected { path, modified } => self.path_inspected(&path, modified),
             Event::PathRemoved { path, result } => self.path_removed(&path, result),
             Event::DiskUsage { used } => self.disk_usage(used),
+            Event::PermissionsFetched { framework, principal, permissions } => self.permissions_fetched(&framework, principal, permissions.as_ref()),
             Event::Acls(authorizer) => self.config.authorizer = authorizer,
             Event::Signal(Signal::Usr1) => self.shutdown(None, "Received SIGUSR1 signal"),
             Event::Timeout => self.timeout(),

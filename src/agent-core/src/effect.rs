@@ -274,6 +274,13 @@ pub enum Effect {
         /// Whom its executor runs as, which decides who may look.
         user: Option<String>,
     },
+    /// Asks the authorizer plug-in; answered by `PermissionsFetched`.
+    FetchPermissions {
+        /// Whose tasks wait.
+        framework: FrameworkId,
+        /// That framework's principal.
+        principal: Option<String>,
+    },
     /// Takes a name from `/files`.
     DetachFile {
         /// As attached.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use proto::mesos;
 
-use crate::ids::{ContainerId, Pid, RequestId, ResourceProviderId, Ticket};
+use crate::ids::{ContainerId, FrameworkId, Pid, RequestId, ResourceProviderId, Ticket};
 use crate::message::{ExecutorCall, IncomingMessage, ResourceProviderCall};
 use crate::recovered::RecoveredState;
 use crate::time::Time;
@@ -187,6 +187,15 @@ pub enum Event {
     DiskUsage {
         /// Used share of the disk that holds the work directory, 0 to 1; `None` if it could not be found out.
         used: Option<f64>,
+    },
+    /// `Effect::FetchPermissions` answered.
+    PermissionsFetched {
+        /// As in the effect.
+        framework: FrameworkId,
+        /// As in the effect.
+        principal: Option<String>,
+        /// `None`: the plug-in gave no valid answer.
+        permissions: Option<authorizer::Permissions>,
     },
     /// The file of `--acls` was reloaded.
     Acls(authorizer::Authorizer),

@@ -28,6 +28,7 @@ mod oversubscription;
 mod process_one;
 pub mod program;
 pub mod recovery;
+mod realms;
 mod reload;
 mod series;
 pub mod settings;

@@ -3,25 +3,23 @@
 //! Does not answer for what only shows when it is done: whether a port is free, whether the master answers, whether what an
 //! earlier agent left can be taken over.
 
-use daemon::Proofs;
 use stout::flags::FlagsError;
 
 use crate::flags::AgentFlags;
 use crate::kernel::{self, Kernel};
+use crate::realms::Realms;
 use crate::{modules, program, settings};
 
 /// Looks at flags, at the files that they name, and at the machine.
 pub fn find(flags: &AgentFlags) -> Vec<FlagsError> {
+    let host = modules::named(flags).host(plugins::Daemon::Agent, None);
     let texts = [
         program::listen(&flags.address).errors(),
         modules::errors(flags),
         kernel::errors(flags, &Kernel::probe()),
         settings::errors(flags),
-        authentication(flags),
-        daemon::authorization::local(flags.security.acls.as_deref())
-            .err()
-            .into_iter()
-            .collect(),
+        authentication(flags, &host),
+        authorization(flags, &host),
         election(flags),
         plugins(flags),
     ];
@@ -36,7 +34,14 @@ pub fn find(flags: &AgentFlags) -> Vec<FlagsError> {
         .collect()
 }
 
-fn authentication(flags: &AgentFlags) -> Vec<String> {
+fn authorization(flags: &AgentFlags, host: &plugins::Host) -> Vec<String> {
+    let (name, acls) = (&flags.security.authorizer, flags.security.acls.as_deref());
+    let created = daemon::authorization::create(name, acls);
+    let plugin = daemon::authorization::plugin(name, host);
+    created.err().into_iter().chain(plugin.err()).collect()
+}
+
+fn authentication(flags: &AgentFlags, host: &plugins::Host) -> Vec<String> {
     let mut found = Vec::new();
     if let Some(path) = &flags.registration.credential {
         let read = security::read_credential(path.0.as_ref());
@@ -58,12 +63,7 @@ fn authentication(flags: &AgentFlags) -> Vec<String> {
         .transpose();
     match (credentials, key) {
         (Ok(credentials), Ok(key)) => {
-            let proofs = Proofs {
-                names: security.authenticators(),
-                credentials: credentials.as_ref(),
-                key: key.as_deref(),
-            };
-            found.extend(proofs.errors(&program::realms(security)));
+            found.extend(Realms::new(security, key, host).errors(credentials.as_ref()));
         }
         (credentials, key) => {
             found.extend(credentials.err().map(|error| {

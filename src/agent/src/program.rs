@@ -10,7 +10,7 @@ use agent_core::{Agent, Event};
 use containerizer::{Containerizer, PluginVolumes};
 use daemon::obstacles::{quietly, together};
 use daemon::reload::Reload;
-use daemon::{Ended, Listen, ListenError, LogControl, Proofs, Signals, authorization};
+use daemon::{Ended, Listen, ListenError, LogControl, Signals, authorization};
 use libprocess::metrics::Metrics;
 use libprocess::Node;
 use libprocess::processes::{self, SnapshotRateLimit, Standard};
@@ -148,12 +148,14 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
         Some(path) => Some(reload::credential(&mut reload, &path.0).map_err(|error| StartError::Credentials(error, "credential"))?),
         None => None,
     };
-    let executor_key = protect(&node, &flags.security, &mut reload)?;
-    let authorizer = authorization::local(flags.security.acls.as_deref()).map_err(StartError::Authorization)?;
+    let executor_key = protect(&node, &flags.security, &mut reload, &plugin_host)?;
+    let authorizer = authorization::create(&flags.security.authorizer, flags.security.acls.as_deref()).map_err(StartError::Authorization)?;
+    let authorizer_plugin = authorization::plugin(&flags.security.authorizer, &plugin_host).map_err(StartError::Authorization)?;
     reload.firewall(flags.security.firewall_rules.as_ref());
     let mut config = settings::config(flags, node.address())?;
     config.authorizer = authorizer.clone();
-    let authorizer = authorization::SharedAuthorizer::new(authorizer);
+    let authorizer = authorization::SharedAuthorizer::new(authorizer, authorizer_plugin);
+    authorizer.fetch_before(&node, &[http::READONLY, http::READWRITE, http::RESOURCE_PROVIDER]);
     let lock = work_dir_lock::take(&config.work_dir).await.map_err(settings::refuse)?;
     plugin_host.start();
     let executor_socket = executor_socket::open(flags).map_err(StartError::ExecutorSocket)?;
@@ -267,7 +269,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
 }
 
 /// Authenticates HTTP requests, as far as the flags want that; gives the key of the executors' tokens.
-fn protect(node: &Node, flags: &SecurityFlags, reload: &mut Reload) -> Result<Option<Vec<u8>>, StartError> {
+fn protect(node: &Node, flags: &SecurityFlags, reload: &mut Reload, plugins: &plugins::Host) -> Result<Option<Vec<u8>>, StartError> {
     let secrets = match &flags.http_credentials {
         Some(path) => Some(security::read_credentials(path.0.as_ref()).map_err(|error| StartError::Credentials(error, "http_credentials"))?),
         None => None,
@@ -276,22 +278,10 @@ fn protect(node: &Node, flags: &SecurityFlags, reload: &mut Reload) -> Result<Op
         Some(path) => Some(read_key(&path.0)?),
         None => None,
     };
-    let realms = realms(flags);
-    let proofs = Proofs { names: flags.authenticators(), credentials: secrets.as_ref(), key: key.as_deref() };
-    daemon::protect(node, &realms, proofs).map_err(StartError::Authentication)?;
-    reload::http_credentials(reload, flags, secrets, key.clone());
+    let realms = crate::realms::Realms::new(flags, key.clone(), plugins);
+    realms.protect(node, secrets.as_ref()).map_err(StartError::Authentication)?;
+    reload::http_credentials(reload, flags, secrets, realms);
     Ok(key)
-}
-
-/// The realms whose requests have to authenticate.
-pub(crate) fn realms(flags: &SecurityFlags) -> Vec<&'static str> {
-    let realms = [
-        (flags.authenticate_http_executors, http::EXECUTOR),
-        (flags.authenticate_http_executors || flags.authenticate_http_readwrite, http::RESOURCE_PROVIDER),
-        (flags.authenticate_http_readonly, http::READONLY),
-        (flags.authenticate_http_readwrite, http::READWRITE),
-    ];
-    realms.into_iter().filter(|(wanted, _)| *wanted).map(|(_, realm)| realm).collect()
 }
 
 /// The plugins of `volume/csi`, and the resource providers of this agent with theirs. They run when the agent has an id.

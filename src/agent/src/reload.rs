@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use agent_core::Event;
-use daemon::Proofs;
 use daemon::authorization::SharedAuthorizer;
 use daemon::reload::Reload;
 use proto::mesos::Credential;
@@ -11,7 +10,7 @@ use security::{CredentialsError, read_credential};
 use tokio::sync::watch;
 
 use crate::flags::SecurityFlags;
-use crate::program::realms;
+use crate::realms::Realms;
 use crate::shell::{Input, Inputs};
 
 /// Reads `--credential`, and follows it.
@@ -46,26 +45,17 @@ pub(crate) fn acls(
     });
 }
 
-/// `--http_credentials`. The key stays: running executors hold tokens that it has signed.
+/// `--http_credentials`.
 pub(crate) fn http_credentials(
     reload: &mut Reload,
     flags: &SecurityFlags,
     known: Option<BTreeMap<String, String>>,
-    key: Option<Vec<u8>>,
+    realms: Realms,
 ) {
     let (Some(path), Some(known)) = (&flags.http_credentials, known) else {
         return;
     };
-    let (realms, names) = (realms(flags), flags.authenticators().to_owned());
     reload.credentials(("http_credentials", &path.0), known, move |node, new| {
-        daemon::protect(
-            node,
-            &realms,
-            Proofs {
-                names: &names,
-                credentials: Some(new),
-                key: key.as_deref(),
-            },
-        )
+        realms.protect(node, Some(new))
     });
 }

@@ -14,7 +14,7 @@ const ENDPOINTS: [&str; 6] =
     ["/containers", "/containerizer/debug", "/files/debug", "/logging/toggle", "/metrics/snapshot", "/monitor/statistics"];
 
 /// What the rules of a list may name.
-enum Objects {
+pub(crate) enum Objects {
     /// Users, principals.
     Names,
     /// Roles, also by subtree.
@@ -26,7 +26,7 @@ enum Objects {
 }
 
 impl Objects {
-    fn parse(&self, entity: &Entity) -> Result<Names, AclError> {
+    pub(crate) fn parse(&self, entity: &Entity) -> Result<Names, AclError> {
         let named = entity.r#type() == entity::Type::Some;
         match self {
             Self::Roles => return Ok(Names::roles(entity)),
@@ -49,6 +49,9 @@ macro_rules! actions {
         pub enum Action {
             $($(#[$doc])* $action,)*
         }
+
+        /// Each action with the name of its list.
+        pub(crate) const LISTS: &[(&str, Action, Objects)] = &[$((stringify!($list), Action::$action, $kind),)*];
 
         /// The rules of every action; the first list that is wrong is told.
         pub(crate) fn lists(acls: &AcLs) -> Result<BTreeMap<Action, Vec<Rule>>, AclError> {

@@ -4,6 +4,9 @@
 //! none does, `permissive` decides. Who has no access control lists has an open [`Authorizer`], which allows everything
 //! and costs nothing.
 //!
+//! A *delegated* authorizer has no lists. It evaluates the [`Permissions`] that a plug-in has granted to each subject, and denies
+//! everything to a subject without any.
+//!
 //! Does not answer for who somebody is, nor for what an answer to a refused request looks like.
 //!
 //! Upstream: `src/authorizer/local/authorizer.cpp`, `include/mesos/authorizer/acls.proto`.
@@ -12,6 +15,7 @@ mod action;
 mod lists;
 mod names;
 mod objects;
+mod permissions;
 
 #[cfg(test)]
 mod tests;
@@ -24,8 +28,10 @@ use proto::mesos::AcLs;
 pub use action::Action;
 pub use lists::{UnknownName, check_names};
 pub use objects::{executor_user, task_user};
+pub use permissions::{PermissionRule, Permissions, PermissionsError};
 
 use names::Names;
+use permissions::KnownPermissions;
 
 /// Why access control lists were refused; the texts are upstream's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -47,6 +53,8 @@ pub enum Subject<'a> {
     Named(&'a str),
     /// A principal that is known by its claims only: an executor. No list is about it.
     Unnamed,
+    /// A subject that brings the permissions that a plug-in has granted to it.
+    Granted(&'a Permissions),
 }
 
 impl<'a> Subject<'a> {
@@ -75,19 +83,52 @@ impl Rules {
     }
 }
 
+#[derive(Debug, Clone, Default)]
+enum Source {
+    #[default]
+    Open,
+    Lists(Arc<Rules>),
+    Delegated(Arc<KnownPermissions>),
+}
+
 /// The access control lists. They never change: a reload makes a new authorizer.
 #[derive(Debug, Clone, Default)]
-pub struct Authorizer(Option<Arc<Rules>>);
+pub struct Authorizer(Source);
 
 impl Authorizer {
     /// From `--acls`.
     pub fn new(acls: &AcLs) -> Result<Self, AclError> {
-        Ok(Self(Some(Arc::new(Rules::new(acls)?))))
+        Ok(Self(Source::Lists(Arc::new(Rules::new(acls)?))))
+    }
+
+    /// For a plug-in. It knows no permissions yet.
+    pub fn delegated() -> Self {
+        Self(Source::Delegated(Arc::default()))
+    }
+
+    /// Whether a plug-in decides.
+    pub fn is_delegated(&self) -> bool {
+        matches!(self.0, Source::Delegated(_))
+    }
+
+    /// What the plug-in has granted to a name; `None` is the anonymous subject.
+    pub fn permissions(&self, name: Option<&str>) -> Option<&Permissions> {
+        match &self.0 {
+            Source::Delegated(known) => known.get(name),
+            Source::Open | Source::Lists(_) => None,
+        }
+    }
+
+    /// Replaces or removes what the plug-in has granted to a name.
+    pub fn set_permissions(&mut self, name: Option<&str>, permissions: Option<Permissions>) {
+        if let Source::Delegated(known) = &mut self.0 {
+            Arc::make_mut(known).set(name, permissions);
+        }
     }
 
     /// Whether there are no lists at all.
     pub fn is_open(&self) -> bool {
-        self.0.is_none()
+        matches!(self.0, Source::Open)
     }
 
     /// Whether the subject may do this to the object; `None` stands for any object.
@@ -97,31 +138,24 @@ impl Authorizer {
 
     /// What one subject may do, for questions about many objects.
     pub fn approver(&self, subject: Subject<'_>, action: Action) -> Approver {
-        let Some(rules) = &self.0 else { return Approver::everything() };
         let name = match subject {
+            _ if self.is_open() => return Approver::everything(),
             Subject::Anyone => None,
             Subject::Named(name) => Some(name),
-            Subject::Unnamed => return Approver { verdicts: Vec::new(), otherwise: false },
+            Subject::Unnamed => return Approver::nothing(),
+            Subject::Granted(permissions) => return permissions.approver(action),
+        };
+        let Source::Lists(rules) = &self.0 else {
+            return self.permissions(name).map_or_else(Approver::nothing, |permissions| permissions.approver(action));
         };
         let list = rules.lists.get(&action).map_or(&[][..], Vec::as_slice);
-        let mut approver = Approver { verdicts: Vec::new(), otherwise: rules.permissive };
-        for rule in list.iter().filter(|rule| rule.principals.covers(name)) {
-            let allowed = !rule.principals.is_none() && !rule.objects.is_none();
-            if rule.objects.covers_all() {
-                approver.otherwise = allowed;
-                break;
-            }
-            approver.verdicts.push((rule.objects.clone(), allowed));
-        }
-        if approver.verdicts.iter().all(|(_, allowed)| *allowed == approver.otherwise) {
-            approver.verdicts.clear();
-        }
-        approver
+        let own = list.iter().filter(|rule| rule.principals.covers(name));
+        Approver::new(own.map(|rule| (rule.objects.clone(), !rule.principals.is_none() && !rule.objects.is_none())), rules.permissive)
     }
 }
 
 /// What one subject may do to the objects of one action.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Approver {
     /// In order: the first that covers an object decides about it.
     verdicts: Vec<(Names, bool)>,
@@ -129,6 +163,25 @@ pub struct Approver {
 }
 
 impl Approver {
+    fn new(verdicts: impl IntoIterator<Item = (Names, bool)>, otherwise: bool) -> Self {
+        let mut approver = Self { verdicts: Vec::new(), otherwise };
+        for (objects, allowed) in verdicts {
+            if objects.covers_all() {
+                approver.otherwise = allowed;
+                break;
+            }
+            approver.verdicts.push((objects, allowed));
+        }
+        if approver.verdicts.iter().all(|(_, allowed)| *allowed == approver.otherwise) {
+            approver.verdicts.clear();
+        }
+        approver
+    }
+
+    fn nothing() -> Self {
+        Self { verdicts: Vec::new(), otherwise: false }
+    }
+
     /// Allows everything.
     pub fn everything() -> Self {
         Self { verdicts: Vec::new(), otherwise: true }

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use proto::mesos::acl::{Entity, entity};
 
 /// Whom or what a rule matches. A rule that is about nobody or nothing matches everybody and everything, and forbids.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Names {
     Any,
     None,
     Some(Arc<Listed>),
 }
 
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Listed {
     names: BTreeSet<String>,
     /// `eng/` for the roles below `eng`.

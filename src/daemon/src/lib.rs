@@ -7,13 +7,16 @@
 
 mod acls;
 pub mod answers;
+mod authenticator_plugin;
 pub mod authorization;
+pub mod authorizer_plugin;
 mod files;
 pub mod hardening;
 pub mod legacy_endpoints;
 mod listen;
 pub mod modules;
 pub mod obstacles;
+mod outage;
 mod own_flags;
 mod program;
 mod realms;
@@ -30,6 +33,6 @@ pub use files::files;
 pub use listen::{Listen, ListenError, discover, hostname, lookup, warn_of_loopback};
 pub use own_flags::OWN_FLAGS;
 pub use program::{Ended, LogControl, main, report_failure};
-pub use realms::{Proofs, protect};
+pub use realms::Proofs;
 pub use signals::Signals;
 pub use version::build_version;

@@ -179,6 +179,8 @@ impl Reload {
         authorizer: &SharedAuthorizer,
         changed: impl Fn(Authorizer) -> Result<(), String> + Send + Sync + 'static,
     ) {
+        // A plug-in overrides the flag.
+        let given = given.filter(|_| authorizer.plugin().is_none());
         let authorizer = authorizer.clone();
         let lists = |acls: &AcLs| match json::parse_value(json::to_string(acls).as_bytes()) {
             Ok(Value::Object(lists)) => lists,

@@ -22,7 +22,7 @@ use tokio::sync::watch;
 use crate::bind::{BindError, bind};
 use crate::config::Config;
 use crate::http::{EndpointHelp, HttpHandler};
-use crate::http::authentication::{AuthorizationCallback, Authenticator};
+use crate::http::authentication::{Admission, AuthorizationCallback, Authenticator};
 use crate::http::observe::Observer;
 use crate::mailbox::{DEFAULT_CAPACITY, Event, Mailbox, MailboxSender, SharedMailbox, Together, mailbox};
 use crate::message::Message;
@@ -55,6 +55,7 @@ pub(crate) struct NodeInner {
     /// The endpoint that each alias stands for, by process and alias.
     aliases: RwLock<HashMap<(String, String), String>>,
     authenticators: RwLock<HashMap<String, Arc<dyn Authenticator>>>,
+    admissions: RwLock<HashMap<String, Admission>>,
     authorization: RwLock<HashMap<String, AuthorizationCallback>>,
     pub(crate) observer: std::sync::OnceLock<Arc<dyn Observer>>,
     counters: Counters,
@@ -135,6 +136,7 @@ impl Node {
             firewall: RwLock::default(),
             aliases: RwLock::default(),
             authenticators: RwLock::default(),
+            admissions: RwLock::default(),
             authorization: RwLock::default(),
             observer: std::sync::OnceLock::new(),
             counters: Counters::default(),
@@ -273,6 +275,11 @@ impl Node {
         };
     }
 
+    /// Passes the requests to the endpoints of a realm through `admission`.
+    pub fn set_admission(&self, realm: &str, admission: Admission) {
+        write(&self.inner.admissions).insert(realm.to_owned(), admission);
+    }
+
     /// Tells `observer` of all HTTP requests from now on. A node has one.
     pub fn observe(&self, observer: Arc<dyn Observer>) {
         self.inner.observer.get_or_init(|| observer);
@@ -349,6 +356,10 @@ impl NodeInner {
 
     pub(crate) fn authenticator(&self, realm: &str) -> Option<Arc<dyn Authenticator>> {
         read(&self.authenticators).get(realm).cloned()
+    }
+
+    pub(crate) fn admission(&self, realm: &str) -> Option<Admission> {
+        read(&self.admissions).get(realm).cloned()
     }
 
     pub(crate) fn authorization(&self, path: &str) -> Option<AuthorizationCallback> {

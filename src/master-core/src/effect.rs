@@ -77,6 +77,11 @@ pub enum Effect {
     Decorate(Box<crate::hooks::LaunchHooks>),
     /// Call the hooks for a lost agent. Nothing waits for them.
     AgentLost(Box<proto::mesos::SlaveInfo>),
+    /// Asks the authorizer plug-in. Answered by exactly one [`Event::PermissionsFetched`](crate::Event::PermissionsFetched).
+    FetchPermissions {
+        /// Of an agent or a framework, if it has one.
+        principal: Option<String>,
+    },
     /// For the log and the audit file.
     Log(record::Record),
     /// The master must exit with status 1 and this text.

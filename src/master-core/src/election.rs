@@ -96,7 +96,9 @@ impl Master {
     /// `config` must have a new master ID, so that the IDs that it generates are new, too.
     pub fn successor(&self, mut config: Config, now: Now) -> Master {
         config.rate_limits = self.rate_limits().clone();
-        config.authorizer = self.authorizer().clone();
+        if !self.authorizer().is_delegated() {
+            config.authorizer = self.authorizer().clone();
+        }
         let mut successor = Master::new(config, now.wall);
         successor.waiting = self.waiting.successor();
         successor.handle(now, Event::Whitelist(self.whitelist().cloned()));

@@ -99,6 +99,20 @@ pub enum Event {
         call: Box<OperatorCall>,
         /// The authenticated principal.
         principal: Option<Principal>,
+        /// What an authorizer plug-in grants to that principal with its claims.
+        permissions: Option<authorizer::Permissions>,
+    },
+    /// The answer to [`Effect::FetchPermissions`](crate::Effect::FetchPermissions).
+    PermissionsFetched {
+        /// As in the effect.
+        principal: Option<String>,
+        /// `None`: the plug-in gave no valid answer.
+        grant: Option<crate::Grant>,
+    },
+    /// An authenticator plug-in keeps a subscription from reaching the core. Repeated while that lasts.
+    SubscriptionDelayed {
+        /// The subscription has failed, so the scheduler has to retry.
+        failed: bool,
     },
     /// `--whitelist` names other hosts than before: only their agents are offered. `None` means all.
     Whitelist(Option<BTreeSet<String>>),

@@ -64,6 +64,7 @@ pub struct Master {
     pub(crate) unreachable_tasks: BTreeMap<AgentId, BTreeMap<FrameworkId, BTreeSet<TaskId>>>,
     /// What operators decided about agents that are not registered now.
     pub(crate) decisions: BTreeMap<AgentId, crate::agents::Decision>,
+    pub(crate) permission_requests: crate::permissions::PermissionRequests,
     pub(crate) removals: Limiter<RemovalRequest>,
     pub(crate) throttle: Throttle,
     pub(crate) waiting: Waiting,
@@ -100,6 +101,7 @@ impl Master {
             next_observer: 1,
             pending: PendingAgents::default(),
             observers: BTreeMap::new(),
+            permission_requests: Default::default(),
             agent_pids: BTreeMap::new(),
             framework_pids: BTreeMap::new(),
             connections: BTreeMap::new(),
@@ -139,7 +141,9 @@ impl Master {
             }
             Event::StreamClosed { connection } if self.config.holds_calls() => self.handle_in_order(Held::StreamClosed(connection)),
             Event::StreamClosed { connection } => self.stream_closed(connection),
-            Event::OperatorCall { request, call, principal } => self.operator_call(request, *call, principal.as_ref()),
+            Event::OperatorCall { request, call, principal, permissions } => self.operator_call(request, *call, principal.as_ref(), permissions.as_ref()),
+            Event::PermissionsFetched { principal, grant } => self.permissions_fetched(principal, grant),
+            Event::SubscriptionDelayed { failed } => self.subscription_delayed(failed),
             Event::Whitelist(hosts) => self.update_whitelist(hosts),
             Event::Acls(authorizer) => self.config.authorizer = authorizer,
             Event::RateLimits(limits) => self.update_rate_limits(*limits),
@@ -293,7 +297,12 @@ impl Master {
     fn run_timers(&mut self) {
         for _ in 0..self.timers.len() {
             let Some(timer) = self.timers.pop(self.now.instant) else { break };
+            if let Some(later) = self.postponed(&timer) {
+                self.timers.set(later, timer);
+                continue;
+            }
             match timer {
+                Timer::Permissions(principal) => self.renew_permissions(principal),
                 Timer::Allocation => self.allocate_all(),
                 Timer::Ping(observer) => self.ping_timeout(observer),
                 Timer::Heartbeat(framework, connection) => self.heartbeat(&framework, connection),

@@ -27,6 +27,8 @@ pub(crate) enum Timer {
     InverseOffer(OfferId),
     /// `--registry_gc_interval`.
     RegistryGc,
+    /// The lifetime of a principal's permissions.
+    Permissions(Option<String>),
 }
 
 /// A set of timers in the order in which they are due.

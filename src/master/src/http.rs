@@ -16,7 +16,7 @@ mod spelling;
 use std::path::Path;
 use std::sync::Arc;
 
-use authorizer::{Action, Subject};
+use authorizer::{Action, Permissions, Subject};
 use daemon::authorization::SharedAuthorizer;
 use libprocess::Node;
 use libprocess::http::{Endpoint, Request, Response, Router, Turns, authentication};
@@ -80,6 +80,23 @@ impl Asker {
     /// As the core knows him.
     fn principal(&self) -> Option<Principal> {
         self.principal.as_ref().map(|principal| Principal { value: principal.value.clone() })
+    }
+
+    /// What a plug-in has granted to this request.
+    fn permissions(&self) -> Option<Permissions> {
+        self.authorizer.permissions(self.principal.as_deref())
+    }
+
+    /// Completes when a plug-in no longer grants the same.
+    fn permissions_withdrawn(&self) -> impl Future<Output = ()> + use<> {
+        let granted = self.authorizer.plugin().cloned().zip(self.permissions());
+        let identity = daemon::authorization::identity(self.principal.as_deref());
+        async move {
+            match granted {
+                Some((plugin, permissions)) => plugin.withdrawn(identity, permissions).await,
+                None => std::future::pending().await,
+            }
+        }
     }
 
     fn subject(&self) -> Subject<'_> {

@@ -4,12 +4,12 @@
 
 use std::path::Path;
 
-use daemon::Proofs;
 use daemon::modules::Named;
 use daemon::obstacles::cannot_make;
 use stout::flags::FlagsError;
 
 use crate::flags::{MasterFlags, Registry};
+use crate::realms::Realms;
 use crate::{program, settings};
 
 /// Looks at flags, and at the files that they name.
@@ -19,13 +19,15 @@ pub fn find(flags: &MasterFlags) -> Vec<FlagsError> {
         operation.modules.as_deref(),
         operation.modules_dir.as_deref(),
     );
+    let plugins = modules.host(plugins::Daemon::Master, None);
     let texts = [
         program::listen(&flags.address).errors(),
         module_errors(flags, &modules),
         work_dir(flags),
         election(flags),
         settings::errors(flags),
-        authentication(flags),
+        Vec::from_iter(daemon::authorization::plugin(&flags.security.authorizers, &plugins).err()),
+        authentication(flags, &plugins),
     ];
     let before = flags
         .logging
@@ -73,7 +75,7 @@ fn election(flags: &MasterFlags) -> Vec<String> {
         .collect()
 }
 
-fn authentication(flags: &MasterFlags) -> Vec<String> {
+fn authentication(flags: &MasterFlags, plugins: &plugins::Host) -> Vec<String> {
     let security = &flags.security;
     let credentials = match security
         .credentials
@@ -88,12 +90,7 @@ fn authentication(flags: &MasterFlags) -> Vec<String> {
     if credentials.is_none() && (security.authenticate_frameworks || security.authenticate_agents) {
         found.push(program::NO_CREDENTIALS.to_owned());
     }
-    let proofs = Proofs {
-        names: "basic",
-        credentials: credentials.as_ref(),
-        key: None,
-    };
-    found.extend(proofs.errors(&program::realms(security)));
+    found.extend(Realms::new(security, plugins).errors(credentials.as_ref()));
     found
 }
 

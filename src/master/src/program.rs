@@ -6,7 +6,7 @@ use std::sync::Arc;
 use daemon::modules::Named;
 use daemon::obstacles::{quietly, together};
 use daemon::reload::Reload;
-use daemon::{Listen, ListenError, LogControl, Proofs, Signals, authorization};
+use daemon::{Listen, ListenError, LogControl, Signals, authorization};
 use libprocess::http::Turns;
 use libprocess::metrics::Metrics;
 use nix::sys::stat::{Mode, umask};
@@ -24,8 +24,9 @@ use crate::election::Election;
 use crate::flags::{AddressFlags, MasterFlags, Registry, SecurityFlags};
 use crate::http::{self, Context};
 use crate::membership::{self, Membership};
+use crate::realms::Realms;
 use crate::registrar::{Registrar, Storage, Timers};
-use crate::shell::{AllocationTimers, Ended, Handle, Input, Shell};
+use crate::shell::{AllocationTimers, Ended, Handle, Input, Inputs, Shell};
 use crate::subscribers::Subscribers;
 use crate::views::endpoints::Identity;
 use crate::{intake, metrics, obstacles, reload, series, settings, whitelist};
@@ -141,7 +142,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     daemon::requests::observe(&node, audit_log, flags.security.audit_reads).map_err(StartError::AuditLog)?;
     daemon::warn_of_loopback(node.address(), "Master", "schedulers or agents");
     flags.security.admission().iter().for_each(|line| tracing::info!("{line}"));
-    if flags.security.acls.is_some() {
+    if !config.authorizer.is_open() {
         tracing::info!("Authorization enabled");
     }
     if flags.allocation.roles.is_some() {
@@ -157,11 +158,14 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     let policy = flags.allocation.policy_module().and_then(|name| plugin_host.plugin(name, plugins::Kind::AllocationPolicy));
     shell.set_plugins(hooks, policy.map(|policy| crate::allocation_policy::follow(policy, handle.clone())));
     let mailbox = node.spawn_process("master")?;
-    let (mut reload, authorizer) = (Reload::new(&node, flags), authorization::SharedAuthorizer::new(config.authorizer.clone()));
+    let authorizer_plugin = authorization::plugin(&flags.security.authorizers, &plugin_host).map_err(StartError::Modules)?;
+    shell.set_authorizer_plugin(authorizer_plugin.clone());
+    let (mut reload, authorizer) = (Reload::new(&node, flags), authorization::SharedAuthorizer::new(config.authorizer.clone(), authorizer_plugin));
+    authorizer.fetch_before(&node, &[http::READONLY, http::READWRITE]);
     reload::acls(&mut reload, &flags.security, &authorizer, handle.inputs().clone(), subscribers.clone());
     reload.firewall(flags.security.firewall_rules.as_ref());
     reload::rate_limits(&mut reload, &flags.security, handle.inputs().clone());
-    let authenticator = authenticator(flags, &node, &mut reload)?;
+    let authenticator = authenticator(flags, &node, &mut reload, &plugin_host, handle.inputs())?;
     if let Some(authenticator) = &authenticator {
         shell.set_authenticator(authenticator.clone());
     }
@@ -271,7 +275,7 @@ pub(crate) const NO_CREDENTIALS: &str = "Failed to start master with authenticat
                                          'crammd5': Authentication requires credentials";
 
 /// What agents, drivers and HTTP requests authenticate with; `None` without `--credentials`.
-fn authenticator(flags: &MasterFlags, node: &Node, reload: &mut Reload) -> Result<Option<Authenticator>, StartError> {
+fn authenticator(flags: &MasterFlags, node: &Node, reload: &mut Reload, plugins: &plugins::Host, inputs: &Inputs) -> Result<Option<Authenticator>, StartError> {
     let security = &flags.security;
     let credentials = match &security.credentials {
         Some(path) => Some(security::read_credentials(path.0.as_ref())?),
@@ -283,23 +287,12 @@ fn authenticator(flags: &MasterFlags, node: &Node, reload: &mut Reload) -> Resul
     if credentials.is_none() {
         tracing::warn!("No credentials provided, authentication requests will be refused");
     }
-    let realms = realms(security);
-    let proofs = Proofs { names: "basic", credentials: credentials.as_ref(), key: None };
-    daemon::protect(node, &realms, proofs).map_err(StartError::Authentication)?;
+    let realms = Realms::new(security, plugins);
+    realms.protect(node, credentials.as_ref(), inputs).map_err(StartError::Authentication)?;
     let Some(credentials) = credentials else { return Ok(None) };
     let authenticator = Authenticator::new(credentials.clone(), security.authentication_v0_timeout.to_std());
-    reload::credentials(reload, security, credentials, authenticator.clone());
+    reload::credentials(reload, security, credentials, authenticator.clone(), (realms, inputs.clone()));
     Ok(Some(authenticator))
-}
-
-/// The realms whose requests have to authenticate.
-pub(crate) fn realms(security: &SecurityFlags) -> Vec<&'static str> {
-    let realms = [
-        (security.authenticate_http_readonly, http::READONLY),
-        (security.authenticate_http_readwrite, http::READWRITE),
-        (security.authenticate_http_frameworks, http::SCHEDULER),
-    ];
-    realms.into_iter().filter(|(wanted, _)| *wanted).map(|(_, realm)| realm).collect()
 }
 
 /// Opens what keeps the registry, which then answers the replicas of other masters.

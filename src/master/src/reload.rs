@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use daemon::Proofs;
 use daemon::authorization::SharedAuthorizer;
 use daemon::reload::{Reload, changes};
 use master_core::Event;
@@ -10,7 +9,7 @@ use proto::mesos::RateLimits;
 use security::Authenticator;
 
 use crate::flags::{SecurityFlags, check_rates};
-use crate::program::realms;
+use crate::realms::Realms;
 use crate::shell::{Input, Inputs};
 use crate::subscribers::Subscribers;
 
@@ -20,22 +19,14 @@ pub(crate) fn credentials(
     flags: &SecurityFlags,
     known: BTreeMap<String, String>,
     authenticator: Authenticator,
+    (realms, inputs): (Realms, Inputs),
 ) {
     let Some(path) = &flags.credentials else {
         return;
     };
-    let realms = realms(flags);
     reload.credentials(("credentials", &path.0), known, move |node, new| {
         authenticator.replace(new.clone());
-        daemon::protect(
-            node,
-            &realms,
-            Proofs {
-                names: "basic",
-                credentials: Some(new),
-                key: None,
-            },
-        )
+        realms.protect(node, Some(new), &inputs)
     });
 }
 

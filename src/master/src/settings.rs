@@ -87,7 +87,7 @@ pub fn config(flags: &MasterFlags, info: MasterInfo) -> Result<Config, SettingsE
     let guard = guards::Guard::MaintenanceAcl;
     config.maintenance_guard = guard.is_on().then(|| guard.refusal("Not authorized to erase the maintenance schedule"));
     config.secrets = daemon::hardening::secrets();
-    config.authorizer = daemon::authorization::local(flags.security.acls.as_deref()).map_err(refuse)?;
+    config.authorizer = daemon::authorization::create(&flags.security.authorizers, flags.security.acls.as_deref()).map_err(refuse)?;
     config.rate_limits = flags.security.rate_limits.as_deref().cloned().unwrap_or_default();
 
     let registry = &flags.registry;
@@ -111,7 +111,7 @@ pub fn errors(flags: &MasterFlags) -> Vec<String> {
     let results = [
         min_allocatable(&allocation.min_allocatable_resources).map(drop),
         allocation.weights.as_deref().map_or(Ok(()), |text| weights(text, whitelist).map(drop)),
-        daemon::authorization::local(flags.security.acls.as_deref()).map(drop),
+        daemon::authorization::create(&flags.security.authorizers, flags.security.acls.as_deref()).map(drop),
     ];
     roles.err().into_iter().chain(results.into_iter().filter_map(Result::err)).collect()
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Instant as Clock, SystemTime, UNIX_EPOCH};
 
+use daemon::authorizer_plugin::AuthorizerPlugin;
 use libprocess::http::{Response, StatusCode};
 use libprocess::metrics::Timer;
 use libprocess::{LinkMode, Node, Sending, SharedMailbox};
@@ -156,6 +157,7 @@ pub struct Shell {
     published: watch::Sender<Arc<State>>,
     registrar: Option<Registrar>,
     authenticator: Option<Authenticator>,
+    authorizer_plugin: Option<AuthorizerPlugin>,
     /// Why this master has to end.
     failed: Option<String>,
     streams: Streams,
@@ -206,6 +208,7 @@ impl Shell {
             published,
             registrar: None,
             authenticator: None,
+            authorizer_plugin: None,
             failed: None,
             streams: Streams::default(),
             subscribers,
@@ -228,6 +231,11 @@ impl Shell {
     /// Authenticates agents and drivers with this. Must be called before the first input.
     pub fn set_authenticator(&mut self, authenticator: Authenticator) {
         self.authenticator = Some(authenticator);
+    }
+
+    /// Fetches permissions from this. Must be called before the first input.
+    pub fn set_authorizer_plugin(&mut self, plugin: Option<AuthorizerPlugin>) {
+        self.authorizer_plugin = plugin;
     }
 
     /// Records how long allocations take. Must be called before the first input.
@@ -389,6 +397,10 @@ impl Shell {
                 {
                     authenticator.begin(&self.node, client, peer);
                 }
+            }
+            Effect::FetchPermissions { principal } => {
+                let plugin = self.authorizer_plugin.clone().ok_or("there is no authorizer plug-in")?;
+                tokio::spawn(crate::permissions::fetch(plugin, principal, self.inputs.clone()));
             }
             Effect::Link { pid, reconnect } => {
                 if let Some(upid) = intake::upid_of(&pid) {

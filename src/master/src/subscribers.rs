@@ -32,6 +32,8 @@ pub struct NewSubscriber {
     pub content_type: ContentType,
     /// What is shown to it.
     pub viewer: Viewer,
+    /// Completes when `viewer` is no longer valid, which ends the stream.
+    pub outdated: std::pin::Pin<Box<dyn Future<Output = ()> + Send>>,
 }
 
 enum Command {
@@ -176,7 +178,7 @@ impl Hub {
 
 /// Writes the state that one subscriber's stream begins with, and its heartbeats.
 async fn serve(subscriber: NewSubscriber, state: Arc<State>, outlet: Arc<Outlet>, mut dropped: oneshot::Receiver<()>) {
-    let NewSubscriber { sender, content_type, viewer } = subscriber;
+    let NewSubscriber { sender, content_type, viewer, mut outdated } = subscriber;
     let first = building::build(move || subscribed(&viewer.agents(viewer.frameworks(&state)), content_type)).await;
     let Ok(first) = first else { return };
     let mut heartbeat = Writer::default();
@@ -190,6 +192,7 @@ async fn serve(subscriber: NewSubscriber, state: Arc<State>, outlet: Arc<Outlet>
             biased;
             _ = &mut dropped => false,
             () = sender.closed() => false,
+            () = &mut outdated => false,
             _ = ticks.tick() => outlet.send(heartbeat.clone()),
         };
     }

@@ -1,11 +1,9 @@
-//! HTTP requests that state claims in a token, as executors do; and realms where that is one way of several (upstream:
-//! 3rdparty/libprocess/src/jwt_authenticator.cpp, src/authentication/http/combined_authenticator.cpp).
+//! HTTP requests that state claims in a token, as executors do (upstream: 3rdparty/libprocess/src/jwt_authenticator.cpp).
 
-use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use libprocess::http::authentication::{Authentication, AuthenticationFuture, Authenticator, Principal, RequestHead};
-use libprocess::http::{Body, Response, StatusCode, header};
+use libprocess::http::{Response, header};
 
 use crate::jwt;
 
@@ -33,7 +31,7 @@ impl BearerAuthenticator {
             return Err(refused(&format!("Scheme '{scheme}' unsupported")));
         }
         let claims = jwt::verify(token, &self.key, now).map_err(|error| refused(&format!("Invalid JWT: {error}")))?;
-        if claims.is_empty() { Err(refused("JWT claims missing")) } else { Ok(Principal { value: None, claims }) }
+        if claims.is_empty() { Err(refused("JWT claims missing")) } else { Ok(Principal { claims, ..Principal::default() }) }
     }
 }
 
@@ -45,32 +43,5 @@ impl Authenticator for BearerAuthenticator {
             Err(challenge) => Authentication::Refused(Box::new(Response::unauthorized(&[challenge]))),
         };
         Box::pin(std::future::ready(result))
-    }
-}
-
-/// The first authenticator that knows who asks; each has the name of its scheme.
-pub struct CombinedAuthenticator(pub Vec<(&'static str, Arc<dyn Authenticator>)>);
-
-impl Authenticator for CombinedAuthenticator {
-    fn authenticate(&self, request: RequestHead) -> AuthenticationFuture {
-        let authenticators = self.0.clone();
-        Box::pin(async move {
-            let (mut challenges, mut texts) = (Vec::new(), Vec::new());
-            for (scheme, authenticator) in authenticators {
-                match authenticator.authenticate(request.clone()).await {
-                    Authentication::Authenticated(principal) => return Authentication::Authenticated(principal),
-                    Authentication::Refused(response) => {
-                        let challenge = response.headers.get(header::WWW_AUTHENTICATE).and_then(|value| value.to_str().ok());
-                        challenges.extend(challenge.map(str::to_owned));
-                        if let Body::Bytes(text) = &response.body {
-                            texts.push(format!("\"{scheme}\" authenticator returned:\n{}", String::from_utf8_lossy(text)));
-                        }
-                    }
-                }
-            }
-            let mut response = Response::text(StatusCode::UNAUTHORIZED, texts.join("\n\n"));
-            response.set(header::WWW_AUTHENTICATE, &challenges.join(","));
-            Authentication::Refused(Box::new(response))
-        })
     }
 }

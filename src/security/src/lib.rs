@@ -18,13 +18,15 @@
 mod authenticatee;
 mod authenticator;
 mod bearer;
+mod combined;
 mod credentials;
 mod digest;
 pub mod jwt;
 
 pub use authenticatee::{AuthenticationError, authenticate};
 pub use authenticator::Authenticator;
-pub use bearer::{BearerAuthenticator, CombinedAuthenticator};
+pub use bearer::BearerAuthenticator;
+pub use combined::CombinedAuthenticator;
 pub use credentials::{CredentialsError, read_credential, read_credentials};
 
 /// The one mechanism.

@@ -67,6 +67,7 @@ impl World {
             request,
             call: Box::new(call),
             principal: None,
+            permissions: None,
         };
         self.after(Node::Master(master), 0, move |world| {
             world.master_event(master, event)

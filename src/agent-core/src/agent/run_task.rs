@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use authorizer::{Action, Subject, task_user};
+use authorizer::{Action, Subject};
 use proto::mesos;
 use proto::mesos::TaskState;
 use proto::mesos::internal::{ResourceVersionUuid, RunTaskGroupMessage, RunTaskMessage};
@@ -165,15 +165,19 @@ impl Agent {
             self.remove_framework_if_idle(&framework);
             return;
         }
-        if let Some(error) = self.unauthorized(&framework, &assignment) {
-            let reason = if assignment.group { Reason::TaskGroupUnauthorized } else { Reason::TaskUnauthorized };
-            for task in &assignment.tasks {
-                self.agent_update(&framework, &TaskId::from(&task.task_id), None, TaskState::TaskError, reason, &error);
-            }
-            self.remove_framework_if_idle(&framework);
-            return;
-        }
         let executor = ExecutorId::from(&assignment.executor.executor_id);
+        if let Some(permissions) = self.fetch_permissions(&framework, &assignment.framework) {
+            awaited.push(permissions);
+        } else {
+            let approver = self.config.authorizer.approver(Subject::new(assignment.framework.principal.as_deref()), Action::RunTask);
+            if self.refuse_unauthorized(&framework, &approver, &assignment.framework, &assignment.tasks, assignment.group) {
+                self.remove_framework_if_idle(&framework);
+                if !assignment.generated {
+                    self.launch_ignored(&framework, &executor, assignment.launch_executor);
+                }
+                return;
+            }
+        }
         if self.executor(&framework, &executor).is_none() {
             for root in [self.config.work_dir.clone(), self.meta_dir.clone()] {
                 let path = paths::executor(&root, &id, &framework, &executor);
@@ -196,14 +200,6 @@ impl Agent {
             framework.pending.push_back(pending);
         }
         self.launch_ready(&framework);
-    }
-
-    /// Masters have decided about this before, but only an agent may know that its users are special.
-    fn unauthorized(&self, framework: &FrameworkId, assignment: &Assignment) -> Option<String> {
-        let info = &assignment.framework;
-        let approver = self.config.authorizer.approver(Subject::new(info.principal.as_deref()), Action::RunTask);
-        let refused = assignment.tasks.iter().find(|task| !approver.approves(Some(task_user(task, info))))?;
-        Some(format!("Framework {framework} is not authorized to launch task '{}'", refused.task_id.value))
     }
 
     /// Brings resources into the form that the agent works with, and refuses ids that cannot be directories.

@@ -26,6 +26,8 @@ pub enum Awaited {
     Acknowledgement(TaskId),
     /// The write that makes their reservations durable and their volumes exist.
     Resources(Ticket),
+    /// The authorizer plug-in's answer for this principal.
+    Permissions(Option<String>),
 }
 
 /// Tasks that have arrived and wait for something before they meet their executor: an old directory of the same

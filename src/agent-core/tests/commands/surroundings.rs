@@ -119,6 +119,12 @@ impl Script {
                 let acls = mesos::AcLs { permissive: Some(line.has("permissive")), ..Default::default() };
                 world.event(Event::Acls(authorizer::Authorizer::new(&acls).map_err(|error| error.to_string())?));
             }
+            "delegate-authorization" => world.event(Event::Acls(authorizer::Authorizer::delegated())),
+            "permissions" => {
+                let rule = authorizer::PermissionRule { allow: line.has("allow"), actions: vec!["run_tasks".to_owned()], objects: None };
+                let permissions = authorizer::Permissions::new(&[rule]).ok().filter(|_| !line.has("unavailable"));
+                world.event(Event::PermissionsFetched { framework: line.word(1)?.into(), principal: None, permissions });
+            }
             "usr1" => world.event(signal()),
             "exited" => world.event(Event::Exited { pid: Pid::new(line.word(1)?) }),
             "closed" => {

@@ -325,6 +325,7 @@ impl World {
             | Effect::StreamClose { .. }
             | Effect::AttachFile { .. }
             | Effect::DetachFile { .. }
+            | Effect::FetchPermissions { .. }
             | Effect::Log { .. } => Vec::new(),
         }
     }

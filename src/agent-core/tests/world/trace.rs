@@ -91,6 +91,7 @@ pub fn line(effect: &Effect, names: &mut Names, log: bool) -> Option<String> {
         Effect::AttachFile { path, virtual_path, .. } => {
             format!("attach {} as {}", names.text(path), names.text(virtual_path))
         }
+        Effect::FetchPermissions { principal, .. } => format!("fetch permissions of {}", principal.as_deref().unwrap_or("ANY")),
         Effect::DetachFile { virtual_path } => format!("detach {}", names.text(virtual_path)),
         Effect::InspectPath { path } => format!("inspect {}", names.text(path)),
         Effect::RemovePath { path } => format!("remove {}", names.text(path)),

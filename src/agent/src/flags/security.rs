@@ -17,15 +17,17 @@ stout::flags! {
         authenticate_http_executors: bool = false, Implemented;
         /// File with the key that signs executor tokens.
         jwt_secret_key: Option<FilePath>, Implemented, deprecated "executor_secret_key";
-        /// Authenticators for HTTP endpoints: `basic`, `jwt` (requires
-        /// `--jwt_secret_key`) or `basic,jwt`. Authenticator modules cannot be loaded.
-        /// The default is `basic`, or `basic,jwt` with `--authenticate_http_executors`.
+        /// Comma-separated authenticators for HTTP endpoints: `basic`, `jwt` (requires
+        /// `--jwt_secret_key`), and plug-ins from `--modules`. The default is `basic`, or
+        /// `basic,jwt` with `--authenticate_http_executors`. See
+        /// docs/plugins/authentication.md.
         http_authenticators: Option<String>, Implemented;
         /// File with the principals and secrets for HTTP authentication. Example:
         ///   {"credentials": [{"principal": "ops", "secret": "..."}]}
         http_credentials: Option<FilePath>, Implemented;
-        /// Authorizer to use: `local`, which applies `--acls`, or the name of a module.
-        authorizer: String = "local", DefaultOnly;
+        /// Authorizer to use: `local`, which applies `--acls`, or a plug-in from `--modules`.
+        /// See docs/plugins/authorization.md.
+        authorizer: String = "local", Implemented;
         /// Access control lists, as JSON or a JSON file. See docs/operate/acls.md.
         /// Example:
         ///   {"get_endpoints": [{"principals": {"values": ["a"]}, "paths": {"values": ["/flags"]}}]}
@@ -74,27 +76,15 @@ impl SecurityFlags {
         }
     }
 
-    /// The first HTTP authenticator that this build does not have, and whether any request would meet it.
-    fn unknown_authenticator(&self) -> Option<(&str, bool)> {
-        let met = self.authenticate_http_readonly || self.authenticate_http_readwrite || self.authenticate_http_executors;
-        self.authenticators().split(',').find(|name| !["basic", "jwt"].contains(name)).map(|name| (name, met))
-    }
-
     /// What is taken and has no effect.
     pub(super) fn warnings(&self) -> Vec<Warning> {
-        let unused = matches!(self.unknown_authenticator(), Some((_, false)));
+        let met = self.authenticate_http_readonly || self.authenticate_http_readwrite || self.authenticate_http_executors;
+        let unused = !met && self.authenticators().split(',').any(|name| !["basic", "jwt"].contains(&name));
         let text = "Flag 'http_authenticators' has no effect: no HTTP request has to authenticate";
-        unused.then(|| Warning(text.to_owned())).into_iter().collect()
+        unused.then(|| Warning(text.to_owned())).into_iter().chain(daemon::authorization::unused_acls(&self.authorizer, self.acls.as_deref())).collect()
     }
 
     pub(super) fn check(&self) -> Result<(), FlagsError> {
-        if let Some((name, true)) = self.unknown_authenticator() {
-            return Err(FlagsError::UnsupportedValue {
-                name: "http_authenticators".to_owned(),
-                value: name.to_owned(),
-                remedy: "use basic or jwt".to_owned(),
-            });
-        }
         if self.authenticate_http_executors && self.jwt_secret_key.is_none() {
             return Err(FlagsError::Invalid(
                 "--jwt_secret_key must be specified when --authenticate_http_executors is set to true".to_owned(),

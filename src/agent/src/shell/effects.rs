@@ -10,6 +10,7 @@ use agent_core::Event;
 use authorizer::Action;
 use daemon::Ended;
 use daemon::authorization::readers;
+use daemon::authorizer_plugin::Identity;
 use containerizer::{Kind, LaunchRequest, Notice, Recoverable, detect};
 use libprocess::http::Response;
 use libprocess::{LinkMode, Upid};
@@ -60,6 +61,7 @@ impl Shell {
                 self.answer(Event::ContainerStatus { ticket, status });
             }
             Effect::AttachFile { path, virtual_path, user } => self.attach(path, virtual_path, user),
+            Effect::FetchPermissions { framework, principal } => self.fetch_permissions(framework, principal),
             Effect::DetachFile { virtual_path } => {
                 let files = self.files.clone();
                 self.storage.then(move || files.detach(&virtual_path));
@@ -109,6 +111,17 @@ impl Shell {
     fn elsewhere(&self, work: impl FnOnce() -> Event + Send + 'static) {
         let answered = self.answered.clone();
         tokio::task::spawn_blocking(move || answered.send(work()));
+    }
+
+    fn fetch_permissions(&self, framework: agent_core::ids::FrameworkId, principal: Option<String>) {
+        let (plugin, answered) = (self.authorizer.plugin().cloned(), self.answered.clone());
+        tokio::spawn(async move {
+            let permissions = match plugin {
+                Some(plugin) => plugin.permissions(&Identity::named(principal.clone())).await.map(|answer| answer.permissions),
+                None => None,
+            };
+            answered.send(Event::PermissionsFetched { framework, principal, permissions }).is_ok()
+        });
     }
 
     /// The directory may be among the writes that are still under way.

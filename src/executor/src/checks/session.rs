@@ -152,6 +152,10 @@ fn refusal(what: &str, answer: &Answer) -> String {
 }
 
 fn exit_status(answer: &Answer) -> Ending {
+    // The agent is recovering, or cannot reach a plug-in. That says nothing about the task.
+    if answer.code == 503 {
+        return unavailable(refusal("waiting for the check", answer));
+    }
     if answer.code != 200 {
         let why = refusal("waiting for the check", answer);
         return Ending::Result(Err(format!("Unable to get the exit code: {why}")));
@@ -183,5 +187,17 @@ fn log_output(answer: &Answer) {
         if !bytes.is_empty() {
             info!("Output of the check ({name}):\n{}", String::from_utf8_lossy(&bytes));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_503_to_the_wait_for_a_check_is_not_a_failed_check() {
+        let ending = |code| exit_status(&Answer { code, reason: String::new(), body: Default::default() });
+        assert!(matches!(ending(503), Ending::Unavailable(_)));
+        assert!(matches!(ending(403), Ending::Result(Err(_))));
     }
 }

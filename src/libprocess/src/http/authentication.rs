@@ -15,10 +15,12 @@ use proto::json;
 use super::Response;
 
 /// Who was authenticated: a name, or claims, or both.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub struct Principal {
     pub value: Option<String>,
     pub claims: BTreeMap<String, String>,
+    /// What the realm's [`Admission`] has found out about the principal.
+    pub attachment: Option<Arc<dyn std::any::Any + Send + Sync>>,
 }
 
 /// As upstream's texts name it: by its name, or as JSON if there are claims.
@@ -49,7 +51,7 @@ pub struct RequestHead {
 #[derive(Debug)]
 pub enum Authentication {
     Authenticated(Principal),
-    /// The answer to send instead: 401 with a challenge, or 403.
+    /// The answer to send instead: 401 with a challenge, 403, or 503 if no decision could be made.
     Refused(Box<Response>),
 }
 
@@ -59,6 +61,11 @@ pub type AuthenticationFuture = Pin<Box<dyn Future<Output = Authentication> + Se
 pub trait Authenticator: Send + Sync + 'static {
     fn authenticate(&self, request: RequestHead) -> AuthenticationFuture;
 }
+
+pub type AdmissionFuture = Pin<Box<dyn Future<Output = Result<Option<Principal>, Box<Response>>> + Send>>;
+
+/// Runs after authentication for each request of a realm, anonymous ones included. The error is the response.
+pub type Admission = Arc<dyn Fn(Option<Principal>) -> AdmissionFuture + Send + Sync>;
 
 pub type AuthorizationFuture = Pin<Box<dyn Future<Output = bool> + Send>>;
 
@@ -86,7 +93,7 @@ impl BasicAuthenticator {
         let (name, secret) = text.split_once(':')?;
         let expected = self.credentials.get(name)?;
         constant_time_eq(expected.as_bytes(), secret.as_bytes())
-            .then(|| Principal { value: Some(name.to_owned()), claims: BTreeMap::new() })
+            .then(|| Principal { value: Some(name.to_owned()), ..Principal::default() })
     }
 }
 

@@ -258,7 +258,7 @@ async fn admit(
         headers: parts.headers.clone(),
     };
     let authenticator = options.realm.as_ref().and_then(|realm| node.authenticator(realm));
-    let principal = match authenticator {
+    let mut principal = match authenticator {
         None => None,
         Some(authenticator) => match authenticator.authenticate(head()).await {
             Authentication::Authenticated(principal) => Some(Arc::new(principal)),
@@ -267,6 +267,9 @@ async fn admit(
     };
     if let (Some(exchange), Some(principal)) = (Exchange::of(parts), &principal) {
         exchange.principal.get_or_init(|| principal.clone());
+    }
+    if let Some(admission) = options.realm.as_ref().and_then(|realm| node.admission(realm)) {
+        principal = admission(principal.map(Arc::unwrap_or_clone)).await?.map(Arc::new);
     }
     if let Some(callback) = node.authorization(&format!("/{}{}", target.id, options.name))
         && !callback(head(), principal.clone()).await

@@ -9,6 +9,7 @@ use super::{Continuation, RemovalReason};
 use crate::{Resources, authorization};
 use crate::ids::{MachineId, AgentId, Pid, Principal};
 use crate::master::Master;
+use crate::permissions::Registration;
 use crate::registry::RegistryOperation;
 use crate::state::{AgentCapabilities, AgentInfo};
 use crate::validation;
@@ -21,6 +22,9 @@ impl Master {
         mut message: m::RegisterSlaveMessage,
         principal: Option<&Principal>,
     ) {
+        if self.agent_lacks_permissions(principal) {
+            return self.await_permissions(Registration::NewAgent(from, Box::new(message), principal.cloned()));
+        }
         self.state.counters.messages_register_slave += 1;
         if self.config.authenticate_agents && principal.is_none() {
             warning!(

@@ -10,12 +10,16 @@ use super::reregistration::upgrade;
 use super::{Continuation, Reregistration, Returning};
 use crate::ids::{AgentId, Pid, Principal};
 use crate::master::Master;
+use crate::permissions::Registration;
 use crate::registry::RegistryOperation;
 use crate::state::AgentCapabilities;
 use crate::{Resources, validation};
 
 impl Master {
     pub(crate) fn reregister_agent(&mut self, from: Pid, told: Reregistration, principal: Option<&Principal>) {
+        if self.agent_lacks_permissions(principal) {
+            return self.await_permissions(Registration::ReturningAgent(from, Box::new(told), principal.cloned()));
+        }
         let message = &told.message;
         self.state.counters.messages_reregister_slave += 1;
         if self.config.authenticate_agents && principal.is_none() {

@@ -94,6 +94,8 @@ impl Master {
         let Some(framework) = self.framework(id).cloned() else { return };
         let valid = if offers.is_empty() {
             Err("No offers specified".to_owned())
+        } else if self.cannot_authorize(id, &call) {
+            Err(crate::permissions::UNAVAILABLE.to_owned())
         } else {
             validation::offer::validate(&offers, &framework, &self.state)
         };
@@ -135,6 +137,12 @@ impl Master {
             self.recover_resources(id, &first.agent_id, &made, None);
         }
         self.recover_resources(id, &first.agent_id, &declined, Some(&filters));
+    }
+
+    /// Whether the call has operations, and the authorizer plug-in is unavailable. Its offers are then treated as invalid, which
+    /// frameworks handle by launching again.
+    pub(super) fn cannot_authorize(&self, id: &FrameworkId, call: &call::Accept) -> bool {
+        !call.operations.is_empty() && self.framework_lacks_permissions(id)
     }
 
     fn count_launches(&mut self, operations: &[Operation]) {

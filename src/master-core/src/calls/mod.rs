@@ -173,6 +173,10 @@ impl Master {
         match call {
             FrameworkCall::Unknown => return (501, "501 Not Implemented.".into()),
             FrameworkCall::Teardown => self.remove_on_request(id),
+            FrameworkCall::Accept(call) if self.cannot_authorize(id, &call) => {
+                self.accept(id, call);
+                return (503, crate::permissions::UNAVAILABLE.into());
+            }
             FrameworkCall::Accept(call) => self.accept(id, call),
             FrameworkCall::Decline(call) => self.decline(id, &call),
             FrameworkCall::AcceptInverseOffers(call) => self.answer_inverse_offers(id, &call.inverse_offer_ids, Status::Accept, call.filters),

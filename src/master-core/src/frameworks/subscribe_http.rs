@@ -11,11 +11,15 @@ use crate::effect::Effect;
 use crate::event::NewStream;
 use crate::ids::RequestId;
 use crate::master::Master;
+use crate::permissions::Registration;
 use crate::records::abilities;
 use crate::validation;
 
 impl Master {
     pub(crate) fn subscribe_http(&mut self, request: RequestId, mut call: call::Subscribe, stream: NewStream) {
+        if self.lacks_permissions(call.framework_info.principal.as_deref()) {
+            return self.await_permissions(Registration::Http(request, Box::new(call), stream));
+        }
         self.count_subscription(&call.framework_info);
         info!(self, [call.framework_info.id], "Received subscription request for HTTP framework '{}'", call.framework_info.name);
         let connection = stream.connection;

@@ -8,6 +8,7 @@ use record::{Field, error, info, warning};
 use super::{FrameworkMessage, Subscription};
 use crate::ids::{FrameworkId, Pid, Principal};
 use crate::master::Master;
+use crate::permissions::{Registration, name_of};
 use crate::records::abilities;
 use crate::state::Connection;
 use crate::validation;
@@ -48,6 +49,10 @@ impl Master {
     }
 
     pub(crate) fn subscribe_pid(&mut self, from: &Pid, mut call: call::Subscribe, principal: Option<&Principal>) {
+        let name = call.framework_info.principal.as_deref().or(name_of(principal));
+        if self.lacks_permissions(name) && self.validate_authentication(from, &call, principal).is_ok() {
+            return self.await_permissions(Registration::Driver(from.clone(), Box::new(call), principal.cloned()));
+        }
         self.count_subscription(&call.framework_info);
         info!(self, [call.framework_info.id, from], "Received SUBSCRIBE call for framework '{}' at {from}", call.framework_info.name);
         let stated = call.offer_constraints.take();

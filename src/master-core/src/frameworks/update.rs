@@ -64,6 +64,9 @@ impl Master {
         let offer_constraints = self
             .offer_constraints(call.offer_constraints)
             .map_err(|text| (400, format!("'UpdateFramework.offer_constraints' are not valid: {text}")))?;
+        if self.framework_lacks_permissions(id) {
+            return Err((503, crate::permissions::UNAVAILABLE.to_owned()));
+        }
         authorization::framework(&self.config.authorizer, &call.framework_info).map_err(|text| (403, text))?;
         info!(self, [id, self.accepted("UPDATE_FRAMEWORK")], "Processing UPDATE_FRAMEWORK call for framework {id}");
         let changed = *framework.info != call.framework_info;
@@ -81,6 +84,9 @@ impl Master {
 
     /// UPDATE_FRAMEWORK from a driver: silence, or an error that aborts it.
     pub(crate) fn update_framework_pid(&mut self, from: &Pid, id: &FrameworkId, call: call::UpdateFramework) {
+        if self.framework_lacks_permissions(id) {
+            return record::warning!(self, [id], "Dropping UPDATE_FRAMEWORK call from framework {id}: {}", crate::permissions::UNAVAILABLE);
+        }
         if let Err((_, text)) = self.update_framework_call(id, call) {
             info!(
                 self,

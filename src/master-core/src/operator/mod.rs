@@ -15,6 +15,7 @@ mod quota;
 mod resources;
 mod weights;
 
+use authorizer::{Permissions, Subject};
 use proto::mesos::offer::Operation;
 use proto::mesos::quota::{QuotaConfig, QuotaRequest};
 use proto::mesos::{DrainConfig, MachineId as MachineMessage, TimeInfo, WeightInfo, maintenance::Schedule};
@@ -82,13 +83,14 @@ fn bad(text: impl Into<String>) -> Refusal {
 }
 
 impl Master {
-    pub(crate) fn operator_call(&mut self, request: RequestId, call: OperatorCall, principal: Option<&Principal>) {
+    pub(crate) fn operator_call(&mut self, request: RequestId, call: OperatorCall, principal: Option<&Principal>, permissions: Option<&Permissions>) {
         // During recovery `/teardown` finds no framework, as in 1.11.0.
         if !self.state.is_leading() && !matches!(call, OperatorCall::Teardown(_)) {
             self.respond(request, 503, "Master has not finished recovery");
             return;
         }
-        let permit = self.permit(&call, subject(principal));
+        let subject = permissions.map_or(subject(principal), Subject::Granted);
+        let permit = self.permit(&call, subject);
         let checked = match call {
             OperatorCall::UpdateWeights(weights) => self.update_weights(weights, permit),
             OperatorCall::UpdateQuota { configs, force } => self.update_quota(configs, force, permit),
@@ -111,7 +113,7 @@ impl Master {
                 return self.respond(request, status, text);
             }
             OperatorCall::Convert { id, operation } => {
-                match self.convert_for_operator(&id, *operation, principal) {
+                match self.convert_for_operator(&id, *operation, principal, subject) {
                     Ok(()) => self.respond(request, 202, ""),
                     Err((status, text)) => self.respond(request, status, text),
                 }

@@ -1,13 +1,14 @@
 //! Reservations and volumes that an operator makes on an agent (upstream: src/master/http.cpp `_reserve`,
 //! `_createVolumes`, `_operation` and their like).
 
+use authorizer::Subject;
 use proto::mesos::Filters;
 use proto::mesos::offer::{Operation, operation::Type};
 use resources::resource_conversions;
 
 use super::{Refusal, bad};
 use crate::Resources;
-use crate::authorization::{self, FORBIDDEN, subject};
+use crate::authorization::{self, FORBIDDEN};
 use crate::ids::{AgentId, Principal};
 use crate::master::Master;
 use crate::state::Agent;
@@ -20,6 +21,7 @@ impl Master {
         id: &AgentId,
         mut operation: Operation,
         principal: Option<&Principal>,
+        subject: Subject<'_>,
     ) -> Result<(), Refusal> {
         let Some(agent) = self.agent(id).cloned() else { return Err(bad("No agent found with specified ID")) };
         resources::validate_and_upgrade(&mut operation).map_err(bad)?;
@@ -31,7 +33,7 @@ impl Master {
         let name = principal.and_then(|principal| principal.value.as_deref());
         validation::validate(&operation, &agent, name, None)
             .map_err(|text| bad(format!("Invalid {kind} operation{place}: {text}")))?;
-        authorization::operation(&self.config.authorizer, subject(principal), &operation)
+        authorization::operation(&self.config.authorizer, subject, &operation)
             .map_err(|_| (403, FORBIDDEN.to_owned()))?;
         let conversions = resource_conversions(&operation);
         let conversions = conversions.map_err(|text| bad(format!("Invalid {kind} operation: {text}")))?;

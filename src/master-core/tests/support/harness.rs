@@ -101,6 +101,7 @@ impl Harness {
                 | Effect::AgentLost(_)
                 | Effect::Authenticate { .. }
                 | Effect::Link { .. }
+                | Effect::FetchPermissions { .. }
                 | Effect::Respond { .. }
                 | Effect::StreamEvent { .. }
                 | Effect::Publish(_)
@@ -214,6 +215,13 @@ impl Harness {
                 effects
             }
             "reload" => self.handle(Event::Acls(authorizer_of(words.key("acls").unwrap()))),
+            "permissions" => {
+                let rule = |actions: &str| authorizer::PermissionRule { allow: true, actions: actions.split(',').map(Into::into).collect(), objects: None };
+                let permissions = words.key("allow").map(|actions| authorizer::Permissions::new(&[rule(actions)]).unwrap());
+                let grant = permissions.map(|permissions| master_core::Grant { permissions, lifetime: Duration::from_secs(10) });
+                self.handle(Event::PermissionsFetched { principal: words.key("of").map(Into::into), grant })
+            }
+            "subscription-delayed" => self.handle(Event::SubscriptionDelayed { failed: words.at(1) == "failed" }),
             "store" => self.store(),
             "refuse" => {
                 let (ticket, _) = self.pending.pop_front().expect("an operation waits");
@@ -228,11 +236,11 @@ impl Harness {
             }
             "teardown" => {
                 let principal = self.principal.clone();
-                self.handle(Event::OperatorCall { request: RequestId(999), call: Box::new(master_core::OperatorCall::Teardown(words.at(1).into())), principal })
+                self.handle(Event::OperatorCall { request: RequestId(999), call: Box::new(master_core::OperatorCall::Teardown(words.at(1).into())), principal, permissions: None })
             }
             "operator" => {
                 let call = Box::new(super::build::operator_call(&words));
-                self.handle(Event::OperatorCall { request: RequestId(998), call, principal: self.principal.clone() })
+                self.handle(Event::OperatorCall { request: RequestId(998), call, principal: self.principal.clone(), permissions: None })
             }
             "pong" => self.pong(ObserverId(words.at(1).parse().unwrap())),
             "subscribe" => self.run_subscribe(&words),
@@ -263,6 +271,7 @@ impl Harness {
                     self.config.roles = Some(value.split(',').map(Into::into).collect());
                 }
                 "acls" => self.config.authorizer = authorizer_of(value),
+                "authorizer" => self.config.authorizer = authorizer::Authorizer::delegated(),
                 "limit" => {
                     let parts: Vec<&str> = value.split(':').collect();
                     let (principal, qps, capacity) = (parts[0].into(), parts[1].parse().ok(), parts[2].parse().ok());

@@ -28,6 +28,7 @@ fn effect(effect: &Effect) -> String {
             format!("-> {to} {} from observer {}", self::message(message), n.0)
         }
         Effect::Authenticate { client, pid } => format!("authenticate {pid} through {client}"),
+        Effect::FetchPermissions { principal } => format!("fetch permissions of {}", principal.as_deref().unwrap_or("ANY")),
         Effect::Link { pid, reconnect } => format!("link {pid}{}", if *reconnect { " again" } else { "" }),
         Effect::Respond { response, .. } => format!("respond {} {}", response.status, response.body).trim_end().into(),
         Effect::OpenStream { stream, .. } => format!("open stream {}", stream.connection.0),

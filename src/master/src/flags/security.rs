@@ -32,20 +32,20 @@ stout::flags! {
         /// Require authentication of frameworks that use the v1 HTTP API. Requires
         /// `--http_framework_authenticators`.
         authenticate_http_frameworks: bool = false, Implemented;
-        /// Authenticator for agents and v0 scheduler drivers: `crammd5`, or the name of a
-        /// module.
+        /// Authenticator for agents and v0 scheduler drivers. Only `crammd5` is supported.
         authenticators: String = "crammd5", DefaultOnly;
-        /// Authenticator for HTTP endpoints: `basic`. Authenticator modules cannot be
-        /// loaded.
+        /// Comma-separated authenticators for HTTP endpoints: `basic`, and plug-ins from
+        /// `--modules`. See docs/plugins/authentication.md.
         http_authenticators: String = "basic", Implemented;
-        /// Authenticator for frameworks that use the v1 HTTP API: `basic`. Authenticator
-        /// modules cannot be loaded.
+        /// Comma-separated authenticators for frameworks that use the v1 HTTP API: `basic`,
+        /// and plug-ins from `--modules`.
         http_framework_authenticators: Option<String>, Implemented;
         /// File with the principals and secrets that can authenticate. Example:
         ///   {"credentials": [{"principal": "ops", "secret": "..."}]}
         credentials: Option<FilePath>, Implemented;
-        /// Authorizer to use: `local`, which applies `--acls`, or the name of a module.
-        authorizers: String = "local", DefaultOnly;
+        /// Authorizer to use: `local`, which applies `--acls`, or a plug-in from `--modules`.
+        /// See docs/plugins/authorization.md.
+        authorizers: String = "local", Implemented;
         /// Access control lists, as JSON or a JSON file. See docs/operate/acls.md.
         /// Example:
         ///   {"run_tasks": [{"principals": {"values": ["a"]}, "users": {"values": ["b"]}}]}
@@ -90,15 +90,15 @@ impl SecurityFlags {
         ]
     }
 
-    /// HTTP authenticators that this build does not have: the flag, its value, and whether any request would meet it.
-    fn unknown_authenticators(&self) -> Vec<(&'static str, &str, bool)> {
+    /// The flags that name other HTTP authenticators than `basic` for realms that do not authenticate.
+    fn unused_authenticators(&self) -> impl Iterator<Item = &'static str> {
         let operators = self.authenticate_http_readonly || self.authenticate_http_readwrite;
         let frameworks = self.http_framework_authenticators.as_deref().unwrap_or("basic");
         let both = [
             ("http_authenticators", self.http_authenticators.as_str(), operators),
             ("http_framework_authenticators", frameworks, self.authenticate_http_frameworks),
         ];
-        both.into_iter().filter(|(_, name, _)| *name != "basic").collect()
+        both.into_iter().filter(|(_, name, met)| *name != "basic" && !met).map(|(flag, ..)| flag)
     }
 
     /// Who is let in without a proof of who they are, in upstream's words.
@@ -125,14 +125,11 @@ impl SecurityFlags {
 
     /// What is taken and has no effect.
     pub fn warnings(&self) -> Vec<Warning> {
-        let unused = self.unknown_authenticators().into_iter().filter(|(_, _, met)| !met);
-        unused.map(|(flag, ..)| Warning(format!("Flag '{flag}' has no effect: no such request has to authenticate"))).collect()
+        let unused = self.unused_authenticators().map(|flag| Warning(format!("Flag '{flag}' has no effect: no such request has to authenticate")));
+        unused.chain(daemon::authorization::unused_acls(&self.authorizers, self.acls.as_deref())).collect()
     }
 
     pub(super) fn check(&self) -> Result<(), FlagsError> {
-        if let Some((flag, value, _)) = self.unknown_authenticators().into_iter().find(|(_, _, met)| *met) {
-            return Err(FlagsError::UnsupportedValue { name: flag.to_owned(), value: value.to_owned(), remedy: "use basic".to_owned() });
-        }
         if self.authenticate_http_frameworks && self.http_framework_authenticators.is_none() {
             return Err(FlagsError::Invalid(
                 "Missing `--http_framework_authenticators` flag. This must be used in conjunction with \

@@ -41,8 +41,9 @@ pub(super) fn destruction(volumes: Vec<mesos::Resource>) -> Operation {
 /// Hands the change to the master's loop and answers when it is done.
 pub async fn perform(context: &Context, request: &Request, call: OperatorCall) -> Response {
     request.describe(Purpose::Change, &[&call]);
-    let principal = context.asker(request).principal();
-    context.handle.request(move |request| Event::OperatorCall { request, call: Box::new(call), principal }).await
+    let asker = context.asker(request);
+    let (principal, permissions) = (asker.principal(), asker.permissions());
+    context.handle.request(move |request| Event::OperatorCall { request, call: Box::new(call), principal, permissions }).await
 }
 
 const NO_SUCH_JSON: &str = "Unexpected JSON type parsed";

@@ -106,7 +106,7 @@ async fn answer(context: &Arc<Context>, call: MasterCall, accepted: ContentType,
         MasterCall::Read(part) => read(context, state, part, accepted, &asker).await,
         MasterCall::GetWeights => message(accepted, weights(&state, &asker.viewer())),
         MasterCall::GetMaster => message(accepted, master(&state)),
-        MasterCall::Subscribe => subscribe(&context.handle, accepted, asker.viewer()).await,
+        MasterCall::Subscribe => subscribe(&context.handle, accepted, &asker).await,
         MasterCall::GetMaintenanceStatus => message(accepted, Answer {
             r#type: Some(Answered::GetMaintenanceStatus as i32),
             get_maintenance_status: Some(response::GetMaintenanceStatus { status: asker.shown(Action::GetMaintenanceStatus, || maintenance::status(&state)) }),
@@ -198,9 +198,10 @@ fn master(state: &State) -> Answer {
     }
 }
 
-async fn subscribe(handle: &Handle, accepted: ContentType, viewer: Viewer) -> Response {
+async fn subscribe(handle: &Handle, accepted: ContentType, asker: &super::Asker) -> Response {
+    let (outdated, viewer) = (Box::pin(asker.permissions_withdrawn()), asker.viewer());
     let (sender, response) = Response::stream(accepted.as_str(), crate::backlog::MAX_RECORDS);
-    if handle.subscribe(NewSubscriber { sender, content_type: accepted, viewer }).await {
+    if handle.subscribe(NewSubscriber { sender, content_type: accepted, viewer, outdated }).await {
         response
     } else {
         Response::service_unavailable("The master is shutting down")

@@ -32,7 +32,7 @@ async fn an_operator_is_not_told_again_what_his_first_record_shows() {
     let viewer = Viewer::new(&config.authorizer, authorizer::Subject::new(None));
     let (shell, handle) = Shell::new(config, node, Subscribers::start(1));
     let (sender, response) = Response::stream("application/json", 10);
-    let subscriber = NewSubscriber { sender, content_type: ContentType::Json, viewer };
+    let subscriber = NewSubscriber { sender, content_type: ContentType::Json, viewer, outdated: Box::pin(std::future::pending()) };
     let inputs = [
         Input::Event(Event::Elected),
         Input::Event(Event::RegistryRecovered(Box::default())),

@@ -1,0 +1,19 @@
+//! Answers the core's requests to the authorizer plug-in.
+
+use daemon::authorizer_plugin::{AuthorizerPlugin, Identity};
+use master_core::{Event, Grant};
+
+use crate::shell::{Input, Inputs};
+
+/// Bypasses the cache, because the core keeps the answer for its lifetime.
+pub(crate) async fn fetch(plugin: AuthorizerPlugin, principal: Option<String>, inputs: Inputs) {
+    let answer = plugin.fetch(&Identity::named(principal.clone())).await;
+    let grant = answer.map(|answer| Grant {
+        lifetime: answer.lifetime(),
+        permissions: answer.permissions,
+    });
+    // This fails only when the master is ending.
+    let _ = inputs
+        .send(Input::Event(Event::PermissionsFetched { principal, grant }))
+        .await;
+}
