@@ -18,6 +18,7 @@ from .waiting import eventually
 Json = dict[str, Any]
 
 PASSWORD = "open-sesame"
+AGENT_FLAGS = {"registration_backoff_factor": "10ms", "executor_reregistration_timeout": "10secs"}
 EVERYTHING = [{"allow": True, "actions": ["*"], "any_object": True}]
 
 #: Accepts any name with PASSWORD. `X-Group` becomes a claim, `X-Answer` replaces the answer, and `X-Hold` names a file to wait for.
@@ -88,6 +89,14 @@ def launch_master(master: clusters.OurMaster) -> None:
     flags = {"registry": "in_memory", "hostname": "localhost", "ip": "127.0.0.1", "port": master.port, "work_dir": master.work_dir} | master.flags
     master.spawn([master.program, *(f"--{name}={value}" for name, value in flags.items())], clusters.plain_environment())
     master.until_up(lambda: "agents from the registry" in master.log(), 60, "has recovered")
+
+
+def restart_agent(agent: clusters.OurAgent, master: clusters.Daemon) -> None:
+    """Kills and starts the agent, and waits until it has recovered and reregistered."""
+    agent.kill()
+    agent.start(wait=False)
+    agent.until(lambda: "Received reregister agent message" in master.log(), 90, "is back")
+    agent.wait_registered(60)
 
 
 @contextlib.contextmanager

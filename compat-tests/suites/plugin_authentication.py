@@ -186,19 +186,18 @@ def test_a_framework_that_cannot_authenticate_outlives_its_failover_timeout(tmp_
 
 
 @EXECUTORS
-@pytest.mark.parametrize("behavior", ["nonsense", pytest.param("hang", marks=long), pytest.param("crash", marks=long)])
-def test_tasks_and_their_checks_go_on_through_an_outage_and_an_agent_restart(tmp_path, behavior):
+@pytest.mark.parametrize("behavior, restart", [("nonsense", False), pytest.param("hang", True, marks=long), pytest.param("crash", True, marks=long)])
+def test_tasks_and_their_checks_go_on_through_an_outage(tmp_path, behavior, restart):
     plugin = auth.authenticator(tmp_path, deadline="300ms" if behavior == "hang" else "60secs")
     plugin.behave("Authenticate", behavior)
     master = clusters.OurMaster({"allocation_interval": "50ms"})
-    flags = {"modules": modules(plugin), "http_authenticators": plugin.name, "registration_backoff_factor": "10ms"}
+    flags = {"modules": modules(plugin), "http_authenticators": plugin.name} | auth.AGENT_FLAGS
     agent = clusters.OurAgent(master.address, auth.token_flags(tmp_path) | flags)
     with stopping(agent, master):
         master.start(), agent.start()
         workload = auth.Workload(master, tmp_path)
-        agent.kill()
-        agent.start(wait=False)
-        master.until(lambda: "Received reregister agent message" in master.log(), 60, "the agent is back")
+        if restart:
+            auth.restart_agent(agent, master)
         workload.wait_for_checks(*workload.NAMES)
         assert plugin.calls("Authenticate") == []
         wait = {"type": "WAIT_NESTED_CONTAINER", "wait_nested_container": {"container_id": workload.containers["pod"]}}

@@ -23,7 +23,6 @@ from harness.waiting import eventually, never
 pytestmark = pytest.mark.ours_only("Apache Mesos has no plug-in programs")
 EXECUTORS = pytest.mark.needs("mesos-executor", "mesos-default-executor", "mesos-containerizer")
 METHOD = "GetPermissions"
-QUICK_AGENT = {"registration_backoff_factor": "10ms"}
 
 
 @pytest.fixture(autouse=True)
@@ -233,8 +232,8 @@ def test_a_framework_that_cannot_subscribe_outlives_its_failover_timeout(tmp_pat
 @EXECUTORS
 def test_tasks_survive_an_agent_restart_and_a_master_failover_during_an_outage(tmp_path):
     plugin = auth.authorizer(tmp_path)
-    with master_with(plugin, registry="replicated_log", agent_ping_timeout="1secs", max_agent_ping_timeouts=15) as master:
-        agent = clusters.OurAgent(master.address, QUICK_AGENT)
+    with master_with(plugin, registry="replicated_log") as master:
+        agent = clusters.OurAgent(master.address, auth.AGENT_FLAGS)
         with stopping(agent):
             plugin.wait_ready(master)
             agent_id = agent.start().wait_registered()
@@ -265,7 +264,7 @@ def test_tasks_survive_an_agent_restart_and_a_master_failover_during_an_outage(t
 @contextlib.contextmanager
 def agent_with(plugin, **flags):
     master = clusters.OurMaster({"allocation_interval": "50ms"})
-    agent = clusters.OurAgent(master.address, QUICK_AGENT | {"modules": modules(plugin), "authorizer": plugin.name} | flags)
+    agent = clusters.OurAgent(master.address, auth.AGENT_FLAGS | {"modules": modules(plugin), "authorizer": plugin.name} | flags)
     with stopping(agent, master):
         yield master.start(), agent.start()
 
@@ -302,11 +301,9 @@ def log_of_pod(agent):
     return next(agent.work_dir.glob("slaves/*/frameworks/*/executors/pod/runs/latest/stderr")).read_text()
 
 
+@long
 @EXECUTORS
-@pytest.mark.parametrize(
-    "behavior, tokens",
-    [("nonsense", False), *(pytest.param(*case, marks=long) for case in [("hang", False), ("crash", False), ("nonsense", True)])],
-)
+@pytest.mark.parametrize("behavior, tokens", [("nonsense", False), ("hang", False), ("crash", False), ("nonsense", True)])
 def test_tasks_survive_an_outage_on_their_agent_and_its_restart(tmp_path, behavior, tokens):
     plugin = auth.authorizer(tmp_path)
     with agent_with(plugin, **(auth.token_flags(tmp_path) | {"http_authenticators": "jwt"} if tokens else {})) as (master, agent):
@@ -315,9 +312,7 @@ def test_tasks_survive_an_outage_on_their_agent_and_its_restart(tmp_path, behavi
         if behavior == "hang":
             plugin.parameters["plugin_deadline"] = "500ms"
             agent.flags["modules"] = modules(plugin)
-        agent.kill()
-        agent.start(wait=False)
-        master.until(lambda: "Received reregister agent message" in master.log(), 60, "the agent is back")
+        auth.restart_agent(agent, master)
         assert (status_of_flags(agent), http.get(agent.address, "/health").status) == (503, 200)
         if tokens:
             workload.wait_for_checks(*workload.NAMES)

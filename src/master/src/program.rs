@@ -21,7 +21,7 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::doctor::Doctor;
 use crate::election::Election;
-use crate::flags::{AddressFlags, MasterFlags, Registry, SecurityFlags};
+use crate::flags::{AddressFlags, MasterFlags, Registry};
 use crate::http::{self, Context};
 use crate::membership::{self, Membership};
 use crate::realms::Realms;
