@@ -92,7 +92,8 @@ def site(request, tmp_path_factory):
         auth_plugins.set_policy(plugin, rules, others=[], lifetime=600)
         del both["acls"]
         both["modules"], of_master, of_agent = modules(plugin), {"authorizers": plugin.name}, {"authorizer": plugin.name}
-    flags = both | of_master | {"credentials": directory / "all", "registry": "in_memory", "ip": "127.0.0.1", "port": master.port, "allocation_interval": "10ms"}
+    flags = both | {"credentials": directory / "all", "registry": "in_memory", "ip": "127.0.0.1", "port": master.port, "allocation_interval": "10ms"}
+    flags |= of_master
     own = {"http_credentials": directory / "all", "credential": directory / "own", "resources": "cpus:4;mem:4096;disk:100;disk(the-role):10"}
     agent = clusters.OurAgent(master.address, both | of_agent | own | {"registration_backoff_factor": "10ms"}, environment=unhurried)
     with contextlib.ExitStack() as ending:
