@@ -93,7 +93,7 @@ class Guarded:
             self.agent.flags |= {"launcher": "linux", "isolation": ISOLATORS, "cgroups_root": self.directory.name, "image_providers": "docker"}
             self.agent.flags |= {"docker_registry": self.directory, "docker_store_dir": self.directory / "store"}
             self.add_image("plain")
-        self.agent.flags |= flags
+        self.agent.flags = {name: value for name, value in (self.agent.flags | flags).items() if value is not None}
         self.scheduler = V1Scheduler(self.master.address, user="root", roles=["dev"], capabilities=[*MULTI, {"type": "SHARED_RESOURCES"}])
         self.headers: dict[str, str] = {}
 
@@ -136,6 +136,26 @@ class Guarded:
         self.scheduler.wait(
             "OFFERS", lambda event: any(r["name"] == "cpus" and r["scalar"]["value"] > 32 for r in event["offers"]["offers"][0]["resources"]), since
         )
+
+    def restart(self, agent: Any = None, **flags: Any) -> None:
+        """Kills the agent and starts it, or `agent` in its place. Tasks survive if the site was started with `checkpoint`."""
+        self.agent.kill()
+        eventually(lambda: not clusters.agent_active(self.master.address), 30, "the master noticed")
+        self.agent = agent or self.agent
+        self.agent.flags |= flags
+        self.agent.start()
+
+        def has_new_offer() -> bool:
+            rescinded = [event["rescind"]["offer_id"] for event in self.scheduler.of_type("RESCIND")]
+            offers = [offer for event in self.scheduler.of_type("OFFERS") for offer in event["offers"]["offers"]]
+            for offer in offers:
+                offer["used"] = offer.get("used") or offer["id"] in rescinded
+            standing = http.get_json(self.master.address, "/frameworks")["frameworks"][0]["offers"]
+            usable = {offer["id"]["value"] for offer in offers if not offer["used"]}
+            return bool(usable) and usable == {offer["id"] for offer in standing}
+
+        eventually(has_new_offer, 30, "the agent is offered again")
+        eventually(lambda: http.get_json(self.agent.address, "/metrics/snapshot")["slave/registered"], 30, "the agent is registered")
 
     def task(self, command: str | Json, user: str = "nobody", disks: tuple[Json, ...] = (), **more: Any) -> Json:
         info = {"value": command} if isinstance(command, str) else command
@@ -224,8 +244,10 @@ def is_child(status: pathlib.Path, parent: str) -> bool:
 
 
 @contextlib.contextmanager
-def started(launcher: str, master_flags: Json | None = None, target: str = "ours", **flags: Any) -> Iterator[Guarded]:
+def started(launcher: str, master_flags: Json | None = None, target: str = "ours", checkpoint: bool = False, **flags: Any) -> Iterator[Guarded]:
     site = Guarded(launcher, master_flags or {}, flags, target)
+    if checkpoint:
+        site.scheduler.framework["checkpoint"] = True
     with contextlib.ExitStack() as ending:
         ending.callback(remove_cgroups, site.directory.name)
         for daemon in (site.master, site.agent):

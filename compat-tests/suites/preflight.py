@@ -107,3 +107,19 @@ def test_a_registry_that_is_damaged_is_a_problem(tmp_path):
     (log / "CURRENT").write_text("MANIFEST-000002\n")
     found = preflight("master", "--ip=127.0.0.1", "--port=1", f"--work_dir={tmp_path}", "--quorum=1", status=1)
     assert len(found["PROBLEM"]) == 1 and "cannot be read" in found["PROBLEM"][0], found
+
+
+@pytest.mark.ours_only("needs no Mesos")
+@pytest.mark.parametrize("flags, problem", [
+    (["--isolation=disk/xfs", "--work_dir=/dev/shm/absent"], "'/dev/shm' is not an XFS filesystem"),
+    (["--isolation=disk/xfs", "--xfs_project_range=[0-9]"], "Failed to parse XFS project range '[0-9]': IDs must be between 1 and"),
+    (["--volume_gid_range=100"], "Failed to parse volume gid range '100': expected ranges such as"),
+    (["--image_provisioner_backend=aufs"], "use 'overlay' or 'copy'"),
+    (["--isolation=network/port_mapping"], "use network/cni"),
+], ids=["no XFS", "project range", "group range", "aufs", "port mapping"])
+def test_the_agent_refuses_disks_ranges_and_backends_for_the_reason_that_preflight_gives(tmp_path, flags, problem):
+    usual = dict(master="127.0.0.1:1", ip="127.0.0.1", port=0, work_dir=tmp_path, launcher="posix", launcher_dir=BIN_DIR)
+    arguments = flags_of(usual | dict(flag.removeprefix("--").split("=") for flag in flags))
+    assert any(problem in text for text in preflight("agent", *arguments, status=1)["PROBLEM"])
+    agent = subprocess.run([BIN_DIR / "mesos-agent", *arguments], capture_output=True, text=True, timeout=60, env=plain_environment())
+    assert agent.returncode == 1 and problem in agent.stderr, agent

@@ -174,6 +174,7 @@ fn containers(values: &mut Values, containerizer: &Containerizer, cache_size: st
     values.count("containerizer/fetcher/cache_size_total_bytes", cache_size.bytes());
     values.count("containerizer/fetcher/cache_size_used_bytes", containerizer.cache_size());
     values.count("containerizer/mesos/provisioner/remove_container_errors", containerizer.provisioner_errors());
+    containerizer.isolator_metrics().into_iter().for_each(|(name, value)| values.count(name, value));
     // Mounts are detached, which does not fail.
     values.add("containerizer/mesos/provisioner/bind/remove_rootfs_errors", 0.0);
 }

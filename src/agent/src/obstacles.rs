@@ -173,7 +173,6 @@ mod tests {
             "--appc_store_dir=/x",
             "--isolation=posix/cpu,appc/runtime",
             "--eth0_name=eth1",
-            "--xfs_kill_containers",
             "--resources=gpus:4",
         ]
         .map(str::to_owned);
@@ -185,7 +184,6 @@ mod tests {
             "eth0_name",
             "isolation",
             "memory_profiling",
-            "xfs_kill_containers",
         ] {
             assert!(
                 warnings

@@ -20,7 +20,7 @@ use resources::{Attributes, Resources};
 use zookeeper::MasterDetector;
 
 use crate::flags::{AgentFlags, CgroupsFlags, NetworkFlags, Reconfiguration};
-use crate::{hexadecimal, modules};
+use crate::{hexadecimal, modules, volume_settings};
 use crate::shell::PROCESS_ID;
 
 /// A flag whose value is refused when the agent is set up; logged as `EXIT with status 1: ` and the text.
@@ -352,6 +352,7 @@ pub fn containerizer(
     let credentials = credentials.map_err(|error| refuse(format!("Failed to create a containerizer: {error}")))?;
     let docker_images = provisioner::docker::Settings {
         registry: images.docker_registry.clone(),
+        hadoop_home: directories.hadoop_home.clone(),
         store_dir: absolute(&images.docker_store_dir)?,
         credentials: credentials.unwrap_or_default(),
         stall_timeout: directories.fetcher_stall_timeout,
@@ -364,6 +365,7 @@ pub fn containerizer(
     })?;
     let has = |name: &str| flags.containerizer.containerizers.split(',').any(|one| one == name);
     let linux = flags.containerizer.launcher == "linux" && has("mesos");
+    let xfs = has("mesos") && isolation.iter().any(|name| name == "disk/xfs");
     Ok(containerizer::Config {
         containerizers: flags.containerizer.containerizers.clone(),
         docker: has("docker").then(|| docker(flags)),
@@ -395,6 +397,8 @@ pub fn containerizer(
             seccomp_profile: flags.linux.seccomp_profile_name.clone(),
         },
         enforce_disk_quota: flags.garbage.enforce_container_disk_quota,
+        xfs: xfs.then(|| volume_settings::xfs(flags, &resources(flags, work_dir).unwrap_or_default())).transpose()?,
+        volume_groups: volume_settings::groups(flags)?,
         isolation: if has("mesos") { isolation } else { Vec::new() },
         collect_nested_sandboxes: flags.garbage.gc_non_executor_container_sandboxes,
         heartbeat_interval: flags.executors.http_heartbeat_interval,

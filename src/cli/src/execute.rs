@@ -9,6 +9,7 @@
 mod command_scheduler;
 mod explanation;
 mod flags;
+mod package;
 mod progress;
 mod task;
 
@@ -74,7 +75,8 @@ fn prepare(flags: &stout::flags::Loaded<ExecuteFlags>) -> Result<(Plan, Options)
     let uid = nix::unistd::getuid();
     let user = nix::unistd::User::from_uid(uid).map_err(|errno| format!("Failed to get username: {}", errno.desc()))?;
     let user = user.ok_or_else(|| format!("No username for uid {uid}"))?;
-    let plan = Plan::new(flags, &user.name)?;
+    let mut plan = Plan::new(flags, &user.name)?;
+    package::attach(flags, &user.name, &mut plan).map_err(|error| error.to_string())?;
     Ok((plan, Options { content_type, credential: task::credential(flags), ..Options::default() }))
 }
 

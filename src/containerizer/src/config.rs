@@ -102,6 +102,10 @@ pub struct Config {
     pub disk_watch_interval: Duration,
     /// Whether `disk/du` ends containers that use more than they asked for.
     pub enforce_disk_quota: bool,
+    /// Set if `disk/xfs` is among the isolators.
+    pub xfs: Option<crate::XfsSettings>,
+    /// Set with `--volume_gid_range`.
+    pub volume_groups: Option<crate::VolumeGroupSettings>,
     /// The names of the isolators to use; those that are implied need not be named.
     pub isolation: Vec<String>,
     /// Whether the agent hears of the sandboxes that nested containers leave behind, to remove them some day.

@@ -541,6 +541,11 @@ impl Containerizer {
         self.shared.provisioner.prune(&kept).await
     }
 
+    /// The isolators' gauges, by name.
+    pub fn isolator_metrics(&self) -> Vec<(&'static str, u64)> {
+        self.shared.isolators.metrics()
+    }
+
     /// Root file systems that could not be removed.
     pub fn provisioner_errors(&self) -> u64 {
         self.shared.provisioner.remove_errors.load(Ordering::Relaxed)

@@ -116,6 +116,11 @@ pub trait Isolator: Debug + Send + Sync {
         Ok(ContainerStatus::default())
     }
 
+    /// Gauges for `/metrics/snapshot`. Must be quick.
+    fn metrics(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
+
     /// Removes everything; an unknown container is no error. All its processes are gone.
     fn cleanup(&self, _id: &ContainerId) -> Result<(), String> {
         Ok(())
@@ -188,6 +193,11 @@ impl Isolators {
             let mut ready = watches.iter_mut().map(|watch| watch.as_mut().poll(context));
             ready.find(std::task::Poll::is_ready).unwrap_or(std::task::Poll::Pending)
         }))
+    }
+
+    /// See [`Isolator::metrics`].
+    pub fn metrics(&self) -> Vec<(&'static str, u64)> {
+        self.all.iter().flat_map(|isolator| isolator.metrics()).collect()
     }
 
     /// See [`Isolator::exceeded`].

@@ -2,12 +2,14 @@
 
 pub mod cgroups;
 pub mod disk_du;
+pub mod disk_xfs;
 pub mod docker_runtime;
 pub mod docker_volume;
 mod driver_volumes;
 pub mod environment_secret;
 pub mod filesystem_linux;
 pub mod filesystem_posix;
+pub mod filesystem_shared;
 pub mod gpu_nvidia;
 pub mod host_volumes;
 pub mod launch_only;
@@ -21,6 +23,7 @@ pub mod network_ports;
 pub mod posix;
 pub mod rootfs;
 pub mod volume_csi;
+pub mod volume_groups;
 pub mod volume_image;
 pub mod volume_sandbox_path;
 pub mod volume_secret;
@@ -34,6 +37,11 @@ use crate::provisioner::Provisioner;
 
 /// Whether this machine has what launcher and isolators need, as far as it can be told without making anything.
 pub fn check(config: &Config) -> Result<(), String> {
+    config.images.check()?;
+    config.xfs.iter().try_for_each(|xfs| xfs.check(&config.work_dir))?;
+    if config.isolation.iter().any(|name| name == "filesystem/shared") {
+        filesystem_shared::check()?;
+    }
     if config.launcher == LauncherKind::Linux && !launcher::available() {
         return Err("the Linux launcher needs root, and control groups that can be frozen".to_owned());
     }
@@ -49,8 +57,17 @@ pub fn create(config: &Config, provisioner: &Arc<Provisioner>) -> Result<Isolato
     if has("filesystem/linux") {
         let filesystem = filesystem_linux::FilesystemLinux::new(config);
         isolators.push(Box::new(filesystem.map_err(|e| format!("Failed to create isolator 'filesystem/linux': {e}"))?));
+    } else if has("filesystem/shared") {
+        filesystem_shared::check()?;
+        isolators.push(Box::new(filesystem_shared::FilesystemShared(filesystem_posix::FilesystemPosix::new(config))));
     } else {
-        isolators.push(Box::new(filesystem_posix::FilesystemPosix { work_dir: config.work_dir.clone(), runtime_dir: config.runtime_dir.clone() }));
+        isolators.push(Box::new(filesystem_posix::FilesystemPosix::new(config)));
+    }
+    if let Some(settings) = &config.volume_groups {
+        isolators.push(Box::new(volume_groups::VolumeGroups::new(&config.work_dir, settings, has("filesystem/linux"))?));
+    }
+    if let Some(settings) = &config.xfs {
+        isolators.push(Box::new(disk_xfs::DiskXfs::new(&config.work_dir, settings)?));
     }
     if has("posix/cpu") {
         isolators.push(Box::new(posix::Cpu));

@@ -40,6 +40,14 @@ pub struct Settings {
     pub docker: Option<docker::Settings>,
 }
 
+impl Settings {
+    /// Refuses values that no machine supports.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        self.backend.as_deref().map(Backend::named).transpose()?;
+        self.docker.as_ref().map_or(Ok(()), docker::Settings::check)
+    }
+}
+
 /// A root file system.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Provisioned {
@@ -110,7 +118,8 @@ impl Provisioner {
         let _span = crate::timeline::during(crate::Phase::Pull);
         let _images = self.images.read().await;
         let store = self.docker.as_ref().filter(|_| image.r#type() == image::Type::Docker);
-        let store = store.ok_or_else(|| format!("Unsupported container image type: {}", image.r#type().as_str_name()))?;
+        let remedy = if image.r#type() == image::Type::Appc { "; the appc format is discontinued, use a Docker image" } else { "" };
+        let store = store.ok_or_else(|| format!("Unsupported container image type: {}{remedy}", image.r#type().as_str_name()))?;
         let layers = store.get(image, self.backend).await?;
 
         let directory = self.directory(id);

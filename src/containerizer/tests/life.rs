@@ -70,6 +70,8 @@ impl Place {
             privileges: Default::default(),
             gpus: None,
             enforce_disk_quota: false,
+            xfs: None,
+            volume_groups: None,
             isolation: isolators.to_vec(),
             collect_nested_sandboxes: false,
             heartbeat_interval: stout::Duration::from_secs(30),

@@ -15,8 +15,8 @@ stout::flags! {
         containerizers: String = "mesos", Implemented;
         /// Comma-separated list of isolators for the Mesos containerizer, such as
         /// `cgroups/cpu,cgroups/mem`. Available: `posix/cpu`, `posix/mem`,
-        /// `posix/rlimits`, `disk/du`, `docker/runtime`, `docker/volume`,
-        /// `filesystem/posix`, `filesystem/linux`, `namespaces/pid`, `namespaces/ipc`,
+        /// `posix/rlimits`, `disk/du`, `disk/xfs`, `docker/runtime`, `docker/volume`,
+        /// `filesystem/posix`, `filesystem/linux`, `filesystem/shared`, `namespaces/pid`, `namespaces/ipc`,
         /// `network/cni` (always enabled), `network/ports`, `volume/csi`,
         /// `volume/host_path`, `volume/image`, `volume/sandbox_path`, `volume/secret`,
         /// `gpu/nvidia`, `cgroups/*` and `linux/*`.
@@ -37,8 +37,9 @@ stout::flags! {
         /// Colon-separated list of directories under which `volume/host_path` creates
         /// missing host paths.
         host_path_volume_force_creation: Option<String>, Implemented;
-        /// Range of group IDs to assign to shared volumes, such as `[10000-20000]`.
-        volume_gid_range: Option<String>, DefaultOnly;
+        /// Range of unused group IDs, such as `[10000-20000]`. Persistent volumes and PARENT
+        /// volumes of non-root tasks each get one, so that different users can write to them.
+        volume_gid_range: Option<String>, Implemented;
         /// Name of a secret resolver module. By default, secrets of type VALUE are
         /// accepted and those of type REFERENCE are rejected.
         secret_resolver: Option<String>, DefaultOnly;
@@ -46,9 +47,10 @@ stout::flags! {
 }
 
 /// The isolators that this build has.
-const ISOLATORS: [&str; 34] = [
+const ISOLATORS: [&str; 36] = [
     "cgroups/all", "cgroups/blkio", "cgroups/cpu", "cgroups/cpuset", "cgroups/devices", "cgroups/hugetlb",
     "cgroups/mem", "cgroups/net_cls", "cgroups/net_prio", "cgroups/perf_event", "cgroups/pids", "disk/du",
+    "disk/xfs", "filesystem/shared",
     "docker/runtime", "docker/volume", "environment_secret", "filesystem/linux", "filesystem/posix", "linux/capabilities", "linux/devices", "linux/nnp",
     "gpu/nvidia",
     "linux/seccomp", "namespaces/ipc", "namespaces/pid", "network/cni", "network/ports", "posix/cpu", "posix/mem",
@@ -56,9 +58,7 @@ const ISOLATORS: [&str; 34] = [
 ];
 
 /// Those that only upstream has, and what to do instead.
-const ISOLATORS_OF_UPSTREAM: [(&str, &str); 3] = [
-    ("disk/xfs", "use disk/du"),
-    ("filesystem/shared", "use filesystem/linux"),
+const ISOLATORS_OF_UPSTREAM: [(&str, &str); 1] = [
     ("network/port_mapping", "use network/cni or network/ports"),
 ];
 

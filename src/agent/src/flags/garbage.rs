@@ -17,14 +17,18 @@ stout::flags! {
         gc_non_executor_container_sandboxes: bool = false, Implemented;
         /// How often the agent checks disk usage to decide which sandboxes to delete.
         disk_watch_interval: Duration = Duration::from_mins(1), Implemented;
-        /// How often the isolator `disk/du` checks the disk usage of containers.
+        /// How often `disk/du`, or `disk/xfs` with `--xfs_kill_containers`, checks the disk
+        /// usage of containers.
         container_disk_watch_interval: Duration = Duration::from_secs(15), Implemented;
-        /// Make the isolator `disk/du` kill containers that exceed their disk quota.
+        /// Enforce disk quotas: `disk/du` kills containers that exceed theirs, and `disk/xfs`
+        /// makes their writes fail.
         enforce_container_disk_quota: bool = false, Implemented;
-        /// Range of XFS project IDs for the isolator `disk/xfs`.
-        xfs_project_range: String = "[5000-10000]", WithoutEffect("only the isolator disk/xfs reads it, which is not built in"), shown_when_given true;
+        /// Range of XFS project IDs for the isolator `disk/xfs`. Each sandbox and each
+        /// persistent volume uses one until it is deleted.
+        xfs_project_range: String = "[5000-10000]", Implemented, shown_when_given true;
         /// Make the isolator `disk/xfs` kill containers that exceed their disk quota.
-        xfs_kill_containers: bool = false, WithoutEffect("only the isolator disk/xfs reads it, which is not built in"), shown_when_given true;
+        /// Requires `--enforce_container_disk_quota`.
+        xfs_kill_containers: bool = false, Implemented, shown_when_given true;
     }
 }
 

@@ -28,7 +28,7 @@ stout::flags! {
         /// Directory in which appc images are stored.
         appc_store_dir: String = host.temp("mesos/store/appc"), WithoutEffect("appc images are not built in");
         /// Default source of Docker images for the Mesos containerizer: a registry URL,
-        /// or a directory of `docker save` archives.
+        /// or a directory of `docker save` archives, which can be `hdfs://HOST:PORT/PATH`.
         docker_registry: String = "https://registry-1.docker.io", Implemented;
         /// Directory in which the Mesos containerizer stores Docker images.
         docker_store_dir: String = host.temp("mesos/store/docker"), Implemented;
@@ -52,7 +52,7 @@ impl ImageFlags {
     pub(super) fn warnings(&self) -> Vec<Warning> {
         let names = strings::tokenize(self.image_providers.as_deref().unwrap_or_default(), ",");
         let appc = names.into_iter().find(|name| name.eq_ignore_ascii_case("appc"));
-        let text = |name| format!("Flag 'image_providers' has no effect for '{name}': appc images are not built in, and tasks that want one fail");
+        let text = |name| format!("Flag 'image_providers' has no effect for '{name}': appc images are not built in, and tasks that want one fail; use Docker images");
         appc.map(|name| Warning(text(name))).into_iter().collect()
     }
 

@@ -288,7 +288,6 @@ fn what_tasks_would_not_notice_is_taken_with_a_warning() {
         ("--appc_store_dir=/x", "appc_store_dir", appc),
         ("--appc_simple_discovery_uri_prefix=https://", "appc_simple_discovery_uri_prefix", appc),
         ("--eth0_name=eth1", "eth0_name", "only the isolator network/port_mapping reads it, which is not built in"),
-        ("--xfs_project_range=[1-2]", "xfs_project_range", "only the isolator disk/xfs reads it, which is not built in"),
     ] {
         assert_eq!(warnings(&[flag]), [format!("Flag '{name}' has no effect: {absent}")]);
     }
@@ -298,7 +297,7 @@ fn what_tasks_would_not_notice_is_taken_with_a_warning() {
         warnings(&images),
         [
             format!("Flag 'isolation' has no effect for 'appc/runtime': {appc}"),
-            format!("Flag 'image_providers' has no effect for 'appc': {appc}, and tasks that want one fail"),
+            format!("Flag 'image_providers' has no effect for 'appc': {appc}, and tasks that want one fail; use Docker images"),
         ]
     );
 }

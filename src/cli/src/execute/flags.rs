@@ -30,13 +30,14 @@ stout::flags! {
         /// Resources that the task requests.
         resources: String = "cpus:1;mem:128", Implemented;
         /// Path of the `hadoop` script, for --package.
-        hadoop: String = "hadoop", DefaultOnly;
-        /// Address of the HDFS name node, for --package.
-        hdfs: String = "localhost:9000", DefaultOnly;
-        /// A file to upload to HDFS and fetch into the sandbox.
-        package: Option<String>, DefaultOnly;
+        hadoop: String = "hadoop", Implemented;
+        /// `host:port` of the HDFS name node from which the task fetches --package.
+        hdfs: String = "localhost:9000", Implemented;
+        /// A file to upload to `/USER/FILE` in the default file system of --hadoop, and to fetch
+        /// into the sandbox.
+        package: Option<String>, Implemented;
         /// Let --package overwrite an existing file in HDFS.
-        overwrite: bool = false, DefaultOnly;
+        overwrite: bool = false, Implemented;
         /// Enable checkpointing, so that the task survives a restart of its agent.
         checkpoint: bool = false, Implemented;
         /// The name of an Appc image.

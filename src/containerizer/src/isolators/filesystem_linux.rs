@@ -15,7 +15,7 @@ use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::volume::Mode;
 
 use super::filesystem_posix::{one_at_a_time, own, persistence_id, volume_path, volumes};
-use super::{host_volumes, rootfs};
+use super::{host_volumes, rootfs, volume_groups};
 use crate::error::Error;
 use crate::{Config, ContainerId, checkpoint, confinement, paths, sandbox};
 use crate::host_paths::Creatable;
@@ -33,6 +33,8 @@ pub struct FilesystemLinux {
     shared_memory: bool,
     /// Whether volumes may be images.
     images: bool,
+    /// Whether `--volume_gid_range` is set.
+    volume_groups: bool,
 }
 
 impl FilesystemLinux {
@@ -54,6 +56,7 @@ impl FilesystemLinux {
             sandbox_directory: config.sandbox_directory.clone(),
             shared_memory: !has("namespaces/ipc"),
             images: has("volume/image"),
+            volume_groups: config.volume_groups.is_some(),
         })
     }
 
@@ -105,7 +108,9 @@ impl FilesystemLinux {
             return Err(format!("Unsupported disk source of persistent volume '{}'", persistence_id(volume)).into());
         };
         let is_source = |path: &Path| Held::trusted(path).and_then(|held| held.is(&Held::trusted(&source)?)).unwrap_or(false);
-        own(directory, volume, &source, || table.iter().any(|mount| container_of(&mount.target).is_some() && is_source(&mount.target)))?;
+        if !(self.volume_groups && volume_groups::manages(volume)) {
+            own(directory, volume, &source, || table.iter().any(|mount| container_of(&mount.target).is_some() && is_source(&mount.target)))?;
+        }
         let made = sandbox::hold(directory).and_then(|sandbox| Ok((sandbox.make_directories(name)?, sandbox)));
         let (point, sandbox) = made.map_err(|error| {
             Error::io(format_args!("Failed to create persistent volume mount point at '{}'", target.display()), &error)
@@ -145,7 +150,7 @@ impl FilesystemLinux {
 }
 
 /// The executor's container in whose sandbox a path is.
-fn container_of(path: &Path) -> Option<&str> {
+pub(super) fn container_of(path: &Path) -> Option<&str> {
     let names: Vec<&str> = path.iter().map(|name| name.to_str().unwrap_or_default()).collect();
     names.windows(8).find_map(|names| match *names {
         ["slaves", _, "frameworks", _, "executors", _, "runs", container] => Some(container),

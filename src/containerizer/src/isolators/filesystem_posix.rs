@@ -11,8 +11,9 @@ use proto::mesos::resource::disk_info::source;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::Resource;
 
+use super::volume_groups;
 use crate::error::Error;
-use crate::{ContainerId, checkpoint, paths, sandbox};
+use crate::{Config, ContainerId, checkpoint, paths, sandbox};
 use crate::isolator::{Isolator, Update};
 
 /// `filesystem/posix`.
@@ -22,9 +23,16 @@ pub struct FilesystemPosix {
     pub work_dir: PathBuf,
     /// Where the containers that may use them are known.
     pub runtime_dir: PathBuf,
+    /// Whether `--volume_gid_range` is set.
+    pub volume_groups: bool,
 }
 
 impl FilesystemPosix {
+    /// For the agent's directories.
+    pub fn new(config: &Config) -> FilesystemPosix {
+        FilesystemPosix { work_dir: config.work_dir.clone(), runtime_dir: config.runtime_dir.clone(), volume_groups: config.volume_groups.is_some() }
+    }
+
     /// Whether the sandbox of a running container has the agent's link to a volume.
     fn is_linked(&self, original: &Path) -> bool {
         let config = |id: String| paths::container(&self.runtime_dir, &id).join(paths::CONFIG);
@@ -90,7 +98,9 @@ fn update(places: &FilesystemPosix, directory: &Path, before: &[Resource], now: 
             return Err(format!("Unsupported disk source of persistent volume '{}'", persistence_id(volume)));
         };
         let _alone = one_at_a_time(volume);
-        own(directory, volume, &original, || places.is_linked(&original))?;
+        if !(places.volume_groups && volume_groups::manages(volume)) {
+            own(directory, volume, &original, || places.is_linked(&original))?;
+        }
         add_link(&original, directory, container_path)?;
     }
     Ok(())
@@ -187,7 +197,7 @@ mod tests {
     use proto::mesos::{ContainerInfo, ExecutorInfo, Volume};
 
     fn at(root: &Path) -> FilesystemPosix {
-        FilesystemPosix { work_dir: root.to_owned(), runtime_dir: root.join("run") }
+        FilesystemPosix { work_dir: root.to_owned(), runtime_dir: root.join("run"), volume_groups: false }
     }
 
     fn volume(id: &str, path: &str) -> Resource {

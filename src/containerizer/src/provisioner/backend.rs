@@ -46,10 +46,15 @@ impl Backend {
                 }
             });
         };
-        let failed = |why: &str| format!("The specified provisioner backend '{name}' is not supported: {why}");
+        let backend = Backend::named(name)?;
+        backend.why_not(directory).map_or(Ok(backend), |why| Err(unsupported(name, &why)))
+    }
+
+    /// Parses `--image_provisioner_backend`.
+    pub fn named(name: &str) -> Result<Backend, String> {
         let backend = [Backend::Overlay, Backend::Copy, Backend::Bind].into_iter().find(|one| one.name() == name);
-        let backend = backend.ok_or_else(|| failed("Not found"))?;
-        backend.why_not(directory).map_or(Ok(backend), |why| Err(failed(&why)))
+        let why = if name == "aufs" { "aufs is not part of mainline Linux; use 'overlay' or 'copy'" } else { "Not found" };
+        backend.ok_or_else(|| unsupported(name, why))
     }
 
     fn why_not(self, directory: &Path) -> Option<String> {
@@ -89,6 +94,10 @@ impl Backend {
             }
         }
     }
+}
+
+fn unsupported(name: &str, why: &str) -> String {
+    format!("The specified provisioner backend '{name}' is not supported: {why}")
 }
 
 fn lay_over(layers: &[PathBuf], rootfs: &Path, scratch: &Path) -> std::io::Result<Vec<PathBuf>> {
@@ -132,7 +141,7 @@ mod tests {
     #[test]
     fn a_backend_that_is_not_there_is_refused() {
         let error = Backend::choose(Some("aufs"), Path::new("/")).unwrap_err();
-        assert_eq!(error, "The specified provisioner backend 'aufs' is not supported: Not found");
+        assert_eq!(error, "The specified provisioner backend 'aufs' is not supported: aufs is not part of mainline Linux; use 'overlay' or 'copy'");
         assert_eq!(Backend::choose(Some("copy"), Path::new("/")), Ok(Backend::Copy));
     }
 }

@@ -18,6 +18,7 @@ pub mod challenge;
 mod client;
 pub(crate) mod credentials;
 mod digest;
+mod hdfs;
 mod layer;
 pub mod reference;
 mod registry;
@@ -50,8 +51,10 @@ use layer::Condition;
 /// From the agent's flags.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// `--docker_registry`: a URL, or a directory of images that `docker save` wrote.
+    /// `--docker_registry`: a URL, or a directory of images that `docker save` wrote, which can be on HDFS.
     pub registry: String,
+    /// `--hadoop_home`.
+    pub hadoop_home: Option<String>,
     /// `--docker_store_dir`.
     pub store_dir: PathBuf,
     /// `--docker_config`.
@@ -60,6 +63,12 @@ pub struct Settings {
     pub stall_timeout: Duration,
     /// Who wants to know how long it took to get an image.
     pub pulls: broadcast::Sender<std::time::Duration>,
+}
+
+impl Settings {
+    pub(super) fn check(&self) -> Result<(), String> {
+        if self.registry.starts_with(hdfs::SCHEME) { hdfs::directory(&self.registry).map(drop) } else { registry::check(&self.registry) }
+    }
 }
 
 /// An image that is being fetched, as long as somebody holds this.
@@ -110,7 +119,7 @@ fn make_directories(directory: &Path, work_dir: &Path) -> Result<(), String> {
 impl Store {
     /// Opens the store, or makes one. Blocks.
     pub fn new(mut settings: Settings, work_dir: &Path) -> Result<Store, String> {
-        registry::check(&settings.registry)?;
+        settings.check()?;
         settings.store_dir = store_dir::choose("docker_store_dir", &settings.store_dir, work_dir, "docker");
         let directory = &settings.store_dir;
         // What was being fetched is fetched again.
@@ -304,7 +313,7 @@ async fn fetch(
     let granted = Arc::new(granted_layers(&lock(images), &reference));
     let place = Place { settings: Arc::clone(settings), staging: staging.0.clone(), backend, granted };
     let asked = reference::without_secret(&reference);
-    let image = if settings.registry.starts_with('/') {
+    let image = if settings.registry.starts_with('/') || settings.registry.starts_with(hdfs::SCHEME) {
         archive::fetch(&place, &name, &asked).await?
     } else {
         registry::fetch(&place, &asked, &credentials).await?

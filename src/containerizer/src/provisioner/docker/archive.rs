@@ -14,14 +14,24 @@ use proto::json::Value;
 use proto::mesos::internal::slave::docker::Image;
 
 use super::request::read_short;
-use super::{Place, digest, is_plain, layer, untar};
+use super::{Place, digest, hdfs, is_plain, layer, untar};
 
-/// Unpacks an image.
-pub async fn fetch(place: &Place, name: &str, reference: &ImageReference) -> Result<Image, String> {
+/// The local file with the archive of an image.
+async fn locate(place: &Place, name: &str) -> Result<PathBuf, String> {
+    if place.settings.registry.starts_with(hdfs::SCHEME) {
+        let copy = place.staging.join("archive.tar");
+        return hdfs::download(&place.settings, name, &copy).await.map(|()| copy);
+    }
     let archive = PathBuf::from(format!("{}/{name}.tar", place.settings.registry.trim_end_matches('/')));
     if !archive.exists() {
         return Err(format!("Failed to find archive for image '{name}' at '{}'", archive.display()));
     }
+    Ok(archive)
+}
+
+/// Unpacks an image.
+pub async fn fetch(place: &Place, name: &str, reference: &ImageReference) -> Result<Image, String> {
+    let archive = locate(place, name).await?;
     let directory = place.staging.join("archive");
     let made = std::fs::create_dir(&directory).and_then(|()| directory.canonicalize());
     let directory = made.map_err(|error| format!("Failed to unpack '{name}': {}", stout::strerror(&error)))?;

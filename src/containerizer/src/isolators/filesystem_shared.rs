@@ -1,0 +1,157 @@
+//! `filesystem/shared`: containers use the host's file system, in which their volumes cover paths that exist. Its usual job is
+//! a private `/tmp`. Persistent volumes are symbolic links, as with `filesystem/posix`.
+//!
+//! Upstream: `src/slave/containerizer/mesos/isolators/filesystem/shared.cpp`.
+
+use std::io;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use proto::mesos::Volume;
+use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
+use proto::mesos::volume::Mode;
+
+use super::filesystem_posix::FilesystemPosix;
+use super::rootfs;
+use crate::error::Error;
+use crate::isolator::{Isolator, Update};
+use crate::{ContainerId, sandbox};
+
+/// `filesystem/shared`, around the isolator that links persistent volumes.
+#[derive(Debug)]
+pub struct FilesystemShared(pub FilesystemPosix);
+
+/// Whether this agent can use it.
+pub fn check() -> Result<(), String> {
+    if nix::unistd::geteuid().is_root() {
+        return Ok(());
+    }
+    Err("Failed to create isolator 'filesystem/shared': The 'filesystem/shared' isolator requires root privileges".to_owned())
+}
+
+/// No volume may hide the sandbox or another volume.
+fn check_overlap(target: &Path, taken: &[&Path]) -> Result<(), String> {
+    let mut pairs = taken
+        .iter()
+        .flat_map(|other| [(target, *other), (*other, target)]);
+    match pairs.find(|(inner, outer)| inner.starts_with(outer)) {
+        Some((inner, outer)) => Err(format!(
+            "Cannot mount volume to '{}' because it is under volume '{}'",
+            inner.display(),
+            outer.display()
+        )),
+        None => Ok(()),
+    }
+}
+
+/// What to mount at a volume's container path. A relative host path is created in the sandbox.
+fn source(volume: &Volume, directory: &Path) -> Result<PathBuf, String> {
+    let target = Path::new(&volume.container_path);
+    let unmet = |demand: &str| {
+        format!(
+            "Volume with container path '{}' must {demand} for shared filesystem isolator",
+            target.display()
+        )
+    };
+    if !target.is_absolute() || !target.exists() {
+        return Err(unmet("exist on host"));
+    }
+    let path = volume
+        .host_path
+        .as_deref()
+        .filter(|path| !path.is_empty())
+        .ok_or_else(|| unmet("specify host path"))?;
+    let source = directory.join(path);
+    if path.starts_with('/') {
+        return if source.exists() {
+            Ok(source)
+        } else {
+            Err(unmet(&format!("have host path '{path}' present on host")))
+        };
+    }
+    if path.split('/').any(|name| matches!(name, "." | "..")) {
+        return Err(format!(
+            "Relative host path '{}' cannot contain relative components",
+            source.display()
+        ));
+    }
+    create_like(directory, path, target).map_err(|error| {
+        format!(
+            "Failed to create host_path '{}' for mount to '{}': {}",
+            source.display(),
+            target.display(),
+            stout::strerror(&error)
+        )
+    })?;
+    Ok(source)
+}
+
+/// Creates a directory in the sandbox with the owner and mode of `model`.
+fn create_like(directory: &Path, path: &str, model: &Path) -> io::Result<()> {
+    let (model, created) = (
+        model.metadata()?,
+        sandbox::hold(directory)?.make_directories(path)?,
+    );
+    created.chown(model.uid(), model.gid())?;
+    created.chmod(model.mode() & 0o7777)
+}
+
+impl Isolator for FilesystemShared {
+    fn name(&self) -> &'static str {
+        "filesystem/shared"
+    }
+
+    fn nests(&self) -> bool {
+        false
+    }
+
+    fn stands_alone(&self) -> bool {
+        false
+    }
+
+    fn prepare(
+        &self,
+        id: &ContainerId,
+        config: &ContainerConfig,
+    ) -> Result<ContainerLaunchInfo, String> {
+        let directory = Path::new(&config.directory);
+        let (mut info, mut taken) = (ContainerLaunchInfo::default(), vec![directory]);
+        for volume in config
+            .container_info
+            .iter()
+            .flat_map(|container| &container.volumes)
+        {
+            let (source, target) = (
+                source(volume, directory)?,
+                Path::new(&volume.container_path),
+            );
+            check_overlap(target, &taken)?;
+            taken.push(target);
+            if volume.mode() == Mode::Ro {
+                tracing::warn!(
+                    "Volume '{}' of container {id} is writable: read-only volumes need filesystem/linux",
+                    target.display()
+                );
+            }
+            info.mounts
+                .push(rootfs::bind(&source, target, libc::MS_REC));
+        }
+        if config.container_info.is_some() {
+            info.clone_namespaces.push(libc::CLONE_NEWNS);
+        }
+        self.update(
+            id,
+            &Update {
+                directory,
+                before: &[],
+                resources: &config.resources,
+                limits: &config.limits,
+            },
+        )?;
+        Ok(info)
+    }
+
+    fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), Error> {
+        self.0.update(id, update)
+    }
+}
