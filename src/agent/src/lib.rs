@@ -10,6 +10,7 @@
 //!
 //! Upstream: src/slave/{main,slave,http,state}.cpp.
 
+mod container_modules;
 mod executor_socket;
 pub mod flags;
 mod gpus;

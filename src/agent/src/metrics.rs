@@ -53,7 +53,7 @@ pub fn measure_pulls(metrics: &Metrics, name: &str, mut pulls: broadcast::Receiv
 
 /// Adds those of CSI plugins and who uses them, which come and go.
 pub fn install_plugins(metrics: &Metrics, read: impl Fn() -> Vec<(String, u64)> + Send + Sync + 'static) {
-    let added = metrics.source("plugins", move || {
+    let added = metrics.source("csi_plugins", move || {
         let values = read().into_iter().map(|(name, value)| (name, value as f64)).collect();
         Box::pin(async move { values })
     });

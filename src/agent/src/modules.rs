@@ -6,8 +6,7 @@
 use std::time::Duration;
 
 use agent_core::Event;
-use containerizer::Logger;
-use daemon::modules::{FIXED, LOAD, LOGROTATE, Named, Parameters, URI_PROFILES};
+use daemon::modules::{FIXED, LOAD, Named, Parameters, URI_PROFILES};
 use proto::mesos;
 use resources::Resources;
 
@@ -27,17 +26,16 @@ pub(crate) fn named(flags: &AgentFlags) -> Named {
 /// Everything about modules that keeps an agent from starting.
 pub fn errors(flags: &AgentFlags) -> Vec<String> {
     let created = [
-        container_logger(flags).map(drop),
         oversubscribed_resources(flags).map(drop),
         disk_profiles(flags).map(drop),
         load_limits(flags).map(drop),
     ];
-    let created = created.into_iter().filter_map(Result::err).map(|error| error.to_string());
+    let created = crate::container_modules::check(flags).into_iter().chain(created).filter_map(Result::err).map(|error| error.to_string());
     named(flags).errors.into_iter().chain(created).collect()
 }
 
 /// What the flag's module makes of its parameters; `None` without the flag, which can only name the module `known`.
-fn create<T>(
+pub(crate) fn create<T>(
     flags: &AgentFlags,
     (what, given): (&str, Option<&String>),
     known: &str,
@@ -51,13 +49,6 @@ fn create<T>(
         return Err(failed(&format!("It is no {what}")));
     }
     make(parameters).map(Some).map_err(|error| failed(&error))
-}
-
-/// `--container_logger`.
-pub fn container_logger(flags: &AgentFlags) -> Result<Logger, SettingsError> {
-    let given = ("container logger", flags.containerizer.container_logger.as_ref());
-    let logger = create(flags, given, LOGROTATE, |parameters| Logger::logrotate(parameters.into_iter()))?;
-    Ok(logger.unwrap_or(Logger::Sandbox))
 }
 
 /// The module that a flag names, unless it is a plug-in program: see [`crate::oversubscription`].
@@ -139,6 +130,8 @@ impl LoadLimits {
 
 #[cfg(test)]
 mod tests {
+    use containerizer::Logger;
+
     use super::*;
     use crate::flags::tests::load as agent_flags;
 
@@ -148,7 +141,7 @@ mod tests {
         {"name":"org_apache_mesos_LoadQoSController","parameters":[{"key":"load_threshold_5min","value":"3.5"}]}]}]}"#;
 
     fn logger(arguments: &[&str]) -> Result<Logger, String> {
-        container_logger(&agent_flags(arguments)).map_err(|error| error.to_string())
+        crate::container_modules::logger(&agent_flags(arguments), &plugins::Host::default()).map_err(|error| error.to_string())
     }
 
     #[test]

@@ -136,12 +136,12 @@ mod tests {
         ]);
         let expected = [
             "Failed to load unknown flag 'foo'",
-            "Flag 'secret_resolver' is not supported by this build yet",
             "Flag 'isolation' does not support 'network/port_mapping'",
             "Failed to create a containerizer: Could not create MesosContainerizer: Unknown or unsupported isolator 'org_isolator': modules",
             "Invalid value '2' for --gc_disk_headroom",
             "Error loading modules: 'org_logger'",
             "Failed to create container logger",
+            "Failed to create secret resolver",
             "Failed to determine agent resources",
             "Failed to read credentials file '/nowhere'",
             "Failed to create a master detector",

@@ -170,6 +170,8 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     authorization::guard(&node, &authorizer);
     let plugins = plugin_volumes(flags, &isolators).map_err(StartError::PluginVolumes)?;
     let mut containers = settings::containerizer(flags, isolators, &work_dir)?;
+    containers.logger = crate::container_modules::logger(flags, &plugin_host)?;
+    containers.secret_resolver = crate::container_modules::secret_resolver(flags, &plugin_host)?;
     containers.plugin_volumes = plugins.clone().map(|plugins| plugins as Arc<dyn PluginVolumes>);
     let pulls = [
         ("containerizer/docker/image_pull", containers.docker.as_ref().map(|docker| docker.pulls.subscribe())),

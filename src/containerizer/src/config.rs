@@ -114,6 +114,8 @@ pub struct Config {
     pub heartbeat_interval: Duration,
     /// Where the output of containers goes.
     pub logger: Logger,
+    /// Resolves secret references.
+    pub secret_resolver: Option<crate::SecretResolver>,
     /// Where `mesos-containerizer`, `mesos-io-switchboard` and `mesos-fetcher` are.
     pub launcher_dir: PathBuf,
     /// Where the facts about running containers are kept.

@@ -136,6 +136,7 @@ pub(crate) struct Container {
     /// If docker runs it.
     pub docker: Option<docker::Facts>,
     pub logger_failure: crate::logger::Failure,
+    pub logger_answer: crate::logger::Answer,
     /// For signalling its first process.
     pub process: std::sync::OnceLock<std::sync::Weak<linux::process::Watch>>,
     facts: Mutex<Facts>,
@@ -154,6 +155,7 @@ impl Container {
             id,
             owner,
             logger_failure: Arc::default(),
+            logger_answer: Mutex::default(),
             process: std::sync::OnceLock::new(),
             facts: Mutex::new(facts),
             switchboard: Mutex::new(None),

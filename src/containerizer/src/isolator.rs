@@ -75,6 +75,11 @@ pub trait Isolator: Debug + Send + Sync {
         true
     }
 
+    /// Whether `prepare` gets the values of secret references. Other isolators get the references.
+    fn reads_secrets(&self) -> bool {
+        false
+    }
+
     /// Takes containers over after a restart. Orphans are cleaned up later, as if they had been running.
     fn recover(&self, _containers: &[Recovered<'_>], _orphans: &[ContainerId]) -> Result<(), String> {
         Ok(())
@@ -167,11 +172,11 @@ impl Isolators {
         })
     }
 
-    /// What all isolators say about the launch.
-    pub fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    /// What all isolators say about the launch. `resolved` is `config` with the values of its secrets.
+    pub fn prepare(&self, id: &ContainerId, config: &ContainerConfig, resolved: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
         let mut info = ContainerLaunchInfo::default();
         for isolator in self.of(id) {
-            merge(&mut info, &isolator.prepare(id, config)?);
+            merge(&mut info, &isolator.prepare(id, if isolator.reads_secrets() { resolved } else { config })?);
         }
         for namespaces in [&mut info.clone_namespaces, &mut info.enter_namespaces] {
             namespaces.sort_unstable();

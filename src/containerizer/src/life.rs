@@ -26,6 +26,7 @@ use crate::containerizer::{Container, LaunchRequest, Owner, Shared, State};
 use crate::launch_info::Around;
 use crate::process::{self, Handle};
 use crate::release::{Refusal, Release};
+use crate::secrets::launch_record::ResolvedVariables;
 use crate::spawn::Command;
 use crate::switchboard::{self, ContainerIo, Switchboard};
 use crate::{checkpoint, fetcher, launch_info, paths};
@@ -42,13 +43,15 @@ struct Forked {
 
 pub(crate) async fn launch(shared: Arc<Shared>, container: Arc<Container>, mut request: LaunchRequest) {
     tracing::info!(container = %container.id, "Starting container {}", container.id);
-    if let Err(error) = provision(&shared, &container, &mut request.config).await {
-        give_up(&shared, &container, None, error).await;
-        return;
-    }
+    let resolved = match resolve_and_provision(&shared, &container, &mut request.config).await {
+        Ok(resolved) => resolved,
+        Err(error) => return give_up(&shared, &container, None, error).await,
+    };
+    shared.config.logger.consult(&container, &request.config).await;
     container.facts().state = State::Preparing;
     let config = request.config.clone();
-    let forked = match blocking(&shared, &container, move |shared, container| prepare(shared, container, &request)).await {
+    let prepare = move |shared: &Shared, container: &Container| prepare(shared, container, &request, resolved.as_deref());
+    let forked = match blocking(&shared, &container, prepare).await {
         Ok(forked) => forked,
         Err(error) => {
             give_up(&shared, &container, None, error).await;
@@ -75,10 +78,11 @@ pub(crate) async fn launch(shared: Arc<Shared>, container: Arc<Container>, mut r
     }
 }
 
-/// Makes a root file system, if the container wants one.
-async fn provision(shared: &Shared, container: &Container, config: &mut ContainerConfig) -> Result<(), String> {
-    let info = config.container_info.as_ref().and_then(|info| info.mesos.as_ref());
-    let Some(image) = info.and_then(|info| info.image.as_ref()) else { return Ok(()) };
+/// Makes a root file system, if the container wants one. Returns the copy of `config` with the values of its secrets.
+async fn resolve_and_provision(shared: &Shared, container: &Container, config: &mut ContainerConfig) -> Result<Option<Box<ContainerConfig>>, String> {
+    let mut resolved = crate::secrets::resolve(shared, container, config).await?;
+    let info = resolved.as_deref().unwrap_or(config).container_info.as_ref().and_then(|info| info.mesos.as_ref());
+    let Some(image) = info.and_then(|info| info.image.as_ref()) else { return Ok(resolved) };
     let provisioned = tokio::select! {
         provisioned = shared.provisioner.provision(container.name(), image) => provisioned?,
         () = container.doomed() => return Err("Container is being destroyed during provisioning".to_owned()),
@@ -87,7 +91,12 @@ async fn provision(shared: &Shared, container: &Container, config: &mut Containe
     config.rootfs = Some(text(&provisioned.rootfs));
     config.ephemeral_volumes = provisioned.ephemeral_volumes.iter().map(|path| text(path)).collect();
     config.docker = Some(Docker { manifest: Some(provisioned.manifest) });
-    Ok(())
+    if let Some(resolved) = &mut resolved {
+        resolved.rootfs.clone_from(&config.rootfs);
+        resolved.ephemeral_volumes.clone_from(&config.ephemeral_volumes);
+        resolved.docker.clone_from(&config.docker);
+    }
+    Ok(resolved)
 }
 
 pub(crate) async fn blocking<T: Send + 'static>(
@@ -128,7 +137,7 @@ async fn give_up(shared: &Arc<Shared>, container: &Arc<Container>, handle: Optio
 }
 
 /// Writes the runtime directory and starts the helper process, which waits.
-fn prepare(shared: &Shared, container: &Container, request: &LaunchRequest) -> Result<Forked, String> {
+fn prepare(shared: &Shared, container: &Container, request: &LaunchRequest, resolved: Option<&ContainerConfig>) -> Result<Forked, String> {
     if container.is_doomed() {
         return Err("Container is being destroyed during preparing".to_owned());
     }
@@ -150,17 +159,23 @@ fn prepare(shared: &Shared, container: &Container, request: &LaunchRequest) -> R
             checkpoint::write(&runtime.join(name), b"").map_err(failed)?;
         }
     }
-    let isolated = shared.isolators.prepare(container.name(), &request.config)?;
-    let around = container.name().parent.as_ref().and_then(|parent| {
+    let resolved = resolved.unwrap_or(&request.config);
+    let isolated = shared.isolators.prepare(container.name(), &request.config, resolved)?;
+    let mut around = container.name().parent.as_ref().and_then(|parent| {
         let directory = paths::container(&shared.config.runtime_dir, &parent.to_string());
         let info = checkpoint::read_message(&directory.join(paths::LAUNCH_INFO)).ok().flatten()?;
         Some(Around { config: checkpoint::read_message(&directory.join(paths::CONFIG)).ok().flatten()?, info })
     });
+    let mut secrets = ResolvedVariables::of(&request.config);
+    if let Some(around) = around.as_mut().filter(|_| request.config.container_class() == ContainerClass::Debug) {
+        secrets.inherit(&mut around.info, || parent_pid(shared, container))?;
+    }
     let in_task = around.as_ref().is_some_and(|around| around.config.task_info.is_some());
     let sandbox = &shared.config.sandbox_directory;
     let mut info = crate::confinement::apply(&request.config, &shared.config.launcher_dir, isolated, |config, isolated| {
         launch_info::make(config, &request.environment, isolated, around, sandbox)
     })?;
+    secrets.give_to_executor(&mut info, resolved);
     let io = open_io(shared, container, &request.config, &runtime)?;
     if let Some(terminal) = &io.terminal {
         info.tty_slave_path = Some(terminal.clone());
@@ -168,10 +183,15 @@ fn prepare(shared: &Shared, container: &Container, request: &LaunchRequest) -> R
             command.arguments.push(format!("--tty_slave_path={terminal}"));
         }
     }
-    checkpoint::write_message(&runtime.join(paths::LAUNCH_INFO), &info).map_err(|error| {
+    checkpoint::write_message(&runtime.join(paths::LAUNCH_INFO), &*secrets.for_checkpoint(&info)).map_err(|error| {
         format!("Could not checkpoint container's launch information: {}", stout::strerror(&error))
     })?;
     fork(shared, container, request, &runtime, &info, &io, in_task)
+}
+
+fn parent_pid(shared: &Shared, container: &Container) -> Option<i32> {
+    let parent = shared.containers().get(&container.name().parent.as_ref()?.to_string()).cloned()?;
+    parent.facts().pid
 }
 
 /// Files that say what is to become of a container when the agent restarts.
@@ -188,7 +208,7 @@ fn open_io(
     runtime: &Path,
 ) -> Result<ContainerIo, String> {
     crate::guard_notes::write(&shared.config, config);
-    let output = shared.config.logger.open(&shared.config, config, &container.logger_failure)?;
+    let output = shared.config.logger.open(&shared.config, config, container)?;
     if switchboard::is_needed(config) {
         let (switchboard, io) = Switchboard::start(&shared.config, runtime, config, &output)?;
         container.has_switchboard(switchboard);
@@ -211,8 +231,7 @@ fn fork(
     let (reader, writer) = Release::new(container.name(), info).map_err(failed)?;
     let program = shared.config.launcher_dir.join("mesos-containerizer");
     let name = container.name();
-    let parent = name.parent.as_ref().and_then(|parent| shared.containers().get(&parent.to_string()).cloned());
-    let parent = parent.and_then(|parent| parent.facts().pid);
+    let parent = parent_pid(shared, container);
     let mut environment = helper_environment(runtime, info, reader.as_raw_fd(), writer.as_raw_fd());
     if info.enter_namespaces.contains(&libc::CLONE_NEWNS) {
         let target = parent.ok_or("Failed to fork: Unknown parent container pid")?;

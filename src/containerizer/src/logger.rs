@@ -2,18 +2,25 @@
 //!
 //! Upstream: `include/mesos/slave/container_logger.hpp`, `src/slave/container_loggers/{sandbox,lib_logrotate}.cpp`.
 
-use std::fs::File;
-use std::os::fd::{AsRawFd, OwnedFd};
+mod external;
+mod journald;
+mod plugin;
+mod process;
+
+use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use proto::mesos::slave::ContainerConfig;
+use proto::mesos::slave::{ContainerClass, ContainerConfig};
 use stout::Bytes;
-use stout::flags::Source;
+use validation::secrets::Redact;
 
-use crate::process::Handle;
+use crate::containerizer::Container;
+use crate::module_parameters::load;
 use crate::sandbox::{self, Output};
-use crate::spawn::{Command, spawn};
+pub use external::ExternalLogger;
+pub use journald::JournaldFlags;
+use process::{HELPER, Reader, Stream};
 
 /// The smallest size of a log file: a page of memory.
 const LEAST: u64 = 4096;
@@ -26,10 +33,19 @@ pub enum Logger {
     Sandbox,
     /// These files by way of `mesos-logrotate-logger`, which keeps them within a size.
     Logrotate(Box<LogrotateFlags>),
+    /// A program of the operator.
+    External(Box<ExternalLogger>),
+    /// The journal, Fluent Bit or rotated files.
+    Journald(Box<JournaldFlags>),
+    /// What a plug-in chooses for each container.
+    Plugin(plugins::Plugin),
 }
 
 /// How the first of a container's loggers has failed, if one has.
 pub type Failure = Arc<OnceLock<String>>;
+
+/// What the plug-in answered for a container, between [`Logger::consult`] and [`Logger::open`].
+pub type Answer = Mutex<Option<Box<Result<plugin::Plans, plugins::Error>>>>;
 
 fn large_enough(size: &Bytes) -> Result<(), String> {
     let text = || format!("Expected --max_stdout_size and --max_stderr_size of at least {LEAST} bytes");
@@ -79,21 +95,6 @@ stout::flag_groups! {
     }
 }
 
-/// Reads flags from names and values.
-fn load<F: stout::flags::FlagSet + Clone>(
-    flags: F,
-    values: impl Iterator<Item = (String, String)>,
-    read_file: fn(&str) -> Result<String, String>,
-) -> Result<F, String> {
-    let arguments: Vec<String> =
-        std::iter::once(String::new()).chain(values.map(|(name, value)| format!("--{name}={value}"))).collect();
-    let environment = std::collections::BTreeMap::new();
-    let source = Source { argv: &arguments, environment: &environment, prefix: None, read_file: &read_file };
-    let (flags, loaded) = stout::flags::load(flags, &source);
-    loaded.map_err(|error| error.to_string())?;
-    Ok((*flags).clone())
-}
-
 impl Logger {
     /// The logger of a module with these parameters.
     pub fn logrotate(parameters: impl Iterator<Item = (String, String)>) -> Result<Self, String> {
@@ -102,85 +103,122 @@ impl Logger {
 
     /// Whether one of the container's logger settings is a `file://`.
     pub(crate) fn is_given_a_file(&self, config: &ContainerConfig) -> bool {
-        let Self::Logrotate(flags) = self else { return false };
+        let prefix = match self {
+            Self::Logrotate(flags) => flags.programs.environment_variable_prefix.as_str(),
+            Self::Journald(flags) => flags.prefix(),
+            Self::Sandbox | Self::External(_) | Self::Plugin(_) => return false,
+        };
         let mut variables = config.command_info.environment.iter().flat_map(|environment| &environment.variables);
-        variables.any(|one| one.name.starts_with(&flags.programs.environment_variable_prefix) && one.value().starts_with("file://"))
+        variables.any(|one| one.name.starts_with(prefix) && one.value().starts_with("file://"))
+    }
+
+    /// Asks the plug-in, if there is one. Sessions, such as health checks, never wait for it.
+    pub(crate) async fn consult(&self, container: &Container, config: &ContainerConfig) {
+        let Self::Plugin(program) = self else { return };
+        if config.container_class() == ContainerClass::Debug {
+            return;
+        }
+        tokio::select! {
+            answer = Box::pin(plugin::ask(program, container.name(), config)) => {
+                *container.logger_answer.lock().unwrap_or_else(PoisonError::into_inner) = Some(Box::new(answer));
+            }
+            () = container.doomed() => {}
+        }
     }
 
     /// What the container's standard output and error are to be. Blocks, on a thread of the runtime.
-    pub fn open(&self, agent: &crate::Config, config: &ContainerConfig, failure: &Failure) -> Result<Output, String> {
-        let (directory, user) = (Path::new(&config.directory), config.user.as_deref());
+    pub(crate) fn open(&self, agent: &crate::Config, config: &ContainerConfig, container: &Container) -> Result<Output, String> {
         // Made here in any case: they are there from the beginning, and belong to the user.
-        let files = sandbox::open(directory, user)?;
-        let Self::Logrotate(flags) = self else { return Ok(files) };
-        let sizes = flags.of(config)?;
-        let launcher_dir = flags.programs.launcher_dir.as_ref().map_or_else(|| agent.launcher_dir.clone(), PathBuf::from);
-        let start = |name: &str, size: Bytes, options: Option<&String>| {
-            let mut arguments = vec![
-                "mesos-logrotate-logger".to_owned(),
-                format!("--log_filename={}", directory.join(name).display()),
-                format!("--logrotate_path={}", flags.programs.logrotate_path),
-                format!("--max_size={size}"),
-            ];
-            arguments.extend(options.map(|options| format!("--logrotate_options={options}")));
-            arguments.extend(user.map(|user| format!("--user={user}")));
-            let (failure, name, directory) = (Arc::clone(failure), name.to_owned(), config.directory.clone());
-            let failed = move |status| {
-                let text = format!("the container logger for '{name}' {} (see --container_logger)", launch::wait_status::describe(status));
-                tracing::error!("Output in '{directory}' is lost: {text}");
-                let _ = failure.set(text);
-            };
-            start(agent, &launcher_dir.join("mesos-logrotate-logger"), &arguments, flags.programs.libprocess_num_worker_threads, failed)
-                .map_err(|error| format!("Failed to create logger process: {}", stout::strerror(&error)))
-        };
-        Ok(Output {
-            stdout: start("stdout", sizes.max_stdout_size, sizes.logrotate_stdout_options.as_ref())?,
-            stderr: start("stderr", sizes.max_stderr_size, sizes.logrotate_stderr_options.as_ref())?,
-        })
+        let files = sandbox::open(Path::new(&config.directory), config.user.as_deref())?;
+        let reader = Reader { agent, config, failure: &container.logger_failure };
+        match self {
+            Self::Sandbox => Ok(files),
+            Self::Logrotate(flags) => flags.open(&reader),
+            Self::External(logger) => logger.open(&reader),
+            Self::Journald(_) if config.container_class() == ContainerClass::Debug => Ok(files),
+            Self::Journald(flags) => flags.open(&container.id, &reader),
+            Self::Plugin(_) => follow_answer(container, &reader, files),
+        }
     }
+}
+
+/// Without a usable answer of the plug-in, the container writes to `files`.
+fn follow_answer(container: &Container, reader: &Reader<'_>, mut files: Output) -> Result<Output, String> {
+    let answer = container.logger_answer.lock().unwrap_or_else(PoisonError::into_inner).take();
+    match answer.map(|answer| *answer) {
+        Some(Ok([mut stdout, mut stderr])) => Stream::both(|stream| match stream.pick(&mut stdout, &mut stderr).take() {
+            Some(plan) => reader.relay(stream, plan),
+            None => stream.pick(&files.stdout, &files.stderr).try_clone(),
+        }),
+        Some(Err(error)) => {
+            tracing::warn!(container = %container.id, "Container {} logs only to its sandbox: {error}", container.id);
+            let _ = writeln!(files.stderr, "Mesos: This container logs only to its sandbox: {error}");
+            Ok(files)
+        }
+        None => Ok(files),
+    }
+}
+
+/// What a logger may see of a container: loggers tend to ship it to a log store.
+fn without_secrets(config: &ContainerConfig) -> ContainerConfig {
+    let mut config = config.clone();
+    if guards::Guard::HiddenSecrets.is_on() {
+        config.command_info.redact();
+        config.container_info.redact();
+        config.executor_info.redact();
+        if let Some(task) = &mut config.task_info {
+            task.command.redact();
+            task.container.redact();
+            task.executor.redact();
+            task.health_check.redact();
+            task.check.iter_mut().flat_map(|check| &mut check.command).for_each(|check| check.command.redact());
+        }
+    }
+    config
+}
+
+fn settings_error(error: String) -> String {
+    format!("Failed to load container logger settings: {error}")
+}
+
+/// `flags` with what the container's variables that start with `prefix` override.
+fn overridden<F: stout::flags::FlagSet + Clone>(flags: F, prefix: &str, config: &ContainerConfig) -> Result<F, String> {
+    let environment = config.command_info.environment.as_ref();
+    let variables = environment.into_iter().flat_map(|environment| &environment.variables);
+    let own = variables.filter_map(|variable| {
+        let name = variable.name.strip_prefix(prefix)?;
+        Some((name.to_lowercase(), variable.value.clone().unwrap_or_default()))
+    });
+    let read_file = if guards::Guard::LoggerFiles.is_on() { stout::flags::no_files } else { launch::environment::read_file };
+    load(flags, own, read_file).map_err(settings_error)
 }
 
 impl LogrotateFlags {
     /// The sizes for one container.
     fn of(&self, config: &ContainerConfig) -> Result<SizeFlags, String> {
-        let environment = config.command_info.environment.as_ref();
-        let variables = environment.into_iter().flat_map(|environment| &environment.variables);
-        let own = variables.filter_map(|variable| {
-            let name = variable.name.strip_prefix(&self.programs.environment_variable_prefix)?;
-            Some((name.to_lowercase(), variable.value.clone().unwrap_or_default()))
-        });
-        let read_file = if guards::Guard::LoggerFiles.is_on() { stout::flags::no_files } else { launch::environment::read_file };
-        load(self.sizes.clone(), own, read_file).map_err(|error| format!("Failed to load container logger settings: {error}"))
+        overridden(self.sizes.clone(), &self.programs.environment_variable_prefix, config)
     }
-}
 
-/// Starts a logger; gives what it reads. It ends when nobody has that open any more, whatever becomes of the agent.
-fn start(agent: &crate::Config, program: &Path, arguments: &[String], threads: usize, failed: impl FnOnce(i32) + Send + 'static) -> std::io::Result<File> {
-    let (reader, writer) = std::io::pipe()?;
-    let mut environment = launch::environment::current();
-    environment.retain(|name, _| !name.starts_with("LIBPROCESS_") && !name.starts_with("MESOS_"));
-    // For the helper of Apache Mesos.
-    environment.insert("LIBPROCESS_IP".to_owned(), "127.0.0.1".to_owned());
-    environment.insert("LIBPROCESS_NUM_WORKER_THREADS".to_owned(), threads.to_string());
-    let null = File::options().write(true).open("/dev/null")?;
-    let errors = std::io::stderr();
-    let pid = spawn(&Command {
-        path: program,
-        arguments,
-        environment: &environment,
-        standard: [reader.as_raw_fd(), null.as_raw_fd(), errors.as_raw_fd()],
-        inherit: &[],
-        session: true,
-    })?;
-    crate::systemd::detach(agent, pid);
-    let handle = Handle::open(pid)?;
-    tokio::spawn(async move {
-        handle.ended().await;
-        if let Some(status) = handle.reap().filter(|status| *status != 0) {
-            failed(status);
-        }
-    });
-    Ok(File::from(OwnedFd::from(writer)))
+    fn open(&self, reader: &Reader<'_>) -> Result<Output, String> {
+        let (config, sizes) = (reader.config, self.of(reader.config)?);
+        let launcher_dir = self.programs.launcher_dir.as_ref().map_or_else(|| reader.agent.launcher_dir.clone(), PathBuf::from);
+        let mut environment = process::helper_environment();
+        // For the helper of Apache Mesos.
+        environment.insert("LIBPROCESS_IP".to_owned(), "127.0.0.1".to_owned());
+        environment.insert("LIBPROCESS_NUM_WORKER_THREADS".to_owned(), self.programs.libprocess_num_worker_threads.to_string());
+        Stream::both(|stream| {
+            let mut arguments = vec![
+                HELPER.to_owned(),
+                format!("--log_filename={}", Path::new(&config.directory).join(stream.name()).display()),
+                format!("--logrotate_path={}", self.programs.logrotate_path),
+                format!("--max_size={}", stream.pick(sizes.max_stdout_size, sizes.max_stderr_size)),
+            ];
+            let options = stream.pick(&sizes.logrotate_stdout_options, &sizes.logrotate_stderr_options);
+            arguments.extend(options.as_ref().map(|options| format!("--logrotate_options={options}")));
+            arguments.extend(config.user.as_ref().map(|user| format!("--user={user}")));
+            reader.start(stream, &launcher_dir.join(HELPER), &arguments, &environment, &[])
+        })
+    }
 }
 
 #[cfg(test)]
@@ -193,7 +231,7 @@ mod tests {
     fn parameters(given: &[(&str, &str)]) -> Result<LogrotateFlags, String> {
         match Logger::logrotate(given.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())))? {
             Logger::Logrotate(flags) => Ok(*flags),
-            Logger::Sandbox => Err("sandbox".to_owned()),
+            other => Err(format!("{other:?}")),
         }
     }
 

@@ -12,7 +12,7 @@
 
 mod backend;
 pub mod docker;
-mod program;
+pub(crate) mod program;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -76,6 +76,7 @@ impl Place {
             collect_nested_sandboxes: false,
             heartbeat_interval: stout::Duration::from_secs(30),
             logger: containerizer::Logger::Sandbox,
+            secret_resolver: None,
             launcher_dir: self.root.join("bin"),
             runtime_dir: self.root.join("run"),
             work_dir: self.root.clone(),

@@ -3,6 +3,7 @@
 //! Upstream: src/csi/v1_volume_manager.cpp.
 
 mod calls;
+mod secrets;
 mod retry;
 
 use std::collections::BTreeMap;
@@ -118,7 +119,8 @@ impl Volumes {
             state.set_state(State::NodeReady);
             state.boot_id.clear();
         }
-        let needed = state.node_publish_required;
+        // Values of references are not stored: the next task that names the volume brings them.
+        let needed = state.node_publish_required && secrets::are_known(&state);
         self.shared.known().insert(volume.to_owned(), Arc::new(Turn::new(state)));
         if needed { self.publish(volume).await } else { Ok(()) }
     }
@@ -261,8 +263,10 @@ impl Volumes {
         if state.state() == State::NodeReady {
             *state = given;
             self.shared.write(volume, &state, State::Published).await?;
-        } else if Guard::CsiSecrets.is_on() && !has_secrets_of(&given, &state) {
+        } else if Guard::CsiSecrets.is_on() && !secrets::has_those_of(&given, &state) {
             return other(Guard::CsiSecrets.refusal(format!("Volume '{volume}' is mounted with other secrets than the task's")));
+        } else {
+            secrets::refresh(&mut state, &given);
         }
         self.bring(volume, &mut state, State::Published).await
     }
@@ -332,12 +336,6 @@ impl Volumes {
     }
 }
 
-/// The plugin is not asked again for a volume that is mounted, so it cannot refuse wrong secrets itself.
-fn has_secrets_of(given: &VolumeState, mounted: &VolumeState) -> bool {
-    let both = [(&given.node_stage_secrets, &mounted.node_stage_secrets), (&given.node_publish_secrets, &mounted.node_publish_secrets)];
-    both.iter().all(|(given, needed)| needed.iter().all(|(name, secret)| given.get(name) == Some(secret)))
-}
-
 /// Whether the id can name a directory.
 fn is_usable(volume: &str) -> bool {
     !matches!(volume, "" | "." | "..")
@@ -383,6 +381,7 @@ impl Shared {
     /// container, which makes room, goes on.
     async fn write(&self, volume: &str, state: &VolumeState, goal: State) -> Result<()> {
         let path = paths::state(&self.directory, volume);
+        let state = &secrets::for_checkpoint(state);
         if goal == State::Created {
             durable::write_when_possible(&path, state).await;
             return Ok(());

@@ -22,6 +22,14 @@ pub const FIXED: &str = "org_apache_mesos_FixedResourceEstimator";
 pub const LOAD: &str = "org_apache_mesos_LoadQoSController";
 /// Reads what disk profiles mean from a file or a web server.
 pub const URI_PROFILES: &str = "org_apache_mesos_UriDiskProfileAdaptor";
+/// Pipes the output of containers to a program.
+pub const EXTERNAL_LOGGER: &str = "org_apache_mesos_ExternalContainerLogger";
+/// Sends the output of containers to the journal, Fluent Bit or rotated files.
+pub const JOURNALD_LOGGER: &str = "com_mesosphere_mesos_JournaldLogger";
+/// Resolves secret references in a directory.
+pub const FILE_SECRETS: &str = "mesos_FileSecretResolver";
+/// Resolves secret references in Vault.
+pub const VAULT_SECRETS: &str = "mesos_VaultSecretResolver";
 
 /// These names win over whatever "file" says.
 const BUILT_IN: &[&str] = &[
@@ -30,6 +38,11 @@ const BUILT_IN: &[&str] = &[
     FIXED,
     LOAD,
     URI_PROFILES,
+    // Container loggers and secret resolvers.
+    EXTERNAL_LOGGER,
+    JOURNALD_LOGGER,
+    FILE_SECRETS,
+    VAULT_SECRETS,
 ];
 
 /// Keys and values in the order given.

@@ -12,9 +12,11 @@ mod container;
 mod end;
 mod limits;
 mod run;
+mod secrets;
 
 pub use client::{Docker, Invocation, parse_devices, parse_processes};
 pub use container::{Container, container_id, container_name};
 pub use end::End;
 pub use limits::{Limits, Most};
-pub use run::{Run, network::networks_of_status};
+pub use run::{Run, network::networks_of_status, variables::can_hide};
+pub use secrets::without_secrets;

@@ -112,6 +112,11 @@ impl Exchange {
         self.connection.interest()
     }
 
+    /// Whether the head of the answer has arrived.
+    pub fn has_begun(&self) -> bool {
+        self.answer.code != 0
+    }
+
     /// The answer, once it is complete.
     pub fn progress(&mut self, ready: &Ready) -> Option<Result<Answer, Unanswered>> {
         let mut parts = Vec::new();

@@ -5,14 +5,14 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::process::{Command, Stdio};
 
 use nix::unistd::{User, initgroups, setgid, setuid};
 use stout::Bytes;
 use stout::flags::Source;
 
-use crate::environment;
+use crate::{environment, relay};
 
 /// What is read at a time, and the smallest size of a file.
 const PAGE: usize = 4096;
@@ -51,6 +51,9 @@ stout::flags! {
 
 /// Runs the program; gives its exit status.
 pub fn main(arguments: &[String]) -> i32 {
+    if arguments.get(1).is_some_and(|mode| mode == relay::MODE) {
+        return relay::main(&arguments[2..]);
+    }
     let variables = environment::current();
     let read_file = &stout::flags::no_files;
     let source = Source { argv: arguments, environment: &variables, prefix: None, read_file };
@@ -75,7 +78,7 @@ pub fn main(arguments: &[String]) -> i32 {
     }
 }
 
-fn become_user(name: Option<&str>) -> Result<(), String> {
+pub(crate) fn become_user(name: Option<&str>) -> Result<(), String> {
     let Some(name) = name else { return Ok(()) };
     let user = User::from_name(name).ok().flatten().ok_or_else(|| format!("No such user '{name}'"))?;
     if user.uid == nix::unistd::geteuid() {
@@ -90,47 +93,76 @@ fn become_user(name: Option<&str>) -> Result<(), String> {
     become_it().map_err(|errno| format!("Failed to become user '{name}': {}", errno.desc()))
 }
 
-struct Log {
+/// Writes a line to the agent's standard error, which may have no reader any more.
+pub(crate) fn report(text: std::fmt::Arguments<'_>) {
+    let _ = io::stderr().write_all(format!("{text}\n").as_bytes());
+}
+
+/// Until the end of the input.
+pub(crate) fn read_pages(mut input: impl Read, mut take: impl FnMut(&[u8])) -> io::Result<()> {
+    let mut buffer = [0; PAGE];
+    loop {
+        match input.read(&mut buffer) {
+            Ok(0) => return Ok(()),
+            Ok(read) => take(&buffer[..read]),
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+fn configuration(path: &str, options: &str, max_size: u64) -> String {
+    // `logrotate` puts aside what is larger than it is told.
+    format!("\"{path}\" {{\n{options}\nsize {}\n}}\n", max_size.saturating_sub(PAGE as u64))
+}
+
+pub(crate) struct Log {
     path: String,
     most: u64,
     logrotate: String,
     /// Open while it grows, with its size.
     file: Option<(File, u64)>,
+    /// The configuration of `logrotate`, unless it is beside the file.
+    in_memory: Option<File>,
+    failing: bool,
 }
 
 impl Log {
     fn create(flags: &LoggerFlags) -> io::Result<Self> {
         let path = flags.log_filename.clone().unwrap_or_default();
         let options = flags.logrotate_options.as_deref().unwrap_or_default();
-        // `logrotate` puts aside what is larger than it is told.
-        let size = flags.max_size.0 - PAGE as u64;
-        let mut configuration = OpenOptions::new();
-        let configuration = configuration.write(true).create(true).truncate(true).mode(0o644);
+        let mut file = OpenOptions::new();
+        let file = file.write(true).create(true).truncate(true).mode(0o644);
         // `logrotate` obeys no file that others can write.
-        let mut configuration = configuration.open(format!("{path}.logrotate.conf"))?;
-        write!(configuration, "\"{path}\" {{\n{options}\nsize {size}\n}}\n")?;
-        Ok(Self { path, most: flags.max_size.0, logrotate: flags.logrotate_path.clone(), file: None })
+        file.open(format!("{path}.logrotate.conf"))?.write_all(configuration(&path, options, flags.max_size.0).as_bytes())?;
+        Ok(Self { path, most: flags.max_size.0, logrotate: flags.logrotate_path.clone(), file: None, in_memory: None, failing: false })
     }
 
-    /// Until the end of the input. Whatever cannot be written is lost: a container must not wait for a full disk.
-    fn take(mut self, mut input: impl Read) -> io::Result<()> {
-        let mut buffer = [0; PAGE];
-        let mut failing = false;
-        loop {
-            match input.read(&mut buffer) {
-                Ok(0) => return Ok(()),
-                Ok(read) => {
-                    let written = self.write(&buffer[..read]);
-                    // Once, and not for every page that does not fit on a full disk.
-                    if let (Err(error), false) = (&written, failing) {
-                        eprintln!("Failed to write: {error}");
-                    }
-                    failing = written.is_err();
-                }
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
-            }
+    /// A file in the working directory. The configuration stays out of the sandbox, where the container could add scripts to it.
+    pub(crate) fn for_relay(path: String, rotation: Option<relay::Rotation>) -> io::Result<Self> {
+        let mut log = Self { path, most: u64::MAX, logrotate: String::new(), file: None, in_memory: None, failing: false };
+        if let Some(rotation) = rotation {
+            let mut file = linux::memory_file::create(c"logrotate.conf")?;
+            file.write_all(configuration(&log.path, &rotation.options, rotation.max_size).as_bytes())?;
+            file.set_permissions(std::fs::Permissions::from_mode(0o444))?;
+            (log.most, log.logrotate, log.in_memory) = (rotation.max_size, rotation.program, Some(file));
         }
+        Ok(log)
+    }
+
+    /// Until the end of the input.
+    fn take(mut self, input: impl Read) -> io::Result<()> {
+        read_pages(input, |page| self.append(page))
+    }
+
+    /// Whatever cannot be written is lost: a container must not wait for a full disk.
+    pub(crate) fn append(&mut self, bytes: &[u8]) {
+        let written = self.write(bytes);
+        // Once, and not for every page that does not fit on a full disk.
+        if let (Err(error), false) = (&written, self.failing) {
+            report(format_args!("Failed to write: {error}"));
+        }
+        self.failing = written.is_err();
     }
 
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -150,11 +182,15 @@ impl Log {
 
     fn rotate(&self) {
         let mut logrotate = Command::new(&self.logrotate);
-        logrotate.arg("--state").arg(format!("{}.logrotate.state", self.path)).arg(format!("{}.logrotate.conf", self.path));
-        match logrotate.stdin(Stdio::null()).stdout(Stdio::null()).status() {
+        logrotate.arg("--state").arg(format!("{}.logrotate.state", self.path));
+        let status = match &self.in_memory {
+            Some(file) => file.try_clone().and_then(|file| logrotate.arg("/proc/self/fd/0").stdin(file).stdout(Stdio::null()).status()),
+            None => logrotate.arg(format!("{}.logrotate.conf", self.path)).stdin(Stdio::null()).stdout(Stdio::null()).status(),
+        };
+        match status {
             Ok(status) if status.success() => {}
-            Ok(status) => eprintln!("{}: {status}", self.logrotate),
-            Err(error) => eprintln!("{}: {error}", self.logrotate),
+            Ok(status) => report(format_args!("{}: {status}", self.logrotate)),
+            Err(error) => report(format_args!("{}: {error}", self.logrotate)),
         }
     }
 }

@@ -25,8 +25,10 @@ stout::flags! {
         /// namespaces require, or `posix`. The default is `linux` if the agent runs as
         /// root and can create cgroups.
         launcher: String = host.launcher(), Implemented;
-        /// Name of the module in `--modules` that handles container output.
-        /// `org_apache_mesos_LogrotateContainerLogger` is built in. By default, output
+        /// Name of the module in `--modules` that handles container output:
+        /// `org_apache_mesos_LogrotateContainerLogger`,
+        /// `org_apache_mesos_ExternalContainerLogger`,
+        /// `com_mesosphere_mesos_JournaldLogger` or a plug-in. By default, output
         /// goes to the files `stdout` and `stderr` in the sandbox.
         container_logger: Option<String>, Implemented;
         /// ContainerInfo for executors that specify none, as JSON or a JSON file.
@@ -40,9 +42,10 @@ stout::flags! {
         /// Range of unused group IDs, such as `[10000-20000]`. Persistent volumes and PARENT
         /// volumes of non-root tasks each get one, so that different users can write to them.
         volume_gid_range: Option<String>, Implemented;
-        /// Name of a secret resolver module. By default, secrets of type VALUE are
-        /// accepted and those of type REFERENCE are rejected.
-        secret_resolver: Option<String>, DefaultOnly;
+        /// Name of the module in `--modules` that resolves secret references:
+        /// `mesos_FileSecretResolver`, `mesos_VaultSecretResolver` or a plug-in. By
+        /// default, only secrets of type VALUE are accepted.
+        secret_resolver: Option<String>, Implemented;
     }
 }
 

@@ -262,8 +262,8 @@ fn what_an_agent_does_not_start_with_is_refused_in_upstreams_words() {
 #[test]
 fn what_is_not_built_yet_is_refused_by_name() {
     assert_eq!(
-        load_error(&["--secret_resolver=org_resolver"]),
-        "Flag 'secret_resolver' is not supported by this build yet: only its default can be used"
+        load_error(&["--master_detector=org_detector"]),
+        "Flag 'master_detector' is not supported by this build yet: only its default can be used"
     );
     assert_eq!(
         check_error(&["--isolation=network/port_mapping"]),

@@ -62,7 +62,7 @@ pub fn start_program(
     let mut arguments = vec![PROGRAM.to_owned()];
     arguments.extend(program_arguments(shared, settings, config, facts, &directory)?);
     crate::guard_notes::write(&shared.config, config);
-    let output = shared.config.logger.open(&shared.config, config, &container.logger_failure)?;
+    let output = shared.config.logger.open(&shared.config, config, container)?;
     let failed = |error: std::io::Error| format!("Failed to fork executor: {}", stout::strerror(&error));
     let null = std::fs::File::open("/dev/null").map_err(failed)?;
     let pid = spawn(&Command {
@@ -136,7 +136,7 @@ pub async fn start_container(
         tracing::warn!("Container {}: {text}", container.id);
     }
     crate::guard_notes::write(&shared.config, config);
-    let output = shared.config.logger.open(&shared.config, config, &container.logger_failure)?;
+    let output = shared.config.logger.open(&shared.config, config, container)?;
     let mut command = cli::command(&words);
     let input = Capture::holding(&input).map_err(|error| format!("Failed to create subprocess: {}", stout::strerror(&error)))?;
     command.envs(environment).stdin(input).stdout(output.stdout).stderr(output.stderr);

@@ -57,9 +57,11 @@ async fn start(
     shared: &Arc<Shared>,
     settings: &Settings,
     container: &Arc<Container>,
-    request: LaunchRequest,
+    mut request: LaunchRequest,
 ) -> Result<Handle, String> {
     let restricted = unprivileged::user(settings, &request.config)?.is_some();
+    crate::secrets::resolve_for_docker(shared, container, &mut request).await?;
+    shared.config.logger.consult(container, &request.config).await;
     fetch(shared, container, (*request.config).clone()).await?;
     container.facts().state = State::Pulling;
     let began = Instant::now();

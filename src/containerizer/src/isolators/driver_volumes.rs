@@ -174,6 +174,10 @@ impl<D: Driver> Isolator for DriverVolumes<D> {
         D::NAME
     }
 
+    fn reads_secrets(&self) -> bool {
+        true
+    }
+
     fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), String> {
         containers.iter().map(|one| one.id).chain(orphans).try_for_each(|id| self.read(id))?;
         let entries = std::fs::read_dir(&self.directory).map_err(|error| {

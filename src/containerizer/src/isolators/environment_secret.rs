@@ -1,5 +1,5 @@
-//! `environment_secret`: variables of type SECRET get the value of their secret. There is no secret resolver, so
-//! only secrets that carry their value can be used.
+//! `environment_secret`: variables of type SECRET get the value of their secret. References are resolved before, in
+//! `crate::secrets`.
 //!
 //! Upstream: `src/slave/containerizer/mesos/isolators/environment_secret.cpp`, `src/secret/resolver.cpp`.
 
@@ -19,6 +19,10 @@ pub struct EnvironmentSecret;
 impl Isolator for EnvironmentSecret {
     fn name(&self) -> &'static str {
         "environment_secret"
+    }
+
+    fn reads_secrets(&self) -> bool {
+        true
     }
 
     fn prepare(&self, _: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
@@ -47,11 +51,7 @@ fn resolve(variable: &Variable) -> Result<Variable, String> {
 
 /// What is secret. The error is that of a launch that needs it.
 pub fn value(secret: &Secret) -> Result<&[u8], String> {
-    match (&secret.reference, &secret.value) {
-        (Some(_), _) => Err("Collect failed: Default secret resolver cannot resolve references".to_owned()),
-        (None, None) => Err("Collect failed: Secret has no value".to_owned()),
-        (None, Some(value)) => Ok(&value.data),
-    }
+    launch::secrets::value(secret).map_err(|error| format!("Collect failed: {error}"))
 }
 
 #[cfg(test)]

@@ -27,6 +27,10 @@ impl Isolator for VolumeImage {
         "volume/image"
     }
 
+    fn reads_secrets(&self) -> bool {
+        true
+    }
+
     fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
         let mut mounts = Vec::new();
         for volume in config.container_info.iter().flat_map(|info| &info.volumes) {

@@ -110,6 +110,10 @@ impl Isolator for VolumeSecret {
         "volume/secret"
     }
 
+    fn reads_secrets(&self) -> bool {
+        true
+    }
+
     fn stands_alone(&self) -> bool {
         false
     }

@@ -144,8 +144,8 @@ impl Store {
         let reference = reference::parse(&docker.name)
             .map_err(|error| format!("Failed to parse docker image '{}': {error}", docker.name))?;
         let name = reference::text(&reference);
-        let secret = docker.config.as_ref().and_then(|secret| secret.value.as_ref()).filter(|_| Guard::ImageSecrets.is_on());
-        let own = secret.map_or_else(|| reference.clone(), |secret| reference::for_secret(&reference, &secret.data));
+        let secret = docker.config.as_ref().and_then(|secret| launch::secrets::value(secret).ok()).filter(|_| Guard::ImageSecrets.is_on());
+        let own = secret.map_or_else(|| reference.clone(), |secret| reference::for_secret(&reference, secret));
         make_directories(&self.settings.store_dir, &self.work_dir)?;
         let stored = [&reference::text(&own), &name].into_iter().find_map(|name| lock(&self.images).get(name).cloned());
         let of_any_secret = || lock(&self.images).values().find(|image| reference::without_secret(&image.reference) == reference).cloned();

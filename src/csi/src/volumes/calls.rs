@@ -1,17 +1,16 @@
 //! The calls that move a volume by one step.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use prost::Message;
 use proto::csi::v0;
 use proto::evolve::reinterpret;
-use proto::mesos::Secret;
 use proto::mesos::csi::state::VolumeState;
 
+use super::secrets::values;
 use super::{Result, Shared, VolumeError, other};
 use crate::step::Step;
-use crate::{Parameters, Service, paths};
+use crate::{Service, paths};
 
 impl Shared {
     async fn node<Answer: Message + Default>(&self, method: &str, request: &impl Message) -> Result<Answer> {
@@ -85,15 +84,6 @@ impl Shared {
         }
         Ok(())
     }
-}
-
-/// References would need somebody who resolves them.
-fn values(secrets: &BTreeMap<String, Secret>) -> Result<Parameters> {
-    let value = |(name, secret): (&String, &Secret)| match &secret.value {
-        Some(value) => Ok((name.clone(), String::from_utf8_lossy(&value.data).into_owned())),
-        None => other(format!("The secret '{name}' of the volume is no value")),
-    };
-    secrets.iter().map(value).collect()
 }
 
 fn make(directory: &Path) -> Result<()> {

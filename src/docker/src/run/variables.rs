@@ -76,6 +76,14 @@ fn is_named_like_secret(name: &str) -> bool {
         && !["DOCKER_", "OTEL_"].iter().any(|own| name.starts_with(own))
 }
 
+/// Whether a variable can be kept out of the arguments.
+pub fn can_hide(name: &str, value: &str) -> bool {
+    if PROXIES.iter().any(|proxy| proxy.eq_ignore_ascii_case(name)) {
+        return value.contains('@');
+    }
+    fits_line(name, value) || is_named_like_secret(name)
+}
+
 fn exposed(name: &str) -> String {
     format!(
         "Every user of this machine can read the variable {name:?} in the list of processes: it fits no line of an --env-file. A name that ends in _SECRET hides it"

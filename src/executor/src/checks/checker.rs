@@ -93,8 +93,14 @@ impl Checker {
             },
             State::Waiting(_) | State::Paused => None,
             State::Probing { probe, deadline } => {
+                let awaits_secrets = |probe: &Probe| matches!(probe, Probe::Session(session) if session.awaits_secrets());
+                let awaited = awaits_secrets(probe);
                 if let Some(ending) = probe.progress(ready) {
                     return self.done(now, ending);
+                }
+                // The time that a secret resolver took does not count against the task.
+                if awaited && !awaits_secrets(probe) {
+                    *deadline = self.spec.timeout.map(|timeout| now + timeout.to_std());
                 }
                 if deadline.is_none_or(|deadline| deadline > now) {
                     return None;

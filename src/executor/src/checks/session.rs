@@ -74,6 +74,11 @@ impl Session {
         self.leftover
     }
 
+    /// Whether the agent may still be resolving secrets of the check's command.
+    pub fn awaits_secrets(&self) -> bool {
+        matches!(&self.step, Step::Running(exchange) if !exchange.has_begun()) && has_secret_references(&self.command)
+    }
+
     /// The end of the check.
     pub fn progress(&mut self, ready: &Ready) -> Option<Ending> {
         let answer = match &mut self.step {
@@ -107,6 +112,10 @@ impl Session {
     pub fn expire(&mut self, why: String) -> Option<Ending> {
         match self.step {
             Step::Removing(_) => Some(unavailable(why)),
+            // A slow secret resolver says nothing about the task.
+            Step::Running(_) if self.awaits_secrets() => {
+                self.wait(Verdict::Known(unavailable(format!("{why} before its secrets were resolved"))))
+            }
             Step::Running(_) => self.wait(Verdict::Known(Ending::Result(Err(why)))),
             Step::Waiting(..) => None,
         }
@@ -145,6 +154,11 @@ impl Session {
             Err(why) => Some(unavailable(why)),
         }
     }
+}
+
+fn has_secret_references(command: &CommandInfo) -> bool {
+    let variables = command.environment.iter().flat_map(|environment| &environment.variables);
+    variables.filter_map(|variable| variable.secret.as_ref()).any(|secret| secret.reference.is_some())
 }
 
 fn refusal(what: &str, answer: &Answer) -> String {

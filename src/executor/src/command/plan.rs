@@ -66,7 +66,9 @@ pub fn plan(
     let mut overwritten = Vec::new();
     let mut variables = inherited.clone();
     // An executor that is root for the sake of an image has not inherited them.
-    let secrets = flags.rootfs.as_ref().map(|_| secrets(task));
+    let mut secrets = task.command.as_ref().map(launch::secrets::variables).unwrap_or_default();
+    secrets.extend(launch::secrets::take(&mut variables));
+    let secrets = flags.rootfs.as_ref().map(|_| environment(secrets));
     let added = [settings.environment.as_ref(), secrets.as_ref(), command.environment.as_ref()];
     for variable in added.into_iter().flatten().flat_map(|environment| &environment.variables) {
         if variable.r#type() == variable::Type::Secret {
@@ -100,12 +102,6 @@ pub fn plan(
         ..ContainerLaunchInfo::default()
     };
     Ok(Plan { launch_info, overwritten })
-}
-
-fn secrets(task: &TaskInfo) -> Environment {
-    let own = task.command.iter().flat_map(|command| &command.environment).flat_map(|own| &own.variables);
-    let value = |one: &Variable| Some(String::from_utf8_lossy(&one.secret.as_ref()?.value.as_ref()?.data).into_owned());
-    environment(own.filter_map(|one| Some((one.name.clone(), value(one)?))).collect())
 }
 
 fn environment(variables: BTreeMap<String, String>) -> Environment {

@@ -42,6 +42,8 @@ struct Settings {
     /// Whose the sandbox is.
     user: (u32, u32),
     mapped: String,
+    /// The variables in `environment` whose values no status update may show.
+    secret_names: Vec<String>,
     environment: BTreeMap<String, String>,
 }
 
@@ -66,13 +68,24 @@ impl Settings {
             sandbox: needed(&flags.sandbox_directory, "sandbox_directory")?,
             user: crate::helper::owner(flags.sandbox_directory.as_deref().unwrap_or_default()),
             mapped: needed(&flags.mapped_directory, "mapped_directory")?,
+            secret_names: Vec::new(),
             environment,
         })
+    }
+
+    fn without_secrets(&self, inspected: String) -> String {
+        if self.secret_names.is_empty() {
+            return inspected;
+        }
+        docker::without_secrets(&inspected, |name| self.secret_names.iter().any(|secret| secret == name))
     }
 }
 
 fn run(flags: &ContainerFlags, mut variables: BTreeMap<String, String>) -> Result<i32, Failed> {
-    let settings = Settings::of(flags)?;
+    let mut settings = Settings::of(flags)?;
+    let secrets = launch::secrets::take(&mut variables);
+    settings.secret_names = secrets.keys().cloned().collect();
+    settings.environment.extend(secrets);
     // Agents of Apache Mesos start it there. A sandbox that is gone is the container's problem.
     let _ = std::env::set_current_dir(&settings.sandbox);
     let environment = Environment::parse(&variables)?;
@@ -200,6 +213,7 @@ impl Shell<'_> {
             let pid = found.as_ref().and_then(|(container, _)| container.pid);
             self.memory = pid.and_then(|pid| cgroup::of_process(pid, "memory"));
             self.container = pid.and_then(Watch::open);
+            let found = found.map(|(container, output)| (container, self.settings.without_secrets(output)));
             self.decide(now, Input::Inspected(found));
             if started && self.container.is_none() {
                 self.decide(now, Input::ProcessEnded);

@@ -119,13 +119,11 @@ impl Credentials {
 
     /// From what the user of an image sent.
     pub fn from_secret(secret: &Secret) -> Result<Credentials, String> {
-        let value = match (secret.r#type(), &secret.value) {
-            (secret::Type::Value, Some(value)) => value,
-            (secret::Type::Value, None) => return Err("Secret has no value".to_owned()),
-            (secret::Type::Reference, _) => return Err("Default secret resolver cannot resolve references".to_owned()),
-            (secret::Type::Unknown, _) => return Err("Secret has unknown type".to_owned()),
-        };
-        match stout::flags::json::parse_secret(&stout::text::decode(&value.data)) {
+        if secret.r#type() == secret::Type::Unknown {
+            return Err("Secret has unknown type".to_owned());
+        }
+        let value = launch::secrets::value(secret).map_err(|error| error.to_string())?;
+        match stout::flags::json::parse_secret(&stout::text::decode(value)) {
             Ok(Value::Object(config)) => Credentials::parse(&config),
             Ok(_) => Err("Failed to parse docker config: it is no object".to_owned()),
             Err(error) => Err(format!("Failed to parse docker config: {error}")),

@@ -1,0 +1,288 @@
+//! The one place where secret references become values (`--secret_resolver`).
+//!
+//! All references of a container are resolved before anything is created for it. The result is a second copy of its
+//! `ContainerConfig`, which only the provisioner and the isolators that declare `reads_secrets` see. Checkpoints, loggers and
+//! plug-ins get the original. Nothing is resolved for a running container, or during recovery.
+//!
+//! Upstream: `include/mesos/secret/resolver.hpp`, `src/secret/resolver.cpp`.
+
+mod files;
+pub(crate) mod launch_record;
+mod plugin;
+mod vault;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use proto::mesos::secret::{self, Reference};
+use proto::mesos::slave::ContainerConfig;
+use proto::mesos::{Image, Secret};
+
+use crate::ContainerId;
+use crate::containerizer::{Container, LaunchRequest, Shared};
+pub use files::FileResolver;
+pub use vault::VaultResolver;
+
+/// The largest value of a secret, in bytes.
+const MAX_SIZE: usize = 1 << 20;
+
+/// Where the values of references come from.
+#[derive(Debug, Clone)]
+pub enum SecretResolver {
+    /// Files below a directory.
+    Files(Arc<FileResolver>),
+    /// A key/value engine of Vault.
+    Vault(Arc<VaultResolver>),
+    /// A program.
+    Plugin(plugins::Plugin),
+}
+
+/// Why a reference has no value. No text contains a value.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error("the name must be a path without empty, '.' or '..' components")]
+    Name,
+    #[error("the resolver has 'per_role' set, and this container has no role")]
+    NoRole,
+    #[error("there is no such secret")]
+    NotFound,
+    #[error("the secret has no such key")]
+    NoKey,
+    #[error("the value is larger than {MAX_SIZE} bytes")]
+    TooLarge,
+    #[error("the value is not UTF-8 text without null bytes; use a secret volume")]
+    NotText,
+    /// The store is unavailable, refuses, or gives an unexpected response.
+    #[error("{0}")]
+    Store(String),
+    #[error(transparent)]
+    Plugin(#[from] plugins::Error),
+}
+
+/// What a secret is used for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Use {
+    Variable,
+    /// A volume, or the credentials for an image.
+    Content,
+    /// The reference stays beside the value, because the volume's checkpoint keeps the reference.
+    Csi,
+}
+
+/// Who asks.
+struct Requester<'a> {
+    id: &'a ContainerId,
+    config: &'a ContainerConfig,
+    role: Option<String>,
+}
+
+impl Requester<'_> {
+    /// The components of the path that a name stands for, below the role's own if `per_role` is set.
+    fn path<'a>(
+        &'a self,
+        name: &'a str,
+        per_role: bool,
+    ) -> Result<(Vec<&'a str>, Vec<&'a str>), Error> {
+        let role = per_role.then(|| {
+            self.role
+                .as_deref()
+                .ok_or(Error::NoRole)
+                .and_then(components)
+        });
+        Ok((
+            role.transpose()?.unwrap_or_default(),
+            components(name.strip_prefix('/').unwrap_or(name))?,
+        ))
+    }
+}
+
+fn components(path: &str) -> Result<Vec<&str>, Error> {
+    let plain = |part| {
+        if matches!(part, "" | "." | "..") {
+            Err(Error::Name)
+        } else {
+            Ok(part)
+        }
+    };
+    path.split('/').map(plain).collect()
+}
+
+/// The secrets that a container needs. Docker containers use only variables.
+fn secrets_of(config: &mut ContainerConfig, docker: bool) -> Vec<(&mut Secret, Use)> {
+    fn of_image(image: &mut Option<Image>) -> Option<(&mut Secret, Use)> {
+        Some((
+            image.as_mut()?.docker.as_mut()?.config.as_mut()?,
+            Use::Content,
+        ))
+    }
+    let variables = config
+        .command_info
+        .environment
+        .iter_mut()
+        .flat_map(|environment| &mut environment.variables);
+    let mut all: Vec<_> = variables
+        .filter_map(|one| Some((one.secret.as_mut()?, Use::Variable)))
+        .collect();
+    let Some(info) = config.container_info.as_mut().filter(|_| !docker) else {
+        return all;
+    };
+    all.extend(
+        info.mesos
+            .as_mut()
+            .and_then(|mesos| of_image(&mut mesos.image)),
+    );
+    for volume in &mut info.volumes {
+        all.extend(of_image(&mut volume.image));
+        let Some(source) = &mut volume.source else {
+            continue;
+        };
+        all.extend(source.secret.as_mut().map(|secret| (secret, Use::Content)));
+        if let Some(csi) = source
+            .csi_volume
+            .as_mut()
+            .and_then(|csi| csi.static_provisioning.as_mut())
+        {
+            let both = csi
+                .node_stage_secrets
+                .values_mut()
+                .chain(csi.node_publish_secrets.values_mut());
+            all.extend(both.map(|secret| (secret, Use::Csi)));
+        }
+    }
+    all
+}
+
+/// The role that the master allocated the executor's resources to. What a caller of the agent API claims does not count.
+fn role(shared: &Shared, id: &ContainerId, config: &ContainerConfig) -> Option<String> {
+    let root = match id.parent {
+        Some(_) => &crate::recovery::launched_with(&shared.config.runtime_dir, id.root())?,
+        None => config,
+    };
+    root.executor_info.as_ref()?;
+    root.resources
+        .first()?
+        .allocation_info
+        .as_ref()?
+        .role
+        .clone()
+}
+
+/// A copy of `config` with values in place of its references; `None` if the agent has no resolver.
+pub(crate) async fn resolve(
+    shared: &Shared,
+    container: &Container,
+    config: &ContainerConfig,
+) -> Result<Option<Box<ContainerConfig>>, String> {
+    let Some(resolver) = &shared.config.secret_resolver else {
+        return Ok(None);
+    };
+    let mut resolved = Box::new(config.clone());
+    let mut references = secrets_of(&mut resolved, container.docker.is_some());
+    references.retain(|(secret, _)| secret.reference.is_some());
+    if !references.is_empty() {
+        let requester = Requester {
+            id: container.name(),
+            config,
+            role: role(shared, container.name(), config),
+        };
+        tokio::select! {
+            filled = resolver.fill(references, &requester) => filled?,
+            () = container.doomed() => return Err("Container is being destroyed while its secrets are resolved".to_owned()),
+        }
+    }
+    Ok(Some(resolved))
+}
+
+/// Adds the secret variables of a Docker container to the environment of its executor. Does nothing without a resolver.
+pub(crate) async fn resolve_for_docker(
+    shared: &Shared,
+    container: &Container,
+    request: &mut LaunchRequest,
+) -> Result<(), String> {
+    let Some(resolved) = resolve(shared, container, &request.config).await? else {
+        return Ok(());
+    };
+    let variables = launch::secrets::variables(&resolved.command_info);
+    if let Some((name, _)) = variables
+        .iter()
+        .find(|(name, value)| !docker::can_hide(name, value))
+    {
+        return Err(format!(
+            "The secret variable '{name}' would be visible in the arguments of 'docker run': it does not fit on a line of an \
+             --env-file, or is a proxy setting without credentials. Give it a name that ends in _SECRET"
+        ));
+    }
+    if request.config.task_info.is_none() {
+        request.environment.extend(variables);
+    } else if !variables.is_empty() {
+        request.environment.insert(
+            launch::secrets::TASK_SECRETS.to_owned(),
+            launch::secrets::encode(variables),
+        );
+    }
+    Ok(())
+}
+
+impl SecretResolver {
+    /// Asks once for each distinct reference.
+    async fn fill(
+        &self,
+        secrets: Vec<(&mut Secret, Use)>,
+        requester: &Requester<'_>,
+    ) -> Result<(), String> {
+        let mut known: BTreeMap<(String, Option<String>), Bytes> = BTreeMap::new();
+        let mut documents = vault::Documents::new();
+        for (secret, purpose) in secrets {
+            let reference = secret.reference.take().unwrap_or_default();
+            let failed = |error: Error| {
+                let key = reference
+                    .key
+                    .as_ref()
+                    .map(|key| format!(" (key '{}')", key.escape_debug()))
+                    .unwrap_or_default();
+                format!(
+                    "Failed to resolve secret '{}'{key}: {error}",
+                    reference.name.escape_debug()
+                )
+            };
+            let id = (reference.name.clone(), reference.key.clone());
+            let data = match known.get(&id) {
+                Some(data) => data.clone(),
+                None => self
+                    .read(&reference, requester, &mut documents)
+                    .await
+                    .map_err(failed)?,
+            };
+            check(&data, purpose).map_err(failed)?;
+            known.insert(id, data.clone());
+            secret.set_type(secret::Type::Value);
+            secret.value = Some(secret::Value { data });
+            secret.reference = (purpose == Use::Csi).then_some(reference);
+        }
+        Ok(())
+    }
+
+    async fn read(
+        &self,
+        reference: &Reference,
+        requester: &Requester<'_>,
+        documents: &mut vault::Documents,
+    ) -> Result<Bytes, Error> {
+        match self {
+            Self::Files(files) => files.read(reference, requester).await,
+            Self::Vault(vault) => vault.read(reference, requester, documents).await,
+            Self::Plugin(program) => plugin::read(program, reference, requester).await,
+        }
+    }
+}
+
+fn check(data: &[u8], purpose: Use) -> Result<(), Error> {
+    if data.len() > MAX_SIZE {
+        Err(Error::TooLarge)
+    } else if purpose != Use::Content && (data.contains(&0) || str::from_utf8(data).is_err()) {
+        Err(Error::NotText)
+    } else {
+        Ok(())
+    }
+}

@@ -1,0 +1,315 @@
+//! The resolver for Vault's key/value engines: `name` is a path in the engine, and `key` a field of that secret.
+//!
+//! Like image pulls it uses `curl`. The token goes through curl's standard input, and the response through its output.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use proto::json::{self, Json, Value};
+use proto::mesos::secret::Reference;
+use stout::Duration;
+use stout::flags::FilePath;
+
+use super::{Error, MAX_SIZE, Requester, components};
+use crate::module_parameters::{load, required};
+use crate::provisioner::program;
+
+/// Characters of an error text that go into a status.
+const LONGEST_REASON: usize = 300;
+
+/// The fields of the secrets that one launch has read, by URL: a user name and its password are of the same version.
+pub(super) type Documents = BTreeMap<String, BTreeMap<String, Value>>;
+
+stout::flags! {
+    /// The parameters of the module.
+    pub struct VaultFlags {
+        /// URL of the server, such as `https://vault.example.com:8200`.
+        address: Option<String>, Implemented;
+        /// File with the token. It is read for every request.
+        token_file: Option<FilePath>, Implemented;
+        /// CA certificates for the server, instead of the system's.
+        ca_file: Option<FilePath>, Implemented;
+        /// The namespace of the engine.
+        namespace: Option<String>, Implemented;
+        /// Where the engine is mounted.
+        mount: String = "secret", Implemented;
+        /// The version of the engine: 1 or 2.
+        kv_version: u16 = 2u16, Implemented;
+        /// Resolve the references of a role below the path with its name.
+        per_role: bool = false, Implemented;
+        /// The deadline of one request.
+        timeout: Duration = Duration::from_secs(10), Implemented;
+    }
+}
+
+/// The module `mesos_VaultSecretResolver`.
+#[derive(Debug)]
+pub struct VaultResolver {
+    /// The URL that the paths of secrets are appended to.
+    engine: String,
+    token_file: String,
+    flags: VaultFlags,
+}
+
+fn url_path(components: &[&str]) -> String {
+    components
+        .iter()
+        .flat_map(|part| {
+            [
+                "/".to_owned(),
+                libprocess::http::percent_encode(part).replace('\x7f', "%7F"),
+            ]
+        })
+        .collect()
+}
+
+/// A line of curl's configuration. `value` has no control characters.
+fn option(name: &str, value: &str) -> String {
+    format!(
+        "{name} = \"{}\"\n",
+        value.replace('\\', "\\\\").replace('"', "\\\"")
+    )
+}
+
+fn one_line(text: &str) -> String {
+    text.split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ")
+        .chars()
+        .take(LONGEST_REASON)
+        .collect()
+}
+
+impl VaultResolver {
+    /// Checks the parameters. Neither the server nor the token is needed before the first launch.
+    pub fn new(parameters: impl Iterator<Item = (String, String)>) -> Result<Self, String> {
+        let trimmed: Vec<_> = parameters
+            .map(|(name, value)| (name, value.trim().to_owned()))
+            .collect();
+        if let Some((name, _)) = trimmed
+            .iter()
+            .find(|(_, value)| value.contains(char::is_control))
+        {
+            return Err(format!(
+                "The parameter '{name}' contains a control character"
+            ));
+        }
+        let flags = load(
+            VaultFlags::defaults(),
+            trimmed.into_iter(),
+            stout::flags::no_files,
+        )?;
+        let address = required("address", flags.address.as_deref())?.trim_end_matches('/');
+        if !address.starts_with("https://") && !address.starts_with("http://") {
+            return Err("The parameter 'address' must start with https:// or http://".to_owned());
+        }
+        if flags.ca_file.is_some() && !address.starts_with("https://") {
+            return Err(
+                "The parameter 'ca_file' needs an 'address' that starts with https://".to_owned(),
+            );
+        }
+        if flags.timeout < Duration::from_millis(1) {
+            return Err("The parameter 'timeout' must be at least 1ms".to_owned());
+        }
+        let mount = components(flags.mount.trim_matches('/'))
+            .map_err(|error| format!("The parameter 'mount' is invalid: {error}"))?;
+        let engine = match flags.kv_version {
+            1 => format!("{address}/v1{}", url_path(&mount)),
+            2 => format!("{address}/v1{}/data", url_path(&mount)),
+            _ => return Err("The parameter 'kv_version' must be 1 or 2".to_owned()),
+        };
+        Ok(Self {
+            engine,
+            token_file: required("token_file", flags.token_file.clone())?.0,
+            flags,
+        })
+    }
+
+    pub(super) async fn read(
+        &self,
+        reference: &Reference,
+        requester: &Requester<'_>,
+        documents: &mut Documents,
+    ) -> Result<Bytes, Error> {
+        let (role, name) = requester.path(&reference.name, self.flags.per_role)?;
+        let url = format!("{}{}{}", self.engine, url_path(&role), url_path(&name));
+        if !documents.contains_key(&url) {
+            let (status, body) = self.get(&url).await?;
+            documents.insert(url.clone(), fields(status, &body, self.flags.kv_version)?);
+        }
+        let fields = &documents[&url];
+        let mut text = String::new();
+        match reference
+            .key
+            .as_ref()
+            .map(|key| fields.get(key).ok_or(Error::NoKey))
+            .transpose()?
+        {
+            Some(Value::String(value)) => text.clone_from(value),
+            Some(value) => value.write(&mut text),
+            None => Value::Object(fields.clone()).write(&mut text),
+        }
+        Ok(text.into())
+    }
+
+    async fn token(&self) -> Result<String, Error> {
+        let failed = |why: &str| {
+            Error::Store(format!(
+                "cannot read the Vault token from '{}': {why}",
+                self.token_file
+            ))
+        };
+        let bytes = tokio::fs::read(&self.token_file)
+            .await
+            .map_err(|error| failed(&stout::strerror(&error)))?;
+        let token = stout::text::decode(&bytes).trim().to_owned();
+        if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+            return Err(failed("the file must contain one token and nothing else"));
+        }
+        Ok(token)
+    }
+
+    /// The status and body of the response. Redirects are not followed, so the token reaches no other server.
+    async fn get(&self, url: &str) -> Result<(u16, Vec<u8>), Error> {
+        let request = async {
+            let mut config = option("url", url)
+                + &option("header", &format!("X-Vault-Token: {}", self.token().await?));
+            // Vault Agent and Vault Proxy can require it.
+            config += &option("header", "X-Vault-Request: true");
+            config.extend(
+                self.flags
+                    .namespace
+                    .as_ref()
+                    .map(|name| option("header", &format!("X-Vault-Namespace: {name}"))),
+            );
+            // Without `capath`, curl also trusts the system's directory of certificates.
+            config.extend(
+                self.flags
+                    .ca_file
+                    .as_ref()
+                    .map(|file| option("cacert", &file.0) + &option("capath", "/dev/null")),
+            );
+            config += &option("max-filesize", &(8 * MAX_SIZE).to_string());
+            // The agent can end before its deadline does.
+            config += &option(
+                "max-time",
+                &(self.flags.timeout.to_std().as_secs() + 10).to_string(),
+            );
+            let arguments =
+                ["-q", "-s", "-S", "-g", "-w", "%{http_code}", "-K", "-"].map(str::to_owned);
+            program::run("curl", &arguments, &config)
+                .await
+                .map_err(Error::Store)
+        };
+        let late = |_| {
+            Error::Store(format!(
+                "Vault did not answer within {}",
+                self.flags.timeout
+            ))
+        };
+        let output = tokio::time::timeout(self.flags.timeout.to_std(), request)
+            .await
+            .map_err(late)??;
+        if !output.status.success() {
+            return Err(Error::Store(format!(
+                "the request to Vault failed: {}",
+                one_line(&String::from_utf8_lossy(&output.stderr))
+            )));
+        }
+        let mut body = output.stdout;
+        let status = body.split_off(body.len().saturating_sub(3));
+        Ok((
+            String::from_utf8_lossy(&status).parse().unwrap_or_default(),
+            body,
+        ))
+    }
+}
+
+/// The fields of the secret in a response.
+fn fields(status: u16, body: &[u8], version: u16) -> Result<BTreeMap<String, Value>, Error> {
+    let object = |value| match value {
+        Some(Value::Object(members)) => Some(members),
+        _ => None,
+    };
+    let mut response = object(json::parse_value(body).ok()).unwrap_or_default();
+    if status == 200 {
+        let data = object(response.remove("data"));
+        let data = if version == 1 {
+            data
+        } else {
+            data.and_then(|mut data| object(data.remove("data")))
+        };
+        return data.ok_or_else(|| {
+            Error::Store(format!(
+                "the response is not that of a Vault KV engine of version {version}"
+            ))
+        });
+    }
+    let first = |list| match response.get(list) {
+        Some(Value::Array(texts)) => texts.iter().find_map(|text| {
+            if let Value::String(text) = text {
+                Some(one_line(text))
+            } else {
+                None
+            }
+        }),
+        _ => None,
+    };
+    match first("errors").or_else(|| first("warnings")) {
+        Some(reason) => Err(Error::Store(format!(
+            "Vault answered with status {status}: {reason}"
+        ))),
+        None if status == 404 => Err(Error::NotFound),
+        None => Err(Error::Store(format!("Vault answered with status {status}"))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unexpected_response_is_not_quoted() {
+        for body in [
+            "hunter2",
+            r#"{"data": "hunter2"}"#,
+            r#"{"data": {"password": "hunter2"}}"#,
+            r#"{"data": {"data": hunter2"#,
+            "",
+        ] {
+            for status in [0, 200, 307, 404, 500] {
+                let error = fields(status, body.as_bytes(), 2).unwrap_err().to_string();
+                assert!(!error.contains("hunter2"), "{error}");
+            }
+        }
+    }
+
+    #[test]
+    fn wrong_parameters_are_named() {
+        let error = |name: &str, value: &str| {
+            let mut all = BTreeMap::from([("address", "http://127.0.0.1:1"), ("token_file", "/t")]);
+            all.insert(name, value);
+            VaultResolver::new(
+                all.into_iter()
+                    .map(|(name, value)| (name.to_owned(), value.to_owned())),
+            )
+            .unwrap_err()
+        };
+        let wrong = [
+            ("address", "host:8200"),
+            ("kv_version", "3"),
+            ("mount", "a/../b"),
+            ("namespace", "a\nb"),
+            ("ca_file", "/ca"),
+            ("timeout", "0secs"),
+            ("token", "x"),
+        ];
+        for (name, value) in wrong {
+            assert!(
+                error(name, value).contains(&format!("'{name}'")),
+                "{}",
+                error(name, value)
+            );
+        }
+    }
+}
