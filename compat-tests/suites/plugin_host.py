@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from harness import old_kernel
+from harness import http, old_kernel
 from harness.cluster import BIN_DIR, Daemon, OurMaster, plain_environment
 from harness.long import long
 from harness.plugins import Plugin, is_running, modules, write_atomically
@@ -56,6 +56,9 @@ def test_a_program_is_restarted_replaced_and_ends_with_its_daemon(master_with, t
     plugin.replace("", master)
     assert [is_running(pid) for pid in plugin.pids()] == [False, False, True]
     assert (plugin.metric(master, "up"), plugin.metric(master, "starts")) == (1, 3)
+    series = http.get(master.address, "/metrics/prometheus").text
+    assert f'mesos_plugins_up{{module="{NAME}"}} 1\n' in series
+    assert f'{{module="{NAME}",error="timeout"}} 0\n' in series
 
     master.kill()
     eventually(lambda: not is_running(plugin.pids()[-1]), 30, "the program has ended")

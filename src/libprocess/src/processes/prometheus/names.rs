@@ -10,7 +10,7 @@ use crate::http::percent_decode;
 use crate::metrics::exposition::identifier;
 
 /// A pattern, the name of the series, and the labels for the first parts. Further parts are added to the name.
-const LABELED: [(&str, &str, &[&str]); 6] = [
+const LABELED: [(&str, &str, &[&str]); 8] = [
     (
         "allocator/mesos/quota/roles/*/resources/*/*",
         "allocator/mesos/quota",
@@ -32,6 +32,8 @@ const LABELED: [(&str, &str, &[&str]); 6] = [
         &["resource"],
     ),
     ("frameworks/*/*", "frameworks", &["principal"]),
+    ("plugins/*/errors/*", "plugins/errors", &["module", "error"]),
+    ("plugins/*/*", "plugins", &["module"]),
     (
         "resource_providers/*/{operations,csi_plugin}/*",
         "resource_providers",
