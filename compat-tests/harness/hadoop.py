@@ -11,15 +11,17 @@ from . import jvm_packages
 from .cluster import REPOSITORY, Daemon
 from .ports import free_port
 
-VERSION = "3.3.6"
+ARTIFACTS = [f"org.apache.hadoop:hadoop-client-{part}:3.3.6" for part in ("minicluster", "api", "runtime")]
+ARTIFACTS += ["ch.qos.reload4j:reload4j:1.2.22", "org.mockito:mockito-core:2.28.2"]  # the servers need them, but do not declare them
 JAVA = "java -Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 
 # Maven has the client's classes, but not the script that starts them.
 CLIENT = """#!/bin/sh
 [ "$1" = fs ] || exec {java} org.apache.hadoop.util.VersionInfo
 shift
-exec {java} org.apache.hadoop.fs.FsShell -fs hdfs://{address} "$@"
+exec {java} org.apache.hadoop.fs.FsShell "$@"
 """
+CORE_SITE = "<configuration><property><name>fs.defaultFS</name><value>hdfs://{address}</value></property></configuration>"
 
 IMITATION = """#!/bin/sh
 [ "$1" = fs ] || exit 0
@@ -63,10 +65,11 @@ def imitation(home: pathlib.Path) -> Iterator[Hadoop]:
 @contextlib.contextmanager
 def real(home: pathlib.Path) -> Iterator[Hadoop]:
     """A name node and a data node on the loopback address."""
-    jars = jvm_packages.maven(*(f"org.apache.hadoop:hadoop-client-{part}:{VERSION}" for part in ("minicluster", "api", "runtime")))
+    jars = jvm_packages.maven(*ARTIFACTS)
     server = Daemon("hdfs", free_port())
     hadoop = Hadoop(home, server.address)
-    hadoop.install(CLIENT.format(java=f"{JAVA} -cp '{jars}/*'", address=server.address))
+    hadoop.install(CLIENT.format(java=f"{JAVA} -cp '{home}:{jars}/*'"))
+    (home / "core-site.xml").write_text(CORE_SITE.format(address=server.address))
     program = REPOSITORY / "compat-tests/programs/SmallHdfs.java"
     try:
         server.spawn([*JAVA.split(), "-cp", f"{jars}/*", program, str(server.port)], dict(os.environ), cwd=server.directory)

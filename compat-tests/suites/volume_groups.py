@@ -13,7 +13,8 @@ from harness.zookeeper import FollowingAgent
 from suites.task_files import REASON
 
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
-FLAGS = {"volume_gid_range": "[70000-70009]", "disk_watch_interval": "100ms"}
+# Without headroom, the frequent disk checks delete no sandbox on a machine whose disk is nearly full.
+FLAGS = {"volume_gid_range": "[70000-70009]", "disk_watch_interval": "100ms", "gc_disk_headroom": 0}
 GROUP_MODE = stat.S_ISGID | stat.S_IWGRP
 
 
