@@ -86,15 +86,18 @@ class GpuAgent:
         """The minor numbers of the GPUs that a task can open."""
         return {minor for minor in MINORS if self.can_open(name, f"nvidia{minor}", minor)}
 
-    def restart(self, kind: str | None = None) -> None:
-        """Kills the agent and starts it again, or one of another kind in the directories of a genuine one."""
+    def successor(self, kind: str) -> Any:
+        """An agent with the same flags, in the directories of a genuine one. It is not started."""
         old = self.agent
-        old.kill()
-        old.flags["executor_reregistration_timeout"] = "8secs"
+        flags = {name: value for name, value in old.flags.items() if name not in ("master", "registry", "launcher_dir", "runtime_dir")}
+        return AGENTS[kind](old.master, flags, port=old.port, directory=old.directory, environment=old.extra)
+
+    def restart(self, kind: str | None = None) -> None:
+        """Kills the agent, and starts it again or its successor of that kind."""
+        self.agent.kill()
+        self.agent.flags["executor_reregistration_timeout"] = "8secs"
         if kind:
-            own = ("master", "registry", "launcher_dir", "runtime_dir")
-            flags = {name: value for name, value in old.flags.items() if name not in own}
-            self.agent = AGENTS[kind](old.master, flags, port=old.port, directory=old.directory, environment=old.extra)
+            self.agent = self.successor(kind)
         self.agent.start(wait=False)
         self.agent.until(lambda: "Re-registered with master" in self.agent.log(), 60, "has re-registered")
 

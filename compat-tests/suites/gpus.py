@@ -149,6 +149,10 @@ def test_allocations_survive_a_takeover_and_a_rollback(programs):
     with gpu_agent("upstream", programs) as node:
         for name in "a", "b", "c":
             node.start(name, 1)
+        preflight("agent", *node.successor("ours").arguments(), status=0)
+        fewer = node.successor("ours")
+        fewer.flags.update(TWO_GPUS)
+        assert "Incompatible agent info" in str(preflight("agent", *fewer.arguments(), status=1)["PROBLEM"])
         node.restart("ours")
         node.kill("c")
         node.start("d", 1)
