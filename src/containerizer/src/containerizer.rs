@@ -140,6 +140,7 @@ pub(crate) struct Container {
     /// For signalling its first process.
     pub process: std::sync::OnceLock<std::sync::Weak<linux::process::Watch>>,
     facts: Mutex<Facts>,
+    pub updates: crate::update_order::UpdateOrder,
     switchboard: Mutex<Option<Switchboard>>,
     /// True once somebody wants the container to end.
     doomed: watch::Sender<bool>,
@@ -158,6 +159,7 @@ impl Container {
             logger_answer: Mutex::default(),
             process: std::sync::OnceLock::new(),
             facts: Mutex::new(facts),
+            updates: Default::default(),
             switchboard: Mutex::new(None),
             doomed: watch::Sender::new(false),
             launched: watch::Sender::new(None),

@@ -59,6 +59,7 @@ mod switchboard;
 mod systemd;
 mod timeline;
 pub mod umask;
+mod update_order;
 
 pub use config::{Config, LauncherKind, NetworkSettings, PortSettings, Privileges};
 pub use containerizer::{Containerizer, Counters, LaunchRequest, Notice, Pending};

@@ -47,11 +47,8 @@ impl Shell {
             Effect::Launch(launch) => self.containerizer.launch(launch_request(*launch, self.executor_key.as_deref())),
             Effect::Destroy { container } => self.containerizer.destroy(container.as_str()),
             Effect::UpdateResources { ticket, container, resources, limits } => {
-                let containerizer = self.containerizer.clone();
-                self.elsewhere(move || {
-                    let result = containerizer::with_retries(|| containerizer.update(container.as_str(), resources.clone(), limits.clone()));
-                    Event::ResourcesUpdated { ticket, result: result.map_err(String::from) }
-                });
+                let update = self.containerizer.update_job(container.as_str(), resources, limits);
+                self.elsewhere(move || Event::ResourcesUpdated { ticket, result: update().map_err(String::from) });
             }
             Effect::QueryContainerStatus { ticket, container } => {
                 if let Some(limitation) = self.containerizer.exceeded(container.as_str()) {
