@@ -7,7 +7,7 @@ import pytest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
-from harness import cluster as clusters, deaths, golden as golden_facts, guest, http, identity  # noqa: E402
+from harness import cluster as clusters, deaths, golden as golden_facts, guest, http, identity, module_agent  # noqa: E402
 from harness.sim_agent import SimAgent  # noqa: E402
 from harness.v1_scheduler import V1Scheduler  # noqa: E402
 from kit import masters, restrictions  # noqa: E402
@@ -197,6 +197,12 @@ def cluster(request):
 def v1(cluster):
     """v1 schedulers of the cluster's master, torn down when the test ends."""
     yield from schedulers_of(cluster.master, cluster.agent_id)
+
+
+@pytest.fixture
+def node_with(daemons):
+    """node_with(libraries, environment, **agent_flags) starts a master and an agent with modules, which end with the test."""
+    yield from module_agent.nodes(daemons)
 
 
 @pytest.fixture

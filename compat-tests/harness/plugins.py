@@ -20,6 +20,8 @@ from .waiting import eventually
 
 CONTRACT = REPOSITORY / "src/plugins/proto"
 RUNTIME = pathlib.Path(__file__).with_name("plugin_program.py")
+FOR_ISOLATORS = ["mesos/slave/containerizer.proto", "mesos/mesos.proto", "mesos/appc/spec.proto", "mesos/docker/v1.proto",
+                 "mesos/seccomp/seccomp.proto"]
 BEHAVIORS = {"work", "hang", "crash", "nonsense", "oversized", "reject", "unimplemented"}
 SECONDS = 60
 
@@ -29,6 +31,7 @@ def stubs() -> pathlib.Path:
     """The directory with the Python code generated from the contract and the v1 schema."""
     files = {str(path.relative_to(root)): path for root, below in ((CONTRACT, "mesos"), (INCLUDE, "mesos/v1"))
              for path in sorted((root / below).rglob("*.proto"))}
+    files.update({name: INCLUDE / name for name in FOR_ISOLATORS})
     digest = hashlib.sha256(b"".join(name.encode() + path.read_bytes() for name, path in files.items()))
     directory = REPOSITORY / ".cache" / f"plugin-stubs-{digest.hexdigest()[:16]}"
     if not directory.exists():

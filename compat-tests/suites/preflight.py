@@ -59,7 +59,7 @@ def test_everything_that_is_wrong_with_flags_is_named(tmp_path):
     found = preflight("agent", "--master=127.0.0.1:1", f"--work_dir={tmp_path}", f"--launcher_dir={tmp_path}", "--nonsense=1",
                       "--disk_watch_interval=soon", "--ip=127.0.0.1", status=1, MESOS_HOOKS="some")
     problems = "\n".join(found["PROBLEM"])
-    for text in ("unknown flag 'nonsense'", "Failed to load flag 'disk_watch_interval'", "Flag 'hooks'", "has no mesos-containerizer"):
+    for text in ("unknown flag 'nonsense'", "Failed to load flag 'disk_watch_interval'", "No hook module named 'some'", "has no mesos-containerizer"):
         assert text in problems, problems
     assert len(found["PROBLEM"]) == 4
 

@@ -27,6 +27,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     )?;
     prost_build::Config::new()
         .extern_path(".mesos.v1", "::proto::mesos::v1")
+        .extern_path(".mesos.slave", "::proto::mesos::slave")
         .btree_map(["."])
         .bytes(["."])
         .disable_comments(["."])

@@ -19,6 +19,7 @@ mod executor_launched;
 mod executor_terminated;
 mod framework_message;
 mod garbage;
+mod hooks;
 mod kill_task;
 mod launch_container;
 mod launch_executor;
@@ -181,6 +182,7 @@ pub struct Agent {
 
     next_ticket: u64,
     pub(crate) continuations: BTreeMap<Ticket, Continuation>,
+    hooked: BTreeMap<Ticket, hooks::Hooked>,
     pub(crate) deliveries: BTreeMap<DeliveryId, Delivery>,
     /// Of launches that download nothing, and of the others.
     pub(crate) turns: [Turns; 2],
@@ -245,6 +247,7 @@ impl Agent {
             abandoned: abandon::Abandoned::default(),
             next_ticket: 0,
             continuations: BTreeMap::new(),
+            hooked: BTreeMap::new(),
             deliveries: BTreeMap::new(),
             turns: Default::default(),
             waiting_launches: BTreeMap::new(),
@@ -329,6 +332,8 @@ impl Agent {
             Event::ResourcesUpdated { ticket, result } => self.resources_updated(ticket, result),
             Event::LimitExceeded { ticket, limitation } => self.limit_exceeded(ticket, *limitation),
             Event::ContainerStatus { ticket, status } => self.container_status(ticket, status.map(|s| *s)),
+            Event::TaskLabels { ticket, labels } => self.task_labels(ticket, labels),
+            Event::StatusDecorated { ticket, status } => self.status_decorated(ticket, &status),
             Event::ContainerExited { container, termination } => {
                 self.container_exited(&container, termination.map(|t| *t));
             }

@@ -72,6 +72,8 @@ pub struct Config {
     pub http_command_executor: bool,
     /// `--isolation`, comma separated.
     pub isolation: String,
+    /// Whether `--hooks` names a module.
+    pub hooks: bool,
     /// `--switch_user`.
     pub switch_user: bool,
     /// `--default_container_info`.
@@ -158,6 +160,7 @@ impl Config {
             domain_socket: None,
             http_command_executor: false,
             isolation: "posix/cpu,posix/mem".to_owned(),
+            hooks: false,
             switch_user: true,
             default_container_info: None,
             oversubscribed_resources: Vec::new(),

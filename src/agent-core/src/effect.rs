@@ -265,6 +265,8 @@ pub enum Effect {
         /// Which.
         container: ContainerId,
     },
+    /// Calls the modules of `--hooks`.
+    Hook(crate::hooks::HookCall),
     /// Shows a directory under `/files`.
     AttachFile {
         /// Absolute.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use proto::mesos;
 
-use crate::ids::{ContainerId, FrameworkId, Pid, RequestId, ResourceProviderId, Ticket};
+use crate::ids::{ContainerId, FrameworkId, Pid, RequestId, ResourceProviderId, TaskId, Ticket};
 use crate::message::{ExecutorCall, IncomingMessage, ResourceProviderCall};
 use crate::recovered::RecoveredState;
 use crate::time::Time;
@@ -145,6 +145,20 @@ pub enum Event {
         ticket: Ticket,
         /// `None` if the container is unknown or the query failed.
         status: Option<Box<mesos::ContainerStatus>>,
+    },
+    /// The hooks have seen the tasks of a launch.
+    TaskLabels {
+        /// Of the call.
+        ticket: Ticket,
+        /// The new labels of those tasks that have new ones.
+        labels: BTreeMap<TaskId, mesos::Labels>,
+    },
+    /// The hooks have seen a status.
+    StatusDecorated {
+        /// Of the call.
+        ticket: Ticket,
+        /// Only its labels and its container status are used.
+        status: Box<mesos::TaskStatus>,
     },
     /// A container is gone, by itself or after `Destroy`, its resources freed.
     ContainerExited {

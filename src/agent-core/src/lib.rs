@@ -22,6 +22,7 @@ pub mod effect;
 pub mod event;
 mod gc;
 mod homes;
+pub mod hooks;
 pub mod ids;
 pub mod invariants;
 pub mod launches;

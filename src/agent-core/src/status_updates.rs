@@ -192,6 +192,15 @@ impl TaskStatusUpdateManager {
         Ok(stream.record(&key.1, record).map_or(Accepted::Durable, Accepted::Store))
     }
 
+    /// Replaces the content of an update that is not durable yet. Returns false if there is none.
+    pub fn replace(&mut self, update: &StatusUpdate, uuid: Uuid) -> bool {
+        let mut pending = self.streams.get_mut(&key_of(update)).into_iter().flat_map(|stream| &mut stream.pending);
+        let Some(pending) = pending.find(|pending| pending.uuid == uuid && !pending.durable) else { return false };
+        self.bytes = self.bytes - pending.update.encoded_len() + update.encoded_len();
+        pending.update.clone_from(update);
+        true
+    }
+
     /// The update is durable; if it is the head it is in flight now and returned.
     pub fn stored(&mut self, now: Time, framework: &FrameworkId, task: &TaskId, uuid: Uuid) -> Option<StatusUpdate> {
         let key = (framework.clone(), task.clone());

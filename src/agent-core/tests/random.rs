@@ -49,6 +49,7 @@ impl Run {
         config.executor_reregistration_retry_interval = seed.is_multiple_of(3).then(|| Duration::from_millis(500));
         config.max_completed_executors_per_framework = 3;
         config.max_concurrent_launches = if seed.is_multiple_of(2) { 1 } else { 16 };
+        config.hooks = seed % 4 == 1;
         let dice = Dice(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
         Self { world: World::registered(config), dice }
     }
@@ -416,6 +417,10 @@ impl Run {
     }
 
     fn step(&mut self) {
+        while !self.world.hook_answers.is_empty() && self.dice.one_in(2) {
+            let at = self.dice.roll(self.world.hook_answers.len() as u64);
+            self.world.answer_hook(at as usize);
+        }
         match self.dice.roll(16) {
             10.. => self.sane(),
             0..=3 => {
@@ -439,6 +444,7 @@ impl Run {
     fn finish(&mut self) {
         self.world.release_stores();
         self.world.release_removals();
+        self.world.answer_hooks();
         if self.world.agent.snapshot().state == AgentState::Recovering {
             self.world.advance(Duration::from_secs(60));
         }

@@ -10,14 +10,17 @@
 //!
 //! Upstream: src/slave/{main,slave,http,state}.cpp.
 
+mod command_modules;
 mod container_modules;
 mod executor_socket;
 pub mod flags;
 mod gpus;
 mod hexadecimal;
+mod hooks;
 pub mod http;
 mod image_gc;
 pub mod intake;
+mod isolator_modules;
 pub mod kernel;
 pub mod launcher_dir;
 pub mod local_providers;

@@ -28,6 +28,8 @@ pub fn errors(flags: &AgentFlags) -> Vec<String> {
     let created = [
         oversubscribed_resources(flags).map(drop),
         disk_profiles(flags).map(drop),
+        crate::hooks::create(flags, &plugins::Host::default()).map(drop),
+        crate::isolator_modules::check(flags),
         load_limits(flags).map(drop),
     ];
     let created = crate::container_modules::check(flags).into_iter().chain(created).filter_map(Result::err).map(|error| error.to_string());

@@ -162,6 +162,9 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     config.domain_socket = executor_socket.as_ref().map(|socket| socket.path.clone());
     let load_limits = modules::load_limits(flags)?;
     let disk_profiles = modules::disk_profiles(flags)?;
+    let hooks = crate::hooks::create(flags, &plugin_host)?;
+    config.hooks = !hooks.is_empty();
+    crate::hooks::decorate_agent(&hooks, &mut config.info, &config.work_dir).await?;
     tracing::info!("Agent resources: {}", record::words::resources(&config.info.resources));
     tracing::info!("Agent hostname: {}", config.info.hostname);
     crate::kernel::log(flags);
@@ -173,6 +176,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
     containers.logger = crate::container_modules::logger(flags, &plugin_host)?;
     containers.secret_resolver = crate::container_modules::secret_resolver(flags, &plugin_host)?;
     containers.plugin_volumes = plugins.clone().map(|plugins| plugins as Arc<dyn PluginVolumes>);
+    containers.modules = containerizer::Modules { hooks: hooks.clone(), isolators: crate::isolator_modules::create(flags, &plugin_host)? };
     let pulls = [
         ("containerizer/docker/image_pull", containers.docker.as_ref().map(|docker| docker.pulls.subscribe())),
         ("containerizer/mesos/provisioner/docker_store/image_pull", containers.images.docker.as_ref().map(|docker| docker.pulls.subscribe())),
@@ -196,6 +200,7 @@ pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Runnin
         detector,
         credential,
         executor_key,
+        hooks,
         first,
     })?;
     reload::acls(&mut reload, &flags.security, &authorizer, handle.inputs().clone());

@@ -400,6 +400,7 @@ pub fn containerizer(
         xfs: xfs.then(|| volume_settings::xfs(flags, &resources(flags, work_dir).unwrap_or_default())).transpose()?,
         volume_groups: volume_settings::groups(flags)?,
         isolation: if has("mesos") { isolation } else { Vec::new() },
+        modules: containerizer::Modules::default(),
         collect_nested_sandboxes: flags.garbage.gc_non_executor_container_sandboxes,
         heartbeat_interval: flags.executors.http_heartbeat_interval,
         logger: containerizer::Logger::Sandbox,

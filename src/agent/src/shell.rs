@@ -24,6 +24,7 @@ use zookeeper::MasterDetector;
 
 use self::clock::Clock;
 use self::detection::Detection;
+use crate::hooks::HookCalls;
 use crate::storage::Storage;
 use crate::streams::Streams;
 
@@ -116,6 +117,8 @@ pub struct Parts {
     pub credential: Option<watch::Receiver<proto::mesos::Credential>>,
     /// Signs the tokens with which executors tell this agent who they are.
     pub executor_key: Option<Vec<u8>>,
+    /// `--hooks`
+    pub hooks: containerizer::hooks::Hooks,
     /// The first event: what was recovered.
     pub first: Event,
 }
@@ -134,6 +137,7 @@ pub struct Shell {
     detection: Detection,
     credential: Option<watch::Receiver<proto::mesos::Credential>>,
     executor_key: Option<Vec<u8>>,
+    hooks: HookCalls,
     inbox: mpsc::Receiver<Input>,
     /// What the outside world answers to effects. Never full: there are no more answers than effects.
     answers: mpsc::UnboundedReceiver<Event>,
@@ -166,6 +170,7 @@ impl Shell {
             detection: Detection::new(parts.detector),
             credential: parts.credential,
             executor_key: parts.executor_key,
+            hooks: HookCalls::new(parts.hooks),
             inbox,
             answers,
             answered,

@@ -108,6 +108,8 @@ pub struct Config {
     pub volume_groups: Option<crate::VolumeGroupSettings>,
     /// The names of the isolators to use; those that are implied need not be named.
     pub isolation: Vec<String>,
+    /// Hooks, and isolators that are modules.
+    pub modules: crate::Modules,
     /// Whether the agent hears of the sandboxes that nested containers leave behind, to remove them some day.
     pub collect_nested_sandboxes: bool,
     /// How often clients that are attached to a container's output hear that somebody is there.

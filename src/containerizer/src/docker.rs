@@ -88,6 +88,8 @@ pub(crate) struct Facts {
     pub command_task: bool,
     /// Parameters of `docker run` that the agent adds to those of the framework.
     pub added_parameters: OnceLock<Vec<Parameter>>,
+    /// Variables that hooks give the task, as a JSON object.
+    pub task_environment: OnceLock<String>,
     /// The first process in the container, once somebody asked for it.
     pid: Mutex<Option<i32>>,
 }
@@ -95,7 +97,7 @@ pub(crate) struct Facts {
 impl Facts {
     /// Of a container that may not be there yet.
     pub fn new(name: String, command_task: bool) -> Facts {
-        Facts { name, command_task, added_parameters: OnceLock::new(), pid: Mutex::new(None) }
+        Facts { name, command_task, added_parameters: OnceLock::new(), task_environment: OnceLock::new(), pid: Mutex::new(None) }
     }
 
     pub fn pid(&self) -> Option<i32> {

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Isolators are asked in the order of [`Isolators`], and cleaned up in the opposite one. `cleanup` comes also after a
-//! `prepare` that failed or never was. Every method but `watch` may block.
+//! `prepare` that failed or never was. Every method but `watch`, `exceeded` and `status` may block.
 //!
 //! Upstream: `include/mesos/slave/isolator.hpp`, `src/slave/containerizer/mesos/isolator.hpp`.
 
@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
+use std::sync::Arc;
 
 use prost::Message;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerLimitation};
@@ -22,6 +23,7 @@ use proto::mesos::{ContainerInfo, ContainerStatus, Resource, ResourceStatistics,
 
 use crate::error::Error;
 use crate::process::{self, Stat};
+pub use crate::recovery::launched_with;
 use crate::{ContainerId, paths};
 
 /// Completes when a container has gone beyond a limit.
@@ -63,7 +65,7 @@ impl Processes {
 /// One aspect of containers.
 pub trait Isolator: Debug + Send + Sync {
     /// As in `--isolation`.
-    fn name(&self) -> &'static str;
+    fn name(&self) -> &str;
 
     /// Whether it is asked about nested containers.
     fn nests(&self) -> bool {
@@ -135,7 +137,7 @@ pub trait Isolator: Debug + Send + Sync {
 /// All isolators of an agent, in order.
 #[derive(Debug)]
 pub struct Isolators {
-    all: Vec<Box<dyn Isolator>>,
+    all: Vec<Arc<dyn Isolator>>,
     runtime_dir: PathBuf,
 }
 
@@ -148,7 +150,13 @@ fn merge<M: Message + Default>(message: &mut M, other: &M) {
 impl Isolators {
     /// In the order in which they are asked. `runtime_dir` tells which containers belong to no executor.
     pub fn new(all: Vec<Box<dyn Isolator>>, runtime_dir: PathBuf) -> Isolators {
-        Isolators { all, runtime_dir }
+        Isolators { all: all.into_iter().map(Arc::from).collect(), runtime_dir }
+    }
+
+    /// Appends isolators that are modules.
+    pub fn with_modules(mut self, modules: Vec<Arc<dyn Isolator>>) -> Isolators {
+        self.all.extend(modules);
+        self
     }
 
     fn of(&self, id: &ContainerId) -> impl DoubleEndedIterator<Item = &dyn Isolator> {

@@ -6,6 +6,7 @@ pub mod disk_xfs;
 pub mod docker_runtime;
 pub mod docker_volume;
 mod driver_volumes;
+pub mod dvdi;
 pub mod environment_secret;
 pub mod filesystem_linux;
 pub mod filesystem_posix;
@@ -101,9 +102,10 @@ pub fn create(config: &Config, provisioner: &Arc<Provisioner>) -> Result<Isolato
     if has("namespaces/ipc") {
         isolators.push(Box::new(namespaces_ipc::NamespacesIpc::new(config)));
     }
-    if has("docker/volume") {
-        let volumes = docker_volume::new(config);
-        isolators.push(Box::new(volumes.map_err(|e| format!("Failed to create isolator 'docker/volume': {e}"))?));
+    let docker_volumes = has("docker/volume").then(|| docker_volume::new(config)).transpose();
+    let docker_volumes = docker_volumes.map_err(|e| format!("Failed to create isolator 'docker/volume': {e}"))?;
+    if let Some(volumes) = &docker_volumes {
+        isolators.push(Box::new(volumes.clone()));
     }
     if has("volume/csi") {
         let volumes = volume_csi::new(config);
@@ -145,5 +147,6 @@ pub fn create(config: &Config, provisioner: &Arc<Provisioner>) -> Result<Isolato
         isolators.push(Box::new(ports.map_err(|error| format!("Failed to create isolator 'network/ports': {error}"))?));
     }
     isolators.push(Box::new(environment_secret::EnvironmentSecret));
-    Ok(Isolators::new(isolators, config.runtime_dir.clone()))
+    let modules = crate::modules::isolators(config, docker_volumes.as_ref())?;
+    Ok(Isolators::new(isolators, config.runtime_dir.clone()).with_modules(modules))
 }

@@ -29,7 +29,7 @@ use crate::release::{Refusal, Release};
 use crate::secrets::launch_record::ResolvedVariables;
 use crate::spawn::Command;
 use crate::switchboard::{self, ContainerIo, Switchboard};
-use crate::{checkpoint, fetcher, launch_info, paths};
+use crate::{checkpoint, fetcher, hooks, launch_info, paths};
 
 /// Containers whose processes are killed at a time; each takes a thread, of which launches need some, too.
 static ENDING: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(128);
@@ -43,6 +43,9 @@ struct Forked {
 
 pub(crate) async fn launch(shared: Arc<Shared>, container: Arc<Container>, mut request: LaunchRequest) {
     tracing::info!(container = %container.id, "Starting container {}", container.id);
+    if let Err(error) = hooks::launch::before(&shared, &container, &mut request).await {
+        return give_up(&shared, &container, None, error).await;
+    }
     let resolved = match resolve_and_provision(&shared, &container, &mut request.config).await {
         Ok(resolved) => resolved,
         Err(error) => return give_up(&shared, &container, None, error).await,
@@ -62,7 +65,9 @@ pub(crate) async fn launch(shared: Arc<Shared>, container: Arc<Container>, mut r
     let pid = handle.pid();
     let released = async {
         isolate(&shared, &container, pid).await?;
+        let fetched = hooks::launch::post_fetch(&shared, &container, &config);
         fetch(&shared, &container, *config).await?;
+        fetched.await?;
         if container.is_doomed() {
             return Err("Container is being destroyed during fetching".to_owned());
         }

@@ -179,7 +179,7 @@ impl Containerizer {
 }
 
 /// What a container was launched with, if that is known.
-pub(crate) fn launched_with(runtime_dir: &Path, id: &ContainerId) -> Option<ContainerConfig> {
+pub fn launched_with(runtime_dir: &Path, id: &ContainerId) -> Option<ContainerConfig> {
     checkpoint::read_message(&paths::container(runtime_dir, &id.to_string()).join(paths::CONFIG)).ok().flatten()
 }
 

@@ -73,6 +73,7 @@ impl Place {
             xfs: None,
             volume_groups: None,
             isolation: isolators.to_vec(),
+            modules: Default::default(),
             collect_nested_sandboxes: false,
             heartbeat_interval: stout::Duration::from_secs(30),
             logger: containerizer::Logger::Sandbox,

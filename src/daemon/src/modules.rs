@@ -30,6 +30,14 @@ pub const JOURNALD_LOGGER: &str = "com_mesosphere_mesos_JournaldLogger";
 pub const FILE_SECRETS: &str = "mesos_FileSecretResolver";
 /// Resolves secret references in Vault.
 pub const VAULT_SECRETS: &str = "mesos_VaultSecretResolver";
+/// Criteo's hook that runs scripts. See [`is_instance_of`].
+pub const COMMAND_HOOK: &str = "com_criteo_mesos_CommandHook";
+/// Criteo's isolator that runs scripts. See [`is_instance_of`].
+pub const COMMAND_ISOLATOR: &str = "com_criteo_mesos_CommandIsolator";
+/// The DC/OS hook that deletes `.dockercfg` from sandboxes.
+pub const DOCKERCFG_REMOVER: &str = "com_mesosphere_dcos_RemoverHook";
+/// The isolator for volumes that `DVDI_*` variables ask for.
+pub const DVDI: &str = "com_emccode_mesos_DockerVolumeDriverIsolator";
 
 /// These names win over whatever "file" says.
 const BUILT_IN: &[&str] = &[
@@ -43,7 +51,24 @@ const BUILT_IN: &[&str] = &[
     JOURNALD_LOGGER,
     FILE_SECRETS,
     VAULT_SECRETS,
+    // Hooks and isolators of third parties.
+    COMMAND_HOOK,
+    COMMAND_ISOLATOR,
+    DOCKERCFG_REMOVER,
+    DVDI,
 ];
+
+/// Whether `name` is `module`, or one of its further instances, which end in a number from 2 to 11.
+pub fn is_instance_of(name: &str, module: &str) -> bool {
+    name.strip_prefix(module)
+        .is_some_and(|rest| rest.is_empty() || (2..=11).any(|number| rest == number.to_string()))
+}
+
+fn is_built_in(name: &str) -> bool {
+    BUILT_IN.contains(&name)
+        || is_instance_of(name, COMMAND_HOOK)
+        || is_instance_of(name, COMMAND_ISOLATOR)
+}
 
 /// Keys and values in the order given.
 pub type Parameters = Vec<(String, String)>;
@@ -97,7 +122,7 @@ impl Named {
                     .parameters
                     .iter()
                     .map(|parameter| (parameter.key.clone(), parameter.value.clone()));
-                let added = if BUILT_IN.contains(&module.name()) {
+                let added = if is_built_in(module.name()) {
                     insert(&mut self.built_in, module.name(), parameters.collect())
                 } else {
                     program(library, module.name(), parameters.collect())

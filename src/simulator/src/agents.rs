@@ -55,6 +55,7 @@ impl World {
             capabilities: agent_core::config::default_capabilities(),
             default_executor: Ok("mesos-default-executor".to_owned()),
             http_command_executor: true,
+            hooks: self.cluster.has("agent-hooks"),
             time_to_settle: agent_core::config::TIME_TO_SETTLE,
             gc_delay: if self.cluster.has("gc") {
                 GC_DELAY
@@ -214,6 +215,7 @@ impl World {
                     status: None,
                 },
             ),
+            Effect::Hook(call) => self.call_agent_hooks(agent, call),
             Effect::Detect => self.watch(node),
             Effect::Log(record) => self.note(Tracing::Everything, node, || record.text),
             // As in 1.11.0, an agent exits if a retried registration earns it a second ID.

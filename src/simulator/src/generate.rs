@@ -54,7 +54,7 @@ pub fn generate(seed: u64) -> Scenario {
     );
     let (disk, gc) = (random.pick(&[1, 10, 100]), random.maybe(2, "gc"));
     let (recontend, empty) = (random.maybe(2, "recontend"), random.maybe(10, "empty-log"));
-    let hooks = ["hooks=1", "hooks=2", "", "", "", "", "", ""][(seed % 8) as usize];
+    let hooks = ["hooks=1", "hooks=2", "agent-hooks", "", "", "", "", ""][(seed % 8) as usize];
     let cluster = tidy(&format!(
         "cluster seed={seed} agents={agents} latency={latency} disk={disk} {gc} {recontend} {empty} {hooks}"
     ));

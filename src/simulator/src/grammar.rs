@@ -7,7 +7,7 @@ const FORMS: &[(&str, &str, &str)] = &[
     (
         "cluster",
         "",
-        "seed=SEED agents=COUNT latency=POSITIVE disk=POSITIVE hooks=N gc recontend empty-log",
+        "seed=SEED agents=COUNT latency=POSITIVE disk=POSITIVE hooks=N agent-hooks gc recontend empty-log",
     ),
     (
         "framework",

@@ -16,9 +16,10 @@
 //! | scenarios | `scenario` (text form), `generate` (from a seed), `shrink`, `steps` (what each line does) |
 //! | time and transport | `world`, `network`, `zookeeper`, `faults` |
 //! | hosts of the cores | `masters`, `replicas`, `agents`, `executors`, `schedulers` |
-//! | models | `disk`, `containers`, `custom_executor`, `frameworks`, `hooks`, `operator` |
+//! | models | `agent_hooks`, `disk`, `containers`, `custom_executor`, `frameworks`, `hooks`, `operator` |
 //! | invariants | `history` (registry writes), `checks` (the cluster's state), `ending` (after the faults) |
 
+mod agent_hooks;
 mod agents;
 mod checks;
 mod containers;

@@ -6,7 +6,8 @@ use simulator::{Scenario, Tracing, generate, report, run};
 const SEEDS: u64 = 200;
 
 /// What each range of seeds must reach.
-const OF_HOOKS: [&str; 5] = [
+const OF_HOOKS: [&str; 6] = [
+    "agent waits for hooks",
     "decorated task",
     "call behind a waiting launch",
     "hook timeout",

@@ -34,8 +34,8 @@ pub(crate) enum Continuation {
     Reregistered { framework: FrameworkId, executor: ExecutorId, container: ContainerId },
     /// The status that an update waits for.
     ContainerStatus { framework: FrameworkId, task: TaskId },
-    /// The container's resources after a task ended.
-    TerminalUpdate { update: Box<StatusUpdate>, source: UpdateSource, executor: ExecutorId, container: ContainerId },
+    /// The container's resources after a task ended. `ask_hooks`: they have yet to see the update.
+    TerminalUpdate { update: Box<StatusUpdate>, source: UpdateSource, executor: ExecutorId, container: ContainerId, ask_hooks: bool },
     /// An update that is being checkpointed.
     UpdateStored { update: Box<StatusUpdate>, uuid: Uuid, source: UpdateSource },
     /// An acknowledgement that is being checkpointed.
@@ -98,12 +98,12 @@ impl Agent {
                     self.resources_update_failed(&framework, &executor, &container, &error);
                 }
             }
-            Continuation::TerminalUpdate { update, source, executor, container } => {
+            Continuation::TerminalUpdate { update, source, executor, container, ask_hooks } => {
                 if let Err(error) = result {
                     let framework = FrameworkId::from(&update.framework_id);
                     self.resources_update_failed(&framework, &executor, &container, &error);
                 }
-                self.hand_to_manager(*update, source);
+                self.hand_to_manager(*update, source, ask_hooks);
             }
             Continuation::Written(_)
             | Continuation::FrameworkStored(_)

@@ -15,6 +15,7 @@ impl Agent {
         let Some(executor) = self.executor(framework_id, id) else { return };
         info!(self, [executor], "Cleaning up executor {executor}");
         self.homes.remove(&executor);
+        self.tell_hooks_of_removal(&executor);
         if let Connection::Http(Some(stream)) = executor.connection {
             self.effects.push(Effect::StreamClose { stream });
         }

@@ -70,7 +70,7 @@ impl Agent {
                 reason: Reason::Reconciliation,
             }
             .build(self.wall, uuid);
-            self.hand_to_manager(update, UpdateSource::Agent);
+            self.hand_to_manager(update, UpdateSource::Agent, false);
         }
     }
 

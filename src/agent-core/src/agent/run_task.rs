@@ -186,7 +186,7 @@ impl Agent {
         }
         awaited.extend(acknowledgements);
         awaited.extend(self.storing_resources.filter(|_| assignment.uses_checkpointed_resources()).map(Awaited::Resources));
-        let pending = Arc::new(PendingLaunch {
+        let mut pending = PendingLaunch {
             executor: Arc::new(assignment.executor),
             generated: assignment.generated,
             tasks: assignment.tasks,
@@ -195,9 +195,10 @@ impl Agent {
             resource_version_uuids: assignment.resource_version_uuids,
             launch_executor: assignment.launch_executor,
             awaited,
-        });
+        };
+        self.ask_for_labels(&framework, &mut pending);
         if let Some(framework) = self.framework_mut(&framework) {
-            framework.pending.push_back(pending);
+            framework.pending.push_back(Arc::new(pending));
         }
         self.launch_ready(&framework);
     }

@@ -15,10 +15,11 @@ use proto::mesos::task_status::{Reason, Source};
 use proto::mesos::{self, TaskState};
 use record::{info, warning, words};
 
+use super::hooks::Hooked;
 use super::send::ToExecutor;
 use super::{Agent, Continuation};
 use crate::agent::records::STREAMS;
-use crate::effect::{Effect, RunPath};
+use crate::effect::{Effect, RunPath, Write};
 use crate::ids::{ContainerId, ExecutorId, FrameworkId, Pid, SlaveId, TaskId, Ticket, Uuid};
 use crate::state::{AgentState, FrameworkState, PendingStatus};
 use crate::status_updates::Accepted;
@@ -42,7 +43,9 @@ pub(crate) enum UpdateSource {
 #[derive(Debug)]
 pub(crate) struct StatusQuery {
     ticket: Ticket,
-    update: StatusUpdate,
+    /// The call of the hooks that it waits for, too.
+    pub(super) hook: Option<Ticket>,
+    pub(super) update: StatusUpdate,
     source: UpdateSource,
     executor: ExecutorId,
     answer: Option<Option<mesos::ContainerStatus>>,
@@ -75,14 +78,14 @@ impl Agent {
         }
         if self.remove_pending(&framework_id, &task) {
             self.metrics.valid_status_updates += 1;
-            self.hand_to_manager(update, source);
+            self.hand_to_manager(update, source, self.config.hooks);
             self.remove_framework_if_idle(&framework_id);
             return;
         }
         let Some(executor) = self.executor_of_task(&framework_id, &task) else {
             warning!(self, [task], "Could not find the executor for status update of task '{task}'");
             self.metrics.valid_status_updates += 1;
-            self.hand_to_manager(update, source);
+            self.hand_to_manager(update, source, self.config.hooks);
             return;
         };
         let from_executor = source != UpdateSource::Agent;
@@ -104,7 +107,7 @@ impl Agent {
         let no_container = executor.queued(&task).is_some()
             || (!from_executor && lost && executor.launched_tasks.contains_key(&task));
         if no_container {
-            self.with_container_status(update, source, &executor.id, None);
+            self.with_container_status(update, source, &executor.id, None, self.config.hooks);
         } else {
             self.query_container_status(update, source, &executor.id, &executor.container);
         }
@@ -192,7 +195,8 @@ impl Agent {
         // An executor says so if the task has a container of its own.
         let own = update.status.container_status.as_ref().and_then(|status| status.container_id.as_ref());
         let container = own.map_or_else(|| container.clone(), ContainerId::with_parents);
-        let query = StatusQuery { ticket, update, source, executor: executor.clone(), answer: None };
+        let hook = self.config.hooks.then(|| self.ask_for_status(&update, Hooked::Query(framework.clone(), task.clone())));
+        let query = StatusQuery { ticket, hook, update, source, executor: executor.clone(), answer: None };
         self.status_queries.entry((framework, task)).or_default().push_back(query);
         self.effects.push(Effect::QueryContainerStatus { ticket, container });
     }
@@ -229,17 +233,17 @@ impl Agent {
     }
 
     /// Goes on with the updates of a task whose turn it is.
-    fn answered_queries(&mut self, framework: FrameworkId, task: TaskId) {
+    pub(super) fn answered_queries(&mut self, framework: FrameworkId, task: TaskId) {
         let key = (framework, task);
         while let Some(queries) = self.status_queries.get_mut(&key)
-            && queries.front().is_some_and(|query| query.answer.is_some())
+            && queries.front().is_some_and(|query| query.answer.is_some() && query.hook.is_none())
             && let Some(query) = queries.pop_front()
         {
             let empty = queries.is_empty();
             if empty {
                 self.status_queries.remove(&key);
             }
-            self.with_container_status(query.update, query.source, &query.executor, query.answer.flatten());
+            self.with_container_status(query.update, query.source, &query.executor, query.answer.flatten(), false);
         }
     }
 
@@ -249,6 +253,7 @@ impl Agent {
         source: UpdateSource,
         executor: &ExecutorId,
         status: Option<mesos::ContainerStatus>,
+        ask_hooks: bool,
     ) {
         if let Some(status) = status {
             self.merge_container_status(&mut update, status);
@@ -267,10 +272,10 @@ impl Agent {
         if is_terminal(update.status.state) {
             let update = Box::new(update);
             let then =
-                Continuation::TerminalUpdate { update, source, executor: executor.clone(), container };
+                Continuation::TerminalUpdate { update, source, executor: executor.clone(), container, ask_hooks };
             self.update_container(&framework, executor, then);
         } else {
-            self.hand_to_manager(update, source);
+            self.hand_to_manager(update, source, ask_hooks);
         }
     }
 
@@ -301,8 +306,8 @@ impl Agent {
         }
     }
 
-    /// The update goes into its stream, and to disk if its executor is checkpointed.
-    pub(super) fn hand_to_manager(&mut self, update: StatusUpdate, source: UpdateSource) {
+    /// The update goes into its stream, and to disk if its executor is checkpointed. `ask_hooks`: they see it first.
+    pub(super) fn hand_to_manager(&mut self, update: StatusUpdate, source: UpdateSource, ask_hooks: bool) {
         info!(self, in STREAMS, [update], "Received task status update {}", words::update(&update));
         if is_terminal(update.status.state) {
             info!(self, [update], "{}", words::task_end(&update));
@@ -312,19 +317,28 @@ impl Agent {
         let Some(uuid) = update.uuid.as_deref().and_then(Uuid::from_bytes) else { return };
         let run: Option<RunPath> =
             self.executor_of_task(&framework, &task).filter(|e| e.checkpoint).map(|e| e.run.clone());
-        match self.updates.update(&update, run) {
-            Ok(Accepted::Store(write)) => {
-                let update = Box::new(update);
-                self.store(vec![*write], Continuation::UpdateStored { update, uuid, source });
-            }
-            Ok(Accepted::Durable) => self.update_durable(&update, uuid, &source),
-            Ok(Accepted::Duplicate) => self.tell_executor(&update, &source),
-            Ok(Accepted::DuplicateInFlight) => {}
+        let write = match self.updates.update(&update, run) {
+            Ok(Accepted::Store(write)) => Some(write),
+            Ok(Accepted::Durable) => None,
+            Ok(Accepted::Duplicate) => return self.tell_executor(&update, &source),
+            Ok(Accepted::DuplicateInFlight) => return,
             Err(error) => {
                 warning!(self, [task], "Failed to handle status update for task '{task}': {error}");
                 self.metrics.invalid_status_updates += 1;
-                self.remove_pending_status(&update);
+                return self.remove_pending_status(&update);
             }
+        };
+        if ask_hooks {
+            self.ask_for_status(&update, Hooked::Streamed { update: Box::new(update.clone()), uuid, source, write });
+        } else {
+            self.store_update(update, uuid, source, write);
+        }
+    }
+
+    pub(super) fn store_update(&mut self, update: StatusUpdate, uuid: Uuid, source: UpdateSource, write: Option<Box<Write>>) {
+        match write {
+            Some(write) => self.store(vec![*write], Continuation::UpdateStored { update: Box::new(update), uuid, source }),
+            None => self.update_durable(&update, uuid, &source),
         }
     }
 

@@ -28,6 +28,8 @@ pub enum Awaited {
     Resources(Ticket),
     /// The authorizer plug-in's answer for this principal.
     Permissions(Option<String>),
+    /// The labels that hooks give them.
+    Labels(Ticket),
 }
 
 /// Tasks that have arrived and wait for something before they meet their executor: an old directory of the same

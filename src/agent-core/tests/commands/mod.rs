@@ -71,7 +71,7 @@ impl Script {
         Ok(())
     }
 
-    /// `agent [recover=cleanup] [policy=additive] [hostname=h] [settle=20ms] [launches=1] [resource-provider]`
+    /// `agent [recover=cleanup] [policy=additive] [hostname=h] [settle=20ms] [launches=1] [hooks] [resource-provider]`
     fn agent(&mut self, line: &Line<'_>) -> Result<(), String> {
         let mut config: Config = world::config();
         if line.option("recover") == Some("cleanup") {
@@ -92,6 +92,7 @@ impl Script {
         if let Some(most) = line.option("launches") {
             config.max_concurrent_launches = most.parse().map_err(|_| "no number")?;
         }
+        config.hooks = line.has("hooks");
         if line.has("credential") {
             config.authentication = Some(agent_core::config::Authentication {
                 timeout_min: Duration::from_secs(5),

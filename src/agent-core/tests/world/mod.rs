@@ -3,6 +3,7 @@
 #![allow(dead_code)] // each test uses its part
 
 pub mod disk;
+mod hooks;
 pub mod trace;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -45,6 +46,8 @@ pub struct World {
     /// While set, path removals are not reported.
     pub hold_removals: bool,
     pub held_removals: Vec<String>,
+    /// Answers of hooks that the agent has not got yet, oldest first.
+    pub hook_answers: Vec<Event>,
     pub disk_used: f64,
     pub requests: u64,
     pub exited: Option<(i32, String)>,
@@ -88,6 +91,7 @@ impl World {
             authentication_attempt: 0,
             hold_removals: false,
             held_removals: Vec::new(),
+            hook_answers: Vec::new(),
             disk_used: 0.0,
             requests: 0,
             exited: None,
@@ -129,6 +133,7 @@ impl World {
         self.held.clear();
         self.storing.clear();
         self.held_removals.clear();
+        self.hook_answers.clear();
         self.exited = None;
     }
 
@@ -294,6 +299,10 @@ impl World {
                     Event::LimitExceeded { ticket, limitation: Box::new(limitation) }
                 });
                 exceeded.into_iter().chain([Event::ContainerStatus { ticket, status }]).collect()
+            }
+            Effect::Hook(call) => {
+                self.hook_answers.extend(hooks::answer(call));
+                Vec::new()
             }
             Effect::InspectPath { path } => {
                 vec![Event::PathInspected { path, modified: Some(self.now) }]

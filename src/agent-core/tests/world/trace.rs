@@ -88,6 +88,7 @@ pub fn line(effect: &Effect, names: &mut Names, log: bool) -> Option<String> {
         Effect::QueryContainerStatus { container, .. } => {
             format!("query-status {}", names.container(container.as_str()))
         }
+        Effect::Hook(call) => super::hooks::line(call),
         Effect::AttachFile { path, virtual_path, .. } => {
             format!("attach {} as {}", names.text(path), names.text(virtual_path))
         }
@@ -199,6 +200,9 @@ fn update_text(update: &StatusUpdate, names: &mut Names) -> String {
     }
     if let Some(message) = &status.message {
         text += &format!(" {:?}", names.text(message));
+    }
+    for label in status.labels.iter().flat_map(|labels| &labels.labels) {
+        text += &format!(" label {}", label.key);
     }
     if let Some(container) = &status.container_status {
         let id = container.container_id.as_ref().map(|id| names.container(&id.value)).unwrap_or_default();

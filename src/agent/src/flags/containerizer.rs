@@ -19,7 +19,7 @@ stout::flags! {
         /// `filesystem/posix`, `filesystem/linux`, `filesystem/shared`, `namespaces/pid`, `namespaces/ipc`,
         /// `network/cni` (always enabled), `network/ports`, `volume/csi`,
         /// `volume/host_path`, `volume/image`, `volume/sandbox_path`, `volume/secret`,
-        /// `gpu/nvidia`, `cgroups/*` and `linux/*`.
+        /// `gpu/nvidia`, `cgroups/*`, `linux/*`, and isolator modules from `--modules`.
         isolation: String = "posix/cpu,posix/mem", Implemented;
         /// Launcher of the Mesos containerizer: `linux`, which isolators that use
         /// namespaces require, or `posix`. The default is `linux` if the agent runs as
@@ -94,9 +94,15 @@ pub(super) fn unsupported(name: &str, value: &str, remedy: &str) -> FlagsError {
     FlagsError::UnsupportedValue { name: name.to_owned(), value: value.to_owned(), remedy: remedy.to_owned() }
 }
 
-/// Names of modules are told by their underscores.
-fn remedy_of_unknown(name: &str) -> &'static str {
-    if name.contains('_') && !name.contains('/') { ": modules in C++ cannot be loaded, leave it out" } else { "" }
+/// Whether a name in `--isolation` can only be that of a module.
+fn is_module(name: &str) -> bool {
+    !name.contains('/') && !ISOLATORS.contains(&name) && OLD_NAMES.iter().all(|(old, _)| *old != name)
+}
+
+/// The error for a name that is neither an isolator nor a loaded module.
+pub(super) fn unknown_isolator(name: &str) -> FlagsError {
+    let remedy = if name.contains('_') && is_module(name) { ": modules must be listed in --modules or --modules_dir" } else { "" };
+    refuse(format!("Could not create MesosContainerizer: Unknown or unsupported isolator '{name}'{remedy}"))
 }
 
 impl ContainerizerFlags {
@@ -148,7 +154,8 @@ impl ContainerizerFlags {
             errors.extend(match ISOLATORS_OF_UPSTREAM.iter().find(|(other, _)| other == name) {
                 Some((_, remedy)) => Some(unsupported("isolation", name, remedy)),
                 None if ISOLATORS.contains(name) => return true,
-                None => Some(refuse(format!("Unknown or unsupported isolator '{name}'{}", remedy_of_unknown(name)))),
+                None if is_module(name) => None,
+                None => Some(unknown_isolator(name)),
             });
             false
         });
@@ -163,6 +170,12 @@ impl ContainerizerFlags {
             errors.push(refuse(text.to_owned()));
         }
         (Isolation { isolators: isolators.into_iter().map(str::to_owned).collect(), warnings }, errors)
+    }
+
+    /// The modules in `--isolation`, in order. [`Isolation`] leaves them out.
+    pub fn isolator_modules(&self) -> Vec<String> {
+        let used = self.containerizers.split(',').any(|name| name == "mesos");
+        strings::tokenize(&self.isolation, ",").into_iter().filter(|name| used && is_module(name)).map(str::to_owned).collect()
     }
 
     /// Below which directories volumes of the host may be made.

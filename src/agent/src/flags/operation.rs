@@ -13,8 +13,10 @@ stout::flags! {
         /// Directory of JSON files in the format of `--modules`, loaded in alphabetical
         /// order. Cannot be used with `--modules`.
         modules_dir: Option<String>, Implemented;
-        /// Comma-separated list of hook modules.
-        hooks: Option<String>, DefaultOnly;
+        /// Comma-separated list of hook modules from `--modules`, in the order in which
+        /// they are called. Each is a plug-in program, `com_criteo_mesos_CommandHook` or
+        /// `com_mesosphere_dcos_RemoverHook`.
+        hooks: Option<String>, Implemented;
         /// Enable memory profiling, which needs a memory allocator that supports it.
         memory_profiling: bool = false, WithoutEffect("memory profiling is not built in");
     }

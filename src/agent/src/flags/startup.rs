@@ -2,6 +2,7 @@
 //!
 //! Upstream: `main` in `src/slave/main.cpp`, `Slave::initialize` in `src/slave/slave.cpp`.
 
+use super::containerizer::unknown_isolator;
 use super::{AddressFlags, AgentFlags};
 use stout::flags::{FlagsError, Warning};
 
@@ -28,7 +29,15 @@ impl AgentFlags {
             self.executors.recover().map(drop),
         ];
         let errors = before.into_iter().filter_map(Result::err).chain(self.containerizer.errors());
-        errors.chain(after.into_iter().filter_map(Result::err)).collect()
+        errors.chain(self.missing_isolator_modules()).chain(after.into_iter().filter_map(Result::err)).collect()
+    }
+
+    fn missing_isolator_modules(&self) -> Vec<FlagsError> {
+        let is_missing = |name: &&String| {
+            let named = crate::modules::named(self);
+            !named.built_in.contains_key(*name) && !named.programs.contains_key(*name)
+        };
+        self.containerizer.isolator_modules().iter().filter(is_missing).map(|name| unknown_isolator(name)).collect()
     }
 
     /// What is taken although it has no effect here, beside what loading the flags says.

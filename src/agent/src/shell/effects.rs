@@ -57,6 +57,7 @@ impl Shell {
                 let status = self.containerizer.status(container.as_str()).map(Box::new);
                 self.answer(Event::ContainerStatus { ticket, status });
             }
+            Effect::Hook(call) => self.hooks.start(call, self.answered.clone()),
             Effect::AttachFile { path, virtual_path, user } => self.attach(path, virtual_path, user),
             Effect::FetchPermissions { framework, principal } => self.fetch_permissions(framework, principal),
             Effect::DetachFile { virtual_path } => {

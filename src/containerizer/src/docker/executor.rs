@@ -91,6 +91,7 @@ fn program_arguments(shared: &Shared, settings: &Settings, config: &ContainerCon
         format!("--cgroups_enable_cfs={}", shared.config.cgroups.enable_cfs),
         format!("--stop_timeout={}", settings.stop_timeout),
     ];
+    arguments.extend(facts.task_environment.get().map(|json| format!("--task_environment={json}")));
     let dns = settings.default_dns.as_ref().map(proto::json::to_string);
     arguments.extend(dns.map(|dns| format!("--default_container_dns={dns}")));
     arguments.extend(unprivileged::user(settings, config)?.map(|user| format!("--container_user={user}")));

@@ -21,6 +21,7 @@ use stout::Duration;
 
 use super::{Settings, cli, executor, gpus, image, unprivileged, user};
 use crate::containerizer::{Container, LaunchRequest, Shared, State};
+use crate::hooks;
 use crate::isolator::Isolator;
 use crate::isolators::filesystem_linux::FilesystemLinux;
 use crate::life::{blocking, fetch};
@@ -60,6 +61,7 @@ async fn start(
     mut request: LaunchRequest,
 ) -> Result<Handle, String> {
     let restricted = unprivileged::user(settings, &request.config)?.is_some();
+    hooks::launch::before(shared, container, &mut request).await?;
     crate::secrets::resolve_for_docker(shared, container, &mut request).await?;
     shared.config.logger.consult(container, &request.config).await;
     fetch(shared, container, (*request.config).clone()).await?;
@@ -80,6 +82,7 @@ async fn start(
             tracing::warn!("The sandbox of container {} is not for the user of its image: {error}", container.id);
         }
     }
+    hooks::launch::post_fetch(shared, container, &request.config).await?;
     let mounted = Arc::new(request);
     let request = Arc::clone(&mounted);
     let prepared = blocking(shared, container, move |shared, container| {

@@ -24,10 +24,23 @@ pub fn is_docker_volume(volume: &Volume) -> bool {
     volume.source.as_ref().is_some_and(|source| source.r#type() == Type::DockerVolume)
 }
 
+/// The isolator.
+pub type Volumes = DriverVolumes<Dvdcli>;
+
+/// The `dvdcli` on the `PATH`.
+pub fn program() -> Option<std::path::PathBuf> {
+    let path = std::env::var_os("PATH")?;
+    std::env::split_paths(&path).map(|directory| directory.join("dvdcli")).find(|program| program.is_file())
+}
+
+/// Mounts a driver's volume on the host, and returns the mount point.
+pub fn mount(volume: (&str, &str), arguments: &[String]) -> Result<String, String> {
+    dvdcli("mount", 120, volume, arguments)
+}
+
 /// `docker/volume`. Fails where there is no `dvdcli`.
-pub fn new(config: &Config) -> Result<DriverVolumes<Dvdcli>, String> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    if !std::env::split_paths(&path).any(|directory| directory.join("dvdcli").is_file()) {
+pub fn new(config: &Config) -> Result<Volumes, String> {
+    if program().is_none() {
         return Err("The 'docker/volume' isolator cannot get dvdcli command".to_owned());
     }
     let driver = Dvdcli { chown: config.chown_docker_volumes };
@@ -72,7 +85,7 @@ impl Driver for Dvdcli {
         let options = asked.driver_options.iter().flat_map(|options| &options.parameter);
         let options: std::collections::BTreeMap<&str, &str> = options.map(|one| (one.key.as_str(), one.value.as_str())).collect();
         let options: Vec<String> = options.iter().map(|(key, value)| format!("--volumeopts={key}={value}")).collect();
-        dvdcli("mount", 120, (asked.driver(), &asked.name), &options)
+        mount((asked.driver(), &asked.name), &options)
     }
 
     fn unmount(&self, (driver, name): &Key) -> Result<(), String> {

@@ -106,6 +106,30 @@ impl<D: Driver> DriverVolumes<D> {
         Arc::clone(calls.entry(key.clone()).or_default())
     }
 
+    /// Runs a call of the driver while no other call for this volume runs.
+    pub fn exclusively<T>(&self, key: &Key, work: impl FnOnce() -> T) -> T {
+        let call = self.call(key);
+        let _one = lock(&call);
+        work()
+    }
+
+    /// Records that a container uses these volumes too, before they are mounted. Returns those that others use.
+    pub fn claim(&self, id: &ContainerId, keys: &[Key]) -> Result<Vec<Key>, String> {
+        let mut all = lock(&self.containers).get(id).cloned().unwrap_or_default();
+        let new: Vec<Key> = keys.iter().filter(|key| !all.contains(key)).cloned().collect();
+        if new.is_empty() {
+            return Ok(Vec::new());
+        }
+        all.extend(new);
+        let path = self.of(id).join("volumes");
+        checkpoint::write_synced(&path, &self.driver.encode(&all))
+            .map_err(|error| format!("Failed to checkpoint {} volumes at '{}': {}", D::KIND, path.display(), stout::strerror(&error)))?;
+        let mut containers = lock(&self.containers);
+        containers.insert(id.clone(), all);
+        let others = containers.iter().filter(|(other, _)| *other != id).flat_map(|(_, theirs)| theirs);
+        Ok(others.filter(|key| keys.contains(key)).cloned().collect())
+    }
+
     fn wanted<'a>(&self, id: &ContainerId, config: &'a ContainerConfig) -> Result<Vec<Wanted<'a>>, String> {
         let mut all = Vec::new();
         for volume in config.container_info.iter().flat_map(|info| &info.volumes) {
@@ -118,11 +142,7 @@ impl<D: Driver> DriverVolumes<D> {
     }
 
     fn mount(&self, id: &ContainerId, config: &ContainerConfig, wanted: &Wanted<'_>) -> Result<ContainerMountInfo, String> {
-        let call = self.call(&wanted.key);
-        let source = {
-            let _one = lock(&call);
-            self.driver.mount(wanted.volume)?
-        };
+        let source = self.exclusively(&wanted.key, || self.driver.mount(wanted.volume))?;
         let shared = lock(&self.containers).iter().any(|(other, keys)| other != id && keys.contains(&wanted.key));
         if let Some(user) = config.user.as_deref().filter(|user| *user != "root" && self.driver.gives_away(shared)) {
             sandbox::chown_to_user(Path::new(&source), user)
@@ -212,10 +232,7 @@ impl<D: Driver> Isolator for DriverVolumes<D> {
             let [first, second] = D::KEY;
             return Err(format!("Found duplicate {} volume with {first} '{driver}' and {second} '{name}'", D::KIND));
         }
-        let path = self.of(id).join("volumes");
-        checkpoint::write_synced(&path, &self.driver.encode(&keys))
-            .map_err(|error| format!("Failed to checkpoint {} volumes at '{}': {}", D::KIND, path.display(), stout::strerror(&error)))?;
-        lock(&self.containers).insert(id.clone(), keys);
+        self.claim(id, &keys)?;
         // All are tried, so that all errors are told.
         let (mounts, errors): (Vec<_>, Vec<_>) = all.iter().map(|one| self.mount(id, config, one)).partition(Result::is_ok);
         if !errors.is_empty() {

@@ -1,0 +1,195 @@
+"""Plug-in programs as the agent's hooks."""
+import pytest
+
+from formats.machine import own_network
+from harness import dockerd, http
+from harness.cluster import OurAgent
+from harness.long import long
+from harness.module_agent import container_of, labels, library, with_variables
+from harness.plugins import Plugin, modules
+
+pytestmark = pytest.mark.ours_only("Apache Mesos has no plug-in programs")
+LABELS, ENVIRONMENT, STATUS = "DecorateRunTaskLabels", "DecorateExecutorEnvironment", "DecorateTaskStatus"
+IN_A_LAUNCH = [LABELS, ENVIRONMENT, "PostFetch", STATUS, "RemoveExecutor"]
+HOOK = '''
+    def plus(labels, context):
+        return dict(labels=[*labels.labels, dict(key=module(context), value=VERSION)])
+
+    def DecorateRunTaskLabels(request, context):
+        return dict(labels=plus(request.task.labels, context))
+
+    def DecorateExecutorEnvironment(request, context):
+        added = [dict(name=name, value=VERSION) for name in (module(context), "OWN")]
+        return dict(environment=dict(variables=[*request.executor.command.environment.variables, *added]))
+
+    def DecorateDockerLaunch(request, context):
+        return dict(task_environment=dict(variables=[dict(name="FOR_TASK", value=request.container_name)]))
+
+    def PostFetch(request, context):
+        open(request.sandbox + "/fetched", "w").write(request.container_id.value)
+
+    def RemoveExecutor(request, context):
+        pass
+
+    def DecorateTaskStatus(request, context):
+        address = dict(network_infos=[dict(ip_addresses=[dict(ip_address="10.9.8.7")])])
+        return dict(labels=plus(request.status.labels, context), container_status=address)
+
+    def DecorateAgentResources(request, context):
+        added = dict(name=module(context), type="SCALAR", scalar=dict(value=3))
+        return dict(replacement=dict(resources=[*request.agent.resources, added]))
+
+    def DecorateAgentAttributes(request, context):
+        added = dict(name=module(context), type="TEXT", text=dict(value=f"saw{len(request.agent.attributes)}"))
+        return dict(replacement=dict(attributes=[*request.agent.attributes, added]))
+'''
+
+
+def source(version="one"):
+    return f"\n    VERSION = {version!r}" + HOOK
+
+
+def task_labels(node, name):
+    frameworks = node.agent.state()["frameworks"]
+    return labels(next(task for executor in frameworks[0]["executors"] for task in executor["tasks"] if task["id"] == name))
+
+
+@pytest.fixture
+def hook(tmp_path):
+    return Plugin(tmp_path, "first", ["HOOK"], source())
+
+
+def test_hooks_are_called_in_order_and_each_sees_the_changes_before_it(node_with, hook):
+    # upstream: HookTest.VerifySlaveRunTaskHook, HookTest.VerifySlaveExecutorEnvironmentDecorator, HookTest.VerifySlaveTaskStatusDecorator
+    # upstream: HookTest.VerifySlaveResourcesAndAttributesDecorator
+    node = node_with([hook.library(), dict(hook.library(), modules=[dict(hook.library()["modules"][0], name="second")])], hooks="second,first")
+    state = node.agent.state()
+    assert (state["resources"]["first"], state["resources"]["second"], state["attributes"]) == (3, 3, {"second": "saw0", "first": "saw1"})
+
+    command = with_variables("echo $first $second $OWN $(cat fetched) >seen.new; mv seen.new seen; exec sleep 1000", OWN="mine")
+    running = node.run("t", command, labels={"labels": [{"key": "own"}]})
+    assert list(task_labels(node, "t")) == ["own", "second", "first"]
+    assert list(labels(running)) == ["second", "first"]
+    assert running["container_status"]["network_infos"] == [{"ip_addresses": [{"ip_address": "10.9.8.7", "protocol": "IPv4"}]}]
+    seen = node.sandbox("t") / "seen"
+    node.agent.until(seen.exists, 60, "the task has run")
+    assert seen.read_text().split() == ["one", "one", "mine", container_of(running)["value"]]
+
+    assert not hook.calls("RemoveExecutor")
+    node.kill("t")
+    assert [call["executor"]["executor_id"]["value"] for call in hook.wait_called("RemoveExecutor", 2)] == ["t", "t"]
+
+
+def test_nothing_overtakes_a_hook_that_is_slow(node_with, hook):
+    node = node_with([hook.library()], hooks=hook.name)
+    hook.behave(LABELS, "hang")
+    node.launch("killed")
+    hook.wait_called(LABELS)
+    node.scheduler.kill("killed")
+    killed = node.reaches("killed", "TASK_KILLED")
+    assert (killed["reason"], labels(killed)) == ("REASON_TASK_KILLED_DURING_LAUNCH", {"first": "one"})
+    hook.behave(LABELS, "work")
+
+    hook.behave(STATUS, "hang")
+    node.launch("short", "true")
+    node.logs("Handling status update TASK_FINISHED")
+    assert node.states("short") == []
+    hook.behave(STATUS, "work")
+    assert labels(node.reaches("short", "TASK_FINISHED")) == {"first": "one"}
+    assert node.states("short") == ["TASK_STARTING", "TASK_RUNNING", "TASK_FINISHED"]
+    assert [call["executor"]["executor_id"]["value"] for call in hook.calls(ENVIRONMENT)] == ["short"]
+
+
+@long
+@pytest.mark.parametrize("behavior, error", [("hang", "timeout"), ("crash", "down"), ("nonsense", "invalid"), ("reject", "rejected")])
+def test_a_hook_that_fails_changes_nothing_until_it_is_replaced(node_with, hook, behavior, error):
+    node = node_with([hook.library()], hooks=hook.name)
+    node.run("old")
+    for method in IN_A_LAUNCH:
+        hook.behave(method, behavior)
+    if behavior == "hang":
+        hook.parameters["plugin_deadline"] = "300ms"
+        node.restart_agent(modules=modules(hook))
+        node.agent.until(lambda: hook.metric(node.agent, "up"), 60, "the plug-in is up")
+    assert labels(node.run("new", labels={"labels": [{"key": "own"}]})) == {}
+    assert list(task_labels(node, "new")) == ["own"]
+    node.logs("Agent label decorator hook failed for module 'first'")
+    assert hook.metric(node.agent, f"errors/{error}") > 0
+    node.kill("new")
+
+    for method in IN_A_LAUNCH:
+        hook.behave(method, "work")
+    if behavior == "hang":
+        hook.parameters["plugin_deadline"] = "60secs"
+        node.restart_agent(modules=modules(hook))
+    hook.replace(source("two"), node.agent)
+    assert labels(node.kill("old")) == {"first": "two"}
+
+
+@long
+def test_a_hook_that_is_down_at_a_restart_costs_neither_resources_nor_tasks(node_with, hook):
+    node = node_with([hook.library()], hooks=hook.name)
+    node.run("t")
+    before = node.agent.state()
+    hook.behave("Initialize", "crash")
+    node.restart_agent()
+    node.logs("Keeping the resources and attributes that the agent had")
+    after = node.agent.state()
+    assert [after[key] for key in ("id", "resources", "attributes")] == [before[key] for key in ("id", "resources", "attributes")]
+    node.kill("t")
+
+
+@long
+@pytest.mark.parametrize("method, answer, error", [
+    ("Resources", 'resources=[dict(name="cpus", type="SCALAR", scalar=dict(value=-1))]', "Resources decorator hook failed"),
+    ("Resources", 'resources=[dict(name="cpus", type="SCALAR", scalar=dict(value=1), revocable={})]', "Revocable resources cannot"),
+    ("Attributes", 'attributes=[dict(name="rack", type="TEXT")]', "needs a name and a value"),
+])
+def test_a_new_agent_does_not_start_with_invalid_resources_or_attributes(daemons, tmp_path, method, answer, error):
+    hook = Plugin(tmp_path, "first", ["HOOK"], f"def DecorateAgent{method}(request, context): return dict(replacement=dict({answer}))")
+    agent = daemons(OurAgent("127.0.0.1:1", dict(modules=modules(hook), hooks=hook.name))).start(wait=False)
+    assert agent.process.wait(60) == 1
+    assert error in agent.log()
+
+
+@long
+def test_a_module_with_only_hooks_of_the_master_is_asked_once_for_each_hook(node_with, tmp_path):
+    hook = Plugin(tmp_path, "first", ["HOOK"])
+    node = node_with([hook.library()], hooks=hook.name)
+    node.run("a", "true", "TASK_FINISHED")
+    node.run("b", "true", "TASK_FINISHED")
+    assert [len(hook.calls(method)) for method in (LABELS, ENVIRONMENT, "PostFetch", STATUS)] == [1, 1, 1, 1]
+    assert "hook failed" not in node.agent.log()
+
+
+@pytest.fixture
+def docker_daemon():
+    with own_network():
+        try:
+            started = dockerd.Dockerd().start()
+        except dockerd.Unavailable as why:
+            pytest.skip(str(why))
+        yield started
+        started.stop()
+
+
+@long
+@pytest.mark.skipif(bool(dockerd.why_not()), reason=str(dockerd.why_not()))
+def test_docker_tasks_get_variables_and_fail_if_their_hook_does(docker_daemon, node_with, hook, tmp_path):
+    # upstream: HookTest.ROOT_DOCKER_VerifySlavePreLaunchDockerTaskExecutorDecorator, HookTest.ROOT_DOCKER_VerifySlavePreLaunchDockerValidator
+    # upstream: HookTest.ROOT_DOCKER_VerifySlavePostFetchHook
+    remover = "com_mesosphere_dcos_RemoverHook"
+    node = node_with([hook.library(), library(remover)], hooks=f"first,{remover}", containerizers="docker", docker=dockerd.COMMAND,
+                     docker_socket=dockerd.SOCKET)
+    container = {"type": "DOCKER", "docker": {"image": dockerd.IMAGE}}
+    (tmp_path / ".dockercfg").write_text("{}")
+    command = {"value": 'cd $MESOS_SANDBOX && test "$FOR_TASK" = "mesos-$(cat fetched)" && test ! -e .dockercfg',
+               "uris": [{"value": str(tmp_path / ".dockercfg")}]}
+    node.run("works", command, "TASK_FINISHED", container=container)
+    [call] = hook.calls("DecorateDockerLaunch")
+    assert (call["task"]["name"], call["mapped_sandbox"], call["environment"]["first"]) == ("works", "/mnt/mesos/sandbox", "one")
+
+    hook.behave("DecorateDockerLaunch", "reject")
+    failed = node.run("refused", "true", "TASK_FAILED", container=container)
+    assert failed["reason"] == "REASON_CONTAINER_LAUNCH_FAILED" and "rejected by the test" in failed["message"]
+    assert http.get_json(node.agent.address, "/metrics/snapshot")["slave/container_launch_errors"] == 1

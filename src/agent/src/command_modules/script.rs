@@ -1,0 +1,221 @@
+//! One script of a command module. It is run as `SCRIPT INPUT OUTPUT ERROR`, where each argument is a file: it reads
+//! JSON from the first, which is also its standard input, writes JSON to the second, and explains a failure in the third.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::path::PathBuf;
+use std::process::{Command, ExitStatus};
+use std::time::Duration;
+
+use containerizer::process::{self, Handle};
+use daemon::modules::Parameters;
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+use prost::{Message, Name};
+
+const DEFAULT_SECONDS: u64 = 30;
+/// Between SIGTERM and SIGKILL.
+const GRACE_PERIOD: Duration = Duration::from_secs(1);
+const MAX_OUTPUT: u64 = 16 << 20;
+const MAX_ERROR: u64 = 4 << 10;
+
+/// Why a script has no result. The texts after the script's name are those of the C++ module, which frameworks see.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ScriptError {
+    #[error("Error launching external command \"{script}\": {}", stout::strerror(.source))]
+    Io { script: String, source: io::Error },
+    #[error("Command \"{0}\" took too long to execute.")]
+    Timeout(String),
+    #[error("Command \"{script}\" exited {how}.{cause}")]
+    Failed {
+        script: String,
+        how: String,
+        cause: String,
+    },
+    #[error("Command \"{0}\" wrote invalid output: {1}")]
+    Output(String, String),
+}
+
+fn parameter<'a>(parameters: &'a Parameters, key: &str) -> Option<&'a str> {
+    let last = parameters.iter().rev().find(|(other, _)| other == key);
+    last.map(|(_, value)| value.trim())
+        .filter(|value| !value.is_empty())
+}
+
+/// A parameter in whole seconds.
+pub(super) fn seconds(parameters: &Parameters, key: &str) -> Result<Duration, String> {
+    let parse = |text: &str| {
+        text.parse::<u32>()
+            .map_err(|_| format!("'{key}' must be a whole number of seconds, not '{text}'"))
+    };
+    let given = parameter(parameters, key).map(parse).transpose()?;
+    Ok(Duration::from_secs(
+        given.map_or(DEFAULT_SECONDS, u64::from),
+    ))
+}
+
+/// The three files of one run, in a directory that only the agent's user can enter.
+struct Files(PathBuf);
+
+impl Files {
+    fn create(input: &str) -> io::Result<Files> {
+        let directory =
+            std::env::temp_dir().join(format!("mesos-command-{}", uuid::Uuid::new_v4()));
+        fs::DirBuilder::new().mode(0o700).create(&directory)?;
+        let files = Files(directory);
+        for (path, content) in files.paths().iter().zip([input, "", ""]) {
+            fs::write(path, content)?;
+        }
+        Ok(files)
+    }
+
+    fn paths(&self) -> [PathBuf; 3] {
+        ["input", "output", "error"].map(|name| self.0.join(name))
+    }
+
+    fn read(&self, name: &str, limit: u64) -> io::Result<Vec<u8>> {
+        let mut content = Vec::new();
+        File::open(self.0.join(name))?
+            .take(limit)
+            .read_to_end(&mut content)?;
+        Ok(content)
+    }
+}
+
+impl Drop for Files {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
+    }
+}
+
+/// The process group of a script, which is killed if the run is given up. `None` once its leader is reaped.
+struct Group(Option<i32>);
+
+impl Group {
+    fn signal(&self, signal: Signal) {
+        if let Some(leader) = self.0 {
+            let _ = killpg(Pid::from_raw(leader), signal);
+        }
+    }
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        self.signal(Signal::SIGKILL);
+        if let Some(leader) = self.0 {
+            let _ = std::thread::Builder::new().spawn(move || process::end_child(leader));
+        }
+    }
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Script {
+    command: String,
+    /// `None` for a shell command that may run for as long as it likes.
+    timeout: Option<Duration>,
+    debug: bool,
+}
+
+impl Script {
+    /// The script that `KEY_command`, or in older files `KEY`, names.
+    pub(super) fn named(parameters: &Parameters, key: &str) -> Result<Option<Script>, String> {
+        let Some(command) =
+            parameter(parameters, &format!("{key}_command")).or_else(|| parameter(parameters, key))
+        else {
+            return Ok(None);
+        };
+        Ok(Some(Script {
+            command: command.to_owned(),
+            timeout: Some(seconds(parameters, &format!("{key}_timeout"))?),
+            debug: parameter(parameters, "debug") == Some("true"),
+        }))
+    }
+
+    /// As the watch script is run: by a shell, and without a timeout.
+    pub(super) fn unlimited(self) -> Script {
+        Script {
+            timeout: None,
+            ..self
+        }
+    }
+
+    fn spawn(&self, files: &Files) -> io::Result<(Group, Handle)> {
+        let mut command = Command::new(self.timeout.map_or("/bin/sh", |_| &self.command));
+        if self.timeout.is_none() {
+            command.args(["-c", &format!("{} \"$@\"", self.command), "sh"]);
+        }
+        let paths = files.paths();
+        command
+            .args(&paths)
+            .stdin(File::open(&paths[0])?)
+            .process_group(0);
+        let pid = libprocess::descriptors::as_given(&mut command)
+            .spawn()?
+            .id()
+            .cast_signed();
+        let group = Group(Some(pid));
+        Ok((group, Handle::open(pid)?))
+    }
+
+    /// Runs the script and returns its output.
+    pub(super) async fn run(&self, input: &str) -> Result<Vec<u8>, ScriptError> {
+        let script = || self.command.clone();
+        let failed = |source| ScriptError::Io {
+            script: script(),
+            source,
+        };
+        let files = Files::create(input).map_err(failed)?;
+        let (mut group, handle) = self.spawn(&files).map_err(failed)?;
+        if tokio::time::timeout(self.timeout.unwrap_or(Duration::MAX), handle.ended())
+            .await
+            .is_err()
+        {
+            group.signal(Signal::SIGTERM);
+            let _ = tokio::time::timeout(GRACE_PERIOD, handle.ended()).await;
+            return Err(ScriptError::Timeout(script()));
+        }
+        group.0 = None;
+        let status = handle.reap().map(ExitStatus::from_raw);
+        let status =
+            status.ok_or_else(|| failed(io::Error::other("Its exit status is unknown")))?;
+        if self.debug {
+            tracing::info!("Command \"{}\" ended with {status}", self.command);
+        }
+        if !status.success() {
+            let how = match status.code() {
+                Some(code) => format!("with return code {code}"),
+                None => format!("via signal {}", status.signal().unwrap_or_default()),
+            };
+            let cause = files.read("error", MAX_ERROR).unwrap_or_default();
+            let cause = String::from_utf8_lossy(cause.trim_ascii());
+            let cause = if cause.is_empty() {
+                String::new()
+            } else {
+                format!(" Cause: {cause}")
+            };
+            return Err(ScriptError::Failed {
+                script: script(),
+                how,
+                cause,
+            });
+        }
+        let output = files.read("output", MAX_OUTPUT + 1).map_err(failed)?;
+        if output.len() as u64 > MAX_OUTPUT {
+            return Err(ScriptError::Output(script(), "more than 16 MB".to_owned()));
+        }
+        Ok(output)
+    }
+
+    /// Runs the script and parses its output; `None` if there is none.
+    pub(super) async fn ask<M: Message + Name + Default>(
+        &self,
+        input: &str,
+    ) -> Result<Option<M>, ScriptError> {
+        let output = self.run(input).await?;
+        let output = Some(output.trim_ascii()).filter(|output| !output.is_empty());
+        let parsed = output.map(proto::json::from_str).transpose();
+        parsed.map_err(|error| ScriptError::Output(self.command.clone(), error.to_string()))
+    }
+}

@@ -1,0 +1,242 @@
+//! A plug-in program as an isolator: the service `Isolator`.
+//!
+//! Only `prepare` and `isolate` pass a failure on, so that only launches fail. What the plug-in misses about running
+//! containers stays in the [`Session`], which repeats it.
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use containerizer::isolator::{Isolator, Limited, Processes, Recovered, Update, launched_with};
+use containerizer::{ContainerId, checkpoint, paths};
+use plugins::v1::{self, isolator};
+use plugins::{ErrorKind, Plugin};
+use proto::evolve::reinterpret;
+use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
+use proto::mesos::{ContainerStatus, ResourceStatistics};
+
+use super::block_on;
+use super::session::{Container, DEADLINE, SHORT_DEADLINE, Session, wire_id};
+
+/// After a timeout, so that one request for the statistics of all containers waits only once.
+const USAGE_PAUSE: Duration = Duration::from_secs(1);
+
+#[derive(Debug)]
+pub(super) struct PluginIsolator {
+    session: Arc<Session>,
+    nested: bool,
+    standalone: bool,
+    runtime_dir: PathBuf,
+    usage_timed_out: Mutex<Option<Instant>>,
+}
+
+fn switch(plugin: &Plugin, key: &str) -> Result<bool, String> {
+    let Some((_, value)) = plugin
+        .parameters()
+        .iter()
+        .rev()
+        .find(|(other, _)| other == key)
+    else {
+        return Ok(false);
+    };
+    value
+        .trim()
+        .to_ascii_lowercase()
+        .parse()
+        .map_err(|_| format!("'{key}' must be 'true' or 'false', not '{value}'"))
+}
+
+/// Command health checks run in such containers: a plug-in that is down would fail them, and so kill their tasks.
+fn is_debug(config: &ContainerConfig) -> bool {
+    config.container_class() == ContainerClass::Debug
+}
+
+impl PluginIsolator {
+    pub(super) fn new(plugin: Plugin, runtime_dir: &Path) -> Result<Self, String> {
+        Ok(Self {
+            nested: switch(&plugin, "nested_containers")?,
+            standalone: switch(&plugin, "standalone_containers")?,
+            session: Arc::new(Session::new(plugin)),
+            runtime_dir: runtime_dir.to_owned(),
+            usage_timed_out: Mutex::default(),
+        })
+    }
+
+    fn recovered(&self, id: &ContainerId, orphan: bool) -> Option<(ContainerId, Container)> {
+        let config = launched_with(&self.runtime_dir, id);
+        if config.as_ref().is_some_and(is_debug) {
+            return None;
+        }
+        let pid = checkpoint::read_pid(
+            &paths::container(&self.runtime_dir, &id.to_string()).join(paths::PID),
+        );
+        Some((
+            id.clone(),
+            Container {
+                config,
+                pid: pid.ok().flatten(),
+                orphan,
+                ..Container::default()
+            },
+        ))
+    }
+}
+
+impl Isolator for PluginIsolator {
+    fn name(&self) -> &str {
+        self.session.plugin.name()
+    }
+
+    fn nests(&self) -> bool {
+        self.nested
+    }
+
+    fn stands_alone(&self) -> bool {
+        self.standalone
+    }
+
+    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), String> {
+        let all = containers
+            .iter()
+            .map(|one| (one.id, false))
+            .chain(orphans.iter().map(|id| (id, true)));
+        self.session.start(
+            all.filter_map(|(id, orphan)| self.recovered(id, orphan))
+                .collect(),
+        );
+        Ok(())
+    }
+
+    fn prepare(
+        &self,
+        id: &ContainerId,
+        config: &ContainerConfig,
+    ) -> Result<ContainerLaunchInfo, String> {
+        if is_debug(config) {
+            return Ok(ContainerLaunchInfo::default());
+        }
+        let prepared = block_on(async {
+            let process = self.session.process().await?;
+            self.session.add(id, config)?;
+            let request = v1::IsolatorPrepareRequest {
+                container_id: wire_id(id),
+                config: config.clone(),
+            };
+            process.call(isolator::PREPARE, &request, DEADLINE).await
+        });
+        Ok(prepared
+            .map_err(|error| error.to_string())?
+            .launch_info
+            .unwrap_or_default())
+    }
+
+    fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), String> {
+        if self
+            .session
+            .with(id, |container| container.pid = Some(pid))
+            .is_none()
+        {
+            return Ok(());
+        }
+        let isolated = block_on(async {
+            let process = self.session.process().await?;
+            process
+                .call(
+                    isolator::ISOLATE,
+                    &v1::IsolatorIsolateRequest {
+                        container_id: wire_id(id),
+                        pid,
+                    },
+                    DEADLINE,
+                )
+                .await?;
+            self.session.fetch_status(&process, id).await
+        });
+        isolated.map_err(|error| error.to_string())
+    }
+
+    fn watch(&self, id: &ContainerId) -> Limited {
+        let exceeded = self
+            .session
+            .with(id, |container| container.exceeded.subscribe());
+        Box::pin(async move {
+            if let Some(mut exceeded) = exceeded
+                && let Some(limitation) = exceeded
+                    .wait_for(Option::is_some)
+                    .await
+                    .ok()
+                    .and_then(|found| found.clone())
+            {
+                return limitation;
+            }
+            std::future::pending().await
+        })
+    }
+
+    fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), containerizer::Error> {
+        let known = self
+            .session
+            .with(id, |container| container.resize(id, update));
+        if known.is_some()
+            && let Err(error) = block_on(async {
+                self.session
+                    .send_update(&self.session.running_process()?, id)
+                    .await
+            })
+        {
+            // An error would destroy the container.
+            tracing::warn!("Failed to update container {id}, which keeps running: {error}");
+        }
+        Ok(())
+    }
+
+    fn usage(
+        &self,
+        id: &ContainerId,
+        _pid: i32,
+        _processes: &Processes,
+    ) -> Result<ResourceStatistics, String> {
+        let timed_out = || {
+            self.usage_timed_out
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+        };
+        if self.session.with(id, |_| ()).is_none()
+            || timed_out().is_some_and(|at| at.elapsed() < USAGE_PAUSE)
+        {
+            return Ok(ResourceStatistics::default());
+        }
+        let request = v1::IsolatorUsageRequest {
+            container_id: wire_id(id),
+        };
+        match block_on(async {
+            self.session
+                .running_process()?
+                .call(isolator::USAGE, &request, SHORT_DEADLINE)
+                .await
+        }) {
+            Ok(response) => Ok(response
+                .statistics
+                .as_ref()
+                .map(reinterpret)
+                .unwrap_or_default()),
+            Err(error) => {
+                if error.kind() == ErrorKind::Timeout {
+                    *timed_out() = Some(Instant::now());
+                }
+                Err(error.to_string())
+            }
+        }
+    }
+
+    fn status(&self, id: &ContainerId) -> Result<ContainerStatus, String> {
+        Ok(self
+            .session
+            .with(id, |container| container.status.clone())
+            .unwrap_or_default())
+    }
+
+    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+        block_on(self.session.clean_up(id)).map_err(|error| error.to_string())
+    }
+}

@@ -1,0 +1,191 @@
+//! The hooks in a container's launch. A container that is destroyed does not wait for them.
+//!
+//! Upstream: `executorEnvironment` in `src/slave/slave.cpp`, `DockerContainerizerProcess::launch`.
+
+use std::collections::BTreeMap;
+
+use proto::mesos::Environment;
+use proto::mesos::environment::{Variable, variable};
+use proto::mesos::slave::{ContainerClass, ContainerConfig};
+
+use super::{DockerLaunch, Hook, HookError, or_warn};
+use crate::containerizer::{Container, LaunchRequest, Owner, Shared};
+
+async fn unless_destroyed(
+    container: &Container,
+    calls: impl Future<Output = Result<(), String>>,
+) -> Result<(), String> {
+    tokio::select! {
+        result = calls => result,
+        () = container.doomed() => Err("Container is being destroyed while it waits for hooks".to_owned()),
+    }
+}
+
+/// Refuses variables that no process can have.
+fn check(environment: Option<&Environment>) -> Result<(), HookError> {
+    let invalid = |one: &&Variable| {
+        one.name.is_empty() || one.name.contains(['=', '\0']) || one.value().contains('\0')
+    };
+    match environment
+        .iter()
+        .flat_map(|all| &all.variables)
+        .find(invalid)
+    {
+        Some(one) => Err(format!("Invalid environment variable {:?}", one.name).into()),
+        None => Ok(()),
+    }
+}
+
+fn pairs(variables: impl IntoIterator<Item = Variable>) -> impl Iterator<Item = (String, String)> {
+    let plain = variables
+        .into_iter()
+        .filter(|one| one.r#type() != variable::Type::Secret);
+    plain.map(|one| (one.name, one.value.unwrap_or_default()))
+}
+
+/// Adds the variables of hooks to an executor's launch.
+pub(crate) async fn before(
+    shared: &Shared,
+    container: &Container,
+    request: &mut LaunchRequest,
+) -> Result<(), String> {
+    let hooks = &*shared.config.modules.hooks;
+    if hooks.is_empty() || container.owner() != Owner::Agent {
+        return Ok(());
+    }
+    let calls = async {
+        let custom_in_docker = container
+            .docker
+            .as_ref()
+            .is_some_and(|docker| !docker.command_task);
+        decorate_environment(hooks, request, custom_in_docker).await;
+        decorate_docker(shared, container, request).await
+    };
+    // Boxed, so that launches without hooks do not carry its state.
+    Box::pin(unless_destroyed(container, calls)).await
+}
+
+/// The executor's own variables override those of hooks, except for a custom executor in Docker (`hooks_win`).
+async fn decorate_environment(
+    hooks: &[Box<dyn Hook>],
+    request: &mut LaunchRequest,
+    hooks_win: bool,
+) {
+    let Some(mut executor) = request.config.executor_info.clone() else {
+        return;
+    };
+    let own = executor
+        .command
+        .as_ref()
+        .and_then(|command| command.environment.clone());
+    for hook in hooks {
+        let answer = hook.executor_environment(&executor).await;
+        let answer =
+            answer.and_then(|environment| check(environment.as_ref()).map(|()| environment));
+        if let Some(environment) = or_warn("environment decorator", &**hook, answer) {
+            executor.command.get_or_insert_default().environment = Some(environment);
+        }
+    }
+    let own: BTreeMap<&str, &Variable> = own
+        .iter()
+        .flat_map(|own| &own.variables)
+        .map(|one| (one.name.as_str(), one))
+        .collect();
+    let mut decorated = executor
+        .command
+        .and_then(|command| command.environment)
+        .unwrap_or_default()
+        .variables;
+    // A task's variables must not become the agent's, which executors that run as root are given.
+    decorated.retain(|one| {
+        own.get(one.name.as_str())
+            .is_none_or(|own| hooks_win && *own != one)
+    });
+    request.environment.extend(pairs(decorated));
+}
+
+/// All hooks see the same launch, and the last one wins a conflict.
+async fn decorate_docker(
+    shared: &Shared,
+    container: &Container,
+    request: &mut LaunchRequest,
+) -> Result<(), String> {
+    let config = &request.config;
+    let (Some(facts), Some(settings), Some(executor)) = (
+        &container.docker,
+        &shared.config.docker,
+        &config.executor_info,
+    ) else {
+        return Ok(());
+    };
+    let launch = DockerLaunch {
+        task: config.task_info.as_ref(),
+        executor,
+        name: &facts.name,
+        sandbox: &config.directory,
+        mapped_sandbox: &settings.sandbox_directory,
+        environment: &request.environment,
+    };
+    let (mut for_executor, mut for_task) = (BTreeMap::new(), BTreeMap::new());
+    for hook in shared.config.modules.hooks.iter() {
+        let failed = |error| {
+            format!(
+                "Pre-launch Docker hook failed for module '{}': {error}",
+                hook.name()
+            )
+        };
+        let info = hook
+            .docker_launch(launch)
+            .await
+            .map_err(failed)?
+            .unwrap_or_default();
+        for (all, added) in [
+            (&mut for_executor, info.executor_environment),
+            (&mut for_task, info.task_environment),
+        ] {
+            check(added.as_ref()).map_err(failed)?;
+            all.extend(pairs(added.unwrap_or_default().variables));
+        }
+    }
+    request.environment.extend(for_executor);
+    if !facts.command_task {
+        request.environment.extend(for_task);
+    } else if !for_task.is_empty() {
+        let json = proto::json::object(|object| {
+            for_task
+                .iter()
+                .for_each(|(name, value)| object.field(name, value))
+        });
+        let _ = facts.task_environment.set(json);
+    }
+    Ok(())
+}
+
+/// The calls of the post-fetch hooks, to be awaited after the fetch.
+pub(crate) fn post_fetch<'a>(
+    shared: &'a Shared,
+    container: &'a Container,
+    config: &ContainerConfig,
+) -> impl Future<Output = Result<(), String>> + use<'a> {
+    let hooks = &shared.config.modules.hooks;
+    // Command health checks run in such containers: a slow hook would fail them, and so kill their tasks.
+    let check =
+        config.container_class() == ContainerClass::Debug && config.command_info.uris.is_empty();
+    let sandbox = (!hooks.is_empty() && !check).then(|| config.directory.clone());
+    async move {
+        let Some(sandbox) = sandbox else {
+            return Ok(());
+        };
+        let calls = async {
+            for hook in hooks.iter() {
+                or_warn(
+                    "post fetch",
+                    &**hook,
+                    hook.post_fetch(container.name(), &sandbox).await,
+                );
+            }
+            Ok(())
+        };
+        unless_destroyed(container, calls).await
+    }
+}
