@@ -16,12 +16,10 @@ pub async fn run(config: ImageGcConfig, store: PathBuf, containerizer: Container
     loop {
         tokio::time::sleep(interval).await;
         let path = store.clone();
-        let disk = tokio::task::spawn_blocking(move || detect::disk(&path)).await.ok().flatten();
-        let Some((total, free)) = disk.filter(|(total, _)| *total > 0) else {
+        let Some(usage) = tokio::task::spawn_blocking(move || detect::disk_usage(&path)).await.ok().flatten() else {
             tracing::error!("Failed to get image store disk usage");
             continue;
         };
-        let usage = 1.0 - free as f64 / total as f64;
         tracing::info!("Current docker image store disk usage: {:.2}%.", 100.0 * usage);
         if !is_short(config.image_disk_headroom, usage) {
             continue;

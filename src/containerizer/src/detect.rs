@@ -23,6 +23,12 @@ pub fn disk(path: &Path) -> Option<(u64, u64)> {
     }
 }
 
+/// The fraction of that file system that is in use. Blocks that are reserved for root count as free, as in 1.11.0.
+pub fn disk_usage(path: &Path) -> Option<f64> {
+    let disk = nix::sys::statvfs::statvfs(path).ok().filter(|disk| disk.blocks() > 0)?;
+    Some(1.0 - disk.blocks_free() as f64 / disk.blocks() as f64)
+}
+
 /// The agent's total: what `--resources` says, completed by `cpus`, `mem`, `disk` and `ports`.
 pub fn resources(flag: &str, default_role: &str, work_dir: &Path) -> Result<Vec<Resource>, String> {
     let mut text: Resources = Resources::parse_combined(flag, default_role)?;
@@ -63,5 +69,14 @@ mod tests {
         assert!(resources.disk().unwrap().value() > 0.0);
         assert!(resources.ranges("ports").is_some());
         assert!(super::resources("cpus:x;", "*", Path::new("/tmp")).is_err());
+    }
+
+    #[test]
+    fn reserved_blocks_do_not_count_as_used() {
+        let output = std::process::Command::new("stat").args(["-f", "-c", "%f %b", "/tmp"]).output().unwrap();
+        let blocks: Vec<f64> = String::from_utf8_lossy(&output.stdout).split_whitespace().map(|number| number.parse().unwrap()).collect();
+        let usage = disk_usage(Path::new("/tmp")).unwrap();
+        // Other tests write meanwhile; ext4 reserves 5 % by default.
+        assert!((usage - (1.0 - blocks[0] / blocks[1])).abs() < 0.03, "{usage} for {blocks:?}");
     }
 }

@@ -75,7 +75,7 @@ impl Shell {
             Effect::RemovePath { path } => self.remove_path(path),
             Effect::QueryDiskUsage => {
                 let work_dir = PathBuf::from(&self.work_dir);
-                self.elsewhere(move || Event::DiskUsage { used: disk_usage(&work_dir) });
+                self.elsewhere(move || Event::DiskUsage { used: detect::disk_usage(&work_dir) });
             }
             Effect::Authenticate { master, attempt, timeout } => self.authenticate(&master, attempt, timeout),
             Effect::Detect => self.detection.restart(self.answered.clone()),
@@ -231,9 +231,4 @@ fn launch_request(mut launch: Launch, key: Option<&[u8]>) -> LaunchRequest {
 
 fn upid_of(pid: &Pid) -> Option<Upid> {
     pid.as_str().parse::<Upid>().ok().filter(|upid| !upid.is_empty())
-}
-
-fn disk_usage(path: &std::path::Path) -> Option<f64> {
-    let (total, free) = detect::disk(path)?;
-    (total > 0).then(|| 1.0 - free as f64 / total as f64)
 }
