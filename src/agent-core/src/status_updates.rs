@@ -93,6 +93,8 @@ struct Stream {
     terminated: bool,
     /// A terminal update came.
     terminal_received: bool,
+    /// See [`TaskStatusUpdateManager::hold_for_later_task`].
+    of_later_task: Option<Box<StatusUpdate>>,
 }
 
 impl Stream {
@@ -241,10 +243,16 @@ impl TaskStatusUpdateManager {
         Ok(stream.record(task, record).map_or(Acknowledged::Durable, Acknowledged::Store))
     }
 
-    /// Whether the task's terminal update was acknowledged, and only the write of that is outstanding.
-    pub fn is_closing(&self, framework: &FrameworkId, task: &TaskId) -> bool {
-        let stream = self.streams.get(&(framework.clone(), task.clone())).filter(|stream| stream.acknowledging);
-        stream.and_then(|stream| stream.pending.front()).is_some_and(|head| is_terminal(head.update.status.state))
+    /// Keeps the update of a later task with this ID until the stream has ended, which would otherwise discard it.
+    pub fn hold_for_later_task(&mut self, update: StatusUpdate) {
+        if let Some(stream) = self.streams.get_mut(&key_of(&update)) {
+            stream.of_later_task = Some(Box::new(update));
+        }
+    }
+
+    /// Takes what [`Self::hold_for_later_task`] kept.
+    pub fn take_held(&mut self, framework: &FrameworkId, task: &TaskId) -> Option<Box<StatusUpdate>> {
+        self.streams.get_mut(&(framework.clone(), task.clone()))?.of_later_task.take()
     }
 
     /// The acknowledgement of the head is durable.

@@ -100,7 +100,7 @@ fn report_framework(framework: &Framework, updates: &TaskStatusUpdateManager, me
     message.tasks.extend(framework.pending.iter().flat_map(|p| p.tasks.iter()).map(staging));
     for executor in framework.executors.values() {
         // A new master would wait forever for an acknowledgement that has already been given.
-        let unacknowledged = executor.terminated_tasks.iter().filter(|(id, _)| !updates.is_closing(&framework.id, id));
+        let unacknowledged = executor.terminated_tasks.iter().filter(|(id, _)| !updates.is_ending(&framework.id, id));
         let sent = executor.launched_tasks.values().chain(unacknowledged.map(|(_, task)| task));
         message.tasks.extend(sent.map(|task| downgraded_task((**task).clone())));
         message.tasks.extend(executor.queued_tasks.iter().map(|task| staging(task)));

@@ -78,6 +78,9 @@ impl Agent {
         }
         if self.remove_pending(&framework_id, &task) {
             self.metrics.valid_status_updates += 1;
+            if source == UpdateSource::Agent && self.updates.is_ending(&framework_id, &task) {
+                return self.updates.hold_for_later_task(update);
+            }
             self.hand_to_manager(update, source, self.config.hooks);
             self.remove_framework_if_idle(&framework_id);
             return;
@@ -308,15 +311,19 @@ impl Agent {
 
     /// The update goes into its stream, and to disk if its executor is checkpointed. `ask_hooks`: they see it first.
     pub(super) fn hand_to_manager(&mut self, update: StatusUpdate, source: UpdateSource, ask_hooks: bool) {
+        let (framework, task) = (FrameworkId::from(&update.framework_id), TaskId::from(&update.status.task_id));
+        let run = self.executor_of_task(&framework, &task).filter(|e| e.checkpoint).map(|e| e.run.clone());
+        self.enter_stream(update, source, run, ask_hooks);
+    }
+
+    /// `run` says where the update is checkpointed.
+    pub(super) fn enter_stream(&mut self, update: StatusUpdate, source: UpdateSource, run: Option<RunPath>, ask_hooks: bool) {
         info!(self, in STREAMS, [update], "Received task status update {}", words::update(&update));
         if is_terminal(update.status.state) {
             info!(self, [update], "{}", words::task_end(&update));
         }
-        let framework = FrameworkId::from(&update.framework_id);
         let task = TaskId::from(&update.status.task_id);
         let Some(uuid) = update.uuid.as_deref().and_then(Uuid::from_bytes) else { return };
-        let run: Option<RunPath> =
-            self.executor_of_task(&framework, &task).filter(|e| e.checkpoint).map(|e| e.run.clone());
         let write = match self.updates.update(&update, run) {
             Ok(Accepted::Store(write)) => Some(write),
             Ok(Accepted::Durable) => None,
