@@ -8,10 +8,11 @@ import subprocess
 
 import pytest
 
-from harness.cluster import REPOSITORY
+from harness.cluster import BIN_DIR, REPOSITORY, OurMaster
 from harness.long import long
 from harness.module_agent import container_of, labels, library, with_variables
-from harness.plugins import is_running
+from harness.plugins import is_running, modules
+from harness.preflight import preflight
 from harness.waiting import eventually
 from suites.cgroups import matching, why_not
 
@@ -182,3 +183,22 @@ def test_a_volume_stays_mounted_while_dvdi_or_docker_volume_uses_it(dvdi_node, t
     assert [call.split()[0] for call in driver_calls(tmp_path)] == ["mount", "mount"]
     node.kill("dvdi")
     eventually(lambda: driver_calls(tmp_path)[2:] == ["unmount --volumedriver=rexray --volumename=one"], 60, "the last user unmounts it")
+
+
+@pytest.mark.parametrize("isolation, launcher", [
+    (DVDI, "posix"),
+    pytest.param("filesystem/linux,docker/volume", "linux", marks=pytest.mark.skipif(bool(why_not()), reason=str(why_not()))),
+])
+def test_preflight_reports_a_missing_dvdcli(tmp_path, isolation, launcher):
+    flags = ["--master=127.0.0.1:1", "--ip=127.0.0.1", f"--work_dir={tmp_path}", f"--launcher_dir={BIN_DIR}", f"--launcher={launcher}",
+             f"--isolation={isolation}", f"--modules={modules(library(DVDI))}"]
+    [problem] = preflight("agent", *flags, status=1, PATH=str(tmp_path))["PROBLEM"]
+    assert "cannot get dvdcli command" in problem
+
+
+def test_a_master_warns_of_built_in_hooks_and_refuses_other_built_in_modules(daemons):
+    loaded = modules(*map(library, (HOOK + "2", REMOVER, ISOLATOR)))
+    master = daemons(OurMaster(dict(modules=loaded, hooks=f"{HOOK}2,{REMOVER}"))).start()
+    master.until(lambda: master.log().count("has no effect on a master") == 2, 60, "warns of both hooks")
+    [problem] = preflight("master", "--ip=127.0.0.1", "--registry=in_memory", f"--modules={loaded}", f"--hooks={ISOLATOR}", status=1)["PROBLEM"]
+    assert f"No hook module named '{ISOLATOR}' available" in problem

@@ -1,4 +1,6 @@
 """Plug-in programs as the agent's hooks."""
+import base64
+
 import pytest
 
 from formats.machine import own_network
@@ -7,10 +9,12 @@ from harness.cluster import OurAgent
 from harness.long import long
 from harness.module_agent import container_of, labels, library, with_variables
 from harness.plugins import Plugin, modules
+from harness.secret_tasks import environment, reference
 
 pytestmark = pytest.mark.ours_only("Apache Mesos has no plug-in programs")
 LABELS, ENVIRONMENT, STATUS = "DecorateRunTaskLabels", "DecorateExecutorEnvironment", "DecorateTaskStatus"
 IN_A_LAUNCH = [LABELS, ENVIRONMENT, "PostFetch", STATUS, "RemoveExecutor"]
+RESOLVER, SECRET = "mesos_FileSecretResolver", "hunter2-of-the-database"
 HOOK = '''
     def plus(labels, context):
         return dict(labels=[*labels.labels, dict(key=module(context), value=VERSION)])
@@ -162,6 +166,34 @@ def test_a_module_with_only_hooks_of_the_master_is_asked_once_for_each_hook(node
     assert "hook failed" not in node.agent.log()
 
 
+def resolver(tmp_path):
+    """A built-in resolver that knows the secret `db`."""
+    (tmp_path / "secrets").mkdir()
+    (tmp_path / "secrets/db").write_text(SECRET)
+    return library(RESOLVER, directory=tmp_path / "secrets")
+
+
+def assert_sees_only_references(plugin, methods):
+    for method in methods:
+        assert "'reference': {'name': 'db'}" in repr(plugin.wait_called(method)), method
+    seen = repr(plugin.records("calls"))
+    assert SECRET not in seen and base64.b64encode(SECRET.encode()).decode() not in seen
+
+
+@long
+def test_hooks_and_isolators_never_see_the_values_of_secret_references(node_with, tmp_path):
+    plugin = Plugin(tmp_path, "org_example_Both", ["HOOK", "ISOLATOR"], source())
+    node = node_with([plugin.library(), resolver(tmp_path)], hooks=plugin.name, isolation=f"posix/cpu,{plugin.name}", secret_resolver=RESOLVER)
+    node.run("t", {"value": 'echo "$S" >new; mv new seen; exec sleep 1000', "environment": environment(S=reference("db"))})
+    seen = node.sandbox("t") / "seen"
+    node.agent.until(seen.exists, 60, "the task has run")
+    assert seen.read_text().strip() == SECRET
+    node.restart_agent()
+    plugin.wait_called("Recover", 2)
+    node.kill("t")
+    assert_sees_only_references(plugin, [LABELS, ENVIRONMENT, "RemoveExecutor", "Prepare", "Recover"])
+
+
 @pytest.fixture
 def docker_daemon():
     with own_network():
@@ -193,3 +225,13 @@ def test_docker_tasks_get_variables_and_fail_if_their_hook_does(docker_daemon, n
     failed = node.run("refused", "true", "TASK_FAILED", container=container)
     assert failed["reason"] == "REASON_CONTAINER_LAUNCH_FAILED" and "rejected by the test" in failed["message"]
     assert http.get_json(node.agent.address, "/metrics/snapshot")["slave/container_launch_errors"] == 1
+
+
+@long
+@pytest.mark.skipif(bool(dockerd.why_not()), reason=str(dockerd.why_not()))
+def test_hooks_never_see_the_values_of_a_docker_task_s_secret_references(docker_daemon, node_with, hook, tmp_path):
+    node = node_with([hook.library(), resolver(tmp_path)], hooks=hook.name, secret_resolver=RESOLVER, containerizers="docker",
+                     docker=dockerd.COMMAND, docker_socket=dockerd.SOCKET)
+    command = {"value": f'test "${{#S}}" = {len(SECRET)}', "environment": environment(S=reference("db"))}
+    node.run("t", command, "TASK_FINISHED", container={"type": "DOCKER", "docker": {"image": dockerd.IMAGE}})
+    assert_sees_only_references(hook, [LABELS, ENVIRONMENT, "DecorateDockerLaunch", "RemoveExecutor"])

@@ -4,7 +4,7 @@ import pytest
 from harness import http
 from harness.long import long
 from harness.module_agent import container_of, with_variables
-from harness.plugins import Plugin, modules
+from harness.plugins import Plugin, modules, write_atomically
 
 pytestmark = pytest.mark.ours_only("Apache Mesos has no plug-in programs")
 METHODS = ["Prepare", "Isolate", "Watch", "Update", "Usage", "Status", "Cleanup"]
@@ -157,3 +157,24 @@ def test_nested_and_standalone_containers_are_shown_on_request_and_health_checks
     call = {"type": "LAUNCH_CONTAINER", "launch_container": dict(alone, command={"value": "true"}, resources=resources)}
     assert http.post_json(node.agent.address, "/api/v1", call).status == 200
     assert ids(isolator.calls("Prepare")) == [task["parent"], task if nested else alone["container_id"]]
+
+
+@long
+def test_numbers_that_json_cannot_hold_reach_neither_clients_nor_frameworks(node_of, tmp_path):
+    isolator = Plugin(tmp_path, "org_example_Isolator", ["ISOLATOR"], """
+        def Usage(request, context):
+            return dict(statistics=dict(timestamp=0, net_rx_bytes=1, cpus_user_time_secs=float("nan")))
+
+        def Watch(request, context):
+            return dict(exceeded=[dict(container_id=dict(value=file.stem), limitation=dict(resources=[
+                dict(name="mem", type="SCALAR", scalar=dict(value=float(file.read_text())))])) for file in DIRECTORY.glob("*.exceeded")])
+    """)
+    node = node_of(isolator)
+    exceeded = isolator.directory / f"{container_of(node.run('t'))['value']}.exceeded"
+    statistics = node.container("t")["statistics"]
+    assert "net_rx_bytes" not in statistics and statistics["cpus_user_time_secs"] < 1000
+    assert isolator.metric(node.agent, "errors/invalid") > 0
+    write_atomically(exceeded, "nan")
+    node.logs("failed, and its containers keep running")
+    write_atomically(exceeded, "64")
+    assert node.reaches("t", "TASK_FAILED")["limitation"]["resources"][0]["scalar"] == {"value": 64}

@@ -29,7 +29,9 @@ fn isolator(
     runtime_dir: &Path,
 ) -> Result<Option<IsolatorModule>, String> {
     match (named.built_in.get(name), host.plugin(name, Kind::Isolator)) {
-        (Some(_), _) if name == DVDI => Ok(Some(IsolatorModule::Dvdi)),
+        (Some(_), _) if name == DVDI => {
+            containerizer::check_dvdcli("dvdi").map(|()| Some(IsolatorModule::Dvdi))
+        }
         (Some(parameters), _) if is_instance_of(name, COMMAND_ISOLATOR) => {
             Ok(Some(IsolatorModule::Other(Arc::new(CommandIsolator::new(
                 name,

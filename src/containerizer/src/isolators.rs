@@ -46,6 +46,9 @@ pub fn check(config: &Config) -> Result<(), String> {
     if config.launcher == LauncherKind::Linux && !launcher::available() {
         return Err("the Linux launcher needs root, and control groups that can be frozen".to_owned());
     }
+    if config.isolation.iter().any(|name| name == "docker/volume") {
+        docker_volume::check_dvdcli("docker/volume")?;
+    }
     gpu_nvidia::check(config)?;
     if config.isolation.iter().any(|name| name.starts_with("cgroups/")) { cgroups::check(config) } else { Ok(()) }
 }

@@ -79,6 +79,7 @@ pub use queues::Limits as QueueLimits;
 pub use recovery::{Kind, Recoverable};
 pub use isolators::check;
 pub use isolators::disk_xfs::{XfsEnforcement, XfsSettings};
+pub use isolators::docker_volume::check_dvdcli;
 pub use isolators::filesystem_posix::{csi_target, volume_path};
 pub use isolators::volume_csi::PluginVolumes;
 pub use isolators::volume_groups::VolumeGroupSettings;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use daemon::modules::Named;
+use daemon::modules::{COMMAND_HOOK, DOCKERCFG_REMOVER, Named, is_instance_of};
 use master_core::Event;
 use master_core::hooks::{Decorator, HookAnswer, HookCall, LaunchHooks};
 use plugins::v1::master_hook::{AGENT_LOST, DECORATE_LAUNCH_LABELS, DECORATE_LAUNCH_RESOURCES};
@@ -30,14 +30,20 @@ fn names(flag: Option<&str>) -> impl Iterator<Item = &str> {
         .filter(|name| !name.is_empty())
 }
 
-/// What is wrong with `--hooks`. The built-in modules have hooks for the agent only, so the master accepts and never calls them.
+/// The built-in hooks are all for agents. Masters accept them because both daemons may share their flags.
+fn is_built_in_hook(name: &str) -> bool {
+    name == DOCKERCFG_REMOVER || is_instance_of(name, COMMAND_HOOK)
+}
+
+/// What is wrong with `--hooks`.
 pub(crate) fn errors(flag: Option<&str>, modules: &Named) -> Vec<String> {
     let mut seen = std::collections::BTreeSet::new();
     let errors = names(flag).filter_map(|name| {
         if !seen.insert(name) {
             return Some(format!("Hook module '{name}' already loaded"));
         }
-        let is_hook = modules.programs.contains_key(name) || modules.built_in.contains_key(name);
+        let is_hook = modules.programs.contains_key(name)
+            || modules.built_in.contains_key(name) && is_built_in_hook(name);
         (!is_hook).then(|| format!("No hook module named '{name}' available"))
     });
     errors
@@ -163,6 +169,11 @@ pub(crate) struct Hooks(Arc<[Module]>);
 
 impl Hooks {
     pub(crate) fn start(flag: Option<&str>, host: &Host) -> Self {
+        for name in names(flag).filter(|name| is_built_in_hook(name)) {
+            tracing::warn!(
+                "Hook module '{name}' has no effect on a master: it has only agent hooks"
+            );
+        }
         Self(
             names(flag)
                 .filter_map(|name| host.plugin(name, Kind::Hook))

@@ -51,6 +51,15 @@ fn is_debug(config: &ContainerConfig) -> bool {
     config.container_class() == ContainerClass::Debug
 }
 
+/// JSON has no NaN, so one would make the statistics of all containers unreadable.
+fn without_nan(statistics: ResourceStatistics) -> Result<ResourceStatistics, &'static str> {
+    // A message differs from its copy only if one of its numbers is NaN.
+    let copy = statistics.clone();
+    (copy == statistics)
+        .then_some(copy)
+        .ok_or("its statistics contain NaN")
+}
+
 impl PluginIsolator {
     pub(super) fn new(plugin: Plugin, runtime_dir: &Path) -> Result<Self, String> {
         Ok(Self {
@@ -215,11 +224,8 @@ impl Isolator for PluginIsolator {
                 .call(isolator::USAGE, &request, SHORT_DEADLINE)
                 .await
         }) {
-            Ok(response) => Ok(response
-                .statistics
-                .as_ref()
-                .map(reinterpret)
-                .unwrap_or_default()),
+            Ok(response) => without_nan(reinterpret(&response.statistics.unwrap_or_default()))
+                .map_err(|why| self.session.plugin.invalid(why).to_string()),
             Err(error) => {
                 if error.kind() == ErrorKind::Timeout {
                     *timed_out() = Some(Instant::now());

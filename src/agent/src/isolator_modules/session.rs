@@ -281,15 +281,16 @@ impl Session {
         if self.state().containers.is_empty() {
             return Ok(());
         }
-        for exceeded in process
-            .call(
-                isolator::WATCH,
-                &v1::IsolatorWatchRequest {},
-                SHORT_DEADLINE,
-            )
-            .await?
-            .exceeded
-        {
+        let request = v1::IsolatorWatchRequest {};
+        let response = process
+            .call(isolator::WATCH, &request, SHORT_DEADLINE)
+            .await?;
+        // Frameworks receive these resources in a status update.
+        for exceeded in &response.exceeded {
+            resources::validate(&exceeded.limitation.resources)
+                .map_err(|why| self.plugin.invalid(why))?;
+        }
+        for exceeded in response.exceeded {
             let id: mesos::ContainerId = reinterpret(&exceeded.container_id);
             self.with(&ContainerId::from(&id), |container| {
                 container.exceeded.send_replace(Some(exceeded.limitation))

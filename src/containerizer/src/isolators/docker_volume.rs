@@ -38,11 +38,14 @@ pub fn mount(volume: (&str, &str), arguments: &[String]) -> Result<String, Strin
     dvdcli("mount", 120, volume, arguments)
 }
 
+/// Fails if the `PATH` has no `dvdcli` for `isolator`.
+pub fn check_dvdcli(isolator: &str) -> Result<(), String> {
+    program().map(drop).ok_or_else(|| format!("The '{isolator}' isolator cannot get dvdcli command: it is not on the PATH"))
+}
+
 /// `docker/volume`. Fails where there is no `dvdcli`.
 pub fn new(config: &Config) -> Result<Volumes, String> {
-    if program().is_none() {
-        return Err("The 'docker/volume' isolator cannot get dvdcli command".to_owned());
-    }
+    check_dvdcli(Dvdcli::NAME)?;
     let driver = Dvdcli { chown: config.chown_docker_volumes };
     DriverVolumes::new(driver, config.docker_volumes.clone(), &config.sandbox_directory)
 }
