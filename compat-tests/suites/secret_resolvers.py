@@ -14,6 +14,7 @@ from harness.linux_agent import linux_agent, mounts_below, secret
 from harness.long import long
 from harness.scripted_registry import Registry, container
 from harness.secret_tasks import built_in, environment, failure, launch_group, leaks, read, reference
+from harness.tasks import command_task
 from harness.waiting import eventually
 from suites.csi_plugins import PLUGIN, using
 from suites.image_registries import IMAGES, REASON
@@ -90,6 +91,19 @@ def test_a_task_with_a_private_image_gets_its_variables_and_so_does_its_check(si
     site.kill(task)
 
 
+def launch_claiming(site, role, command):
+    """The task's first resource is empty, so the master does not compare its role with the offer's."""
+    empty = {"name": "gpus", "type": "SCALAR", "scalar": {"value": 0}, "allocation_info": {"role": role}}
+
+    def operations(offer):
+        task = command_task("claiming", offer, {"value": command, "environment": environment(S=reference("password"))})
+        task["resources"].insert(0, empty)
+        return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
+
+    site.batch.accept(operations)
+    return "claiming"
+
+
 @long
 def test_a_role_reads_only_its_own_secrets(tmp_path):
     for role in ("dev", "prod"):
@@ -101,6 +115,7 @@ def test_a_role_reads_only_its_own_secrets(tmp_path):
         site.reaches(launch_group(site, {"value": 'test "$S" = of-dev', "environment": environment(S=reference("password"))}), "TASK_FINISHED")
         assert "no such secret" in failure(site, "prod/password")
         assert "leaves the directory" in failure(site, "link")
+        site.reaches(launch_claiming(site, "prod", 'test "$S" = of-dev'), "TASK_FINISHED")
 
 
 @long

@@ -18,6 +18,7 @@ use bytes::Bytes;
 use proto::mesos::secret::{self, Reference};
 use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{Image, Secret};
+use resources::Resources;
 
 use crate::ContainerId;
 use crate::containerizer::{Container, LaunchRequest, Shared};
@@ -160,12 +161,12 @@ fn role(shared: &Shared, id: &ContainerId, config: &ContainerConfig) -> Option<S
         None => config,
     };
     root.executor_info.as_ref()?;
-    root.resources
-        .first()?
-        .allocation_info
-        .as_ref()?
-        .role
-        .clone()
+    // The master checks only resources that are not empty, and `from_proto` drops the others. A command executor's own
+    // resources do not count either: the agent copies their role from the task's first resource, even an empty one.
+    let task = root.task_info.as_ref();
+    let checked = Resources::from_proto(task.map_or(&root.resources, |task| &task.resources));
+    let role = checked.iter().next()?.allocation_role()?;
+    Some(role.to_string())
 }
 
 /// A copy of `config` with values in place of its references; `None` if the agent has no resolver.
