@@ -65,6 +65,16 @@ def test_daemon_and_preflight_name_the_replacement_of_each_module_that_is_not_bu
     assert advice_by_module("\n".join(preflight(daemon, *flags, status=1)["PROBLEM"])) == advice
 
 
+@pytest.mark.parametrize("daemon, flag", [("master", "authenticators"), ("agent", "authenticatee")])
+def test_a_sasl_module_is_refused_with_the_reason(tmp_path, daemon, flag):
+    (tmp_path / "credential").write_text('{"principal": "agent", "secret": "secret"}')
+    own = ["--registry=in_memory"] if daemon == "master" else ["--master=127.0.0.1:1", "--launcher=posix", f"--credential={tmp_path}/credential"]
+    flags = [*own, f"--work_dir={tmp_path}/work", "--ip=127.0.0.1", "--port=0", f"--{flag}=org_kerberos"]
+    ended = subprocess.run([BIN_DIR / f"mesos-{daemon}", *flags], env=plain_environment(), capture_output=True, text=True, timeout=60)
+    assert ended.returncode == 1
+    assert re.search(f"Flag '{flag}' does not support 'org_kerberos': .* inside every scheduler driver", ended.stderr), ended.stderr
+
+
 def test_the_manual_lists_every_built_in_module():
     page = (REPOSITORY / "docs/compatibility.md").read_text()
     assert [name for name in BUILT_IN if f"`{name}`" not in page] == []

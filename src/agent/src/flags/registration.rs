@@ -64,8 +64,8 @@ impl RegistrationFlags {
                 self.registration_backoff_factor
             )));
         }
-        if self.authenticatee != "crammd5" && self.credential.is_some() {
-            return Err(unsupported("authenticatee", &self.authenticatee, "use crammd5"));
+        if self.credential.is_some() {
+            daemon::cram_md5_only("authenticatee", &self.authenticatee)?;
         }
         Ok(())
     }

@@ -33,7 +33,7 @@ stout::flags! {
         /// `--http_framework_authenticators`.
         authenticate_http_frameworks: bool = false, Implemented;
         /// Authenticator for agents and v0 scheduler drivers. Only `crammd5` is supported.
-        authenticators: String = "crammd5", DefaultOnly;
+        authenticators: String = "crammd5", Implemented;
         /// Comma-separated authenticators for HTTP endpoints: `basic`, and plug-ins from
         /// `--modules`. See docs/plugins/authentication.md.
         http_authenticators: String = "basic", Implemented;

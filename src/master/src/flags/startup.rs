@@ -29,6 +29,7 @@ impl MasterFlags {
             self.agents.removal_rate().map(drop),
             self.agents.check(),
             self.security.check(),
+            daemon::cram_md5_only("authenticators", &self.security.authenticators),
             self.allocation.check(),
         ];
         results.into_iter().filter_map(Result::err).collect()
