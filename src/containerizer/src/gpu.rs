@@ -25,6 +25,7 @@ use self::allocator::Allocator;
 pub use self::nvml::driver;
 pub use self::selection::{Driver, Inventory, Request, SelectionError, select};
 use self::volume::DriverVolume;
+pub use self::volume::libraries;
 
 /// The name of the isolator, which also enables GPUs in Docker containers.
 pub const ISOLATOR: &str = "gpu/nvidia";

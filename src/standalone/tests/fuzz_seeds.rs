@@ -38,6 +38,7 @@ targets! {
     master_messages "../../../compat-tests/fuzz/targets/master_messages.rs"
     messages "../../../compat-tests/fuzz/targets/messages.rs"
     mount_table "../../../compat-tests/fuzz/targets/mount_table.rs"
+    program_output "../../../compat-tests/fuzz/targets/program_output.rs"
     protobuf "../../../compat-tests/fuzz/targets/protobuf.rs"
     query "../../../compat-tests/fuzz/targets/query.rs"
     record_io "../../../compat-tests/fuzz/targets/record_io.rs"

@@ -146,7 +146,7 @@ fn loader_cache() -> io::Result<String> {
 }
 
 /// Names and paths from lines such as `libcuda.so.1 (libc6,x86-64) => /usr/lib/libcuda.so.1`.
-fn libraries(cache: &str) -> impl Iterator<Item = (&str, &Path)> {
+pub fn libraries(cache: &str) -> impl Iterator<Item = (&str, &Path)> {
     cache.lines().filter_map(|line| {
         let (entry, path) = line.split_once(" => ")?;
         Some((entry.split_whitespace().next()?, Path::new(path)))
