@@ -190,12 +190,14 @@ def test_docker_tasks_share_the_allocator_and_keep_their_gpus(programs, docker_f
         node.start("b", 1)
         own_driver = [{"host_path": str(programs), "container_path": "/usr/local/nvidia", "mode": "RO"}]
         node.start("c", 1, container=in_docker("compat/cuda:1", own_driver))
-        node.start("none", 0, container=in_docker())
+        misleading = {"key": "label", "value": "org.apache.mesos.gpus=|/dev/nvidia7"}
+        node.start("none", 0, container=in_docker(parameters=[misleading]))
         assert [node.gpus(name) for name in ("a", "b", "c", "none")] == [{0}, {1}, {4}, set()]
         assert node.can_open("a", "nvidiactl", 255)
         assert_has_driver(node, "a")
         assert node.ask("c", "ls /usr/local/nvidia") == "nvidia-smi"
         node.restart()
+        assert "minor numbers {7}" not in node.agent.log()
         node.kill("c")
         node.start("d", 1)
         node.kill("b")

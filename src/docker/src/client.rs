@@ -77,9 +77,9 @@ impl Docker {
     }
 
     /// Lists one label and the host devices of containers: see [`parse_devices`]. Fails if one of them does not exist, but
-    /// lists the others.
+    /// lists the others. The label's value is percent-encoded, because frameworks and images can put separators in it.
     pub fn devices<'a>(&self, containers: impl Iterator<Item = &'a str>, label: &str) -> Vec<String> {
-        let format = ["{{.Name}}|{{index .Config.Labels \"", label, "\"}}{{range .HostConfig.Devices}}|{{.PathOnHost}}{{end}}"].concat();
+        let format = ["{{.Name}}|{{index .Config.Labels \"", label, "\" | urlquery}}{{range .HostConfig.Devices}}|{{.PathOnHost}}{{end}}"].concat();
         let mut command = self.command(["inspect", "--type=container", "--format", &format]);
         command.extend(containers.map(str::to_owned));
         command
