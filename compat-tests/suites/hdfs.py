@@ -42,6 +42,13 @@ def test_a_missing_image_fails_the_task_with_the_message_of_the_client(site):
     assert "No such file or directory" in status["message"]
 
 
+@pytest.mark.ours_only("1.11.0 lets the client expand the pattern")
+def test_an_image_name_is_not_a_pattern(site):
+    for name, character in ("store*", "*"), ("{../private/a,b}", "{"), (r"\.\./private/a", "\\"):
+        status = site.end(site.launch("true", container=guarded.image(name)))
+        assert (status["state"], f"cannot contain '{character}'" in status["message"]) == ("TASK_FAILED", True), status
+
+
 @pytest.fixture(scope="module")
 def master_with_hadoop(target, hadoop):
     cluster = clusters.Cluster(clusters.Cluster.kinds(target)[0], hadoop_home=hadoop.home, registration_backoff_factor="10ms")

@@ -10,6 +10,8 @@ use tokio::process::Command;
 
 pub const SCHEME: &str = "hdfs://";
 const NAME_NODE_PORT: u16 = 8020;
+/// The client expands patterns, which could name a file outside the registry's directory.
+const PATTERN_CHARACTERS: [char; 7] = ['*', '?', '[', ']', '{', '}', '\\'];
 
 /// The directory of `--docker_registry` as the client is given it. Without a host it is a path in the client's default file system.
 pub fn directory(registry: &str) -> Result<String, String> {
@@ -43,6 +45,11 @@ pub async fn download(settings: &super::Settings, name: &str, target: &Path) -> 
         client(settings.hadoop_home.as_deref()),
     );
     let failed = |why: String| format!("Failed to fetch image '{name}' from '{source}': {why}");
+    if let Some(character) = name.chars().find(|one| PATTERN_CHARACTERS.contains(one)) {
+        return Err(failed(format!(
+            "an image name cannot contain '{character}'"
+        )));
+    }
     // Not through `program`: a JVM reserves more address space than that allows.
     let mut command = Command::new(&client);
     command
