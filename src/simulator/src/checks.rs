@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use agent_core::state::AgentState;
 use master_core::registry::Contents;
-use master_core::state::{Task, is_terminal};
+use master_core::state::{Origin, Task, is_terminal};
 use master_core::{Master, Resources, State};
 use proto::mesos::quota::QuotaConfig;
 use proto::mesos::{TaskState, TaskStatus};
@@ -47,6 +47,8 @@ pub fn master(master: &Master) -> Check {
     let frameworks = master.state().frameworks.values();
     frameworks
         .flat_map(|framework| framework.completed_tasks.iter())
+        // An agent also reports the tasks of frameworks that it shut down, which ended without an update.
+        .filter(|task| task.origin == Origin::Launched)
         .try_for_each(|task| has_ended(task))
 }
 

@@ -1,5 +1,7 @@
 //! Asks the master to take the agent, again and again until it does (upstream: `Slave::doReliableRegistration`).
 
+use std::collections::BTreeSet;
+
 use proto::mesos;
 use proto::mesos::TaskState;
 use proto::mesos::internal::{RegisterSlaveMessage, ReregisterSlaveMessage, archive};
@@ -106,6 +108,16 @@ fn report_framework(framework: &Framework, updates: &TaskStatusUpdateManager, me
         message.tasks.extend(executor.queued_tasks.iter().map(|task| staging(task)));
         if !executor.generated_for_command_task && executor.state != ExecutorState::Terminated {
             let mut info = (*executor.info).clone();
+            info.resources = downgraded(info.resources);
+            message.executor_infos.push(info);
+        }
+    }
+    // The master would not learn later of an executor whose launch still waits, for example for a hook.
+    let live = framework.executors.values().filter(|executor| executor.state != ExecutorState::Terminated);
+    let mut reported: BTreeSet<&str> = live.map(|executor| executor.id.as_str()).collect();
+    for pending in framework.pending.iter().filter(|pending| !pending.generated && pending.launch_executor == Some(true)) {
+        if reported.insert(&pending.executor.executor_id.value) {
+            let mut info = (*pending.executor).clone();
             info.resources = downgraded(info.resources);
             message.executor_infos.push(info);
         }
