@@ -65,7 +65,7 @@ def test_checks_keep_their_secrets_through_a_restart_without_the_resolver_and_it
         task = checked_task(site, tmp_path / "checks")
         passes_more_checks(site, task, tmp_path / "checks")
         plugin.behave("Initialize", "crash")
-        site.restart()
+        site.restart(executor_reregistration_timeout="8secs")
         passes_more_checks(site, task, tmp_path / "checks")
         assert plugin.name in failure(site, "db")
         plugin.behave("Initialize", "work")

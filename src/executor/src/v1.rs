@@ -148,9 +148,10 @@ impl Connection {
         }
     }
 
-    /// A random part of the longest wait, so that not all executors of an agent come at once.
+    /// A random wait, so that not all executors of an agent come at once. The limit equals the time that a restarted agent
+    /// waits for its executors, so half of it is left for the subscription.
     fn backoff(&self) -> std::time::Duration {
-        let longest = self.environment.subscription_backoff_max.to_std();
+        let longest = self.environment.subscription_backoff_max.to_std() / 2;
         let nanos = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().subsec_nanos();
         let spread = (u64::from(nanos) ^ u64::from(std::process::id())).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         longest.mul_f64((spread >> 40) as f64 / (1u64 << 24) as f64)
