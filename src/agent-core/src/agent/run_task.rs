@@ -197,6 +197,9 @@ impl Agent {
             awaited,
         };
         self.ask_for_labels(&framework, &mut pending);
+        if !pending.awaited.is_empty() && !pending.generated && pending.launch_executor == Some(true) {
+            self.report_changed();
+        }
         if let Some(framework) = self.framework_mut(&framework) {
             framework.pending.push_back(Arc::new(pending));
         }
