@@ -144,6 +144,10 @@ impl Agent {
         });
         if let Some(twice) = twice {
             self.warn(format!("Ignoring running {what} because the task '{twice}' is already here"));
+            // The updates of the task that is here end only its namesake on the master, not the rest of the group.
+            assignment.tasks.retain(|task| !self.has_task(&framework, &TaskId::from(&task.task_id)));
+            let message = format!("The agent still has an earlier task with the ID '{twice}' of this group");
+            self.drop_tasks(&framework, &assignment.framework, &assignment.tasks, None, Reason::TaskGroupInvalid, &message);
             if !assignment.generated {
                 let executor = ExecutorId::from(&assignment.executor.executor_id);
                 self.launch_ignored(&framework, &executor, assignment.launch_executor);

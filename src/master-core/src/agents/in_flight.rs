@@ -51,6 +51,13 @@ fn was_acknowledged(framework: &Framework, id: &TaskId, uuid: Option<&[u8]>) -> 
             .any(|task| task.id == *id && last_uuid(task) == uuid)
 }
 
+/// Whether a report lists a task that is over here. The acknowledgement may be on its way, and then no update follows.
+pub(super) fn is_acknowledged(framework: &Framework, task: &Task) -> bool {
+    is_terminal(task.state)
+        && task.status_update_state().is_some_and(is_terminal)
+        && was_acknowledged(framework, &task.id, last_uuid(task))
+}
+
 impl Master {
     /// Whether a task for this executor may still be on its way to the agent.
     pub(super) fn awaits_launch(

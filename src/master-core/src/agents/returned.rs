@@ -86,6 +86,9 @@ impl Master {
     /// Enters a task with its framework if it can be taken over: that lives, and has no other task with a better claim to the ID.
     fn adopt_task(&mut self, task: &Arc<Task>, duplicates: &mut Duplicates) -> bool {
         let Some(framework) = self.framework_mut(&task.framework_id) else { return false };
+        if in_flight::is_acknowledged(framework, task) {
+            return false;
+        }
         if task.state != TaskState::TaskUnreachable {
             let Some(present) = framework.tasks.insert(task.id.clone(), task.clone()) else { return true };
             framework.tasks.insert(present.id.clone(), present.clone());
@@ -223,8 +226,9 @@ impl Master {
                 return;
             }
         };
-        if agent.info != told.info {
-            // It restarted unnoticed. Each offer may fit its new resources while their sum does not.
+        let allocated = || (agent.total_used_resources() + agent.offered_resources.clone()).unallocated();
+        if agent.info != told.info || (checkpointed != agent.checkpointed_resources && !total.contains(&allocated())) {
+            // It restarted unnoticed, or applied a forgotten operation. Each offer may fit its new resources while their sum does not.
             agent.offers.iter().for_each(|offer| self.rescind_offer(offer));
         }
         self.rescind_offers_beyond(&agent, &total);
