@@ -37,11 +37,17 @@ def framework(cluster, driver):
 
 def test_a_hundred_command_tasks_run_to_their_end_in_order(cluster, drivers):
     driver = drivers().start()
-    names, since = [f"t{n}" for n in range(100)], 0
+    names, answered = [f"t{n}" for n in range(100)], set()
     waiting = list(names)
+
+    def unanswered():
+        offers = [offer for event in driver.of("offers") for offer in event["offers"]]
+        return [offer for offer in offers if offer["id"]["value"] not in answered and driver.agent_id in (None, offer["slave_id"]["value"])]
+
     while waiting:
-        offer = driver.offers(since)[0]
-        since = driver.mark()
+        assert len(answered) < 300, f"no room for {len(waiting)} tasks"
+        offer = eventually(unanswered, 60, "an offer")[0]
+        answered.add(offer["id"]["value"])
         room = {r["name"]: r["scalar"]["value"] for r in offer["resources"] if r["type"] == "SCALAR"}
         fit = min(int(room.get("cpus", 0) / 0.05), int(room.get("mem", 0) / 16), 50)
         batch, waiting = waiting[:fit], waiting[fit:]
