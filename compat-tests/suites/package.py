@@ -236,7 +236,7 @@ def test_a_cluster_is_started_and_stopped_over_ssh(tmp_path):
     deploy = installed(tmp_path, "deploy/mesos-deploy.sh")
     settings = tmp_path / "etc/mesos"
     settings.mkdir()
-    program(tmp_path / "bin/ssh", 'printf "%s|" "$@" >>$CALLS; echo >>$CALLS; [ "$3" != 10.0.0.3 ]')
+    program(tmp_path / "bin/ssh", 'echo "$(printf "%s|" "$@")" >>$CALLS; [ "$3" != 10.0.0.3 ]')
     (settings / "mesos-deploy-env.sh").write_text('export SSH_OPTS="-o BatchMode=yes"\n')
     environment = dict(plain_environment(), PATH=f"{tmp_path}/bin:{os.environ['PATH']}", CALLS=str(tmp_path / "calls"))
 
