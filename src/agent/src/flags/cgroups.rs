@@ -15,7 +15,8 @@ stout::flags! {
         cgroups_destroy_timeout: Duration = Duration::from_secs(60), Implemented;
         /// Enforce a container's `cpus` as a hard limit, with a CFS quota.
         cgroups_enable_cfs: bool = false, Implemented;
-        /// Count swap toward a container's memory limit.
+        /// Count swap toward a container's memory limit. On cgroups v2, containers get
+        /// no swap.
         cgroups_limit_swap: bool = false, Implemented;
         /// Report the number of processes and threads in each container's statistics.
         cgroups_cpu_enable_pids_and_tids_count: bool = false, Implemented;

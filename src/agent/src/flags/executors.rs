@@ -10,8 +10,8 @@ pub const MAX_EXECUTOR_REREGISTRATION_TIMEOUT: Duration = Duration::from_secs(15
 stout::flags! {
     /// How executors are run, waited for and recovered.
     pub struct ExecutorFlags {
-        /// Environment of executors, as a JSON object of strings. It replaces the
-        /// environment that they would inherit from the agent. Example:
+        /// Environment variables for executors, as a JSON object of strings. Executors do
+        /// not inherit the agent's environment. Example:
         ///   {"PATH": "/bin:/usr/bin"}
         executor_environment_variables: Option<JsonObject>, Implemented, check only_strings;
         /// Maximum number of executors that start at a time; others are queued in

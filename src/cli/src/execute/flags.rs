@@ -40,7 +40,7 @@ stout::flags! {
         overwrite: bool = false, Implemented;
         /// Enable checkpointing, so that the task survives a restart of its agent.
         checkpoint: bool = false, Implemented;
-        /// The name of an Appc image.
+        /// Name of an appc image. Only Apache Mesos agents can run appc images.
         appc_image: Option<String>, Implemented;
         /// A Docker image: `name` or `name:tag`.
         docker_image: Option<String>, Implemented;

@@ -20,8 +20,8 @@ stout::flags! {
         max_agent_ping_timeouts: usize = 5usize, Implemented,
             deprecated "max_slave_ping_timeouts", check at_least_one_ping_timeout;
         /// Time that an agent has to reregister after a disconnection or a master
-        /// failover; at least 10mins. The agent is then marked unreachable. If it returns
-        /// later, the tasks of frameworks that are not partition-aware are killed.
+        /// failover; at least 10mins. The agent is then marked unreachable, and its tasks
+        /// are reported as unreachable or lost. The agent can still reregister later.
         agent_reregister_timeout: Duration = MIN_AGENT_REREGISTER_TIMEOUT, Implemented,
             deprecated "slave_reregister_timeout";
         /// Maximum percentage of agents that a new leader may mark unreachable because
