@@ -2,6 +2,7 @@
 
 import re
 import subprocess
+import sys
 
 import pytest
 
@@ -112,6 +113,12 @@ def test_help_uses_the_usual_terms():
     for program, *words in commands:
         done = subprocess.run([BIN_DIR / program, *words, "-h" if program == "mesos" else "--help"], capture_output=True, text=True, env={})
         assert unusual_terms(done.stdout + done.stderr) == [], (program, *words)
+
+
+def test_the_help_of_the_conformance_kit_uses_the_usual_terms():
+    text = subprocess.check_output([sys.executable, REPOSITORY / "compat-tests/run", "--help"], text=True)
+    assert "--target" in text
+    assert unusual_terms(text) == []
 
 
 @pytest.mark.needs("mesos-master", "mesos-agent")
