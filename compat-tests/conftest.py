@@ -1,6 +1,7 @@
 """Fixtures of all suites: the target, masters, simulated agents, recorded facts, and loud skips."""
 import os
 import pathlib
+import signal
 import sys
 
 import pytest
@@ -17,6 +18,8 @@ from report import shares  # noqa: E402
 NOT_FOR_GUESTS = {"agents": "registers simulated agents, which other frameworks would be offered",
                   "populated": "registers simulated agents, which other frameworks would be offered",
                   "own_master": "starts masters of its own", "daemons": "starts daemons of its own"}
+# Seconds for a case with its fixtures. Long runs, soak runs and the qemu guest have no deadline.
+DEADLINE = 0 if any(map(os.environ.get, ["COMPAT_LONG", "COMPAT_CROWD_SECONDS", "COMPAT_FULL_SIZE", "COMPAT_DISPOSABLE_MACHINE"])) else 900
 
 
 def pytest_addoption(parser):
@@ -39,6 +42,17 @@ def pytest_runtestloop(session):
         if is_guest(session.config):
             patch.setattr(http.Connection, "receive", restrictions.skipping_refusals(http.Connection.receive))
         return (yield)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol():
+    """Turns a hang into a failure with a traceback. The timer repeats, because the teardown may hang too."""
+    signal.signal(signal.SIGALRM, lambda *_: pytest.fail(f"the case did not end within {DEADLINE} s"))
+    signal.setitimer(signal.ITIMER_REAL, DEADLINE, DEADLINE / 3)
+    try:
+        return (yield)
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, 0)
 
 
 def is_guest(config):
