@@ -37,10 +37,10 @@ def kazoo(zookeeper):
 
 
 @pytest.fixture
-def enter(target, daemons):
-    """enter(url, flag=value, ...): a master of the target that takes part in the election there."""
+def enter(request, target, daemons):
+    """enter(url, flag=value, ...): a master of the target that takes part in the election there. A module may set CANDIDATE_FLAGS."""
     def start(url, wait=True, **flags):
-        return daemons(MASTERS[target](url, flags)).start(wait)
+        return daemons(MASTERS[target](url, getattr(request.module, "CANDIDATE_FLAGS", {}) | flags)).start(wait)
     return start
 
 

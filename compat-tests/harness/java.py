@@ -52,7 +52,10 @@ def classes(sources=None, class_path=None):
     if not target.exists():
         temporary = pathlib.Path(f"{target}.{os.getpid()}")
         subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "--release", "11", "-proc:none", "-d", temporary, "-cp", class_path, *sources], check=True)
-        temporary.rename(target)
+        try:
+            temporary.rename(target)
+        except OSError:  # another suite was faster
+            shutil.rmtree(temporary)
     return target
 
 

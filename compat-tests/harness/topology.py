@@ -88,7 +88,7 @@ class Network:
         # A bridge would otherwise change its hardware address as machines join.
         subprocess.run(["ip", "link", "set", BRIDGE, "address", "02:00:00:00:00:01"], check=True)
         self.stack, self.machines = stack, 0
-        self.zookeeper = ZooKeeper(more="clientPortAddress=0.0.0.0\nforceSync=no\n")
+        self.zookeeper = ZooKeeper(more="clientPortAddress=0.0.0.0\n")
         stack.callback(self.zookeeper.remove)
         self.url = f"zk://{GATEWAY}:{self.zookeeper.start().port}/mesos"
 

@@ -51,7 +51,7 @@ class ZooKeeper(Daemon):
         (self.directory / "zoo.cfg").write_text(
             f"tickTime=200\ndataDir={self.directory / 'data'}\nclientPort={self.port}\nclientPortAddress=127.0.0.1\n"
             "admin.enableServer=false\nmaxClientCnxns=0\nminSessionTimeout=400\nmaxSessionTimeout=60000\n"
-            f"4lw.commands.whitelist=*\n{self.more}")
+            f"4lw.commands.whitelist=*\nforceSync=no\n{self.more}")  # On a busy disk, a sync would delay the answers to pings.
         self.spawn(["java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", self.class_path, self.MAIN, self.directory / "zoo.cfg"],
                    plain_environment(), cwd=self.directory)
         if wait:

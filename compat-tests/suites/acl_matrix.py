@@ -95,6 +95,7 @@ def site(request, tmp_path_factory):
     flags = both | {"credentials": directory / "all", "registry": "in_memory", "ip": "127.0.0.1", "port": master.port, "allocation_interval": "10ms"}
     flags |= of_master
     own = {"http_credentials": directory / "all", "credential": directory / "own", "resources": "cpus:4;mem:4096;disk:100;disk(the-role):10"}
+    own["executor_registration_timeout"] = "30mins"  # the executor never registers
     agent = clusters.OurAgent(master.address, both | of_agent | own | {"registration_backoff_factor": "10ms"}, environment=unhurried)
     with contextlib.ExitStack() as ending:
         for step in (master.remove, agent.remove, agent.reap):

@@ -1,4 +1,6 @@
 """What frameworks are told of an agent and its tasks because of its flags."""
+import contextlib
+import os
 import stat
 
 from harness import cluster as clusters
@@ -56,7 +58,10 @@ def test_only_a_task_gets_the_umask_of_an_agent_that_is_open_to_all(target, daem
         offers = scheduler.offers()
         scheduler.launch(offers, [command_task("t", offers[0], "mkdir made")])
         scheduler.update_to("t", "TASK_FINISHED")
-        directories = [p for root in (master.directory, agent.directory) for p in root.rglob("*/") if not p.is_symlink()]
-        assert {p.name for p in directories if p.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH)} == {"made"}
+        modes = {}
+        for directory in (found for root in (master.directory, agent.directory) for found, _, _ in os.walk(root)):
+            with contextlib.suppress(FileNotFoundError):  # the agent removes those of the container meanwhile
+                modes[directory] = os.stat(directory).st_mode
+        assert {os.path.basename(path) for path, mode in modes.items() if mode & (stat.S_IWGRP | stat.S_IWOTH)} == {"made"}
     finally:
         scheduler.close()

@@ -36,6 +36,7 @@ def agent(request, target):
                 pytest.skip(f"{binary} is not in {clusters.BIN_DIR}")
         started = [clusters.OurMaster().start()]
         started.insert(0, clusters.OurAgent(started[0].address, flags=flags).start())
+    eventually(lambda: http.get_json(started[0].address, "/slave(1)/state")["id"], what="the agent knows its ID")  # the master lists it earlier
     yield started[0]
     for daemon in started:
         from conftest import keep_log_on_failure
@@ -138,8 +139,9 @@ def test_the_logging_level_is_raised_for_a_while(agent):
     def level():
         return call(agent, "GET_LOGGING_LEVEL").json()["get_logging_level"]["level"]
     before = level()
-    response = call(agent, "SET_LOGGING_LEVEL", level=before + 1, duration={"nanoseconds": 500_000_000})
+    response = call(agent, "SET_LOGGING_LEVEL", level=before + 1, duration={"nanoseconds": 60_000_000_000})
     assert (response.status, response.body, level()) == (200, b"", before + 1)
+    assert call(agent, "SET_LOGGING_LEVEL", level=before + 2, duration={"nanoseconds": 500_000_000}).status == 200
     eventually(lambda: level() == before, 5, "the level is back")
 
 

@@ -29,7 +29,7 @@ def providers(cluster):
     yield start
     for provider in started:
         provider.close()
-    eventually(lambda: not subscribed(cluster), 10, "the agent has no resource providers")
+    eventually(lambda: not subscribed(cluster) and not at_master(cluster), 10, "the agent has no resource providers")
 
 
 def ask(cluster, kind, expect=200, **fields):
@@ -267,7 +267,7 @@ def test_a_task_starts_when_its_disks_are_published(cluster, offer):
     scheduler.launch([given], [task])
     assert provider.publish() == disks(given["resources"])
     # Once more when the executor is there to get the task.
-    assert provider.publish(since=provider.mark()) == disks(given["resources"])
+    assert provider.publish(since=provider.events.index(provider.wait("PUBLISH_RESOURCES")) + 1) == disks(given["resources"])
     scheduler.update_to("t", "TASK_FINISHED")
 
 

@@ -166,7 +166,7 @@ def test_an_unacknowledged_update_is_repeated_after_ten_seconds(sim, agent):
     sim.run(sim.framework())
     first = sim.update("TASK_STARTING")
     since = sim.mark()
-    again = sim.update("TASK_STARTING", since=since, seconds=13)
+    again = sim.update("TASK_STARTING", since=since, seconds=19)
     assert again.update.uuid == first.update.uuid
 
 

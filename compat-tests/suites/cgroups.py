@@ -1,5 +1,6 @@
 """Containers in control groups: what is written where, what is reported, and what happens when memory runs out."""
 import base64
+import contextlib
 import os
 import pathlib
 import signal
@@ -29,7 +30,8 @@ def no_cgroup_is_left():
     yield
     for group in sorted(matching(f"{ROOT}/*/")) + sorted(matching(f"{ROOT}")):
         for process in (group / "cgroup.procs").read_text().split():
-            os.kill(int(process), signal.SIGKILL)
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(int(process), signal.SIGKILL)
         eventually(lambda: group.rmdir() or True, 10, f"{group} can be removed")
 
 
@@ -147,7 +149,7 @@ def test_nothing_gets_away_from_its_container(cluster, v1):
     scheduler.kill("t", cluster.agent_id)
     scheduler.update_to("t", "TASK_KILLED")
     eventually(lambda: gone(container), 10, "the container's cgroups are removed")
-    assert not [p for p in processes if alive(p)]
+    eventually(lambda: not any(map(alive, processes)), 10, "its processes have ended")
 
 
 def test_a_task_that_uses_up_its_memory_ends_with_upstreams_words(cluster, v1):
@@ -220,11 +222,11 @@ def test_a_running_executor_gets_what_its_tasks_need(cluster, v1, golden):
     scheduler.launch(offers, [task("two")])
     scheduler.update_to("two", "TASK_RUNNING")
     now("two tasks")
-    shares = value(container, "cpu.shares")
+    before = {f: value(container, f) for f in ("cpu.shares", "cpu.cfs_quota_us")}
     scheduler.call("MESSAGE", message={"agent_id": {"value": cluster.agent_id}, "executor_id": {"value": "custom"},
                                        "data": base64.b64encode(b"finish two").decode()})
     scheduler.update_to("two", "TASK_FINISHED")
-    eventually(lambda: value(container, "cpu.shares") != shares, 10, "the container has less")
+    eventually(lambda: all(value(container, f) != old for f, old in before.items()), 10, "the container has less")
     # A hard limit is not lowered while the container runs.
     eventually(lambda: value(container, "memory.soft_limit_in_bytes") != value(container, "memory.limit_in_bytes"), 10, "the soft limit is lower")
     now("one task again")

@@ -78,7 +78,8 @@ def test_a_log_is_followed_through_truncation_until_its_task_ends(cluster, v1, m
         assert said("line\n") == "the latest line\n"
         (sandbox / "log").write_text("anew\n")
         said("rotated\nanew\n")
-        mesos("task exec talks -- touch", str(sandbox / "end"))
+        mesos("task exec talks -- touch", str(sandbox / "made"))
+        (sandbox / "made").rename(sandbox / "end")  # The task's end would also end the session.
         assert process.wait(30) == 0
         said("anew\nlast\n")
 

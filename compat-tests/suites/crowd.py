@@ -27,21 +27,21 @@ pytestmark = [
 
 @pytest.fixture
 def world(zookeeper, daemons):  # noqa: F811
-    """Three masters, the leading one first, and four agents."""
+    """Three masters, the leading one first, and four agents. A leader whose session expires in a stall contends again."""
     found = [daemons(ElectedMaster(zookeeper.url(PATH), dict(zk_session_timeout="1secs", registry="replicated_log", quorum=2,
-                                                             allocation_interval="100ms", offer_timeout="5secs")))
+                                                             allocation_interval="100ms", offer_timeout="5secs", on_lost_leadership="recontend")))
              for _ in range(3)]
     for master in found:
         master.start()
     for master in found:
         master.until(lambda m=master: m.leads() or m.points_to(), 30, "knows who leads")
-    agents = [daemons(clusters.OurAgent(zookeeper.url(PATH), dict(registration_backoff_factor="100ms", zk_session_timeout="1secs",
+    agents = [daemons(clusters.OurAgent(zookeeper.url(PATH), dict(registration_backoff_factor="100ms", zk_session_timeout="10secs",
                                                                   resources="cpus:8;mem:8192;disk:10000;ports:[31000-32000]")))
               for _ in range(4)]
     for agent in agents:
         agent.start(wait=False)
+    eventually(lambda: any(m.leads() and len(active(m)) == 4 for m in found), 30, "four agents are registered")
     found.sort(key=lambda m: not m.leads())
-    eventually(lambda: len(active(found[0])) == 4, 30, "four agents are registered")
     return found, agents
 
 

@@ -39,7 +39,8 @@ def node(request, target, daemons, tmp_path):
         configure()
     flags = {k: v for k, v in AGENT_FLAGS.items() if k != "resource_provider_config_dir"}
     made = Node(daemons, target, **dict(flags, cgroups_root=ROOT, csi_plugin_config_dir=tmp_path / "plugins", isolation=f"{flags['isolation']},volume/csi"))
-    configure()
+    if request.param == "configured later":
+        configure()
     yield made
     made.agent.kill()
     made.agent.reap()

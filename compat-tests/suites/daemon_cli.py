@@ -136,6 +136,7 @@ def test_sigusr1_unregisters_the_agent(daemons):
 def test_log_lines_have_the_shape_of_glog(daemons):
     import re
     master = daemons(clusters.OurMaster()).start()
+    master.until(lambda: "Successfully recovered registrar" in master.log(), 20, "has written its log")
     warning = r"(\*{50})\nMaster bound to loopback interface! .*\n\1\n"  # has lines of its own, as upstream's
     lines = [l for l in re.sub(warning, "", (master.directory / "stderr").read_text()).splitlines() if l]
     shaped = [l for l in lines if re.match(r"^[IWEF]\d{4} \d\d:\d\d:\d\d\.\d{6} +\d+ [\w./-]+:\d+\] ", l)]

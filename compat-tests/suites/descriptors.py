@@ -1,4 +1,5 @@
 """Agents with fewer file descriptors than they need, and what their tasks get of the limit."""
+import os
 import re
 import resource
 import socket
@@ -79,6 +80,7 @@ def test_an_agent_without_descriptors_lives_and_works_again_once_there_are_some(
     # It may have found one after all.
     ended = scheduler.update_to("during", ["TASK_LOST", "TASK_FAILED", "TASK_FINISHED"])
     assert ended["state"] == "TASK_FINISHED" or "Too many open files" in ended["message"], ended
+    agent.until(lambda: agent.state() and len(os.listdir(f"/proc/{agent.process.pid}/fd")) < 100, 20, "has closed the connections")
     launch(scheduler, scheduler.offers(since), "after", "true")
     scheduler.update_to("after", "TASK_FINISHED")
     agent.check_alive()

@@ -29,6 +29,8 @@ AGENT_FLAGS = dict(containerizers="docker,mesos", docker=dockerd.COMMAND, docker
                    default_container_dns=json.dumps(NAME_SERVERS))
 MULTI = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT", "TASK_KILLING_STATE")
 RAN = ["TASK_STARTING", "TASK_RUNNING"]
+#: For containers that end on SIGTERM, so that a stall does not get them killed.
+LONG_GRACE = {"grace_period": {"nanoseconds": 60_000_000_000}}
 pytestmark = [pytest.mark.skipif(bool(dockerd.why_not()), reason=str(dockerd.why_not())), pytest.mark.needs("mesos-docker-executor")]
 
 
@@ -179,8 +181,8 @@ def test_a_persistent_volume_is_in_the_sandbox_even_if_docker_could_not_name_its
     sandbox = os.path.realpath(cluster.sandbox(scheduler.framework_id, name))
     assert "written\n" in pathlib.Path(sandbox, "stdout").read_text()
     eventually(lambda: f"{sandbox}/data " not in pathlib.Path("/proc/self/mountinfo").read_text(), 10, "the volume is unmounted")
-    since = scheduler.mark()
-    scheduler.accept(scheduler.offers(since - 1), [{"type": "DESTROY", "destroy": {"volumes": [volume]}}, {"type": "UNRESERVE", "unreserve": {"resources": [reserved]}}])
+    freed = scheduler.wait("OFFERS", lambda event: any("disk" in r for r in event["offers"]["offers"][0]["resources"]))["offers"]["offers"]
+    scheduler.accept(freed, [{"type": "DESTROY", "destroy": {"volumes": [volume]}}, {"type": "UNRESERVE", "unreserve": {"resources": [reserved]}}])
 
 
 # upstream: DockerContainerizerTest.ROOT_DOCKER_DestroyWhilePulling
@@ -207,7 +209,7 @@ def text_of(path):
 def test_a_killed_container_gets_its_time_to_end(cluster, v1, trap, code):
     scheduler = start(v1)
     launch(scheduler, f"trap '{trap}' TERM; touch $MESOS_SANDBOX/ready; while true; do sleep 0.1; done",
-           kill_policy={"grace_period": {"nanoseconds": 1000000000}})
+           kill_policy=LONG_GRACE if trap else {"grace_period": {"nanoseconds": 1000000000}})
     follow(scheduler, "t", *RAN)
     eventually(lambda: sandbox_has(cluster, scheduler, "t", "ready"), what="the trap is set")
     scheduler.kill("t", cluster.agent_id)
@@ -398,7 +400,7 @@ def test_containers_outlive_their_agent_and_those_that_nobody_knows_end(cluster,
     if cluster.in_process:
         pytest.skip("the agent is a part of its master's process")
     scheduler = start(v1, checkpoint=True, failover_timeout=1000.0)
-    launch(scheduler, "trap 'exit 0' TERM; while true; do sleep 0.1; done")
+    launch(scheduler, "trap 'exit 0' TERM; while true; do sleep 0.1; done", kill_policy=LONG_GRACE)
     follow(scheduler, "t", *RAN)
     found = container_of(cluster, scheduler)
     cluster.agent.kill()
@@ -421,7 +423,8 @@ def test_containers_outlive_their_agent_and_those_that_nobody_knows_end(cluster,
 def test_agents_of_both_builds_take_over_the_containers_of_each_other(node):
     place = node("upstream", launcher="posix", isolation="posix/cpu,posix/mem", **AGENT_FLAGS)
     offer = place.offer()
-    place.scheduler.launch([offer], [command_task("t", offer, "trap 'exit 0' TERM; while true; do sleep 0.1; done", container=container())])
+    place.scheduler.launch([offer], [command_task("t", offer, "trap 'exit 0' TERM; while true; do sleep 0.1; done", container=container(),
+                                                  kill_policy=LONG_GRACE)])
     place.scheduler.update_to("t", "TASK_RUNNING")
     [name] = docker("ps", "--filter", "name=mesos-", "--format", "{{.Names}}").split()
     for build in ("ours", "upstream", "ours"):
@@ -474,7 +477,7 @@ def agent_in_container(cluster, daemons):
 def test_executors_of_an_agent_in_a_container_have_containers_of_their_own(agent_in_container):
     scheduler = V1Scheduler(agent_in_container.master.address, name="docker", roles=["compat"], capabilities=MULTI, checkpoint=True,
                             failover_timeout=1000.0).subscribe()
-    launch(scheduler, "trap 'exit 0' TERM; while true; do sleep 0.1; done")
+    launch(scheduler, "trap 'exit 0' TERM; while true; do sleep 0.1; done", kill_policy=LONG_GRACE)
     follow(scheduler, "t", *RAN, seconds=30)
     name = inspected(scheduler)[0]["Name"].strip("/")
     [executor] = json.loads(docker("inspect", f"{name}.executor"))

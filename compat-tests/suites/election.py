@@ -16,6 +16,8 @@ from harness.election import elect, enter, kazoo, master_info, path, put, zookee
 from harness.zookeeper import closing, nodes, wait_nodes
 
 pytestmark = pytest.mark.needs("mesos-master")
+# A session that outlasts a stall of the machine. Cases that wait for one to expire ask for a short one.
+CANDIDATE_FLAGS = {"zk_session_timeout": "10secs"}
 
 
 def location(of, path="/"):
@@ -57,7 +59,7 @@ def test_a_follower_redirects_with_path_and_query_and_without_a_scheme(elect):
 
 
 def test_the_next_leads_when_the_leader_is_killed_until_none_is_left(elect, kazoo, path):
-    masters = elect(3)
+    masters = elect(3, zk_session_timeout="2secs")
     took = []
     while masters:
         leader = masters.pop(0).wait_leads()
@@ -74,7 +76,7 @@ def test_the_next_leads_when_the_leader_is_killed_until_none_is_left(elect, kazo
 
 
 def test_a_leader_that_is_back_stands_at_the_end(elect, kazoo, path):
-    first, second = elect(2)
+    first, second = elect(2, zk_session_timeout="2secs")
     first.kill()
     second.wait_leads()
     first.start()
@@ -175,7 +177,7 @@ def test_the_base_path_is_made_with_all_above_it(elect, zookeeper, path, kazoo):
 
 
 def test_others_find_the_leader_as_mesos_dns_and_marathon_do(elect, zookeeper, kazoo, path):
-    first, second = elect(2)
+    first, second = elect(2, zk_session_timeout="2secs")
 
     def leader():
         infos = sorted(c for c in kazoo.get_children(path) if c.startswith("json.info_"))

@@ -20,7 +20,7 @@ def leader(target, zookeeper):  # noqa: F811
     if absent:
         pytest.skip(f"{', '.join(absent)} not in {clusters.BIN_DIR}: build first")
     url = zookeeper.url(PATH)
-    started = [MASTERS[target](url).start().wait_leads(), AGENTS[target](url, dict(registration_backoff_factor="100ms")).start(wait=False)]
+    started = [MASTERS[target](url, dict(zk_session_timeout="10secs")).start().wait_leads(), AGENTS[target](url, dict(registration_backoff_factor="100ms")).start(wait=False)]
     eventually(lambda: clusters.agent_active(started[0].address), 20, "the agent is registered")
     yield started[0]
     for daemon in reversed(started):

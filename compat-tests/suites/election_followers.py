@@ -13,6 +13,8 @@ from harness.election import agent, elect, enter, path, server, zookeeper  # noq
 from harness.zookeeper import Proxy
 
 pytestmark = pytest.mark.needs("mesos-master", "mesos-agent", "mesos-executor", "mesos-containerizer", "mesos-fetcher", "mesos-execute")
+# A session that outlasts a stall of the machine. Cases that wait for one to expire ask for a short one.
+CANDIDATE_FLAGS = {"zk_session_timeout": "10secs"}
 
 
 @pytest.fixture
@@ -97,7 +99,7 @@ def running(master):
 
 
 def test_a_command_is_seen_through_the_death_of_the_leader(elect, zookeeper, path, agent):
-    first, second = elect(2)
+    first, second = elect(2, zk_session_timeout="2secs")
     agent(zookeeper.url(path))
     command = execute(zookeeper.url(path), "sleep 6")
     eventually(lambda: running(first), 30, "the task runs")
@@ -108,7 +110,7 @@ def test_a_command_is_seen_through_the_death_of_the_leader(elect, zookeeper, pat
 
 @pytest.mark.needs("examples/launch")
 def test_our_v0_driver_is_seen_through_the_death_of_the_leader(elect, zookeeper, path, agent):
-    first, second = elect(2)
+    first, second = elect(2, zk_session_timeout="2secs")
     agent(zookeeper.url(path))
     program = [clusters.BIN_DIR / "examples/launch", zookeeper.url(path), "2", "sleep 6"]
     launch = subprocess.Popen(program, env=clusters.plain_environment(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
@@ -155,7 +157,7 @@ def test_tasks_outlive_an_outage_of_zookeeper(server, path, enter, agent, driver
     """The leader gives up, and whoever supervises it starts it again; the agent and the framework wait."""
     server.start()
     url = server.url(path)
-    master = enter(url).wait_leads()
+    master = enter(url, zk_session_timeout="2secs").wait_leads()
     agent(url)
     framework = driver(url)
     offer = framework.offers()[0]

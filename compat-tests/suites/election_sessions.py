@@ -18,7 +18,7 @@ LOST = ("Lost candidacy as a leader... committing suicide!", "Lost leadership af
 
 
 def test_a_leader_whose_node_is_removed_exits(elect, kazoo, path):
-    first, second = elect(2)
+    first, second = elect(2, zk_session_timeout="10secs")
     kazoo.delete(f"{path}/{nodes(kazoo, path)[0][0]}")
     assert first.wait_ended() == 1
     assert any(f"EXIT with status 1: {text}" in first.log() for text in LOST)
@@ -127,7 +127,7 @@ def test_an_ensemble_that_loses_one_of_three_keeps_the_leader(server, path, ente
     for one in ensemble.servers:
         daemons(one)
     ensemble.start()
-    flags = dict(zk_session_timeout="5secs")
+    flags = dict(zk_session_timeout="10secs")
     leader = enter(ensemble.url(path), **flags).wait_leads(40)
     follower = enter(ensemble.url(path), **flags)
     follower.until(follower.points_to, 30, "knows who leads")
@@ -136,6 +136,8 @@ def test_an_ensemble_that_loses_one_of_three_keeps_the_leader(server, path, ente
         never(lambda: not leader.leads(), 2, "the leader gives up")
         one.start()
     leader.kill()
+    with closing(ensemble.servers[0].client()) as client:  # saves the wait for its session to expire
+        client.delete(f"{path}/{wait_nodes(client, 2, path)[0][0]}")
     follower.wait_leads(60)
 
 
@@ -145,7 +147,8 @@ def test_a_candidate_whose_entry_was_not_confirmed_stands_there_once(server, pat
     proxy = Proxy(server.port, losing=b"json.info_")
     try:
         master = enter(proxy.url(path)).wait_leads()
-        assert proxy.losing is None and "trying again" in master.log()
+        assert proxy.losing is None
+        master.until(lambda: "trying again" in master.log(), 20, "logs the second attempt")
         with closing(server.client()) as client:
             assert len(nodes(client, path)) == 1
     finally:
@@ -175,7 +178,7 @@ def test_with_recontend_a_leader_that_lost_begins_anew_in_the_same_process(elect
 @pytest.mark.needs("mesos-agent")
 @pytest.mark.ours_only("a flag of ours")
 def test_with_recontend_leadership_goes_round_without_a_process_ending(elect, zookeeper, kazoo, path, daemons):
-    masters = elect(3, on_lost_leadership="recontend", registry="replicated_log", quorum=2)
+    masters = elect(3, on_lost_leadership="recontend", registry="replicated_log", quorum=2, zk_session_timeout="10secs")
     flags = dict(registration_backoff_factor="50ms", zk_session_timeout="2secs")
     agents = [daemons(kind(zookeeper.url(path), flags)).start(wait=False) for kind in AGENTS.values()]
 

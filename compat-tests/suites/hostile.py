@@ -11,7 +11,7 @@ from harness import deaths, http
 from harness.chance import SEED, randomness
 from harness.http import Connection
 from harness.sim_agent import SimAgent
-from harness.waiting import eventually
+from harness.waiting import PATIENCE, eventually
 
 GROWTH_KIB = 64 * 1024
 CHANCE = randomness("hostile")
@@ -58,11 +58,11 @@ def victim(ports, who):
         if daemon.kind == "upstream":
             pytest.skip(f"{daemon.name} died of this test:\n{last}")
         raise deaths.Died(f"{daemon.name} died of this test (COMPAT_SEED={SEED}):\n{last}\nlast sent: {[data.hex() for data in SENT]}")
-    after = daemon.rss_kib()
-    assert after - before < GROWTH_KIB, f"resident memory grew from {before} to {after} KiB"
+    # It frees what a connection brought only when it notices that the connection has closed.
+    eventually(lambda: daemon.rss_kib() - before < GROWTH_KIB, what=f"resident memory is less than {GROWTH_KIB} KiB above {before} KiB")
 
 
-def poke(address, data, wait=0.5, half_close=False):
+def poke(address, data, wait=0.5, half_close=False, answered=False):
     """Sends raw bytes and returns what comes back until silence or close; None when the connection was reset."""
     received = b""
     SENT.append(data)
@@ -71,12 +71,13 @@ def poke(address, data, wait=0.5, half_close=False):
             s.sendall(data)
             if half_close:
                 s.shutdown(socket.SHUT_WR)
-            s.settimeout(wait)
+            s.settimeout(PATIENCE if answered else wait)
             while True:
                 chunk = s.recv(65536)
                 if not chunk:
                     return received
                 received += chunk
+                s.settimeout(wait)
         except socket.timeout:
             return received
         except OSError:
@@ -131,7 +132,8 @@ LENIENT = {"no version", "a strange method", "a strange version", "a continue"}
 
 @pytest.mark.parametrize("name", RAW)
 def test_odd_bytes_are_answered_or_dropped_and_the_next_client_is_served(victim, golden, who, name):
-    outcome = status(poke(victim.address, RAW[name]))
+    answered = who == "master" and name not in LENIENT and golden.facts.get(f"status of {name}") in ("200", "202", "404")
+    outcome = status(poke(victim.address, RAW[name], answered=answered))
     if who == "master":
         refusals = ("closed", "400", "413", "431", "501", "505")
         if name in LENIENT or outcome in refusals and golden.facts.get(f"status of {name}", outcome) in (*refusals, "500") and victim.kind == "ours":

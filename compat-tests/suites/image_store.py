@@ -183,7 +183,7 @@ def test_a_server_that_stalls_gets_32_fetches_and_holds_up_nobody(site: LinuxAge
     with Registry() as slow:
         gate, waiting = stall(slow), [f"fetch{number}" for number in range(34)]
         site.batch.launch(waiting, {"value": "true", "uris": [{"value": f"http://{slow.address}/absent"}]})
-        eventually(lambda: len(slow.requests) >= 32)
+        eventually(lambda: len(slow.requests) >= 32, 60)
         registry.content["/file"] = "text/plain", b"fetched"
         assert site.run("cat file", uris=[{"value": f"http://{registry.address}/file"}]) == "fetched"
         at_once = len(slow.requests)

@@ -167,7 +167,7 @@ def test_a_task_and_its_files_outlive_their_agent(cluster, v1):
     cluster.agent.kill()
     (cluster.agent_work_dir / "provisioner/containers/unknown/backends/copy/rootfses/x").mkdir(parents=True)
     cluster.agent.start()
-    assert len(rootfses(cluster)) == 1
+    eventually(lambda: len(rootfses(cluster)) == 1, 10, "only the root file system of the task is left")
     scheduler.kill("t", cluster.agent_id)
     scheduler.update_to("t", "TASK_KILLED")
     eventually(lambda: not rootfses(cluster), 10, "the root file systems are removed")

@@ -1,6 +1,7 @@
 """Maintenance as frameworks see it: inverse offers, their answers and their end; with simulated agents."""
 import itertools
 import json
+import time
 
 import pytest
 
@@ -9,7 +10,7 @@ from harness.golden import steady
 from harness.pid_scheduler import PidScheduler
 from harness.v1_scheduler import capabilities
 from harness.v1_tasks import MULTI, NO_FILTER, dev, task
-from harness.waiting import eventually, never
+from harness.waiting import eventually
 
 START = 1900000000000000000
 hosts = (f"leaves{n}" for n in itertools.count())
@@ -75,12 +76,13 @@ def test_an_answer_is_shown_and_the_question_comes_again_after_the_filter(master
     # upstream: MasterMaintenanceTest.InverseOffersFilters
     agent, scheduler, inverse, since = leaving(master, agents, schedulers)
     assert statuses(master) == {agent.info["hostname"]: []}
+    answered = time.monotonic()
     answer(scheduler, type, inverse, refuse_seconds=3.0)
     eventually(lambda: statuses(master) == {agent.info["hostname"]: [(type, scheduler.framework_id)]}, 5, "the answer is shown")
     shown = json.loads(call(master, "GET_MAINTENANCE_STATUS").body)["get_maintenance_status"]["status"]["draining_machines"][0]["statuses"][0]
     golden.check(f"status {type}", dict(shown, framework_id=None, timestamp=sorted(shown["timestamp"])))
-    never(lambda: scheduler.of_type("INVERSE_OFFERS", since), 2.0, "an inverse offer")
     again = scheduler.wait("INVERSE_OFFERS", since=since)["inverse_offers"]["inverse_offers"][0]
+    assert time.monotonic() - answered > 2.5, "it came before the filter expired"
     assert again["id"] != inverse["id"] and not scheduler.of_type("RESCIND_INVERSE_OFFER", since)
     assert statuses(master)[agent.info["hostname"]] == [(type, scheduler.framework_id)], "the answer stands until the next"
 

@@ -1,5 +1,6 @@
 """What containers may do and what they share: capabilities, system calls, shared memory, processes, secrets, mounts."""
 import base64
+import fcntl
 import json
 import os
 import pathlib
@@ -49,14 +50,17 @@ def volumes():
 @pytest.fixture(scope="module")
 def perf_cgroups():
     """Where the machine has none mounted an agent would do it, and leave them."""
-    if V2 or not PERF or PERF_CGROUPS.is_mount():
+    SCRATCH.mkdir(parents=True, exist_ok=True)
+    with open(SCRATCH / "perf_event.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # The run of another target must not unmount them under this one.
+        if V2 or not PERF or PERF_CGROUPS.is_mount():
+            yield
+            return
+        PERF_CGROUPS.mkdir(exist_ok=True)
+        subprocess.run(["mount", "-t", "cgroup", "-o", "perf_event", "none", PERF_CGROUPS], check=True)
         yield
-        return
-    PERF_CGROUPS.mkdir(exist_ok=True)
-    subprocess.run(["mount", "-t", "cgroup", "-o", "perf_event", "none", PERF_CGROUPS], check=True)
-    yield
-    subprocess.run(["umount", PERF_CGROUPS], check=True)
-    PERF_CGROUPS.rmdir()
+        subprocess.run(["umount", PERF_CGROUPS], check=True)
+        PERF_CGROUPS.rmdir()
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -212,9 +216,9 @@ def test_events_are_counted_for_each_container(cluster, v1, golden):
     def counted():
         found = http.get_json(cluster.agent_address, "/slave(1)/containers")
         perf = next(c["statistics"]["perf"] for c in found if c["framework_id"] == scheduler.framework_id)
-        return perf if perf["duration"] else None
-    perf = eventually(counted, 10, "a sample was taken")
-    assert perf["task_clock"] > 1 and isinstance(perf["context_switches"], int), perf
+        return perf if perf["duration"] and perf["task_clock"] > 1 else None
+    perf = eventually(counted, 10, "a sample was taken while the task ran")
+    assert isinstance(perf["context_switches"], int), perf
     golden.check("what perf counts", {"fields": sorted(perf), "duration": perf["duration"]})
     scheduler.kill("one", cluster.agent_id)
     executor_ended(cluster, scheduler)

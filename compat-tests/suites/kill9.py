@@ -102,15 +102,22 @@ def test_a_killed_scheduler_leaves_its_tasks_to_its_successor(cluster):
 # --- daemons; a cluster of its own for each test
 
 @pytest.fixture
+def quick_pings():
+    """The agent of `own_cluster` notices a silent master within 3 seconds. A restart of the agent can take longer than that."""
+    return dict(agent_ping_timeout="1secs", max_agent_ping_timeouts="3")
+
+
+@pytest.fixture
 def own_cluster(request, daemons):
-    """A cluster whose daemons a test may kill, with an agent that notices a silent master within 3 seconds."""
+    """A cluster whose daemons a test may kill."""
     if request.param == "genuine":
         pytest.skip("master and agent of the oracle share a process: neither can be killed alone")
     missing = clusters.Cluster.missing(request.param)
     if missing:
         pytest.skip(f"missing: {', '.join(missing)}")
     cluster = clusters.Cluster(request.param)
-    cluster.master.flags.update(agent_ping_timeout="1secs", max_agent_ping_timeouts="3")
+    if "quick_pings" in request.fixturenames:
+        cluster.master.flags.update(request.getfixturevalue("quick_pings"))
     for daemon in reversed(cluster.daemons()):
         daemons(daemon)
     return cluster.start()
@@ -126,7 +133,7 @@ def running(cluster, program=None, **more):
     return scheduler
 
 
-def test_after_a_killed_master_nothing_is_lost(own_cluster):
+def test_after_a_killed_master_nothing_is_lost(own_cluster, quick_pings):
     # upstream: FaultToleranceTest.MasterFailover
     cluster = own_cluster
     scheduler = running(cluster)
@@ -146,13 +153,13 @@ def test_after_a_killed_master_nothing_is_lost(own_cluster):
     scheduler.call("RECONCILE", reconcile={"tasks": []})
     assert scheduler.update("t", since=since)["state"] == "TASK_RUNNING"
     (cluster.sandbox(scheduler.framework_id, "t") / "end").touch()
-    scheduler.acknowledge(scheduler.update("t", "TASK_FINISHED", since=since))
+    scheduler.update_to("t", "TASK_FINISHED", since)  # The acknowledgement of TASK_RUNNING may have died with the master.
     scheduler.offers(since)
     scheduler.call("TEARDOWN")
     scheduler.close()
 
 
-def test_an_update_made_while_the_master_was_away_is_delivered(own_cluster):
+def test_an_update_made_while_the_master_was_away_is_delivered(own_cluster, quick_pings):
     cluster = own_cluster
     scheduler = running(cluster)
     cluster.master.kill()
