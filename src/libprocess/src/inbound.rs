@@ -11,15 +11,16 @@
 
 use std::future::poll_fn;
 use std::io;
+use std::mem::MaybeUninit;
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::AsFd as _;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::task::Poll;
+use std::task::{Context, Poll};
 
 use bytes::BytesMut;
-use tokio::io::{AsyncReadExt as _, Interest};
+use tokio::io::{AsyncRead as _, AsyncReadExt as _, Interest, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::answers::{Answer, Answers};
@@ -36,6 +37,9 @@ use crate::upid::Upid;
 
 /// Bytes that are read at once.
 const READ: usize = 64 * 1024;
+
+/// Bytes that are read at once at the start of a message. Most messages are much smaller, and get a buffer of their own size.
+const FIRST_READ: usize = 16 * 1024;
 
 /// Messages that are delivered together.
 const TOGETHER: usize = 64;
@@ -169,6 +173,9 @@ impl Connection {
     /// Reads what is there, without waiting. When that was all, later bytes are read when they are announced: it may be the turn of
     /// another connection before.
     async fn read(&mut self) -> io::Result<usize> {
+        if self.buffer.is_empty() {
+            return poll_fn(|cx| Poll::Ready(self.read_first(cx))).await;
+        }
         if self.buffer.capacity() - self.buffer.len() < READ / 4 {
             self.buffer.reserve(READ);
         }
@@ -178,6 +185,16 @@ impl Connection {
             Poll::Pending => Poll::Ready(Err(io::ErrorKind::WouldBlock.into())),
         })
         .await
+    }
+
+    fn read_first(&mut self, cx: &mut Context<'_>) -> io::Result<usize> {
+        let mut bytes = [const { MaybeUninit::uninit() }; FIRST_READ];
+        let mut first = ReadBuf::uninit(&mut bytes);
+        if Pin::new(&mut self.stream).poll_read(cx, &mut first)?.is_pending() {
+            return Err(io::ErrorKind::WouldBlock.into());
+        }
+        self.buffer.extend_from_slice(first.filled());
+        Ok(first.filled().len())
     }
 
     async fn decode(&mut self) -> io::Result<Next> {

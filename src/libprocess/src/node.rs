@@ -166,6 +166,12 @@ impl Node {
         self.inner.listening
     }
 
+    /// The runtime of the thread that reads and writes this node's connections. A task that runs there gets and sends messages without
+    /// waking another thread, and holds up all connections while it runs.
+    pub fn network_thread(&self) -> &Handle {
+        &self.inner.reading
+    }
+
     /// The UPID of a process of this node.
     pub fn upid(&self, id: &str) -> Upid {
         Upid::new(id, self.inner.address)

@@ -262,7 +262,8 @@ impl Outbound {
 fn start(node: &Arc<NodeInner>, address: Address, persistent: bool) -> Arc<Socket> {
     let socket = Socket::new(persistent);
     let (node, task) = (Arc::clone(node), Arc::clone(&socket));
-    let handle = node.handle.clone();
+    // Handshakes and encryption would hold up the other connections.
+    let handle = if node.tls.is_some() { node.handle.clone() } else { node.reading.clone() };
     handle.spawn(async move {
         let mut stop = node.stop.subscribe();
         let result = tokio::select! {

@@ -1,10 +1,11 @@
 //! Messages on their way to the loop, in the order in which they came. Large ones are decoded on other threads. Others are decoded
 //! by the loop just before their turn, which costs less than handing what is decoded from one processor to another.
 
-use libprocess::{Event as Arrival, Mailbox, Message, Upid};
+use libprocess::{Event as Arrival, Mailbox, Message, Node, Upid};
 use master_core::ids::{ObserverId, Pid, Principal};
 use master_core::{Event, IncomingMessage, Recipient};
 use security::Authenticator;
+use tokio::runtime;
 
 use crate::shell::Handle;
 
@@ -83,11 +84,11 @@ fn identified(arrival: Arrival, authenticator: Option<&Authenticator>) -> Arrive
     }
 }
 
-async fn decode_large(all: &mut [Arrived]) {
+async fn decode_large(all: &mut [Arrived], workers: &runtime::Handle) {
     let large = all.iter_mut().filter(|arrived| matches!(arrived, Arrived::Encoded(message, _) if message.body.len() >= LARGE));
     let begin = |place: &mut Arrived| {
         let encoded = std::mem::replace(place, Arrived::Decoded(None));
-        tokio::spawn(async move { encoded.event() })
+        workers.spawn(async move { encoded.event() })
     };
     let decoding: Vec<_> = large.map(|place| (begin(place), place)).collect();
     for (task, place) in decoding {
@@ -96,13 +97,14 @@ async fn decode_large(all: &mut [Arrived]) {
 }
 
 /// Forwards what arrives in `mailbox` until the process is terminated or the loop has ended.
-pub fn forward(mut mailbox: Mailbox, shell: Handle, authenticator: Option<Authenticator>) {
-    tokio::spawn(async move {
+pub fn forward(node: &Node, mut mailbox: Mailbox, shell: Handle, authenticator: Option<Authenticator>) {
+    let workers = runtime::Handle::current();
+    node.network_thread().spawn(async move {
         while let Some(first) = mailbox.recv().await {
             let mut all = Vec::with_capacity(TOGETHER.min(mailbox.len() + 1));
             let there = std::iter::once(first).chain(std::iter::from_fn(|| mailbox.try_recv()));
             all.extend(there.take(TOGETHER).map(|arrival| identified(arrival, authenticator.as_ref())));
-            decode_large(&mut all).await;
+            decode_large(&mut all, &workers).await;
             if !shell.deliver(all).await {
                 return;
             }

@@ -169,7 +169,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     if let Some(authenticator) = &authenticator {
         shell.set_authenticator(authenticator.clone());
     }
-    intake::forward(mailbox, handle.clone(), authenticator.clone());
+    intake::forward(&node, mailbox, handle.clone(), authenticator.clone());
     let version = daemon::build_version();
     let all_metrics = Metrics::new();
     daemon::requests::measure(&all_metrics);
@@ -221,7 +221,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
         spelling: Default::default(),
     };
     http::install(&node, Arc::new(context), flags.operation.webui_dir.as_ref());
-    let shell = tokio::spawn(shell.run());
+    let shell = node.network_thread().spawn(shell.run());
     if let Some(path) = &flags.allocation.whitelist {
         whitelist::follow(path.0.clone(), handle.inputs().clone()).await;
     }

@@ -1,5 +1,6 @@
 //! The loop around the core: one task owns the [`Master`], takes inputs in order, and carries out effects in
-//! order. It never waits for anything but the next input or timeout.
+//! order. It never waits for anything but the next input or timeout. It runs on the node's network thread, because waking another
+//! thread costs more than most calls do.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -146,6 +147,8 @@ enum Step {
     Effects(Vec<Effect>),
     /// The stream begins with this state: what was published before it is in there, and not told again.
     Subscribe(crate::subscribers::NewSubscriber, Arc<State>),
+    /// Confirms [`Input::Demoted`].
+    Forgotten(oneshot::Sender<()>),
 }
 
 /// The loop.
@@ -155,6 +158,10 @@ pub struct Shell {
     inbox: mpsc::Receiver<Input>,
     inputs: Inputs,
     published: watch::Sender<Arc<State>>,
+    /// Takes the place of the snapshot during a batch. No reader sees it.
+    placeholder: Arc<State>,
+    /// Runs the tasks that effects start.
+    workers: tokio::runtime::Handle,
     registrar: Option<Registrar>,
     authenticator: Option<Authenticator>,
     authorizer_plugin: Option<AuthorizerPlugin>,
@@ -195,17 +202,20 @@ impl Shell {
     pub fn new(config: master_core::Config, node: Node, subscribers: Subscribers) -> (Self, Handle) {
         let (inputs, inbox) = mpsc::channel(CAPACITY);
         let master = Master::new(config, wall_time());
-        let (published, state) = watch::channel(Arc::new(master.snapshot()));
+        let placeholder = Arc::new(master.snapshot());
+        let (published, state) = watch::channel(placeholder.clone());
         let places = Arc::new(Semaphore::new(CAPACITY));
         let handle = Handle { inputs: inputs.clone(), state, ids: Arc::new(AtomicU64::new(1)), places, bodies: Bodies::default() };
         let (pongs, mailbox) = SharedMailbox::open();
-        intake::forward(mailbox, handle.clone(), None);
+        intake::forward(&node, mailbox, handle.clone(), None);
         let shell = Self {
             master,
             node,
             inbox,
             inputs,
             published,
+            placeholder,
+            workers: tokio::runtime::Handle::current(),
             registrar: None,
             authenticator: None,
             authorizer_plugin: None,
@@ -289,27 +299,42 @@ impl Shell {
     /// Handles what is there, then shows readers the result, then lets the effects out: who gets an answer sees
     /// at least what it is about. Gives back an input that was taken but not handled.
     fn batch(&mut self, first: Input) -> Result<Option<Input>, String> {
-        let mut next = Some(first);
-        let mut steps = Vec::new();
-        self.master.set_detail(Log.detail());
-        let mut handled = 0;
-        while let Some(input) = next.take_if(|_| handled < BATCH) {
-            handled += if let Input::Arrived(all, _) = &input { all.len() } else { 1 };
-            self.input(input, &mut steps);
-            if let Some(reason) = self.failed.take() {
-                return Err(reason);
-            }
-            next = self.inbox.try_recv().ok();
-        }
-        self.settle(self.master.next_timeout(), &mut steps);
-        self.published.send_replace(Arc::new(self.master.snapshot()));
+        let workers = self.workers.clone();
+        let _entered = workers.enter();
+        let (mut steps, mut next) = (Vec::new(), Ok(None));
+        // The core copies whatever it changes that a snapshot shares. So the snapshot is withdrawn, and a reader that asks for it
+        // in this moment waits for the next one. That is rare: requests are read by this thread, between batches.
+        self.published.clone().send_modify(|snapshot| {
+            *snapshot = self.placeholder.clone();
+            next = self.decide(first, &mut steps);
+            *snapshot = Arc::new(self.master.snapshot());
+        });
+        let next = next?;
         let mut sending = self.node.sending();
         for step in steps {
             match step {
                 Step::Effects(effects) => effects.into_iter().try_for_each(|effect| self.carry_out(effect, &mut sending))?,
                 Step::Subscribe(subscriber, state) => self.subscribers.add(subscriber, state),
+                Step::Forgotten(forgotten) => _ = forgotten.send(()),
             }
         }
+        Ok(next)
+    }
+
+    /// Hands the inputs of one batch to the core. Nothing that this calls may use [`Handle::state`].
+    fn decide(&mut self, first: Input, steps: &mut Vec<Step>) -> Result<Option<Input>, String> {
+        let mut next = Some(first);
+        self.master.set_detail(Log.detail());
+        let mut handled = 0;
+        while let Some(input) = next.take_if(|_| handled < BATCH) {
+            handled += if let Input::Arrived(all, _) = &input { all.len() } else { 1 };
+            self.input(input, steps);
+            if let Some(reason) = self.failed.take() {
+                return Err(reason);
+            }
+            next = self.inbox.try_recv().ok();
+        }
+        self.settle(self.master.next_timeout(), steps);
         Ok(next)
     }
 
@@ -336,7 +361,7 @@ impl Shell {
                 // What the old master still wanted to do is not its business any more.
                 steps.clear();
                 self.forget(*config);
-                let _ = forgotten.send(());
+                steps.push(Step::Forgotten(forgotten));
             }
         }
     }
@@ -350,7 +375,6 @@ impl Shell {
         for observer in self.observers.drain() {
             self.node.terminate(&observer_id(observer));
         }
-        self.published.send_replace(Arc::new(self.master.snapshot()));
     }
 
     /// Hands an event to the core. What it makes available is offered at the end of the batch, together with what the
