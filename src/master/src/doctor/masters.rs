@@ -117,7 +117,7 @@ fn check_quorum(report: &mut Report, masters: &[Master], departed: &[MasterInfo]
         ))
     }));
     if voting < quorum {
-        let remedy = "Start the missing masters with their work directories. If those are lost, use 'mesos registry restore'.";
+        let remedy = "Start the missing masters with their work directories; a new cluster needs all its masters once. If the directories are lost, use 'mesos registry restore'.";
         report.add(
             "quorum_lost",
             Critical,
