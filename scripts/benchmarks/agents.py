@@ -1,4 +1,4 @@
-"""What a master costs with many agents: its fail-over, its registry, its memory, its offers."""
+"""What the registry costs with many agents, and schedulers that collect their offers."""
 import os
 import re
 import statistics
@@ -12,62 +12,7 @@ from harness.sim_agent import CAPABILITIES
 from harness.waiting import Timeout, eventually
 
 from .fleet import Fleet
-from .masters import AGENTS, MASTERS, ROUNDS, TASKS, all_back, cpu, settled
-
-
-def reregister():
-    """Masters die, and their successors read the registry and take all agents back."""
-    fleet, took = Fleet(AGENTS, TASKS), {name: [] for name, _ in MASTERS}
-    print(f"{AGENTS:,} agents with {TASKS} tasks, {fleet.size:,} bytes each")
-    try:
-        for _ in range(ROUNDS):
-            for name, kind in MASTERS:
-                took[name].append(fail_over(kind, fleet))
-    finally:
-        fleet.close()
-    for at, what in enumerate(("first registration, until the registry has all", "after a fail-over")):
-        print(f"\n{what}")
-        for name, figures in took.items():
-            print(f"  {name:22}" + "".join(f"{figure[at][0]:8.2f} s {figure[at][1]:6.2f} s CPU;" for figure in figures))
-        (upstream, ours) = (min(figure[at] for figure in figures) for figures in took.values())
-        print(f"  upstream/ours          {upstream[0] / ours[0]:8.1f}   {upstream[1] / ours[1]:6.1f}")
-    return 0
-
-
-def fail_over(kind, fleet):
-    master = kind(flags={"registry": "replicated_log"}).start()
-    try:
-        first = all_back(master, fleet)
-        fleet.disconnect()
-        master.kill()
-        master.start()
-        return first, all_back(master, fleet)
-    finally:
-        fleet.disconnect()
-        master.remove()
-
-
-def memory():
-    """What a master holds per agent."""
-    fleet, held = Fleet(AGENTS, TASKS), {}
-    try:
-        for name, kind in MASTERS:
-            master = kind(flags={"registry": "in_memory"}).start()
-            try:
-                before = master.rss_kib()
-                all_back(master, fleet)
-                held[name] = (settled(master) - before) / AGENTS
-            finally:
-                fleet.disconnect()
-                master.remove()
-    finally:
-        fleet.close()
-    print(f"\nresident memory per agent with {TASKS} tasks, {fleet.size:,} bytes on the wire ({AGENTS:,} agents)")
-    for name, kib in held.items():
-        print(f"  {name:22} {kib:8.1f} KB")
-    upstream, ours = held.values()
-    print(f"  upstream/ours          {upstream / ours:8.1f}")
-    return 0
+from .masters import MASTERS, cpu
 
 
 WRITES = 60
@@ -124,28 +69,6 @@ def admit(master, peer, name, seconds=60):
     peer.wait("SlaveRegisteredMessage", lambda message: message.to == name, since, seconds)
     return (time.perf_counter() - before) * 1000
 
-def offers():
-    """From resources that come free to the offers of all of them."""
-    results = []
-    frameworks, roles = int(os.environ.get("BENCH_FRAMEWORKS", "100")), int(os.environ.get("BENCH_ROLES", "20"))
-    fleet = Fleet(AGENTS, 0)
-    try:
-        for name, kind in MASTERS:
-            master = kind(flags={"registry": "in_memory"}).start()
-            try:
-                results.append((name, offered(master, fleet, frameworks, roles)))
-            finally:
-                fleet.disconnect()
-                master.remove()
-    finally:
-        fleet.close()
-    print(f"\n{AGENTS:,} agents come free at once and are offered anew to {frameworks} frameworks in {roles} roles")
-    for name, took in results:
-        print(f"  {name:22}" + "".join(f"{seconds:8.2f} s {processor:6.3f} s CPU;" for seconds, processor in took))
-    upstream, ours = (min(took) for _, took in results)
-    print(f"  upstream/ours          {upstream[0] / ours[0]:8.1f}   {upstream[1] / ours[1]:6.1f}")
-    return 0
-
 
 class Offers:
     """Schedulers behind one listener, and the offers that they hold."""
@@ -183,34 +106,3 @@ class Offers:
     def decline(self, held, seconds=0.0):
         for id, offer_ids in held.items():
             self.schedulers[id].call("DECLINE", decline=dict(offer_ids=offer_ids, filters={"refuse_seconds": seconds}))
-
-
-def offered(master, fleet, frameworks, roles):
-    """(seconds, seconds of processor time) of each round: one framework gives everything back, the others get it."""
-    offers, took = Offers(master), []
-    try:
-        holder, since = offers.scheduler("holder", "holder"), offers.peer.mark()
-        all_back(master, fleet)
-        offers.wait(fleet.agents, since)
-        held = offers.held(since)
-        others = [offers.scheduler(f"other-{number}", f"role-{number % roles}") for number in range(frameworks)]
-        for _ in range(ROUNDS):
-            since, started, before = offers.peer.mark(), time.perf_counter(), cpu(master)
-            holder.call("SUPPRESS")
-            offers.decline(held)
-            others[0].call("REVIVE")
-            offers.wait(fleet.agents, since)
-            took.append((time.perf_counter() - started, cpu(master) - before))
-            held = offers.held(since)
-            since = offers.peer.mark()
-            for other in others:
-                other.call("SUPPRESS")
-            offers.decline(held)
-            holder.call("REVIVE")
-            offers.wait(fleet.agents, since)
-            held = offers.held(since)
-            for other in others:
-                other.call("REVIVE")
-    finally:
-        offers.peer.close()
-    return took

@@ -20,32 +20,6 @@ VIEWS = [("GET /state", "GET", "/master/state", None, None),
          ("GET_STATE in protobuf", "POST", "/api/v1", "application/x-protobuf", b'{"type": "GET_STATE"}')]
 
 
-def state():
-    """The time of readers that want everything."""
-    fleet, times = Fleet(AGENTS, TASKS), {view[0]: [] for view in VIEWS}
-    try:
-        for name, kind in MASTERS:
-            master = kind(flags={"registry": "in_memory"}).start()
-            try:
-                all_back(master, fleet)
-                for what, *view in VIEWS:
-                    times[what].append((name, *zip(*[read(master, *view) for _ in range(ROUNDS)])))
-            finally:
-                fleet.disconnect()
-                master.remove()
-    finally:
-        fleet.close()
-    for what, results in times.items():
-        print(f"\n{what}, {AGENTS:,} agents with {TASKS} tasks")
-        for name, took, processor, size in results:
-            print(f"  {name:22} {min(took):9.1f} ms   {min(processor):9.1f} ms CPU   {size[0]:13,} bytes"
-                  f"   the first: {processor[0]:6.1f} ms CPU")
-        upstream, ours = results
-        print(f"  upstream/ours          {min(upstream[1]) / min(ours[1]):9.1f}      {min(upstream[2]) / min(ours[2]):9.1f}"
-              f"{upstream[2][0] / ours[2][0]:49.1f}")
-    return 0
-
-
 def read(master, method, path, accept, body):
     """(milliseconds, milliseconds of processor time, bytes) of one answer."""
     headers = [("Content-Type", "application/json"), ("Accept", accept)] if accept else []

@@ -1,0 +1,136 @@
+"""The connections of the simulated agents, schedulers and readers, and a count of what passes through them."""
+import asyncio
+import collections
+import re
+import ssl
+from collections.abc import AsyncIterator, Callable, Coroutine
+from typing import Any, NamedTuple
+
+RESPONSE = "response"  # the kind under which the master's 202 responses are counted
+CONTENT_LENGTH = re.compile(rb"(?i)content-length: (\d+)")
+SENDER = re.compile(rb"Libprocess-From: ([^@]+)")
+
+
+class Message(NamedTuple):
+    """A libprocess message from the master. `name` has no package."""
+    name: str
+    head: bytes
+    body: bytes
+
+    @property
+    def sender(self) -> str:
+        return SENDER.findall(self.head)[0].decode()
+
+
+class Traffic:
+    """Messages and their bytes by kind, in both directions."""
+
+    def __init__(self) -> None:
+        self.count: collections.Counter[str] = collections.Counter()
+        self.bytes: collections.Counter[str] = collections.Counter()
+
+    def note(self, kind: str, size: int) -> None:
+        self.count[kind] += 1
+        self.bytes[kind] += size
+
+    def mean_size(self, kind: str) -> int:
+        assert self.count[kind], f"no message of the kind {kind} was seen"
+        return self.bytes[kind] // self.count[kind]
+
+
+async def read_chunks(reader: asyncio.StreamReader) -> AsyncIterator[bytes]:
+    while size := int(await reader.readuntil(b"\n"), 16):
+        yield (await reader.readexactly(size + 2))[:-2]
+    await reader.readline()
+
+
+async def read_http(reader: asyncio.StreamReader) -> tuple[bytes, bytes]:
+    """The head and body of the next request or response."""
+    head = await reader.readuntil(b"\r\n\r\n")
+    if b"chunked" in head:
+        return head, b"".join([chunk async for chunk in read_chunks(reader)])
+    length = CONTENT_LENGTH.search(head)
+    return head, await reader.readexactly(int(length[1])) if length else b""
+
+
+class Link(asyncio.Protocol):
+    """Carries libprocess messages to the master. Its responses are counted and dropped."""
+    transport: asyncio.Transport
+
+    def __init__(self, traffic: Traffic) -> None:
+        self.traffic = traffic
+
+    def data_received(self, data: bytes) -> None:
+        self.traffic.note(RESPONSE, len(data))
+
+    def send(self, sender: str, name: str, body: bytes, to: str = "master") -> None:
+        request = (f"POST /{to}/{name} HTTP/1.1\r\nUser-Agent: libprocess/{sender}\r\nLibprocess-From: {sender}\r\n"
+                   f"Connection: Keep-Alive\r\nHost: \r\nContent-Length: {len(body)}\r\n\r\n").encode() + body
+        self.traffic.note(name.rpartition(".")[2], len(request))
+        self.transport.write(request)
+
+
+class Network:
+    """Owns all sockets and background jobs of one run."""
+
+    def __init__(self, master_port: int, client_tls: ssl.SSLContext | None, server_tls: ssl.SSLContext | None) -> None:
+        self.master_port, self.client_tls, self.server_tls = master_port, client_tls, server_tls
+        self.traffic = Traffic()
+        self.receivers: dict[str, Callable[[Message], None]] = {}  # by the IP address that the master connects to
+        self.failure: BaseException | None = None
+        self.jobs: list[asyncio.Task[None]] = []
+        self.servers: list[asyncio.Server] = []
+        self.writers: set[asyncio.StreamWriter] = set()
+        self.links: list[Link] = []
+
+    def spawn(self, job: Coroutine[Any, Any, None]) -> None:
+        """Runs a job in the background. The first exception of any job is kept in `failure`."""
+        def done(task: asyncio.Task[None]) -> None:
+            if not task.cancelled():
+                self.failure = self.failure or task.exception()
+        self.jobs.append(asyncio.create_task(job))
+        self.jobs[-1].add_done_callback(done)
+
+    async def connect(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        reader, writer = await asyncio.open_connection("127.0.0.1", self.master_port, ssl=self.client_tls)
+        self.writers.add(writer)
+        return reader, writer
+
+    async def link(self, source_ip: str) -> Link:
+        link = Link(self.traffic)
+        link.transport, _ = await asyncio.get_running_loop().create_connection(
+            lambda: link, "127.0.0.1", self.master_port, ssl=self.client_tls, local_addr=(source_ip, 0))
+        self.links.append(link)
+        return link
+
+    async def listen(self) -> int:
+        """Opens a port for all `receivers`. Sharing it saves a descriptor per agent; the master still connects to each IP address."""
+        def accepted(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            self.writers.add(writer)
+            if receiver := self.receivers.get(writer.get_extra_info("sockname")[0]):
+                self.spawn(self._receive(reader, writer, receiver))
+        self.servers.append(await asyncio.start_server(accepted, "0.0.0.0", 0, ssl=self.server_tls, backlog=128))
+        return self.servers[-1].sockets[0].getsockname()[1]
+
+    async def _receive(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, receiver: Callable[[Message], None]) -> None:
+        while True:
+            try:
+                head, body = await read_http(reader)
+            except (OSError, EOFError):
+                # The master also uses short-lived connections, such as for authentication.
+                self.writers.remove(writer)
+                writer.transport.abort()
+                return
+            name = head.split(maxsplit=2)[1].decode().rpartition(".")[2]
+            self.traffic.note(name, len(head) + len(body))
+            receiver(Message(name, head, body))
+
+    def close(self) -> None:
+        for job in self.jobs:
+            job.cancel()
+        for server in self.servers:
+            server.close()
+        for writer in self.writers:
+            writer.transport.abort()
+        for link in self.links:
+            link.transport.abort()
