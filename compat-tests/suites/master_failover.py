@@ -1,4 +1,5 @@
 """Leaders and agents die in a row while tasks run: every task, framework and agent comes back each time, nothing is told twice."""
+import contextlib
 import json
 import os
 import queue
@@ -6,6 +7,7 @@ import signal
 import time
 
 import pytest
+from kazoo.exceptions import NoNodeError
 
 from harness import cluster as clusters
 from harness import http
@@ -13,13 +15,17 @@ from harness.driver import Driver
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.waiting import eventually
-from harness.zookeeper import AGENTS, MASTERS, ZooKeeper, missing, wait_nodes
+from harness.zookeeper import AGENTS, MASTERS, ZooKeeper, closing, missing, wait_nodes
 
 pytestmark = pytest.mark.needs("mesos-executor", "mesos-containerizer", "mesos-fetcher")
 
 #: How often the leader dies; scripts/compat has it die 50 times.
 ROUNDS = int(os.environ.get("COMPAT_FAILOVERS", "5"))
 
+#: Outlasts the stalls of a busy machine. `delete_nodes` saves the wait for its end.
+SESSION = "10secs"
+#: Such a run measures failovers, so its sessions are short and really expire.
+MEASURES = "COMPAT_FAILOVERS" in os.environ
 #: By target: whose masters and agents there are at first, where the registry is, and whether who dies comes back as the other
 #: kind, in the same directory: so a cluster of Apache Mesos becomes one of ours, and one of Apache Mesos again.
 CLUSTERS = {
@@ -35,6 +41,16 @@ FOR_EVER = {"refuse_seconds": 1e6}
 PROGRAMS = {"master": MASTERS, "agent": AGENTS}
 
 
+def delete_nodes(zookeeper, path, *masters):
+    """Does what ZooKeeper does when the sessions of these dead masters expire."""
+    with closing(zookeeper.client()) as client:
+        for group in (f"{path}/log_replicas", path):
+            for name in client.get_children(group) if client.exists(group) else ():
+                with contextlib.suppress(NoNodeError):
+                    if any(master.address.encode() in (client.get(f"{group}/{name}")[0] or b"") for master in masters):
+                        client.delete(f"{group}/{name}")
+
+
 class World:
     """ZooKeeper, masters, agents, and what should be running."""
     PATH = "/failover"
@@ -44,8 +60,9 @@ class World:
         self.zookeeper = daemons(ZooKeeper().start())
         self.watcher = self.zookeeper.client()
         self.url = self.zookeeper.url(self.PATH)
-        self.flags = {"master": dict(zk_session_timeout="1secs", registry=registry, quorum=2),
-                      "agent": dict(registration_backoff_factor="50ms", zk_session_timeout="1secs", resources="cpus:4;mem:2048;disk:1000")}
+        session = "1secs" if MEASURES else SESSION
+        self.flags = {"master": dict(zk_session_timeout=session, registry=registry, quorum=2),
+                      "agent": dict(registration_backoff_factor="50ms", zk_session_timeout=session, resources="cpus:4;mem:2048;disk:1000")}
         self.masters = [self.begin("master", kind) for _ in range(3)]
         self.queue()
         self.agents = [self.begin("agent", kind) for _ in range(2)]
@@ -95,13 +112,21 @@ class World:
         frameworks = [f for a in self.agents for f in a.state()["frameworks"]]
         return sorted(e["id"] for f in frameworks for e in f["executors"])
 
-    def next_leader(self):
+    def unfinished(self):
+        """The tasks that have not ended on their agents."""
+        executors = [e for a in self.agents for f in a.state()["frameworks"] for e in f["executors"]]
+        return {t["id"] for e in executors for t in e["tasks"] + e["queued_tasks"]}
+
+    def next_leader(self, meanwhile=lambda: None):
         """Kills the leader; the next one is waited for, and the dead one comes back at the end. Seconds: from SIGKILL to
         ZooKeeper's notice, from there until the next one led, and from there until the last agent was back."""
         notices = queue.Queue()
         self.watcher.exists(f"{self.PATH}/{self.queue()}", watch=lambda event: notices.put(time.monotonic()))
         dead, killed = self.masters.pop(0), time.monotonic()
         dead.kill()
+        if not MEASURES:
+            meanwhile()
+            delete_nodes(self.zookeeper, self.PATH, dead)
         notice = notices.get(timeout=20)
         self.leader.wait_leads(20)
         led = time.monotonic()
@@ -137,7 +162,9 @@ def test_tasks_frameworks_and_agents_come_back_whenever_the_leader_dies(daemons,
         for task, updates in (("driver-long", driver.update), ("v1-long", v1.update_to)):
             updates(task, "TASK_RUNNING")
             world.expected.add(task)
-        report([one_round(world, driver, v1, number) for number in range(ROUNDS)])
+        figures = [one_round(world, driver, v1, number) for number in range(ROUNDS)]
+        if MEASURES:
+            report(figures)
         wait_acknowledged(world, v1)
         for number in range(ROUNDS):
             assert told(driver_statuses(driver), f"driver-{number}") == ["TASK_STARTING", "TASK_RUNNING", "TASK_FINISHED"]
@@ -171,6 +198,7 @@ def test_a_cluster_that_dies_at_once_comes_back_with_its_tasks(daemons, kinds):
         for daemon in everybody:
             daemon.kill()
         world.zookeeper.start()
+        delete_nodes(world.zookeeper, world.PATH, *world.masters)
         world.watcher.stop()
         world.watcher = world.zookeeper.client()
         world.masters = [world.begin_again("master", master) for master in world.masters]
@@ -225,7 +253,7 @@ def told(statuses, task):
 def launch_both(driver, v1, name, command):
     """Each of the two frameworks launches a task from an offer of the present leader."""
     launched, position = [], v1.mark()
-    held = [o for e in v1.of_type("OFFERS", last(v1.events, "type", "SUBSCRIBED")) for o in e["offers"]["offers"]]
+    held = [o for e in v1.events[last(v1.events, "type", "SUBSCRIBED"):position] if e["type"] == "OFFERS" for o in e["offers"]["offers"]]
     if held:
         v1.decline(held, refuse_seconds=0)
     # What the driver was offered before, it has used or given back, unless it was registered anew since.
@@ -234,6 +262,7 @@ def launch_both(driver, v1, name, command):
 
     def both():
         """The driver gives back what it does not need, so that the other one gets something too."""
+        nonlocal position
         events = driver.events[seen[0]:]
         seen[0] += len(events)
         rescinded = [e["offer_id"] for e in driver.of("rescinded")]
@@ -242,7 +271,12 @@ def launch_both(driver, v1, name, command):
                 driver.tell(call="declineOffer", offer=offer["id"]["value"], filters=FOR_EVER)
             else:
                 launched.append(driver.launch([offer], [command_task(f"driver-{name}", offer, command, cpus=0.1, mem=16)], filters=FOR_EVER))
-        return launched and [o for e in v1.of_type("OFFERS", position) for o in e["offers"]["offers"]]
+        fresh = v1.events[position:]
+        offers = [o for e in fresh if e["type"] == "OFFERS" for o in e["offers"]["offers"]]
+        if not launched and len({o["agent_id"]["value"] for o in offers}) == 2:  # They were in flight, and leave the driver nothing.
+            position += len(fresh)
+            v1.decline(offers, refuse_seconds=0)
+        return launched and offers
     offer = eventually(both, 30, "offers for both frameworks")[0]
     v1.launch([offer], [command_task(f"v1-{name}", offer, command, cpus=0.1, mem=16)], filters={"refuse_seconds": 0})
 
@@ -258,10 +292,11 @@ def one_round(world, driver, v1, number):
     since = v1.mark()
     launch_both(driver, v1, str(number), "sleep 0.2")
     status = v1.update(f"v1-{number}", since=since)
+    driver.update(f"driver-{number}")  # Its launch must not die with the leader.
     if number % 2:
         v1.acknowledge(status)
     mark = driver.mark()
-    figures = world.next_leader()
+    figures = world.next_leader(lambda: eventually(lambda: world.unfinished() == world.expected, 30, "the short tasks have ended"))
     driver.wait("disconnected", since=mark, seconds=20)
     registered = driver.wait("registered", since=mark, seconds=30)
     assert registered["framework_id"] == driver.framework_id

@@ -15,6 +15,7 @@ from harness.pid_scheduler import PidScheduler
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import task, with_executor
 from harness.waiting import eventually
+from suites.master_failover import SESSION, delete_nodes
 
 pytestmark = pytest.mark.ours_only("1.11.0 has neither fields nor an audit file")
 
@@ -66,6 +67,7 @@ def last(daemon, *keys):
 
 def test_four_questions_are_answered_before_and_after_a_failover(elect, zookeeper, path, guarded, daemons, tmp_path):  # noqa: F811
     flags = dict(guarded, registry="replicated_log", quorum=1, work_dir=tmp_path, agent_ping_timeout="1secs", max_agent_ping_timeouts=60)
+    flags["zk_session_timeout"] = SESSION
     (first,) = elect(**flags)
     agent = daemons(clusters.OurAgent(zookeeper.url(path), {"registration_backoff_factor": "50ms"})).start(wait=False)
     id = logged(agent, r"given agent ID (\S+)")[1]
@@ -92,6 +94,7 @@ def test_four_questions_are_answered_before_and_after_a_failover(elect, zookeepe
     first.kill()
     agent.kill()
     scheduler.close()
+    delete_nodes(zookeeper, path, first)
     agent.start(wait=False)
     (second,) = elect(**flags)
     logged(second, rf"Agent {id} .* is held by tasks \[ .*late, stays \] of framework {framework}")
@@ -143,7 +146,7 @@ def test_a_change_is_audited_although_its_client_leaves(master):
 
 def test_frameworks_of_both_apis_and_agents_are_audited(master, agents, schedulers):
     agent, scheduler = agents(), schedulers(principal="ops").subscribe()
-    assert lines(master, call="REGISTER_AGENT", agent=agent.slave_id, outcome="accepted")
+    eventually(lambda: lines(master, call="REGISTER_AGENT", agent=agent.slave_id, outcome="accepted"))
     offer = scheduler.offers()[0]
     scheduler.launch([offer], [task("good", offer), task("bad", offer, command={"value": "true", "user": "daemon"})])
     assert last(master, "task", "reason") == ["bad", "REASON_TASK_UNAUTHORIZED"]

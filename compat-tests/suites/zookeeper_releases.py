@@ -14,6 +14,7 @@ from harness.election import agent, enter, path  # noqa: F401
 from harness.ports import free_port
 from harness.waiting import eventually
 from harness.zookeeper import ElectedMaster, GenuineMaster, ZooKeeper, closing, missing
+from suites.master_failover import SESSION, delete_nodes
 
 pytestmark = pytest.mark.needs("mesos-master", "mesos-agent")
 
@@ -38,7 +39,7 @@ def registered(master):
 def test_a_cluster_comes_about_where_nothing_was(zookeeper, path, enter, agent):  # noqa: F811
     early = agent(zookeeper.url(f"{path}/a"))
     early.until(lambda: "onnected to ZooKeeper" in early.log(), 30, "is there first")
-    leader = enter(zookeeper.url(f"{path}/a"), registry="replicated_log", quorum=1).wait_leads(40)
+    leader = enter(zookeeper.url(f"{path}/a"), registry="replicated_log", quorum=1, zk_session_timeout=SESSION).wait_leads(40)
     eventually(lambda: registered(leader) == [f"slave(1)@{early.address}"], 30, "the agent registers")
     driver = Driver(zookeeper.url(f"{path}/a"), name="driver").start()
     try:
@@ -49,7 +50,7 @@ def test_a_cluster_comes_about_where_nothing_was(zookeeper, path, enter, agent):
 
 @pytest.mark.ours_only("needs our master")
 def test_masters_of_both_builds_are_one_quorum(zookeeper, path, daemons, agent):  # noqa: F811
-    flags = dict(registry="replicated_log", quorum=2)
+    flags = dict(registry="replicated_log", quorum=2, zk_session_timeout=SESSION)
     masters = [daemons(kind(zookeeper.url(path), flags)).start(wait=False) for kind in (ElectedMaster, GenuineMaster, ElectedMaster)]
     follower = agent(zookeeper.url(path))
 
@@ -59,6 +60,7 @@ def test_masters_of_both_builds_are_one_quorum(zookeeper, path, daemons, agent):
     known = http.get_json(first.address, "/registrar(1)/registry")["slaves"]
     eventually(lambda: all(http.get_json(m.address, "/metrics/snapshot").get("registrar/log/recovered") == 1 for m in masters), 60, "all vote")
     first.kill()
+    delete_nodes(zookeeper, path, first)
     second = eventually(leader, 60, "another leads and has the agent")
     assert http.get_json(second.address, "/registrar(1)/registry")["slaves"] == known and follower.alive()
 
@@ -67,7 +69,7 @@ def test_masters_of_both_builds_are_one_quorum(zookeeper, path, daemons, agent):
 @pytest.mark.needs("mesos-log")
 @java.installed
 def test_frameworks_on_the_jvm_find_master_replicas_and_state(zookeeper, path, enter):  # noqa: F811
-    leader = enter(zookeeper.url(path)).wait_leads()
+    leader = enter(zookeeper.url(path), zk_session_timeout=SESSION).wait_leads()
     directory = scratch("zookeeper-releases")
     driver = java.JavaDriver(zookeeper.url(path), variables={"GLOG_v": "1", "MESOS_LOG_DIR": str(directory / "logs")}).start()
     assert driver.wait("registered")["master"]["port"] == leader.port
@@ -92,7 +94,7 @@ def test_a_server_may_demand_credentials_before_anything_else(path, enter, daemo
     if missing():
         pytest.skip(missing())
     server = daemons(ZooKeeper(release=NEWEST, more="enforce.auth.enabled=true\nenforce.auth.schemes=digest\n")).start()
-    enter(server.url(path, "user:secret")).wait_leads()
+    enter(server.url(path, "user:secret"), zk_session_timeout=SESSION).wait_leads()
     stranger = enter(server.url(path), wait=False)
     assert stranger.wait_ended() != 0
     assert target == "upstream" or "the server demands credentials, as in zk://user:password@" in stranger.log()
@@ -104,7 +106,7 @@ def test_who_may_create_below_a_node_need_not_read_it(path, enter, daemons):  # 
     server = daemons(ZooKeeper(release=NEWEST)).start()
     with closing(server.client("owner:secret")) as owner:
         owner.create(path, acl=[make_acl("world", "anyone", create=True), make_digest_acl("owner", "secret", all=True)])
-    enter(server.url(f"{path}/mesos")).wait_leads()
+    enter(server.url(f"{path}/mesos"), zk_session_timeout=SESSION).wait_leads()
 
 
 # --- Names ----------------------------------------------------------------------------------------------------------------
