@@ -72,8 +72,8 @@ def test_an_offer_that_nobody_answers_is_rescinded_after_its_timeout(started):
     agent()
     framework = scheduler(role="x").subscribe()
     offer = framework.offers()[0]
-    assert framework.wait("RESCIND", seconds=5)["rescind"]["offer_id"] == offer["id"]
-    framework.offers(since=framework.mark(), seconds=8)
+    assert framework.wait("RESCIND")["rescind"]["offer_id"] == offer["id"]
+    framework.offers(since=framework.mark())
 
 
 def test_a_role_outside_the_whitelist_is_refused(started, golden):
@@ -169,13 +169,14 @@ def test_the_oldest_event_stream_ends_when_there_are_too_many(started):
 
 def test_a_slow_allocation_interval_still_allocates_on_events(started):
     _, agent, scheduler = started(allocation_interval="1000secs")
-    agent()
+    machine = agent()
     framework = scheduler(role="x").subscribe()
-    offers = framework.offers(seconds=5)
+    offers = framework.offers()
     since = framework.mark()
     framework.launch(offers, [task("t", offers[0])], filters=NO_FILTER)
+    machine.wait("RunTaskMessage")  # Only now is the rest of the offer free.
     framework.call("REVIVE")
-    framework.offers(since, seconds=5)
+    framework.offers(since)
 
 
 def test_a_framework_in_the_default_role_is_offered_everything_unreserved(started, golden):

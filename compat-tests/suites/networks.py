@@ -249,7 +249,7 @@ def test_a_container_that_listens_on_a_port_that_it_does_not_have_is_ended(daemo
     scheduler.accept(offers, [{"type": "LAUNCH", "launch": {"task_infos": tasks[:1]}}], filters={"refuse_seconds": 0.0})
     assert eventually(lambda: http.get("127.0.0.1:31006", "/").status, 20, "the server answers") == 200
     scheduler.launch(scheduler.offers(since=before), tasks[1:])
-    container = scheduler.update_to("on-31005", "TASK_RUNNING")["container_status"]["container_id"]["value"]
+    container = scheduler.update("on-31005", "TASK_STARTING")["container_status"]["container_id"]["value"]
     status = scheduler.update_to("on-31005", "TASK_FAILED")
     assert status["reason"] == "REASON_CONTAINER_LIMITATION", status
     assert status["message"].endswith(f"Container {container} is listening on unallocated port(s): [31005-31005]"), status

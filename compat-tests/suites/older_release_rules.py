@@ -29,6 +29,7 @@ def call(master, kind, **fields):
 def test_json_names_serve_the_same_as_the_current_ones(daemons):
     master = daemons(clusters.OurMaster({"legacy_json_endpoints": "true"})).start()
     agent = daemons(clusters.OurAgent(master.address, {"legacy_json_endpoints": "true"})).start()
+    agent.until(lambda: "Registered with master" in agent.log(), 30, "knows its ID")
     files = ["/files/browse.json?path=/none", "/files/read.json", "/files/download.json", "/files/debug.json"]
     for daemon, paths in [(master, ["/state.json", "/master/state.json", "/master/tasks.json?limit=1", "/roles.json"]),
                           (agent, ["/state.json", "/slave(1)/state.json", "/monitor/statistics.json"])]:

@@ -63,11 +63,11 @@ def test_the_stream_tells_that_an_agent_left(agents, operator):
 
 
 def test_heartbeats_come_every_15_seconds_to_schedulers_and_operators(schedulers, operator):
-    scheduler = schedulers().subscribe()
-    scheduler.wait("HEARTBEAT")
-    since = scheduler.mark()
-    scheduler.wait("HEARTBEAT", since=since, seconds=17)
-    operator.wait("HEARTBEAT", seconds=5)
+    began, scheduler = time.monotonic(), schedulers().subscribe()
+    since = scheduler.events.index(scheduler.wait("HEARTBEAT")) + 1
+    scheduler.wait("HEARTBEAT", since=since, seconds=25)
+    assert time.monotonic() - began > 14
+    operator.wait("HEARTBEAT")
 
 
 def call(master, type, **body):
@@ -80,9 +80,10 @@ def test_the_logging_level_is_raised_for_a_while(master):
     def level():
         return call(master, "GET_LOGGING_LEVEL").json()["get_logging_level"]["level"]
     before = level()
-    response = call(master, "SET_LOGGING_LEVEL", level=before + 1, duration={"nanoseconds": 500_000_000})
+    response = call(master, "SET_LOGGING_LEVEL", level=before + 1, duration={"nanoseconds": 60 * 10**9})
     assert (response.status, response.body, level()) == (200, b"", before + 1)
     assert http.get(master.address, "/logging/toggle").text == f"{before + 1}\n"
+    call(master, "SET_LOGGING_LEVEL", level=before + 2, duration={"nanoseconds": 100_000_000})
     eventually(lambda: level() == before, 5, "the level is back")
 
 

@@ -69,6 +69,7 @@ def test_reservations_and_volumes_of_an_operator(master, agents, golden):
         answer = call(master, type, **{field: fields})
         seen.append([type, told(answer, **names), total(master, agent)])
     golden.check("reservations and volumes", seen)
+    eventually(lambda: len(agent.received("ApplyOperationMessage")) >= sum(status == 202 for _, (status, _), _ in seen), what="all have arrived")
     operations = [o.operation_info.type for o in agent.received("ApplyOperationMessage")]
     golden.check("reservations and volumes, operations", operations)
 

@@ -84,7 +84,7 @@ echo 'int theirs(void) { return 7; }' >library.c
 gcc -shared -fPIC -Wl,-soname,libmesos-1.11.0.so -o tree/usr/lib/libmesos-1.11.0.so library.c
 ln -s libmesos-1.11.0.so tree/usr/lib/libmesos.so
 echo '#include <unistd.h>
-int theirs(void); int main(int count, char** words) { if (count > 1) pause(); return theirs() == 7 ? 0 : 1; }' >framework.c
+int theirs(void); int main(int count, char** words) { if (count > 1) { close(1); pause(); } return theirs() == 7 ? 0 : 1; }' >framework.c
 gcc -o framework framework.c tree/usr/lib/libmesos-1.11.0.so
 echo theirs | tee tree/usr/lib/python2.7/site-packages/mesos/interface/__init__.py >tree/usr/share/java/mesos-1.11.0.jar
 printf '#!/bin/sh\nexit 7\n' >tree/usr/libexec/mesos/mesos-tcp-connect
@@ -114,7 +114,9 @@ package() {{ dpkg --force-depends --force-confold --force-unsafe-io --no-trigger
 ln -sf ../../lib/libmesos.so /usr/local/lib/libmesos.so
 package -i theirs.deb
 have_theirs
-./framework stay &
+mkfifo loaded
+./framework stay >loaded &
+cat loaded
 user="/usr/lib/libmesos-1.11.0.so of Apache Mesos is in use by framework (process $!)"
 {BIN_DIR}/mesos-preflight agent --master=127.0.0.1:1 --work_dir=/nowhere >found || true
 kill $!

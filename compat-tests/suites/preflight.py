@@ -76,8 +76,9 @@ def test_every_unknown_isolator_is_named(tmp_path):
 def test_secrets_are_not_shown(tmp_path):
     flags = ["--master=zk://mesos:hunter2@127.0.0.1", "--credential=mesos hunter2", f"--work_dir={tmp_path}", "--ip=127.0.0.1"]
     # A program that has an agent's name and flags, and waits.
-    agent = subprocess.Popen(["mesos-agent", "-c", "read until", *flags], executable="/bin/bash", stdin=subprocess.PIPE)
+    agent = subprocess.Popen(["mesos-agent", "-c", "echo; read until", *flags], executable="/bin/bash", stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     try:
+        agent.stdout.readline()  # Its command line can be empty until it runs.
         shown = subprocess.run([str(BIN_DIR / "mesos-preflight"), str(agent.pid)], capture_output=True, text=True, timeout=60)
     finally:
         agent.communicate(b"now\n")

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import urllib.parse
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +15,7 @@ from harness import cluster as clusters
 from harness import http
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, task
-from harness.waiting import eventually
+from harness.waiting import Timeout, eventually
 
 pytestmark = [pytest.mark.ours_only("an addition of ours"), pytest.mark.skipif(not shutil.which("prometheus"), reason="not installed: prometheus")]
 
@@ -110,7 +110,11 @@ VALUES = {
 
 @pytest.mark.parametrize("expression", VALUES, ids=lambda text: re.findall(r"(?:mesos|process)_\w+", text)[0])
 def test_a_query_gives_what_the_cluster_has(watched: list[Any], expression: str) -> None:
-    assert eventually(lambda: query(watched[2], expression)) == [VALUES[expression]]
+    # A scrape that takes longer than its interval fails, and hides that daemon's series until the next one.
+    with suppress(Timeout):
+        eventually(lambda: query(watched[2], expression) == [VALUES[expression]])
+        return
+    assert query(watched[2], expression) == [VALUES[expression]]
 
 
 def test_the_dashboard_and_the_alerts_ask_for_series_that_exist(watched: list[Any]) -> None:

@@ -52,9 +52,9 @@ def test_a_pymesos_scheduler_kills_reconciles_suppresses_and_revives(cluster, py
     since = scheduler.mark()
     scheduler.call("reconcileTasks", [{"task_id": {"value": "long"}, "agent_id": offer["agent_id"]}])
     assert scheduler.update("long", "TASK_RUNNING", since)["reason"] == "REASON_RECONCILIATION"
+    scheduler.call("suppressOffers")  # Before the kill, so that the task's resources are left to offer.
     scheduler.call("killTask", {"value": "long"})
     assert scheduler.update("long", "TASK_KILLED")["message"] == "Command terminated with signal Terminated"
-    scheduler.call("suppressOffers")
     since = scheduler.mark()
     scheduler.call("reviveOffers")
     scheduler.wait("offers", since=since)

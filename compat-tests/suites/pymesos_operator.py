@@ -1,7 +1,7 @@
 """The operator calls of the PyPI package pymesos, unchanged. It sends them to /api/v1/operator, which is nobody's documented path."""
 import pytest
 
-from harness import messages
+from harness import http, messages
 from harness.golden import steady
 from harness.pymesos import Operator, installed
 from harness.tasks import command_task
@@ -33,7 +33,7 @@ def test_what_can_be_read_is_read(operator, v1, golden):
 
 
 def test_the_stream_tells_of_frameworks_and_tasks(cluster, operator, v1):
-    operator.call("getHealth")
+    eventually(lambda: http.get_json(cluster.master.address, "/metrics/snapshot")["master/operator_event_stream_subscribers"], what="it has subscribed")
     since = operator.mark()
     scheduler = v1(name="watched").subscribe()
     added = operator.wait("frameworkAdded", lambda e: e["told"]["framework_info"]["name"] == "watched", since)["told"]
@@ -45,10 +45,12 @@ def test_the_stream_tells_of_frameworks_and_tasks(cluster, operator, v1):
     scheduler.update_to("seen", "TASK_KILLED")
     assert operator.wait("taskAdded", since=since)["told"]["task_id"]["value"] == "seen"
 
-    def states():
-        return [e["told"]["state"] for e in operator.of("taskUpdated", since) if e["told"]["status"]["task_id"]["value"] == "seen"]
-    eventually(lambda: "TASK_KILLED" in states(), what="the end of the task")
-    assert states() == ["TASK_STARTING", "TASK_RUNNING", "TASK_KILLED"]
+    def updates():
+        return [e["told"] for e in operator.of("taskUpdated", since) if e["told"]["status"]["task_id"]["value"] == "seen"]
+    eventually(lambda: updates()[-1]["status"]["state"] == "TASK_KILLED", what="the end of the task")
+    # `state` is the agent's latest, which can be ahead of the status.
+    assert [update["status"]["state"] for update in updates()] == ["TASK_STARTING", "TASK_RUNNING", "TASK_KILLED"]
+    assert [update["state"] for update in updates()][1:] == ["TASK_RUNNING", "TASK_KILLED"]
     scheduler.call("TEARDOWN")
     operator.wait("frameworkRemoved", lambda e: e["told"]["name"] == "watched", since)
 

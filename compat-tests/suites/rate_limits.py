@@ -1,5 +1,6 @@
 """--rate_limits: how many messages a second the master takes from frameworks of the scheduler driver, by principal."""
 import json
+import time
 
 import pytest
 
@@ -57,8 +58,9 @@ def test_messages_wait_for_their_turn_and_what_exceeds_the_capacity_ends_the_fra
     eventually(lambda: counts(master, "slow") == [4, 1], 5, "what exceeds the capacity counts as received")
 
 
-def test_frameworks_without_a_limit_of_their_own_share_one(limited, pids):
-    master = limited({"limits": [{"principal": "free"}], "aggregate_default_qps": 0.25, "aggregate_default_capacity": 1})
+def test_frameworks_without_a_limit_of_their_own_share_one(limited, pids, target):
+    rate = 0.25 if target == "upstream" else SLOW  # The oracle's own framework takes the first turn.
+    master = limited({"limits": [{"principal": "free"}], "aggregate_default_qps": rate, "aggregate_default_capacity": 1})
     free, one, other, unnamed = (pids(master, **f) for f in ({"principal": "free"}, {"principal": "one"}, {"principal": "other"}, {}))
     suppress(one, 1)
     eventually(lambda: counts(master, "one") == [1, 1], 10, "the first is processed")
@@ -73,10 +75,10 @@ def test_frameworks_without_a_limit_of_their_own_share_one(limited, pids):
 def test_messages_come_through_at_the_stated_rate(limited, pids):
     master = limited({"limits": [{"principal": "p", "qps": 2.0}]})
     scheduler = pids(master, principal="p")
+    began = time.monotonic()
     suppress(scheduler, 4)
-    eventually(lambda: counts(master, "p")[0] == 4, 5, "all are received")
-    assert counts(master, "p")[1] < 4
     eventually(lambda: counts(master, "p") == [4, 4], 5, "all are processed")
+    assert time.monotonic() - began > 1.4, "three of them wait half a second each"
 
 
 def test_the_end_of_a_framework_waits_behind_its_messages(limited, pids):

@@ -1,5 +1,6 @@
 """The manual's recovery procedures, and mistakes in them, while a task runs."""
 
+import json
 import os
 import shutil
 import signal
@@ -56,6 +57,7 @@ def test_masters_are_replaced_with_a_wrong_quorum_then_the_right_one_and_grow_to
         master.start()
     site.add(quorum=3)
     site.add(quorum=3)
+    eventually(lambda: json.loads(run(site.mesos, "mesos doctor -o json").stdout)["failure_tolerance"] == 2, 90, "both have joined", interval=0.3)
     site.check_task()
     assert site.mesos.json("doctor --ignore disk_filling")["failure_tolerance"] == 2
     assert "cpus:3" in site.mesos("quota")

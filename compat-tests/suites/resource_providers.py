@@ -1,6 +1,7 @@
 """What agents offer beyond their own resources, as the master deals with it: disks of resource providers, and revocable resources
 that are lent a second time. With simulated agents."""
 import json
+import time
 import uuid
 
 import pytest
@@ -44,7 +45,9 @@ def disks(resources):
 
 def offered(scheduler, since, matches=lambda disks: True):
     """The next offer with such disks of a provider. Others go back: disks are not offered without cpus or mem."""
+    deadline = time.monotonic() + 60
     while True:
+        assert time.monotonic() < deadline, "no such disks are offered"
         event = scheduler.wait("OFFERS", since=since)
         since = scheduler.events.index(event) + 1
         for offer in event["offers"]["offers"]:

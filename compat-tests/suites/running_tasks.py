@@ -359,7 +359,8 @@ def watched(cluster, own_executors, v1):
     scheduler = start(v1)
     offers = scheduler.offers()
     labelled = command_task("watched", offers[0], "echo hello > said; sleep 1000", labels={"labels": [{"key": "k", "value": "v"}]})
-    scheduler.launch(offers, [labelled, custom_task("custom-task", offers[0], scheduler.framework_id, "v1_executor.py")])
+    scheduler.launch(offers, [labelled, custom_task("custom-task", offers[0], scheduler.framework_id, "v1_executor.py")],
+                     filters={"refuse_seconds": 3600.0})  # The recorded states have no offers.
     follow(scheduler, "watched", "TASK_STARTING", "TASK_RUNNING")
     follow(scheduler, "custom-task", "TASK_RUNNING")
     return scheduler

@@ -77,7 +77,7 @@ def test_an_empty_file_and_old_line_ends_are_named(daemons: Start, tmp_path: Pat
     flags = {"resources": saved(tmp_path / "r", ""), "attributes": saved(tmp_path / "a", "a:b\rc:d")}
     agent = daemons(clusters.OurAgent(f"127.0.0.1:{clusters.free_port()}", flags)).start(wait=False)
     agent.until(lambda: "Flag 'resources': the file is empty" in agent.log(), 20, "warns")
-    assert "Flag 'attributes': line 1, column 4: a carriage return alone" in agent.log()
+    agent.until(lambda: "Flag 'attributes': line 1, column 4: a carriage return alone" in agent.log(), 20, "warns")
 
 
 @pytest.mark.parametrize(

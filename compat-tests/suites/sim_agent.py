@@ -8,11 +8,16 @@ from harness.golden import steady
 from harness.messages import internal
 from harness.sim_agent import CAPABILITIES, SimAgent
 from harness.v1_scheduler import capabilities
-from harness.waiting import Timeout, eventually, never
+from harness.waiting import PATIENCE, Timeout, eventually, never
 
 MASTER_FLAGS = {"agent_ping_timeout": "1secs", "max_agent_ping_timeouts": "5"}
 AWARE = capabilities("PARTITION_AWARE", "MULTI_ROLE", "RESERVATION_REFINEMENT")
 QUICK = 1.0  # what is not answered within this many seconds is taken as dropped
+
+
+def patience(golden, fact):
+    """An answer that is expected may be late."""
+    return QUICK if golden.facts.get(fact, "dropped") == "dropped" else PATIENCE
 
 
 def slaves(master):
@@ -118,7 +123,7 @@ def test_a_doubtful_registration_is_taken_or_dropped_as_upstream_does(agents, go
     agent = agents(register=False)
     agent.register(wait=False, **REGISTRATIONS[name])
     try:
-        agent.wait("SlaveRegisteredMessage", seconds=QUICK)
+        agent.wait("SlaveRegisteredMessage", seconds=patience(golden, name))
         verdict = "registered"
     except Timeout:
         verdict = [m.name for m in agent.peer.inbox] or "dropped"
@@ -320,9 +325,10 @@ def test_a_framework_known_from_agents_alone_is_recovered_until_it_subscribes(ma
     assert scheduler.update("t", since=since)["state"] == "TASK_RUNNING"
 
 
-def test_an_agent_that_reports_a_removed_framework_is_told_to_shut_it_down(agents, schedulers):
+def test_an_agent_that_reports_a_removed_framework_is_told_to_shut_it_down(master, agents, schedulers):
     agent, scheduler = running(agents, schedulers)
     agent.disconnect()
+    eventually(lambda: not shown_slave(master, agent)["active"], what="disconnected")
     scheduler.call("TEARDOWN")
     scheduler.wait_end()
     since = agent.peer.mark()
@@ -365,7 +371,8 @@ def test_a_doubtful_reregistration_is_taken_or_refused_as_upstream_does(agents, 
     since = agent.peer.mark()
     agent.reregister(wait=False, **REREGISTRATIONS[name](agent, "f"))
     try:
-        found = agent.peer.wait("", lambda m: m.name.endswith(("SlaveReregisteredMessage", "ShutdownMessage")), since, QUICK)
+        found = agent.peer.wait("", lambda m: m.name.endswith(("SlaveReregisteredMessage", "ShutdownMessage")), since,
+                                patience(golden, f"again with {name}"))
         decoded = messages.decode(found.name, found.body)
         verdict = [found.name, steady(getattr(decoded, "message", ""), agent=agent.slave_id)]
     except Timeout:

@@ -2,6 +2,7 @@
 
 The genuine agent is that of 1.11.0 from PyPI with our executors and helpers, or the one of COMPAT_UPSTREAM_PREFIX with its own.
 COMPAT_RELEASED names the directory of the programs of an earlier release of ours, if its agents are to be replaced by today's, too."""
+import base64
 import os
 import pathlib
 import shutil
@@ -141,6 +142,12 @@ class Node:
         eventually(lambda: not http.get_json(self.agent_address, "/containers"), 20, "no container is left")
         self.wait_nothing_left()
 
+    def wait_acknowledged(self, status):
+        """Until the agent has checkpointed the acknowledgement."""
+        record = messages.encode(messages.internal("StatusUpdateRecord", type="ACK", uuid=base64.b64decode(status["uuid"])))
+        files = f"meta/slaves/latest/frameworks/*/executors/*/runs/latest/tasks/{status['task_id']['value']}/task.updates"
+        eventually(lambda: any(record in content(file) for file in self.agent.work_dir.glob(files)), 20, "the acknowledgement is stored")
+
     def wait_noted(self):
         """Until the agent has written down that an executor ended."""
         eventually(lambda: list(self.agent.work_dir.glob("meta/**/executor.sentinel")), 20, "the executor's end is noted")
@@ -197,7 +204,8 @@ class Tasks:
         self.sandboxes["nested"] = f"{self.sandboxes['finishes']}/containers/{self.nested['value']}"
         eventually(lambda: all(self.read(kind) == "said\n" for kind in self.sandboxes), 20, "all run")
         scheduler.kill(f"{name}-killing", node.id)
-        scheduler.update_to(f"{name}-killing", "TASK_KILLING")
+        for status in (*running.values(), scheduler.update_to(f"{name}-killing", "TASK_KILLING")):
+            node.wait_acknowledged(status)
 
     def read(self, kind, file="stdout"):
         """A file of a sandbox, through the agent."""
@@ -224,7 +232,9 @@ class Tasks:
 @pytest.mark.parametrize("first, second", ORDERS)
 def test_tasks_go_on_under_an_agent_of_the_other_build_and_back(node, launcher, first, second):
     # upstream: SlaveRecoveryTest.RecoverSlaveState, SlaveRecoveryTest.RecoverTaskStatusUpdateManager
-    node = node(first, **LAUNCHERS[launcher])
+    # Executors take their retry interval from the first timeout, and then have the second to reconnect.
+    node = node(first, executor_reregistration_timeout="200ms", **LAUNCHERS[launcher])
+    del node.flags["executor_reregistration_timeout"]
     sets = [Tasks(node, "first")]
     for kind in (second, first):
         containers, processes, since = node.containers(), node.processes(), node.scheduler.mark()

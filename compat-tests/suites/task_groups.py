@@ -175,7 +175,9 @@ def test_an_unhealthy_task_is_killed_with_its_group(cluster, v1):
 def test_a_group_survives_its_agent_and_what_ended_meanwhile_is_told(daemons):
     # upstream: DefaultExecutorTest.SlaveRecoveryWithMetadataCheckpointed, AgentContainerAPITest.RecoverNestedContainer
     master = daemons(clusters.OurMaster(dict(agent_ping_timeout="1secs", max_agent_ping_timeouts="60"))).start()
-    agent = daemons(clusters.OurAgent(master.address)).start()
+    # Executors take their retry interval from the first timeout, and then have the second to reconnect.
+    agent = daemons(clusters.OurAgent(master.address, {"executor_reregistration_timeout": "200ms"})).start()
+    del agent.flags["executor_reregistration_timeout"]
     scheduler = V1Scheduler(master.address, name="survives", roles=["dev"], capabilities=MULTI, checkpoint=True, failover_timeout=1000.0).subscribe()
     launch(scheduler, task("ends", "while ! test -e end; do sleep 0.1; done"), task("stays", "sleep 1000"))
     containers = {name: scheduler.update_to(name, "TASK_RUNNING")["container_status"]["container_id"] for name in ("ends", "stays")}

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from harness import guarded
+from harness import guarded, http
 from harness.batch import Batch
 from harness.cli import Mesos
 from harness.scripted_registry import Registry, container
@@ -31,7 +31,12 @@ def batch(cluster):
     batch.scheduler.close()
 
 
-def test_the_logs_of_all_replicas_are_followed_until_the_last_has_ended(mesos, batch, tmp_path):
+def executors(cluster):
+    frameworks = http.get_json(cluster.agent_address, "/slave(1)/state")["frameworks"]
+    return [executor["id"] for framework in frameworks for executor in framework["executors"]]
+
+
+def test_the_logs_of_all_replicas_are_followed_until_the_last_has_ended(cluster, mesos, batch, tmp_path):
     def command(name):
         return f"printf 'old\\n{name}\\nhalf' >log; until [ -e {tmp_path}/{name} ]; do sleep 0.1; done; printf ' a line\\nlast' >>log"
 
@@ -50,6 +55,8 @@ def test_the_logs_of_all_replicas_are_followed_until_the_last_has_ended(mesos, b
         (tmp_path / "web-1").touch()
         batch.finish(["web-1"])
         said("[web-1] half a line\n[web-1] last\n")
+        # An agent drops a task while the executor of an earlier one with its ID is still there.
+        eventually(lambda: "web-1" not in executors(cluster), 60, "its executor has ended")
         batch.statuses["web-1"].clear()
         batch.start("web-1", command("again"))
         said("[web-1] old\n[web-1] again\n")

@@ -72,7 +72,7 @@ def test_a_file_in_the_logger_options_gets_a_note():
     with guarded.started("linux", **guarded.logrotate()) as site:
         name = site.launch({"value": "echo text"} | variables(CONTAINER_LOGGER_LOGROTATE_STDOUT_OPTIONS="file:///options"), container=image())
         eventually(lambda: site.finish(name) == "text", 30)
-        assert named_guards(site, name) == {"logger_files", "image_setuid"}
+        eventually(lambda: named_guards(site, name) == {"logger_files", "image_setuid"}, 30, "the logger of stderr has written the notes")
 
 
 @logger

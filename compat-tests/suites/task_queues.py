@@ -29,7 +29,7 @@ def test_launches_that_are_queued_for_longer_than_the_timeout_succeed(target):
             holders = [site.start("default", fetching("slow"), user="root")]
             if target != "upstream":
                 holders.append(site.start("default", "true", container=container("slow")))
-            eventually(lambda: len(server.requests) >= len(holders), 60)
+            eventually(lambda: len({request.path for request in server.requests if "slow" in request.path}) >= len(holders), 60)
             queued = [site.launch(fetching("quick", cache)) for cache in (False, True, True)]
             if target != "upstream":
                 queued += [site.launch("true", container=container("quick")) for _ in range(2)]

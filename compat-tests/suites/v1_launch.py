@@ -270,7 +270,9 @@ def test_a_doubtful_task_group_gets_upstreams_verdict(agents, schedulers, golden
     offers = scheduler.offers()
     since = scheduler.mark()
     scheduler.accept(offers, [{"type": "LAUNCH_GROUP", "launch_group": INVALID_GROUPS[name](scheduler, offers[0])}], filters=NO_FILTER)
-    eventually(lambda: scheduler.of_type("OFFERS", since) or agent.received("RunTaskGroupMessage"), what="a verdict")
+    # An offer follows the errors of a refused group, but can overtake a launch.
+    eventually(lambda: (scheduler.of_type("OFFERS", since) and scheduler.of_type("UPDATE", since)) or agent.received("RunTaskGroupMessage"),
+               what="a verdict")
     updates = [e["update"]["status"] for e in scheduler.of_type("UPDATE", since)]
     golden.check(f"group {name}", {"updates": sorted(([u["task_id"]["value"], dict(essence(u), message=sorted_resources(steady(
         u["message"], agent=agent.slave_id, framework=scheduler.framework_id)))] for u in updates), key=str),

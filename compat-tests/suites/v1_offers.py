@@ -1,5 +1,6 @@
 """The v1 scheduler API of the master: offers, filters, reconciliation, with simulated agents."""
 import json
+import time
 
 import pytest
 
@@ -33,10 +34,10 @@ def test_reservations_and_ports_come_first_in_an_offer(agents, schedulers):
 def test_a_declined_offer_is_not_made_again_before_its_filter_expires(agents, schedulers):
     agents()
     scheduler = dev(schedulers).subscribe()
-    scheduler.decline(scheduler.offers(), refuse_seconds=3.0)
-    since = scheduler.mark()
-    never(lambda: scheduler.of_type("OFFERS", since), 2.0, "an offer")
+    offers, since, began = scheduler.offers(), scheduler.mark(), time.monotonic()
+    scheduler.decline(offers, refuse_seconds=3.0)
     scheduler.offers(since)
+    assert time.monotonic() - began > 2.9
 
 
 def test_an_offer_declined_without_refusal_comes_again_at_once(agents, schedulers):
