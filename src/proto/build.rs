@@ -1,6 +1,8 @@
 //! Compiles `include/mesos/**/*.proto` without protoc: prost structs, and the descriptor tables
 //! (`tables.rs`) from which the required-field check and the JSON mapping work.
 
+#[path = "src/name_index.rs"]
+mod name_index;
 #[path = "build/numbers.rs"]
 mod numbers;
 #[path = "build/tables.rs"]
@@ -41,6 +43,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed={}", include.display());
     println!("cargo::rerun-if-changed=build");
     println!("cargo::rerun-if-changed=build.rs");
+    println!("cargo::rerun-if-changed=src/name_index.rs");
     let mut files = Vec::new();
     proto_files(&include.join("mesos"), &mut files)?;
     files.sort();

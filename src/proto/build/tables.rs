@@ -8,6 +8,8 @@ use std::fmt::Write as _;
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorSet};
 
+use crate::name_index::{EMPTY, SLOTS, slots};
+
 #[derive(Default)]
 struct Collected<'a> {
     messages: BTreeMap<String, &'a DescriptorProto>,
@@ -70,6 +72,12 @@ pub fn generate(set: &FileDescriptorSet) -> Result<String, Box<dyn Error>> {
     let message_index: BTreeMap<&str, usize> = collected.messages.keys().enumerate().map(|(i, n)| (n.as_str(), i)).collect();
     let enum_index: BTreeMap<&str, usize> = collected.enums.keys().enumerate().map(|(i, n)| (n.as_str(), i)).collect();
 
+    let mut by_name = [EMPTY; SLOTS];
+    for (name, index) in &message_index {
+        let free = slots(name).find(|slot| by_name[*slot] == EMPTY).ok_or("too many message types")?;
+        by_name[free] = u16::try_from(*index)?;
+    }
+
     let mut names = Names::default();
     let (mut messages, mut fields, mut enums, mut values) = (String::new(), String::new(), String::new(), String::new());
     let (mut message_count, mut field_count, mut enum_count, mut value_count) = (0, 0, 0, 0);
@@ -120,6 +128,7 @@ pub fn generate(set: &FileDescriptorSet) -> Result<String, Box<dyn Error>> {
     }
     Ok(format!(
         "pub(super) static NAMES: &str = {:?};\n\
+         pub(super) static BY_NAME: [u16; {SLOTS}] = {by_name:?};\n\
          pub(super) static ORDINALS: [u8; {1}] = {ordinals:?};\n\
          pub(super) static RULES: [Rule; {1}] = [\n{rules}];\n\
          pub(super) static MESSAGES: [RawMessage; {message_count}] = [\n{messages}];\n\

@@ -3,6 +3,8 @@
 //! The tables hold numbers and offsets only (no pointers), so they need no relocation and stay shared
 //! between processes.
 
+use crate::name_index;
+
 /// How often a field may occur.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Label {
@@ -82,7 +84,7 @@ mod tables {
     use crate::canonical::{Rule, Shape};
     include!(concat!(env!("OUT_DIR"), "/tables.rs"));
 }
-use tables::{ENUMS, FIELDS, MESSAGES, NAMES, ORDINALS, RULES, VALUES};
+use tables::{BY_NAME, ENUMS, FIELDS, MESSAGES, NAMES, ORDINALS, RULES, VALUES};
 
 #[inline]
 fn text(at: u32, len: u16) -> &'static str {
@@ -109,8 +111,8 @@ impl MessageDescriptor {
 
     /// The message type with this full name (`mesos.TaskInfo`).
     pub fn find(full_name: &str) -> Option<Self> {
-        let index = MESSAGES.binary_search_by(|m| text(m.name, m.name_len).cmp(full_name)).ok()?;
-        Some(Self(index as u16))
+        let candidates = name_index::slots(full_name).map(|slot| BY_NAME[slot]).take_while(|index| *index != name_index::EMPTY);
+        candidates.map(Self).find(|message| message.full_name() == full_name)
     }
 
     /// The descriptor of a generated type. Types of the schema always have one; `None` only for
@@ -175,7 +177,7 @@ impl MessageDescriptor {
 
     /// The field with this name.
     pub fn field_by_name(self, name: &str) -> Option<FieldDescriptor> {
-        self.fields().find(|f| f.name() == name)
+        self.fields().find(|f| usize::from(f.raw().name_len) == name.len() && f.name() == name)
     }
 }
 
@@ -270,5 +272,19 @@ impl EnumDescriptor {
     /// The number of a name.
     pub fn number_of(self, name: &str) -> Option<i32> {
         self.values().find(|(n, _)| *n == name).map(|(_, number)| number)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::MessageDescriptor;
+
+    #[test]
+    fn every_message_type_is_found_by_its_name_only() {
+        for message in MessageDescriptor::all() {
+            assert_eq!(MessageDescriptor::find(message.full_name()), Some(message));
+            assert_eq!(MessageDescriptor::find(&format!("{}?", message.full_name())), None);
+        }
+        assert_eq!(MessageDescriptor::find(""), None);
     }
 }

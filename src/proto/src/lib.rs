@@ -20,6 +20,7 @@ pub mod evolve;
 mod fields;
 pub mod json;
 mod message_set;
+mod name_index;
 pub mod number;
 pub mod recordio;
 mod required;
