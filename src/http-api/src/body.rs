@@ -85,10 +85,7 @@ pub(crate) fn json<M: Message + Name + Default>(
         room::of_json(&text, MOST_FOR_VALUES),
         MOST_FOR_VALUES,
     )?;
-    let value = json::parse_value(&text).map_err(ParseError::Json);
-    let wire = match value
-        .and_then(|value| json::message_to_wire(descriptor, &value).map_err(ParseError::Convert))
-    {
+    let wire = match json::text_to_wire(descriptor, &text) {
         Ok(wire) => wire,
         Err(error) => return Ok(Err(error)),
     };

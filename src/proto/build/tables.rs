@@ -105,9 +105,10 @@ pub fn generate(set: &FileDescriptorSet) -> Result<String, Box<dyn Error>> {
             messages,
             "RawMessage {{ name: {at}, name_len: {len}, first: {field_count}, count: {}, map_entry: {map}, \
              required: {required}, defaults: {defaults}, numbers: {numbers}, highest: {highest}, required_rules: {required_rules}, \
-             proto3: {} }},",
+             proto3: {}, oneof: {} }},",
             message.field.len(),
-            proto3.messages.contains_key(name)
+            proto3.messages.contains_key(name),
+            !message.oneof_decl.is_empty()
         )?;
         message_count += 1;
         for field in &message.field {

@@ -48,6 +48,7 @@ struct RawMessage {
     highest: u32,
     required_rules: u8,
     proto3: bool,
+    oneof: bool,
 }
 
 struct RawField {
@@ -107,6 +108,10 @@ impl MessageDescriptor {
     /// Whether enum fields keep numbers that the schema does not name, as they do in proto3.
     pub(crate) fn has_open_enums(self) -> bool {
         self.raw().proto3
+    }
+
+    pub(crate) fn has_oneof(self) -> bool {
+        self.raw().oneof
     }
 
     /// The message type with this full name (`mesos.TaskInfo`).

@@ -3,6 +3,7 @@
 //!
 //! Upstream: 3rdparty/stout/include/stout/{json,jsonify,protobuf}.hpp.
 
+mod direct;
 mod number;
 mod parse;
 mod print;
@@ -10,7 +11,7 @@ mod value;
 mod writer;
 
 pub use number::write_double;
-pub use parse::{ParseError, from_str, from_value, message_to_wire};
+pub use parse::{ParseError, from_str, from_value, message_to_wire, text_to_wire};
 pub use print::{Protobuf, Sorted, V1, V1Encoded, print_wire, to_string};
 pub use value::{Number, Value, parse as parse_value};
 pub use writer::{Array, Json, Object, array, object, write_object, write_string};

@@ -29,6 +29,10 @@ impl Writer {
         &self.out
     }
 
+    pub(crate) fn buffer(&mut self) -> &mut Vec<u8> {
+        &mut self.out
+    }
+
     /// The message.
     pub fn finish(self) -> Vec<u8> {
         self.out

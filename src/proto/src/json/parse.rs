@@ -27,18 +27,29 @@ pub enum ParseError {
 
 /// Parses a JSON object into a message.
 pub fn from_str<M: Message + Name + Default>(text: &[u8]) -> Result<M, ParseError> {
-    from_value(&value::parse(text).map_err(ParseError::Json)?)
+    decode(|descriptor| text_to_wire(descriptor, text))
 }
 
 /// Converts a parsed JSON object into a message; the error is [`ParseError::Convert`].
 pub fn from_value<M: Message + Name + Default>(value: &Value) -> Result<M, ParseError> {
+    decode(|descriptor| message_to_wire(descriptor, value).map_err(ParseError::Convert))
+}
+
+fn decode<M: Message + Name + Default>(wire: impl FnOnce(MessageDescriptor) -> Result<Vec<u8>, ParseError>) -> Result<M, ParseError> {
     let name = M::full_name();
     let descriptor = MessageDescriptor::find(&name).ok_or_else(|| ParseError::Convert(format!("unknown message type '{name}'")))?;
-    let bytes = message_to_wire(descriptor, value).map_err(ParseError::Convert)?;
-    crate::required::decode_as(&name, Bytes::from(bytes)).map_err(|error| match error {
+    crate::required::decode_as(&name, Bytes::from(wire(descriptor)?)).map_err(|error| match error {
         DecodeError::MissingRequired(paths) => ParseError::Convert(format!("Missing required fields: {paths}")),
         other => ParseError::Convert(other.to_string()),
     })
+}
+
+/// As [`message_to_wire`], from JSON text. The fields are in no particular order.
+pub fn text_to_wire(descriptor: MessageDescriptor, text: &[u8]) -> Result<Vec<u8>, ParseError> {
+    match super::direct::to_wire(descriptor, text) {
+        Some(bytes) => Ok(bytes),
+        None => message_to_wire(descriptor, &value::parse(text).map_err(ParseError::Json)?).map_err(ParseError::Convert),
+    }
 }
 
 /// The wire bytes of a JSON object read as the message type `descriptor`. Required fields are not checked.
@@ -66,7 +77,7 @@ fn unexpected(what: &str, field: FieldDescriptor) -> String {
     format!("Not expecting a JSON {what} for field '{}'", field.name())
 }
 
-fn put(out: &mut Vec<u8>, field: FieldDescriptor, value: &Value) -> Result<(), String> {
+pub(super) fn put(out: &mut Vec<u8>, field: FieldDescriptor, value: &Value) -> Result<(), String> {
     match value {
         Value::Null => Ok(()),
         Value::Object(fields) => put_object(out, field, fields),
@@ -114,7 +125,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
     GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true).with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-fn put_string(out: &mut Vec<u8>, field: FieldDescriptor, text: &str) -> Result<(), String> {
+pub(super) fn put_string(out: &mut Vec<u8>, field: FieldDescriptor, text: &str) -> Result<(), String> {
     match field.kind() {
         Kind::String => {
             wire::put_bytes(out, field.number(), text.as_bytes());

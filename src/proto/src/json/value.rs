@@ -81,11 +81,11 @@ impl Json for Value {
 }
 
 /// Nesting beyond this is refused (upstream: the same number, as a stack guard).
-const MAX_DEPTH: usize = 200;
+pub(super) const MAX_DEPTH: usize = 200;
 
 /// Parses one JSON text. The error is upstream's text (`syntax error at line 1 near: ...`).
 pub fn parse(text: &[u8]) -> Result<Value, String> {
-    let mut parser = Parser { text, at: 0, line: 1 };
+    let mut parser = Parser::new(text);
     match parser.value(0) {
         Ok(value) => {
             let end = text.iter().rposition(|b| !b" \t\n\r".contains(b)).map_or(0, |i| i + 1);
@@ -102,18 +102,22 @@ pub fn parse(text: &[u8]) -> Result<Value, String> {
     }
 }
 
-enum Fault {
+pub(super) enum Fault {
     Syntax,
     OutOfRange,
 }
 
-struct Parser<'a> {
+pub(super) struct Parser<'a> {
     text: &'a [u8],
     at: usize,
     line: usize,
 }
 
-impl Parser<'_> {
+impl<'a> Parser<'a> {
+    pub(super) fn new(text: &'a [u8]) -> Self {
+        Self { text, at: 0, line: 1 }
+    }
+
     /// Names the line and what is left of it, without control characters.
     fn syntax_error(&self) -> String {
         let rest = self.text.get(self.at..).unwrap_or(&[]);
@@ -132,16 +136,19 @@ impl Parser<'_> {
         self.at += 1;
     }
 
-    fn skip_whitespace(&mut self) {
-        while self.peek().is_some_and(|b| b" \t\n\r".contains(&b)) {
+    /// Skips white space, and returns the byte after it without consuming it.
+    #[inline]
+    pub(super) fn next(&mut self) -> Option<u8> {
+        while let b' ' | b'\t' | b'\n' | b'\r' = self.peek()? {
             self.advance();
         }
+        self.peek()
     }
 
     /// Consumes `byte` after white space, if it is next.
-    fn expect(&mut self, byte: u8) -> bool {
-        self.skip_whitespace();
-        let found = self.peek() == Some(byte);
+    #[inline]
+    pub(super) fn expect(&mut self, byte: u8) -> bool {
+        let found = self.next() == Some(byte);
         if found {
             self.advance();
         }
@@ -159,9 +166,8 @@ impl Parser<'_> {
         Ok(value)
     }
 
-    fn value(&mut self, depth: usize) -> Result<Value, Fault> {
-        self.skip_whitespace();
-        match self.peek() {
+    pub(super) fn value(&mut self, depth: usize) -> Result<Value, Fault> {
+        match self.next() {
             Some(b'n') => self.word("ull", Value::Null),
             Some(b't') => self.word("rue", Value::Boolean(true)),
             Some(b'f') => self.word("alse", Value::Boolean(false)),
@@ -240,8 +246,16 @@ impl Parser<'_> {
         }
     }
 
+    /// The place of the rest of a string, if it is complete and has no escapes. Otherwise nothing is consumed.
+    pub(super) fn plain_string(&mut self) -> Option<std::ops::Range<usize>> {
+        let (start, rest) = (self.at, self.text.get(self.at..)?);
+        let length = rest.iter().position(|byte| matches!(byte, ..b' ' | b'"' | b'\\')).filter(|end| rest[*end] == b'"')?;
+        self.at += length + 1;
+        Some(start..start + length)
+    }
+
     /// The rest of a string whose opening quote was consumed.
-    fn string(&mut self) -> Result<String, Fault> {
+    pub(super) fn string(&mut self) -> Result<String, Fault> {
         let mut bytes = Vec::new();
         loop {
             let Some(byte) = self.peek() else { return Err(Fault::Syntax) };
