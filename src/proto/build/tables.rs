@@ -53,6 +53,11 @@ impl Names {
         };
         (at, name.len())
     }
+
+    /// The same for a field's name, which is stored within its JSON key: `,"name":`.
+    fn add_key(&mut self, name: &str) -> (usize, usize) {
+        (self.add(&format!(",\"{name}\":")).0 + 2, name.len())
+    }
 }
 
 pub fn generate(set: &FileDescriptorSet) -> Result<String, Box<dyn Error>> {
@@ -170,7 +175,7 @@ fn write_field(
     messages: &BTreeMap<&str, usize>,
     enums: &BTreeMap<&str, usize>,
 ) -> Result<(), Box<dyn Error>> {
-    let (at, len) = names.add(field.name());
+    let (at, len) = names.add_key(field.name());
     let type_name = field.type_name().trim_start_matches('.');
     let target = match field.r#type() {
         Type::Message => *messages.get(type_name).ok_or("unknown message type")?,
@@ -194,7 +199,7 @@ fn write_field(
          default: {default_at}, default_len: {default_len}, deprecated: {deprecated}, v1_name: {} }},",
         field.number(),
         field.r#type(),
-        names.add(&field.name().replace("slave", "agent")).0,
+        names.add_key(&field.name().replace("slave", "agent")).0,
     )?;
     Ok(())
 }

@@ -211,9 +211,21 @@ impl FieldDescriptor {
         self.raw().deprecated
     }
 
-    /// The name with `agent` for `slave`.
-    pub(crate) fn v1_name(self) -> &'static str {
-        text(self.raw().v1_name, self.raw().name_len)
+    /// Appends `,"name":`, or the same without the comma for the `first` key. A v1 name has `agent` for `slave`.
+    #[inline]
+    pub(crate) fn write_key(self, out: &mut String, v1_name: bool, first: bool) {
+        const WINDOW: usize = 32;
+        let (raw, comma) = (self.raw(), usize::from(!first));
+        let start = if v1_name { raw.v1_name } else { raw.name } as usize - 1 - comma;
+        let length = usize::from(raw.name_len) + 3 + comma;
+        match NAMES.get(start..start + WINDOW) {
+            // A copy of constant length takes two instructions instead of a call.
+            Some(window) if length <= WINDOW => {
+                out.push_str(window);
+                out.truncate(out.len() - (WINDOW - length));
+            }
+            _ => out.push_str(&NAMES[start..start + length]),
+        }
     }
 
     /// The explicit default of the schema, as text.
@@ -291,5 +303,15 @@ mod tests {
             assert_eq!(MessageDescriptor::find(&format!("{}?", message.full_name())), None);
         }
         assert_eq!(MessageDescriptor::find(""), None);
+    }
+
+    #[test]
+    fn keys_are_the_quoted_names() {
+        for field in MessageDescriptor::all().flat_map(MessageDescriptor::fields) {
+            let mut keys = String::new();
+            field.write_key(&mut keys, false, true);
+            field.write_key(&mut keys, true, false);
+            assert_eq!(keys, format!("\"{}\":,\"{}\":", field.name(), field.name().replace("slave", "agent")));
+        }
     }
 }

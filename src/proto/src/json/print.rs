@@ -81,18 +81,18 @@ struct Printer {
 type Occurrence<'a> = (usize, Payload<'a>);
 
 impl Printer {
-    fn name(&self, field: FieldDescriptor) -> &'static str {
-        if self.v1_names { field.v1_name() } else { field.name() }
-    }
-
     fn message(&self, out: &mut String, descriptor: MessageDescriptor, bytes: &[u8], depth: u32) {
         let mut object = Object::begin(out);
         if depth <= MAX_DEPTH {
-            self.fields(&mut object, descriptor, bytes, depth);
+            match only_field(descriptor, bytes) {
+                Some((field, payload)) => self.value(object.declared(field, self.v1_names), field, &payload, depth),
+                None => self.fields(&mut object, descriptor, bytes, depth),
+            }
         }
         object.end();
     }
 
+    #[inline(never)]
     fn fields(&self, object: &mut Object<'_>, descriptor: MessageDescriptor, bytes: &[u8], depth: u32) {
         let mut shown = descriptor.defaults();
         let mut found: SmallVec<[Occurrence<'_>; 12]> = SmallVec::new();
@@ -105,10 +105,14 @@ impl Printer {
         }
         // Stable: the occurrences of one field stay in their order.
         found.sort_by_key(|(ordinal, _)| *ordinal);
-        let count = descriptor.fields().len();
+        let shown = std::iter::from_fn(|| {
+            let ordinal = shown.trailing_zeros() as usize;
+            shown &= shown.checked_sub(1)?;
+            Some(ordinal)
+        });
         if self.sorted {
-            let mut order: Vec<usize> = (0..count).collect();
-            order.sort_by_key(|ordinal| descriptor.field_at(*ordinal).name());
+            let mut order: SmallVec<[usize; 12]> = shown.collect();
+            order.sort_unstable_by_key(|ordinal| descriptor.field_at(*ordinal).name());
             for ordinal in order {
                 let from = found.partition_point(|(o, _)| *o < ordinal);
                 self.field(object, descriptor.field_at(ordinal), of(ordinal, found.get(from..)), depth);
@@ -116,12 +120,13 @@ impl Printer {
             return;
         }
         let mut from = 0;
-        while shown != 0 {
-            let ordinal = shown.trailing_zeros() as usize;
-            shown &= shown - 1;
-            let occurrences = of(ordinal, found.get(from..));
+        for ordinal in shown {
+            let (field, occurrences) = (descriptor.field_at(ordinal), of(ordinal, found.get(from..)));
             from += occurrences.len();
-            self.field(object, descriptor.field_at(ordinal), occurrences, depth);
+            match occurrences {
+                [(_, payload)] if is_single(field, payload) => self.value(object.declared(field, self.v1_names), field, payload, depth),
+                _ => self.field(object, field, occurrences, depth),
+            }
         }
     }
 
@@ -140,12 +145,12 @@ impl Printer {
             match (field.message(), occurrences.len()) {
                 (Some(message), 2..) => {
                     let merged = merge(occurrences);
-                    self.message(object.declared(self.name(field)), message, &merged, depth + 1);
+                    self.message(object.declared(field, self.v1_names), message, &merged, depth + 1);
                 }
-                _ => self.value(object.declared(self.name(field)), field, payload, depth),
+                _ => self.value(object.declared(field, self.v1_names), field, payload, depth),
             }
         } else if let (Some(default), false) = (field.default_text(), field.is_deprecated()) {
-            print_default(object.declared(self.name(field)), field, default);
+            print_default(object.declared(field, self.v1_names), field, default);
         }
     }
 
@@ -157,7 +162,7 @@ impl Printer {
                 out.push(',');
                 out
             } else {
-                let out = object.declared(printer.name(field));
+                let out = object.declared(field, printer.v1_names);
                 out.push('[');
                 out
             };
@@ -187,7 +192,7 @@ impl Printer {
     fn map(&self, object: &mut Object<'_>, field: FieldDescriptor, occurrences: &[Occurrence<'_>], depth: u32) {
         let Some(entry) = field.message() else { return };
         let (key_field, value_field) = (entry.field_at(0), entry.field_at(1));
-        let mut map = Object::begin(object.declared(self.name(field)));
+        let mut map = Object::begin(object.declared(field, self.v1_names));
         for (_, payload) in occurrences {
             let Payload::Bytes(bytes) = payload else { continue };
             let (mut key, mut value) = (None, None);
@@ -253,6 +258,21 @@ impl Printer {
             _ => print_zero(out, field),
         }
     }
+}
+
+/// The field of a message that shows exactly one, as IDs and scalars do.
+#[inline(always)]
+fn only_field(descriptor: MessageDescriptor, bytes: &[u8]) -> Option<(FieldDescriptor, Payload<'_>)> {
+    let mut reader = Reader::new(bytes);
+    let (number, payload) = reader.field().ok()?.filter(|_| reader.is_empty() && descriptor.defaults() == 0)?;
+    let field = descriptor.field_at(descriptor.ordinal_of(number)?);
+    is_single(field, &payload).then_some((field, payload))
+}
+
+/// Whether a field that occurs once is printed as this one value.
+#[inline(always)]
+fn is_single(field: FieldDescriptor, payload: &Payload<'_>) -> bool {
+    field.label() != Label::Repeated && printable(field, payload)
 }
 
 /// Those at the front that are of the field at this place.

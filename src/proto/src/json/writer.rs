@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use super::number::write_double;
+use crate::descriptor::FieldDescriptor;
 
 /// Something that prints itself as one JSON value.
 pub trait Json {
@@ -122,7 +123,12 @@ impl Object<'_> {
     /// Inlined, so that a constant name is looked at when it is compiled.
     #[inline(always)]
     fn key(&mut self, name: &str) {
-        if is_plain(name.as_bytes()) { _ = self.declared(name) } else { self.escaped_key(name) }
+        if !is_plain(name.as_bytes()) {
+            return self.escaped_key(name);
+        }
+        if std::mem::take(&mut self.first) { self.out.push('"') } else { self.out.push_str(",\"") }
+        self.out.push_str(name);
+        self.out.push_str("\":");
     }
 
     #[cold]
@@ -246,12 +252,10 @@ impl<'a> Object<'a> {
         self.out
     }
 
-    /// The same for a name of the schema, which needs no escapes.
+    /// The same for a field of the schema.
     #[inline]
-    pub(super) fn declared(&mut self, name: &str) -> &mut String {
-        if std::mem::take(&mut self.first) { self.out.push('"') } else { self.out.push_str(",\"") }
-        self.out.push_str(name);
-        self.out.push_str("\":");
+    pub(super) fn declared(&mut self, field: FieldDescriptor, v1_name: bool) -> &mut String {
+        field.write_key(self.out, v1_name, std::mem::take(&mut self.first));
         self.out
     }
 
