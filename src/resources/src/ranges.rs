@@ -18,16 +18,18 @@ pub struct Ranges(Vec<Range>);
 impl Ranges {
     /// Coalesces; inverted ranges are dropped (validation refuses them before).
     pub fn new(ranges: impl IntoIterator<Item = Range>) -> Self {
-        let mut sorted: Vec<Range> = ranges.into_iter().filter(|r| r.begin <= r.end).collect();
-        sorted.sort_unstable();
-        let mut coalesced: Vec<Range> = Vec::with_capacity(sorted.len());
-        for range in sorted {
-            match coalesced.last_mut() {
-                Some(last) if range.begin <= last.end.saturating_add(1) => last.end = last.end.max(range.end),
-                _ => coalesced.push(range),
+        let mut all: Vec<Range> = ranges.into_iter().collect();
+        all.retain(|r| r.begin <= r.end);
+        // The stable sort merges two sorted runs in linear time.
+        all.sort();
+        all.dedup_by(|next, last| {
+            let joins = next.begin <= last.end.saturating_add(1);
+            if joins {
+                last.end = last.end.max(next.end);
             }
-        }
-        Self(coalesced)
+            joins
+        });
+        Self(all)
     }
 
     pub fn from_proto(ranges: &value::Ranges) -> Self {
@@ -63,14 +65,45 @@ impl Ranges {
     pub fn add(&mut self, other: &Self) {
         if self.0.is_empty() {
             self.0.clone_from(&other.0);
-        } else if !other.0.is_empty() {
+        } else if self.is_cheaper_in_place(other) {
+            other.iter().for_each(|range| self.insert(range));
+        } else {
             *self = Self::new(self.iter().chain(other.iter()));
         }
     }
 
-    pub fn subtract(&mut self, other: &Self) {
-        if self.0.is_empty() || other.0.is_empty() {
+    /// A task has a few ports, and a framework's sum has hundreds of ranges. Each change in place may move all of those.
+    fn is_cheaper_in_place(&self, other: &Self) -> bool {
+        other.0.len() <= self.0.len().min(16)
+    }
+
+    fn insert(&mut self, mut new: Range) {
+        let from = self.0.partition_point(|mine| mine.end.saturating_add(1) < new.begin);
+        let joined = self.0[from..].iter().take_while(|mine| mine.begin <= new.end.saturating_add(1)).count();
+        if joined == 0 {
+            return self.0.insert(from, new);
+        }
+        new.begin = new.begin.min(self.0[from].begin);
+        new.end = new.end.max(self.0[from + joined - 1].end);
+        self.0[from] = new;
+        self.0.drain(from + 1..from + joined);
+    }
+
+    fn remove(&mut self, cut: Range) {
+        let from = self.0.partition_point(|mine| mine.end < cut.begin);
+        let to = from + self.0[from..].iter().take_while(|mine| mine.begin <= cut.end).count();
+        if from == to {
             return;
+        }
+        let (begin, end) = (self.0[from].begin, self.0[to - 1].end);
+        let before = (begin < cut.begin).then(|| Range { begin, end: cut.begin - 1 });
+        let after = (cut.end < end).then(|| Range { begin: cut.end + 1, end });
+        self.0.splice(from..to, before.into_iter().chain(after));
+    }
+
+    pub fn subtract(&mut self, other: &Self) {
+        if self.is_cheaper_in_place(other) {
+            return other.iter().for_each(|cut| self.remove(cut));
         }
         let mut rest = Vec::with_capacity(self.0.len());
         let mut cuts = other.0.iter().peekable();
@@ -139,6 +172,19 @@ mod tests {
         assert_eq!(left.to_string(), "[20002-24999, 25001-29998]");
         left.subtract(&ranges(&[(0, u64::MAX)]));
         assert!(left.is_empty());
+    }
+
+    #[test]
+    fn sums_and_differences_are_those_of_sets_of_bits() {
+        for base in [0, u64::MAX - 6] {
+            let of = |bits: u64| Ranges::new((0..7).filter(|bit| bits >> bit & 1 == 1).map(|bit| Range { begin: base + bit, end: base + bit }));
+            for (left, right) in (0..128).flat_map(|left| (0..128).map(move |right| (left, right))) {
+                let (mut sum, mut difference) = (of(left), of(left));
+                sum.add(&of(right));
+                difference.subtract(&of(right));
+                assert_eq!((sum, difference), (of(left | right), of(left & !right)));
+            }
+        }
     }
 
     #[test]
