@@ -286,7 +286,7 @@ impl Allocator {
     ) -> Option<Allocation> {
         let role = self.roles.get(&role)?.name.clone();
         let framework = self.frameworks.get(&framework_key)?.id.clone();
-        resources.allocate(&role);
+        resources.allocate_to(&role);
         let agent = self.agents.get_mut(&key)?;
         agent.increase_allocated(&framework, &resources);
         let id = agent.id.clone();

@@ -46,7 +46,7 @@ impl Allocator {
         self.untrack_allocated(agent_key, framework_key, resources);
         if let Some(refuse) = refuse {
             let ends = now + refuse.max(self.options.allocation_interval);
-            for (role, resources) in resources.allocations() {
+            for (role, resources) in resources.each_allocation() {
                 self.add_filter(agent_key, framework_key, &role, resources.unallocated(), ends);
             }
         }

@@ -61,7 +61,7 @@ impl Allocator {
 
     /// Charges a framework in the sorters for resources that the agent's record already has.
     pub(crate) fn track_allocated(&mut self, agent: AgentKey, framework: FrameworkKey, resources: &Resources) {
-        for (role, resources) in resources.allocations() {
+        for (role, resources) in resources.each_allocation() {
             let Some(key) = self.track_framework(framework, &role) else { return };
             let charge = Charge::of(&resources);
             self.role_sorter.allocated(key, agent, &charge, &self.totals);
@@ -76,7 +76,7 @@ impl Allocator {
 
     /// Takes the charge off the sorters. The agent's record no longer has the resources.
     pub(crate) fn untrack_allocated(&mut self, agent: AgentKey, framework: FrameworkKey, resources: &Resources) {
-        for (role, resources) in resources.allocations() {
+        for (role, resources) in resources.each_allocation() {
             let Some(key) = self.role_keys.get(&role).copied() else { continue };
             let charge = Charge::of(&resources);
             self.role_sorter.unallocated(key, agent, &charge);

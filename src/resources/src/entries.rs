@@ -42,7 +42,27 @@ impl Deref for Entries {
 
 impl FromIterator<Entry> for Entries {
     fn from_iter<I: IntoIterator<Item = Entry>>(entries: I) -> Self {
-        let entries: Vec<Entry> = entries.into_iter().collect();
+        Vec::from_iter(entries).into()
+    }
+}
+
+impl From<Vec<Entry>> for Entries {
+    fn from(entries: Vec<Entry>) -> Self {
         Self((!entries.is_empty()).then(|| Arc::new(entries)))
     }
+}
+
+/// Adds the resource to the entry that it can be combined with. Returns whether there is one.
+pub(crate) fn combine(entries: &mut [Entry], resource: &Resource, copies: u32) -> bool {
+    match entries.iter_mut().find(|entry| entry.resource.name() == resource.name() && entry.resource.is_addable(resource)) {
+        Some(entry) if resource.is_shared() => entry.copies = entry.copies.saturating_add(copies),
+        Some(entry) => entry.resource.value_mut().add(resource.value()),
+        None => return false,
+    }
+    true
+}
+
+/// The place of the entry that the resource can be subtracted from.
+pub(crate) fn subtractable(entries: &[Entry], resource: &Resource) -> Option<usize> {
+    entries.iter().position(|entry| entry.resource.name() == resource.name() && entry.resource.is_subtractable(resource))
 }

@@ -11,9 +11,7 @@ impl AddAssign<&Self> for Resources {
         if self.is_empty() {
             return self.clone_from(right);
         }
-        for (resource, copies) in right.iter_copies() {
-            self.add_copies(resource, copies);
-        }
+        self.add_all(right);
     }
 }
 
@@ -39,9 +37,7 @@ impl SubAssign<&Self> for Resources {
             *self = Self::new();
             return;
         }
-        for (resource, copies) in right.iter_copies() {
-            self.subtract_copies(resource, copies);
-        }
+        self.subtract_each(right.iter_copies());
     }
 }
 

@@ -1,5 +1,7 @@
 //! Equal lists of resources are read once and kept once: the tasks of a job have the same.
 
+use std::sync::Arc;
+
 use proto::{Fields, Writer, mesos};
 
 use crate::Resources;
@@ -11,7 +13,11 @@ const LONGEST: usize = 2048;
 
 /// Lists that were seen lately, by their bytes. Its size is fixed: a list takes the place of another.
 #[derive(Debug)]
-pub struct Pool(Vec<List>);
+pub struct Pool {
+    slots: Vec<List>,
+    /// The allocation role that was read last.
+    role: Option<Arc<str>>,
+}
 
 /// A valid list.
 #[derive(Clone, Debug, Default)]
@@ -24,7 +30,10 @@ pub struct List {
 
 impl Default for Pool {
     fn default() -> Self {
-        Self(vec![List::default(); SLOTS])
+        Self {
+            slots: vec![List::default(); SLOTS],
+            role: None,
+        }
     }
 }
 
@@ -32,7 +41,7 @@ impl Pool {
     /// Reads the repeated field `number`, in any of the wire forms. The error is that of [`crate::validate`].
     pub fn read(&mut self, message: &mut Fields<'_>, number: u32) -> Result<&List, String> {
         let told = message.all(number);
-        let slot = &mut self.0[slot_of(told)];
+        let slot = &mut self.slots[slot_of(told)];
         if *slot.told != *told {
             let mut messages: Vec<mesos::Resource> = Fields::new(told)
                 .messages(number)
@@ -40,7 +49,7 @@ impl Pool {
                 .collect();
             crate::validate(&messages)?;
             let (resources, mut refined) = (
-                Resources::from_proto(&messages),
+                Resources::from_valid(messages.iter(), &mut self.role),
                 Writer::with_capacity(told.len()),
             );
             crate::upgrade_resources(&mut messages);

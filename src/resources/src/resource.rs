@@ -50,6 +50,11 @@ impl Resource {
     /// The compact form of a resource that [`crate::validate_resource`] accepts, in any of the wire formats;
     /// `None` if the value does not fit its type.
     pub fn from_proto(resource: &mesos::Resource) -> Option<Self> {
+        Self::from_proto_with_role(resource, &mut None)
+    }
+
+    /// `known` is the allocation role that was read last. Resources of one role share its text, and so compare faster.
+    pub(crate) fn from_proto_with_role(resource: &mesos::Resource, known: &mut Option<Arc<str>>) -> Option<Self> {
         let value = match value::Type::try_from(resource.r#type).ok()? {
             value::Type::Scalar => Value::Scalar(Scalar::from_f64(resource.scalar.as_ref()?.value)),
             value::Type::Ranges => Value::Ranges(Ranges::from_proto(resource.ranges.as_ref()?)),
@@ -63,7 +68,10 @@ impl Resource {
             revocable: resource.revocable.is_some(),
             shared: resource.shared.is_some(),
         };
-        let allocation = resource.allocation_info.as_ref().map(|info| info.role.as_deref().unwrap_or("").into());
+        let allocation = resource.allocation_info.as_ref().map(|info| {
+            known.take_if(|known| **known != *info.role());
+            known.get_or_insert_with(|| info.role().into()).clone()
+        });
         let metadata = (!metadata.is_plain()).then(|| Arc::new(metadata));
         Some(Self { name: resource.name.as_str().into(), allocation, metadata, value })
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use proto::mesos;
 use proto::mesos::resource::ReservationInfo;
 
-use crate::entries::{Entries, Entry};
+use crate::entries::{Entries, Entry, combine, subtractable};
 use crate::{Name, Ranges, Resource, ResourceQuantities, Scalar, Set, Value};
 
 /// Resources of which no two can be combined and none is empty.
@@ -26,20 +26,19 @@ impl Resources {
     /// Combines the resources. What is invalid or empty is left out: refuse it before with [`crate::validate`].
     /// All three wire formats are understood.
     pub fn from_proto(resources: &[mesos::Resource]) -> Self {
-        let mut result = Self { entries: Entries::with_capacity(resources.len()) };
-        for resource in resources {
-            if crate::validate_resource(resource).is_ok()
-                && let Some(mut resource) = Resource::from_proto(resource)
-            {
-                // Mostly all are allocated to one role.
-                let role = result.entries.last().and_then(|last| last.resource.allocation_role());
-                if role.is_some() && role == resource.allocation_role() {
-                    resource.set_allocation_role(role.cloned());
-                }
-                result.add_copies(&resource, 1);
+        let valid = resources.iter().filter(|resource| crate::validate_resource(resource).is_ok());
+        Self::from_valid(valid, &mut None)
+    }
+
+    /// The same for messages that are known to be valid. See [`Resource::from_proto_with_role`] for `role`.
+    pub(crate) fn from_valid<'a>(messages: impl Iterator<Item = &'a mesos::Resource>, role: &mut Option<Arc<str>>) -> Self {
+        let mut entries = Vec::with_capacity(messages.size_hint().1.unwrap_or(0));
+        for resource in messages.filter_map(|message| Resource::from_proto_with_role(message, role)) {
+            if !resource.is_empty() && !combine(&mut entries, &resource, 1) {
+                entries.push(Entry { resource, copies: 1 });
             }
         }
-        result
+        Self { entries: entries.into() }
     }
 
     /// The messages in the post-reservation-refinement form.
@@ -69,29 +68,49 @@ impl Resources {
             return;
         }
         let entries = self.entries.make_mut();
-        match entries.iter_mut().find(|entry| entry.resource.name() == resource.name() && entry.resource.is_addable(resource)) {
-            Some(entry) if resource.is_shared() => entry.copies = entry.copies.saturating_add(copies),
-            Some(entry) => entry.resource.value_mut().add(resource.value()),
-            None => entries.push(Entry { resource: resource.clone(), copies }),
+        if !combine(entries, resource, copies) {
+            entries.push(Entry { resource: resource.clone(), copies });
         }
     }
 
     pub(crate) fn subtract_copies(&mut self, resource: &Resource, copies: u32) {
-        let is_match = |entry: &Entry| entry.resource.name() == resource.name() && entry.resource.is_subtractable(resource);
-        let Some(at) = self.entries.iter().position(is_match) else {
+        self.subtract_each(std::iter::once((resource, copies)));
+    }
+
+    /// Adds all of `other`, with one look at whether the list is shared.
+    pub(crate) fn add_all(&mut self, other: &Self) {
+        if other.is_empty() {
             return;
-        };
+        }
         let entries = self.entries.make_mut();
-        let Some(entry) = entries.get_mut(at) else { return };
-        let gone = if resource.is_shared() {
-            entry.copies = entry.copies.saturating_sub(copies);
-            entry.copies == 0
-        } else {
-            entry.resource.value_mut().subtract(resource.value());
-            entry.resource.is_empty() || entry.resource.as_scalar().is_some_and(|amount| amount < Scalar::ZERO)
-        };
-        if gone {
-            entries.swap_remove(at);
+        for entry in other.entries.iter() {
+            if !combine(entries, &entry.resource, entry.copies) {
+                entries.push(entry.clone());
+            }
+        }
+    }
+
+    pub(crate) fn subtract_each<'a>(&mut self, resources: impl Iterator<Item = (&'a Resource, u32)>) {
+        let mut resources = resources.peekable();
+        // A shared list is copied only if it changes.
+        while resources.next_if(|(resource, _)| subtractable(&self.entries, resource).is_none()).is_some() {}
+        if resources.peek().is_none() {
+            return;
+        }
+        let entries = self.entries.make_mut();
+        for (resource, copies) in resources {
+            let Some(at) = subtractable(entries, resource) else { continue };
+            let entry = &mut entries[at];
+            let gone = if resource.is_shared() {
+                entry.copies = entry.copies.saturating_sub(copies);
+                entry.copies == 0
+            } else {
+                entry.resource.value_mut().subtract(resource.value());
+                entry.resource.is_empty() || entry.resource.as_scalar().is_some_and(|amount| amount < Scalar::ZERO)
+            };
+            if gone {
+                entries.swap_remove(at);
+            }
         }
         if entries.is_empty() {
             self.entries = Entries::default();
@@ -198,6 +217,11 @@ impl Resources {
         self.set_allocation_role(Some(role.into()));
     }
 
+    /// The same without a copy of the role's name.
+    pub fn allocate_to(&mut self, role: &Arc<str>) {
+        self.set_allocation_role(Some(role.clone()));
+    }
+
     /// Takes the allocation to a role off every resource.
     pub fn unallocate(&mut self) {
         self.set_allocation_role(None);
@@ -233,6 +257,14 @@ impl Resources {
     /// By the role to which they are allocated; what is not allocated is left out.
     pub fn allocations(&self) -> BTreeMap<Arc<str>, Self> {
         self.group_by(|resource| resource.allocation_role().map(|role| &**role))
+    }
+
+    /// The entries of [`Resources::allocations`]. Makes no map if there is only one.
+    pub fn each_allocation(&self) -> impl Iterator<Item = (Arc<str>, Self)> + use<> {
+        let first = self.iter().next().and_then(Resource::allocation_role);
+        let only = first.filter(|_| self.iter().all(|resource| resource.allocation_role() == first));
+        let several = if only.is_some() { BTreeMap::new() } else { self.allocations() };
+        only.map(|role| (role.clone(), self.clone())).into_iter().chain(several)
     }
 
     /// By the role of the most refined reservation; what is unreserved is left out.

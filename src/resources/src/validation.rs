@@ -91,6 +91,9 @@ fn validate_ranges(resource: &Resource) -> Result<(), String> {
             if ranges.range.iter().any(|range| range.begin > range.end) {
                 return Err("Invalid ranges resource: begin > end".to_owned());
             }
+            if ranges.range.is_sorted_by(|left, right| left.end < right.begin) {
+                return Ok(());
+            }
             let mut sorted: Vec<_> = ranges.range.iter().map(|range| (range.begin, range.end)).collect();
             sorted.sort_unstable();
             if sorted.windows(2).any(|pair| matches!(pair, [left, right] if right.0 <= left.1)) {

@@ -14,16 +14,16 @@ impl Master {
 
     /// Tracks the framework under each role that the resources are allocated to.
     pub(crate) fn track_allocation(&mut self, id: &FrameworkId, resources: &Resources) {
-        for role in resources.iter().filter_map(|resource| resource.allocation_role()) {
-            if !self.state.roles.get(role).is_some_and(|frameworks| frameworks.contains(id)) {
-                self.track_under_role(id, role);
+        for (role, _) in resources.each_allocation() {
+            if !self.state.roles.get(&role).is_some_and(|frameworks| frameworks.contains(id)) {
+                self.track_under_role(id, &role);
             }
         }
     }
 
     /// Ends the tracking under roles that the resources were allocated to, where nothing else holds it.
     pub(crate) fn untrack_allocation(&mut self, id: &FrameworkId, resources: &Resources) {
-        for role in resources.allocations().into_keys() {
+        for (role, _) in resources.each_allocation() {
             self.untrack_unless_used(id, &role);
         }
     }
