@@ -91,13 +91,13 @@ impl Master {
     pub(crate) fn accept(&mut self, id: &FrameworkId, call: call::Accept) {
         self.count_launches(&call.operations);
         let offers: Vec<OfferId> = call.offer_ids.iter().map(Into::into).collect();
-        let Some(framework) = self.framework(id).cloned() else { return };
+        let Some(framework) = self.framework(id) else { return };
         let valid = if offers.is_empty() {
             Err("No offers specified".to_owned())
         } else if self.cannot_authorize(id, &call) {
             Err(crate::permissions::UNAVAILABLE.to_owned())
         } else {
-            validation::offer::validate(&offers, &framework, &self.state)
+            validation::offer::validate(&offers, framework, &self.state)
         };
         if let Err(text) = valid {
             self.accept_invalid(id, &offers, &call.operations, &text);

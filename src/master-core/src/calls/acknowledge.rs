@@ -13,10 +13,11 @@ impl Master {
         self.state.counters.messages_status_update_acknowledgement += 1;
         let agent_id = AgentId::from(&call.slave_id);
         let task_id = TaskId::from(&call.task_id);
-        let Some(agent) = self.agent(&agent_id).filter(|agent| agent.connected).cloned() else {
+        let Some(agent) = self.agent(&agent_id).filter(|agent| agent.connected) else {
             self.invalid_acknowledgement(format!("agent {agent_id} is not registered or disconnected"));
             return;
         };
+        let (pid, known) = (agent.pid.clone(), agent.has_task(id, &task_id));
         info!(
             self,
             [id, agent_id, task_id],
@@ -24,7 +25,6 @@ impl Master {
             words::uuid(&call.uuid),
             self.framework_name(id)
         );
-        let known = agent.tasks.get(id).is_some_and(|tasks| tasks.contains(&task_id));
         let task = self.framework(id).and_then(|framework| framework.tasks.get(&task_id)).filter(|_| known).cloned();
         if let Some(task) = task {
             let Some(state) = task.status_update_state() else {
@@ -48,7 +48,7 @@ impl Master {
             task_id: call.task_id,
             uuid: call.uuid,
         };
-        self.send(&agent.pid, message);
+        self.send(&pid, message);
         self.state.counters.valid_status_update_acknowledgements += 1;
     }
 

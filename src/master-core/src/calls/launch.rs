@@ -17,50 +17,52 @@ use crate::validation;
 impl Master {
     pub(super) fn launch(&mut self, id: &FrameworkId, agent: &AgentId, task: TaskInfo, budget: &mut Budget) {
         let labels = self.hooks.decorations.next_labels();
-        let (Some(framework), Some(entry)) = (self.framework(id).cloned(), self.agent(agent).cloned()) else { return };
-        if let Err((reason, text)) = self.may_launch(&framework, &entry, &task, &budget.available()) {
+        let (Some(framework), Some(entry)) = (self.framework(id), self.agent(agent)) else { return };
+        if let Err((reason, text)) = self.may_launch(framework, entry, &task, &budget.available()) {
             self.refuse_tasks(id, &[task], &MasterUpdate::new(TaskState::TaskError, reason, text));
             return;
         }
+        // Neither entry is held while the task is added: it would have to be copied to be changed.
+        let launch_executor = task.executor.as_ref().is_none_or(|executor| !entry.has_executor(id, &ExecutorId::from(&executor.executor_id)));
+        let (pid, refines) = (entry.pid.clone(), entry.capabilities.has(AgentCapability::ReservationRefinement));
+        let mut message = m::RunTaskMessage {
+            framework: (*framework.info).clone(),
+            task,
+            resource_version_uuids: resource_versions(entry),
+            pid: Some(pid_text(framework)),
+            launch_executor: Some(launch_executor),
+            ..m::RunTaskMessage::default()
+        };
+        let task = &message.task;
         let mut consumed = Resources::from_proto(&task.resources);
-        let mut launch_executor = true;
-        if let Some(executor) = &task.executor {
-            launch_executor = !entry.has_executor(id, &ExecutorId::from(&executor.executor_id));
-            if launch_executor {
-                self.add_executor(agent, id, executor);
-                consumed += &Resources::from_proto(&executor.resources);
-            }
+        if let Some(executor) = task.executor.as_ref().filter(|_| launch_executor) {
+            self.add_executor(agent, id, executor);
+            consumed += &Resources::from_proto(&executor.resources);
         }
-        self.add_task(&task, id, agent);
+        self.add_task(task, id, agent);
         budget.take(&consumed);
         info!(
             self,
             [id, agent, task.task_id, self.accepted("LAUNCH")],
-            "Launching task {} of framework {framework} with resources {} on agent {entry} on  {} executor",
+            "Launching task {} of framework {} with resources {} on agent {} on  {} executor",
             task.task_id.value,
+            self.framework_name(id),
             words::resources(&task.resources),
+            self.agent_name(agent),
             if launch_executor { "new" } else { "existing" }
         );
         *self.state.counters.framework(id).operations.entry(operation::Type::Launch as i32).or_insert(0) += 1;
-        let mut message = m::RunTaskMessage {
-            framework: (*framework.info).clone(),
-            task,
-            resource_version_uuids: resource_versions(&entry),
-            pid: Some(pid_text(&framework)),
-            launch_executor: Some(launch_executor),
-            ..m::RunTaskMessage::default()
-        };
         if labels.is_some() {
             message.task.labels = labels;
         }
-        if !entry.capabilities.has(AgentCapability::ReservationRefinement) {
+        if !refines {
             let executor = message.task.executor.iter_mut().map(|executor| &mut executor.resources);
             for list in executor.chain([&mut message.task.resources]) {
                 // Such an agent cannot have what would not convert.
                 let _ = resources::downgrade_resources(list);
             }
         }
-        self.send(&entry.pid, message);
+        self.send(&pid, message);
     }
 
     fn may_launch(

@@ -57,8 +57,9 @@ impl Master {
             self.forget_strays(&agent, |(framework, _)| framework == id);
             self.check_drained(&agent);
         }
-        let Some(framework) = self.framework(id).cloned() else { return };
-        for (agent, executors) in &framework.executors {
+        let Some(framework) = self.framework_mut(id) else { return };
+        let (executors, roles) = (std::mem::take(&mut framework.executors), framework.roles.clone());
+        for (agent, executors) in &executors {
             for executor in executors.keys() {
                 self.remove_executor(agent, id, executor);
             }
@@ -70,7 +71,7 @@ impl Master {
             framework.unregistered_time = Some(wall);
             framework.failover_deadline = None;
         }
-        for role in &framework.roles {
+        for role in &roles {
             self.untrack_role(id, role);
         }
         self.allocator.remove_framework(id);
