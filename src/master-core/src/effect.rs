@@ -35,8 +35,8 @@ pub struct Response {
 pub enum OperatorEvent {
     /// A task was added to a framework.
     TaskAdded { task: Arc<Task>, framework: Arc<FrameworkInfo> },
-    /// A task's status changed; `task` is as it is afterwards.
-    TaskUpdated { task: Arc<Task>, framework: Arc<FrameworkInfo>, status: Arc<proto::mesos::TaskStatus> },
+    /// A task's status changed; `task` is as it is afterwards, and `status` is an encoded `mesos.TaskStatus`.
+    TaskUpdated { task: Arc<Task>, framework: Arc<FrameworkInfo>, status: Vec<u8> },
     /// An agent (re-)registered that was not registered before.
     AgentAdded(Arc<Agent>),
     /// An agent was removed (not: became unreachable).

@@ -273,7 +273,7 @@ fn encoded(event: &OperatorEvent) -> Vec<u8> {
         OperatorEvent::TaskAdded { task, .. } => writer.message(number::task_added::TASK, |writer| writer.fields(task.fields().rest())),
         OperatorEvent::TaskUpdated { task, status, .. } => {
             task.framework_id.encode(writer, number::task_updated::FRAMEWORK_ID);
-            writer.made(number::task_updated::STATUS, &**status);
+            writer.bytes(number::task_updated::STATUS, status);
             writer.enumeration(number::task_updated::STATE, task.state as i32);
         }
         OperatorEvent::AgentAdded(agent) => writer.message(number::agent_added::AGENT, |writer| model::agent(writer, agent)),

@@ -1,8 +1,10 @@
 //! Tasks and executors as endpoints show them: a secret keeps its type and its reference, and its value is empty.
 
+use proto::Fields;
 use proto::mesos::{
     CommandInfo, ContainerInfo, Environment, ExecutorInfo, HealthCheck, Image, Secret, Task,
 };
+use proto::numbers::mesos::{container_info, health_check, task};
 
 /// Whether the values of secrets are kept in histories and shown by endpoints.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -115,4 +117,15 @@ impl Redact for Task {
         self.container.redact();
         self.health_check.redact();
     }
+}
+
+/// Whether an encoded [`Task`] has one of the parts in which [`Redact`] looks for secrets.
+pub fn may_have_secrets(mut fields: Fields<'_>) -> bool {
+    let has = |part: Option<Fields<'_>>, number| {
+        part.is_some_and(|mut part| part.bytes(number).is_some())
+    };
+    let container = fields.message(task::CONTAINER);
+    has(container, container_info::VOLUMES)
+        || has(container, container_info::MESOS)
+        || has(fields.message(task::HEALTH_CHECK), health_check::COMMAND)
 }

@@ -1,11 +1,14 @@
 //! One task (upstream: message `mesos.Task`, src/common/protobuf_utils.cpp `createTask`).
 
+use std::borrow::Cow;
+use std::ops::RangeInclusive;
+
 use prost::Message as _;
 use proto::mesos::{self, TaskState, TaskStatus};
 use proto::numbers::mesos::{task as number, task_id, task_status};
 use proto::{Fields, Writer};
 use resources::Pool;
-use validation::secrets::{Redact, Secrets};
+use validation::secrets::{Redact, Secrets, may_have_secrets};
 
 use crate::Resources;
 use crate::ids::{AgentId, FrameworkId, TaskId};
@@ -131,46 +134,74 @@ impl Task {
         self.fields().bytes(number::STATUS_UPDATE_UUID)
     }
 
-    fn set(&mut self, number: u32, write: impl FnOnce(&mut Writer, u32)) {
-        self.record = self.fields().with(number, |writer| write(writer, number));
+    /// Replaces the fields with these numbers by what `write` writes; in place if that is as long.
+    fn set(&mut self, numbers: RangeInclusive<u32>, write: impl FnOnce(&mut Writer)) {
+        let mut fields = self.fields();
+        let start = fields.below(*numbers.start()).len();
+        let end = start + fields.below(numbers.end() + 1).len();
+        let mut writer = Writer::with_capacity(32);
+        write(&mut writer);
+        if writer.as_slice().len() == end - start {
+            self.record[start..end].copy_from_slice(writer.as_slice());
+        } else {
+            self.record = [&self.record[..start], writer.as_slice(), &self.record[end..]].concat().into();
+        }
     }
 
     pub(crate) fn set_state(&mut self, state: TaskState) {
-        self.state = state;
-        self.set(number::STATE, |writer, number| writer.enumeration(number, state as i32));
+        if std::mem::replace(&mut self.state, state) != state {
+            self.set(number::STATE..=number::STATE, |writer| writer.enumeration(number::STATE, state as i32));
+        }
     }
 
     pub(crate) fn set_resources(&mut self, resources: &[mesos::Resource]) {
-        self.set(number::RESOURCES, |writer, number| resources.iter().for_each(|resource| writer.made(number, resource)));
+        self.set(number::RESOURCES..=number::RESOURCES, |writer| resources.iter().for_each(|resource| writer.made(number::RESOURCES, resource)));
         self.resources = Resources::from_proto(resources);
     }
 
     /// Notes that this status was forwarded to the framework.
     pub(crate) fn set_forwarded(&mut self, status: &TaskStatus) {
-        self.set(number::STATUS_UPDATE_STATE, |writer, number| writer.enumeration(number, status.state() as i32));
-        self.set(number::STATUS_UPDATE_UUID, |writer, number| status.uuid.iter().for_each(|uuid| writer.bytes(number, uuid)));
+        self.set(number::STATUS_UPDATE_STATE..=number::STATUS_UPDATE_UUID, |writer| {
+            writer.enumeration(number::STATUS_UPDATE_STATE, status.state() as i32);
+            status.uuid.iter().for_each(|uuid| writer.bytes(number::STATUS_UPDATE_UUID, uuid));
+        });
     }
 
-    /// Appends a status without its `data`; it replaces the last if that has the same state. Returns whether the state is another.
-    pub(crate) fn push_status(&mut self, status: &TaskStatus) -> bool {
-        let newest = Fields::new(&status.encode_to_vec()).with(task_status::DATA, |_| {});
-        let mut statuses: Vec<_> = self.statuses().map(Fields::rest).collect();
-        let is_new = statuses.pop_if(|last| Fields::new(last).integer(task_status::STATE) == Some(status.state)).is_none();
-        statuses.push(&newest);
-        let kept = &statuses[statuses.len().saturating_sub(MOST_STATUSES)..];
-        self.record = self.fields().with(number::STATUSES, |writer| kept.iter().for_each(|status| writer.bytes(number::STATUSES, status)));
+    /// Appends an encoded status without its `data`; it replaces the last if that has the same state. Returns whether the state is another.
+    pub(crate) fn push_status(&mut self, status: &[u8]) -> bool {
+        let state = |status| Fields::new(status).integer(task_status::STATE);
+        let mut rest = self.fields();
+        let head = rest.below(number::STATUSES);
+        let mut statuses: Vec<_> = std::iter::from_fn(|| rest.bytes(number::STATUSES)).collect();
+        let is_new = statuses.pop_if(|last| state(last) == state(status)).is_none();
+        let kept = &statuses[statuses.len().saturating_sub(MOST_STATUSES - 1)..];
+        let mut newest = Fields::new(status);
+        let before_data = newest.below(task_status::DATA);
+        newest.all(task_status::DATA);
+        let length = before_data.len() + newest.rest().len();
+        let size = |length| 1 + prost::length_delimiter_len(length) + length;
+        let statuses_size = kept.iter().map(|status| size(status.len())).sum::<usize>() + size(length);
+        let mut writer = Writer::with_capacity(head.len() + statuses_size + rest.rest().len());
+        writer.fields(head);
+        kept.iter().for_each(|status| writer.bytes(number::STATUSES, status));
+        writer.message_of_about(number::STATUSES, length, |writer| [before_data, newest.rest()].iter().for_each(|part| writer.fields(part)));
+        writer.fields(rest.rest());
+        self.record = writer.finish().into();
         is_new
     }
 }
 
 /// The fields from `container` on, without secrets and with `limits` in order.
-fn redacted(fields: Fields<'_>, secrets: Secrets) -> Vec<u8> {
-    if { fields }.all(number::USER).len() == fields.rest().len() {
-        return fields.rest().to_vec();
+fn redacted(fields: Fields<'_>, secrets: Secrets) -> Cow<'_, [u8]> {
+    if !may_have_secrets(fields) && { fields }.bytes(number::LIMITS).is_none() {
+        return fields.rest().into();
     }
-    let task = fields.decode::<mesos::Task>().redacted(secrets);
+    let mut task = fields.decode::<mesos::Task>();
+    if secrets == Secrets::Hidden {
+        task.redact();
+    }
     let mut encoded = task.encode_to_vec();
-    encoded.split_off(Fields::new(&encoded).below(number::CONTAINER).len())
+    encoded.split_off(Fields::new(&encoded).below(number::CONTAINER).len()).into()
 }
 
 #[cfg(test)]
@@ -197,13 +228,28 @@ mod tests {
     }
 
     #[test]
+    fn secrets_in_images_and_health_checks_are_hidden_too() {
+        let secret = Some(mesos::Secret { value: Some(mesos::secret::Value { data: "password".into() }), ..Default::default() });
+        let image = mesos::Image { docker: Some(mesos::image::Docker { config: secret.clone(), ..Default::default() }), ..Default::default() };
+        let container = ContainerInfo { mesos: Some(mesos::container_info::MesosInfo { image: Some(image) }), ..Default::default() };
+        let environment = mesos::Environment { variables: vec![mesos::environment::Variable { secret, ..Default::default() }] };
+        let check = HealthCheck { command: Some(mesos::CommandInfo { environment: Some(environment), ..Default::default() }), ..Default::default() };
+        let with_image = mesos::Task { container: Some(container.into()), ..Default::default() };
+        let with_check = mesos::Task { container: Some(Box::default()), health_check: Some(check.into()), ..Default::default() };
+        for task in [with_image, with_check] {
+            assert_ne!(task.redacted(Secrets::Hidden), task);
+            assert_eq!(kept(&task).fields().rest(), task.redacted(Secrets::Hidden).encode_to_vec());
+        }
+    }
+
+    #[test]
     fn updates_leave_the_newest_status_of_each_run_of_a_state_up_to_the_limit_and_the_rest_as_it_was() {
         let mut expected = mesos::Task { user: Some("u".into()), ..Default::default() };
         let mut task = kept(&expected);
         for number in 0..200u8 {
             let (state, uuid) = (i32::from(number / 2 % 3), (number % 5 > 0).then(|| vec![number; 16].into()));
             let status = TaskStatus { state, uuid: uuid.clone(), message: Some("m".repeat(number.into())), ..Default::default() };
-            assert_eq!(task.push_status(&TaskStatus { data: Some("data".into()), ..status.clone() }), number % 2 == 0);
+            assert_eq!(task.push_status(&TaskStatus { data: Some("data".into()), ..status.clone() }.encode_to_vec()), number % 2 == 0);
             task.set_state(status.state());
             task.set_forwarded(&status);
             expected.statuses.pop_if(|_| number % 2 == 1);

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use prost::Message as _;
-use proto::Fields;
 use proto::mesos::internal as m;
 use proto::mesos::{self, TaskInfo, TaskState, TaskStatus, task_status};
+use proto::numbers::mesos::task as number;
+use proto::{Fields, Writer};
 use record::{error, info};
 
 use crate::Resources;
@@ -19,30 +20,29 @@ pub(crate) fn is_over(state: TaskState) -> bool {
     is_terminal(state) || state == TaskState::TaskUnreachable
 }
 
-/// The entry for a task that is being launched.
-fn staging_task(info: &TaskInfo, framework: &FrameworkId) -> mesos::Task {
-    let user = match (&info.command, &info.executor) {
-        (Some(command), _) if command.user.is_some() => command.user.clone(),
-        (_, Some(executor)) => executor.command.as_ref().and_then(|command| command.user.clone()),
-        (_, None) => None,
-    };
-    mesos::Task {
-        name: info.name.clone(),
-        task_id: info.task_id.clone(),
-        framework_id: framework.to_proto(),
-        executor_id: info.executor.as_ref().map(|executor| executor.executor_id.clone()),
-        slave_id: info.slave_id.clone(),
-        state: TaskState::TaskStaging as i32,
-        resources: info.resources.clone(),
-        labels: info.labels.clone(),
-        discovery: info.discovery.clone().map(Box::new),
-        container: info.container.clone().map(Box::new),
-        health_check: info.health_check.clone().map(Box::new),
-        kill_policy: info.kill_policy,
-        user,
-        limits: info.limits.clone(),
-        ..mesos::Task::default()
+/// The encoded `mesos.Task` of a task that is being launched.
+fn staging_task(info: &TaskInfo, framework: &FrameworkId) -> Vec<u8> {
+    let own_user = info.command.as_ref().and_then(|command| command.user.as_ref());
+    let user = own_user.or_else(|| info.executor.as_ref()?.command.as_ref()?.user.as_ref());
+    let mut writer = Writer::with_capacity(2048);
+    writer.string(number::NAME, &info.name);
+    writer.made(number::TASK_ID, &info.task_id);
+    framework.encode(&mut writer, number::FRAMEWORK_ID);
+    info.executor.iter().for_each(|executor| writer.made(number::EXECUTOR_ID, &executor.executor_id));
+    writer.made(number::SLAVE_ID, &info.slave_id);
+    writer.enumeration(number::STATE, TaskState::TaskStaging as i32);
+    info.resources.iter().for_each(|resource| writer.made(number::RESOURCES, resource));
+    info.labels.iter().for_each(|labels| writer.made(number::LABELS, labels));
+    info.discovery.iter().for_each(|discovery| writer.made(number::DISCOVERY, discovery));
+    info.container.iter().for_each(|container| writer.made(number::CONTAINER, container));
+    user.iter().for_each(|user| writer.string(number::USER, user));
+    info.health_check.iter().for_each(|check| writer.made(number::HEALTH_CHECK, check));
+    info.kill_policy.iter().for_each(|policy| writer.made(number::KILL_POLICY, policy));
+    if !info.limits.is_empty() {
+        let limits = mesos::Task { limits: info.limits.clone(), ..Default::default() }.encode_to_vec();
+        writer.fields(Fields::new(&limits).all(number::LIMITS));
     }
+    writer.finish()
 }
 
 /// The start of the task's own command, for `mesos task show`.
@@ -59,7 +59,7 @@ fn command_line(info: &TaskInfo) -> Option<String> {
 impl Master {
     /// Enters a valid task with its framework and its agent.
     pub(crate) fn add_task(&mut self, info: &TaskInfo, framework: &FrameworkId, agent: &AgentId) {
-        let message = staging_task(info, framework).encode_to_vec();
+        let message = staging_task(info, framework);
         let task = match Task::read(Fields::new(&message), &mut self.pool, Some(framework), agent, self.config.secrets) {
             Ok(mut task) => {
                 task.origin = Origin::Launched;
@@ -98,14 +98,17 @@ impl Master {
 
     /// Takes an update into a task that its framework holds live.
     pub(crate) fn update_task(&mut self, framework: &FrameworkId, id: &TaskId, update: &m::StatusUpdate) {
-        let Some(task) = self.task_mut(framework, id) else { return };
+        let Some(entry) = self.framework_mut(framework) else { return };
+        let Some(shared) = entry.tasks.get_mut(id) else { return };
+        let (task, status) = (Arc::make_mut(shared), update.status.encode_to_vec());
         let before = task.state;
-        let news = record(task, update, false);
+        let news = record(task, update, &status, false);
         let (after, agent) = (task.state, task.agent_id.clone());
         let resources = task.resources.clone();
         let is_final_status = update.status.state() == after;
         let count_reason = task.reason_uncounted && is_final_status;
         task.reason_uncounted = !is_final_status && is_terminal(after) && (task.reason_uncounted || !is_over(before));
+        let event = news.then(|| OperatorEvent::TaskUpdated { task: shared.clone(), framework: entry.info.clone(), status });
         info!(
             self,
             [update],
@@ -117,8 +120,8 @@ impl Master {
         if before != after {
             self.count_task_state(framework, after);
         }
-        if news {
-            self.publish_task(framework, id, &update.status);
+        if let Some(event) = event {
+            self.publish(event);
         }
         if !is_over(before) && is_over(after) {
             self.free_task_resources(framework, &agent, &resources);
@@ -139,24 +142,16 @@ impl Master {
         let Some(entry) = self.framework_mut(framework) else { return };
         let Some(task) = entry.unreachable_tasks.get_mut(id) else { return };
         let before = task.state;
-        record(Arc::make_mut(task), update, true);
+        let status = update.status.encode_to_vec();
+        record(Arc::make_mut(task), update, &status, true);
         let task = task.clone();
         self.record_task_end(update);
         if task.state != before {
             self.count_task_state(framework, task.state);
         }
         if let Some(framework) = self.framework(framework).map(|framework| framework.info.clone()) {
-            let status = Arc::new(update.status.clone());
             self.publish(OperatorEvent::TaskUpdated { task, framework, status });
         }
-    }
-
-    fn publish_task(&mut self, framework: &FrameworkId, id: &TaskId, status: &TaskStatus) {
-        let Some(framework) = self.framework(framework) else { return };
-        let Some(task) = framework.tasks.get(id).cloned() else { return };
-        let framework = framework.info.clone();
-        let status = Arc::new(status.clone());
-        self.publish(OperatorEvent::TaskUpdated { task, framework, status });
     }
 
     /// Takes a task's resources out of all books.
@@ -186,7 +181,7 @@ impl Master {
 
 /// Writes an update into a task. Returns whether operators are told. An agent cannot bring back a task
 /// that it called unreachable itself, only end it: its resources are free.
-fn record(task: &mut Task, update: &m::StatusUpdate, unreachable: bool) -> bool {
+fn record(task: &mut Task, update: &m::StatusUpdate, encoded_status: &[u8], unreachable: bool) -> bool {
     use task_status::Reason;
     let latest = update.latest_state.and_then(|state| TaskState::try_from(state).ok());
     let state = latest.unwrap_or_else(|| update.status.state());
@@ -195,6 +190,6 @@ fn record(task: &mut Task, update: &m::StatusUpdate, unreachable: bool) -> bool 
         task.set_state(state);
     }
     let checked = [Reason::TaskCheckStatusUpdated as i32, Reason::TaskHealthCheckStatusUpdated as i32];
-    let is_new_state = task.push_status(&update.status);
+    let is_new_state = task.push_status(encoded_status);
     is_new_state || update.status.reason.is_some_and(|reason| checked.contains(&reason))
 }

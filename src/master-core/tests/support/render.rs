@@ -53,6 +53,7 @@ fn operator_event(event: &OperatorEvent) -> String {
     match event {
         OperatorEvent::TaskAdded { task, .. } => format!("TASK_ADDED {}", task.id),
         OperatorEvent::TaskUpdated { task, status, .. } => {
+            let status: proto::mesos::TaskStatus = proto::Fields::new(status).decode();
             format!("TASK_UPDATED {} {} (now {})", task.id, status.state().as_str_name(), task.state.as_str_name())
         }
         OperatorEvent::AgentAdded(agent) => format!("AGENT_ADDED {}", agent.id),
