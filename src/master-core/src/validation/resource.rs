@@ -9,9 +9,13 @@ use super::{Validation, id};
 
 /// Whether each resource is valid by itself.
 pub(crate) fn validate(messages: &[ResourceMessage]) -> Validation {
+    validate_with_sum(messages, &Resources::from_proto(messages))
+}
+
+/// The same for a caller who has already made `resources` of the messages.
+pub(crate) fn validate_with_sum(messages: &[ResourceMessage], resources: &Resources) -> Validation {
     resources::validate(messages).map_err(|text| format!("Invalid resources: {text}"))?;
-    let resources = Resources::from_proto(messages);
-    resources::validate_gpus(&resources).map_err(|text| format!("Invalid 'gpus' resource: {text}"))?;
+    resources::validate_gpus(resources).map_err(|text| format!("Invalid 'gpus' resource: {text}"))?;
     messages.iter().try_for_each(validate_disk).map_err(|text| format!("Invalid DiskInfo: {text}"))?;
     resources
         .iter()
@@ -70,6 +74,9 @@ pub(crate) fn validate_unique_persistence_ids(resources: &Resources) -> Validati
 
 /// Resources of one name are either all revocable or none.
 pub(crate) fn validate_revocability(resources: &Resources) -> Validation {
+    if !resources.iter().any(Resource::is_revocable) {
+        return Ok(());
+    }
     for name in resources.names() {
         let named = resources.named(name.as_str());
         let revocable = named.revocable();
@@ -82,9 +89,16 @@ pub(crate) fn validate_revocability(resources: &Resources) -> Validation {
 
 /// All resources must be allocated, and to the same role. An empty one is a role here.
 pub(crate) fn validate_single_role(messages: &[ResourceMessage]) -> Validation {
+    fn role_of(message: &ResourceMessage) -> Option<&str> {
+        message.allocation_info.as_ref()?.role.as_deref()
+    }
+    let first = messages.first().and_then(role_of);
+    if first.is_some() && messages.iter().all(|message| role_of(message) == first) {
+        return Ok(());
+    }
     let mut role: Option<&str> = None;
     for message in messages.iter().filter(|message| !Resources::from_proto(std::slice::from_ref(*message)).is_empty()) {
-        let Some(own) = message.allocation_info.as_ref().and_then(|info| info.role.as_deref()) else {
+        let Some(own) = role_of(message) else {
             return Err("The resources are not allocated to a role".into());
         };
         if let Some(other) = role.filter(|role| *role != own) {

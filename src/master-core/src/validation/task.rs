@@ -9,8 +9,9 @@ use crate::state::{Agent, AgentCapability, Framework};
 
 /// Whether a task can be launched on `agent` from what is left of its offers.
 pub(crate) fn validate(task: &TaskInfo, framework: &Framework, agent: &Agent, offered: &Resources) -> Validation {
-    validate_task(task, framework, agent)?;
-    validate_executor(task, framework, agent, offered)?;
+    let resources = Resources::from_proto(&task.resources);
+    validate_alone(task, &resources, framework, agent)?;
+    validate_executor(task, &resources, framework, agent, offered)?;
     let linux = task.container.as_ref().and_then(|container| container.linux_info.as_ref());
     if linux.and_then(|linux| linux.share_cgroups) == Some(false) {
         return Err("Only tasks in a task group may have 'share_cgroups' set to 'false'".into());
@@ -20,6 +21,10 @@ pub(crate) fn validate(task: &TaskInfo, framework: &Framework, agent: &Agent, of
 
 /// What holds for tasks in groups as well.
 pub(crate) fn validate_task(task: &TaskInfo, framework: &Framework, agent: &Agent) -> Validation {
+    validate_alone(task, &Resources::from_proto(&task.resources), framework, agent)
+}
+
+fn validate_alone(task: &TaskInfo, resources: &Resources, framework: &Framework, agent: &Agent) -> Validation {
     id::validate(&task.task_id.value)?;
     let id = TaskId::from(&task.task_id);
     let being_killed = agent.killed_strays().any(|(owner, stray, _)| *owner == framework.id && *stray == id);
@@ -45,30 +50,29 @@ pub(crate) fn validate_task(task: &TaskInfo, framework: &Framework, agent: &Agen
     if let Some(info) = &task.health_check {
         check::validate_health_check(info).map_err(|text| format!("Task uses invalid health check: {text}"))?;
     }
-    validate_resources(task)?;
+    validate_resources(task, resources)?;
     if let Some(info) = &task.command {
         command::validate(info).map_err(|text| format!("Task's `CommandInfo` is invalid: {text}"))?;
     }
     if let Some(info) = &task.container {
         container::validate(info).map_err(|text| format!("Task's `ContainerInfo` is invalid: {text}"))?;
     }
-    validate_limits(task, agent)
+    validate_limits(task, resources, agent)
 }
 
-fn validate_resources(task: &TaskInfo) -> Validation {
+fn validate_resources(task: &TaskInfo, resources: &Resources) -> Validation {
     if task.resources.is_empty() {
         return Err("Task uses no resources".into());
     }
-    resource::validate(&task.resources).map_err(|text| format!("Task uses invalid resources: {text}"))?;
-    let resources = Resources::from_proto(&task.resources);
-    resource::validate_unique_persistence_ids(&resources)
+    resource::validate_with_sum(&task.resources, resources).map_err(|text| format!("Task uses invalid resources: {text}"))?;
+    resource::validate_unique_persistence_ids(resources)
         .map_err(|text| format!("Task uses duplicate persistence ID: {text}"))?;
     resource::validate_single_role(&task.resources).map_err(|text| format!("Invalid task resources: {text}"))?;
-    resource::validate_revocability(&resources)
+    resource::validate_revocability(resources)
         .map_err(|text| format!("Task mixes revocable and non-revocable resources: {text}"))
 }
 
-fn validate_limits(task: &TaskInfo, agent: &Agent) -> Validation {
+fn validate_limits(task: &TaskInfo, resources: &Resources, agent: &Agent) -> Validation {
     if task.limits.is_empty() {
         return Ok(());
     }
@@ -78,7 +82,6 @@ fn validate_limits(task: &TaskInfo, agent: &Agent) -> Validation {
     if task.limits.keys().any(|name| name != "cpus" && name != "mem") {
         return Err("Only cpus and mem may be included in a task's resource limits".into());
     }
-    let resources = Resources::from_proto(&task.resources);
     if let Some(limit) = task.limits.get("cpus") {
         let Some(request) = resources.cpus() else {
             return Err("When a CPU limit is specified, a CPU request must also be specified".into());
@@ -99,13 +102,13 @@ fn validate_limits(task: &TaskInfo, agent: &Agent) -> Validation {
     Ok(())
 }
 
-fn validate_executor(task: &TaskInfo, framework: &Framework, agent: &Agent, offered: &Resources) -> Validation {
+fn validate_executor(task: &TaskInfo, resources: &Resources, framework: &Framework, agent: &Agent, offered: &Resources) -> Validation {
     if task.executor.is_some() == task.command.is_some() {
         return Err(
             "Task should have at least one (but not both) of CommandInfo or ExecutorInfo present".into(),
         );
     }
-    let mut total = Resources::from_proto(&task.resources);
+    let mut total = resources.clone();
     if let Some(info) = &task.executor {
         executor::validate_for(info, framework, agent)?;
         if info.r#type.is_some() && info.r#type() != executor_info::Type::Custom {
@@ -126,7 +129,7 @@ fn validate_executor(task: &TaskInfo, framework: &Framework, agent: &Agent, offe
             total += &resources;
         }
     }
-    validate_task_and_executor(task)?;
+    validate_task_and_executor(task, resources)?;
     if !offered.contains(&total) {
         return Err(format!(
             "Total resources {total} required by task and its executor is more than available {offered}"
@@ -135,8 +138,12 @@ fn validate_executor(task: &TaskInfo, framework: &Framework, agent: &Agent, offe
     Ok(())
 }
 
-fn validate_task_and_executor(task: &TaskInfo) -> Validation {
-    let resources = Resources::from_proto(&task.resources);
+fn validate_task_and_executor(task: &TaskInfo, resources: &Resources) -> Validation {
+    // Nothing is added, and no amount can overflow: the sum is as valid as the task's own resources.
+    let is_small = |resource: &resources::Resource| resource.as_scalar().is_none_or(|amount| amount.whole() < 1 << 40);
+    if task.executor.is_none() && resources.iter().all(|resource| resource.is_plain() && is_small(resource)) {
+        return Ok(());
+    }
     let mut total = resources.clone();
     if let Some(info) = &task.executor {
         total += &Resources::from_proto(&info.resources);
