@@ -1,15 +1,18 @@
 //! RECONCILE: what the master knows of tasks (upstream: src/master/master.cpp `reconcile`).
 
-use proto::mesos::internal as m;
-use proto::mesos::scheduler::call::reconcile;
-use proto::mesos::{TaskState, task_status};
-use record::{debug, info, words};
+use std::sync::Arc;
 
+use proto::mesos::internal as m;
+use proto::mesos::scheduler::{call::reconcile, event};
+use proto::mesos::{TaskState, task_status};
+use record::{Level, debug, info, words};
+
+use crate::effect::Effect;
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, FrameworkId, TaskId};
 use crate::master::Master;
-use crate::state::Task;
-use crate::tasks::MasterUpdate;
+use crate::state::{Framework, Task};
+use crate::tasks::{LATEST_STATE, MasterUpdate, reconciliation_event};
 
 impl Master {
     /// No tasks: all that the framework has. Each answer is one update without uuid.
@@ -18,18 +21,13 @@ impl Master {
         let Some(framework) = self.framework(id).cloned() else { return };
         if tasks.is_empty() {
             info!(self, [id], "Performing implicit task state reconciliation for framework {framework}");
-            for task in framework.tasks.values() {
-                let update = self.latest_state(task);
-                self.send_reconciliation(id, update);
-            }
-            return;
+            return self.send_latest_states(&framework, framework.tasks.values());
         }
         info!(self, [id], "Performing explicit task state reconciliation for {} tasks of framework {framework}", tasks.len());
         for asked in tasks {
             let task_id = TaskId::from(&asked.task_id);
             if let Some(task) = framework.tasks.get(&task_id) {
-                let update = self.latest_state(task);
-                self.send_reconciliation(id, update);
+                self.send_latest_states(&framework, std::iter::once(task));
                 continue;
             }
             let agent = asked.slave_id.as_ref().map(AgentId::from);
@@ -40,10 +38,22 @@ impl Master {
         }
     }
 
-    fn latest_state(&self, task: &Task) -> m::StatusUpdate {
+    fn send_latest_states<'a>(&mut self, framework: &Framework, tasks: impl ExactSizeIterator<Item = &'a Arc<Task>>) {
+        // Drivers and the verbose log need the update as a message.
+        let stream = framework.http().filter(|_| framework.connected() && self.detail.least > Level::Debug);
+        let Some(connection) = stream.map(|http| http.connection).filter(|_| tasks.len() > 0) else {
+            return tasks.for_each(|task| self.send_reconciliation(&framework.id, self.latest_state(task)));
+        };
+        *self.state.counters.framework(&framework.id).events.entry(event::Type::Update as i32).or_insert(0) += tasks.len() as u64;
+        for task in tasks {
+            self.emit(Effect::StreamEvent { connection, event: reconciliation_event(task, self.now.wall) });
+        }
+    }
+
+    pub(crate) fn latest_state(&self, task: &Task) -> m::StatusUpdate {
         let state = task.status_update_state().unwrap_or(task.state);
         let reason = task_status::Reason::Reconciliation;
-        self.latest_update(task, &MasterUpdate::new(state, reason, "Reconciliation: Latest task state"))
+        self.latest_update(task, &MasterUpdate::new(state, reason, LATEST_STATE))
     }
 
     /// What can be said of a task that is not known. `None` while its agent may still bring it back.

@@ -1,9 +1,11 @@
 //! Tasks and executors in the books of frameworks and agents.
 
 mod executors;
+mod latest;
 mod remove;
 mod status;
 mod update;
 
+pub(crate) use latest::{LATEST_STATE, reconciliation_event};
 pub(crate) use status::MasterUpdate;
 pub(crate) use update::is_over;

@@ -2,9 +2,10 @@
 //! `createStatusUpdate`). They carry no uuid, so nobody acknowledges them.
 
 use proto::mesos::internal as m;
-use proto::mesos::{ContainerStatus, TaskState, TaskStatus, TimeInfo, task_status};
+use proto::mesos::{TaskState, TaskStatus, TimeInfo, task_status};
 use record::{info, words};
 
+use super::latest::Latest;
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid, TaskId};
 use crate::master::Master;
@@ -65,10 +66,7 @@ impl Master {
     /// An update that repeats what is known of a task: state, health, check and container.
     pub(crate) fn latest_update(&self, task: &Task, update: &MasterUpdate) -> m::StatusUpdate {
         let mut result = self.update_for_task(task, update);
-        let last: TaskStatus = task.statuses().last().unwrap_or_default().decode();
-        result.status.healthy = last.healthy;
-        result.status.check_status = last.check_status;
-        result.status.container_status = last.container_status.or_else(|| container_status(task));
+        Latest::read(&mut task.fields()).fill(&mut result.status);
         result
     }
 
@@ -100,9 +98,4 @@ impl Master {
         let framework = self.framework_mut(framework)?;
         framework.tasks.get_mut(task).map(std::sync::Arc::make_mut)
     }
-}
-
-/// The newest status that has one.
-fn container_status(task: &Task) -> Option<ContainerStatus> {
-    task.statuses().filter_map(|status| status.decode::<TaskStatus>().container_status).last()
 }
