@@ -40,7 +40,14 @@ fn encode_plain(writer: &mut Writer, resource: &Resource, form: Form) {
         Value::Scalar(amount) => {
             writer.message(number::SCALAR, |writer| writer.double(value::scalar::VALUE, amount.value()));
         }
-        Value::Ranges(ranges) => writer.made(number::RANGES, &ranges.to_proto()),
+        Value::Ranges(ranges) => writer.message(number::RANGES, |writer| {
+            for range in ranges.iter() {
+                writer.message(value::ranges::RANGE, |writer| {
+                    writer.unsigned(value::range::BEGIN, range.begin);
+                    writer.unsigned(value::range::END, range.end);
+                });
+            }
+        }),
         Value::Set(set) => writer.made(number::SET, &set.to_proto()),
     }
     if form == Form::Endpoint {

@@ -5,13 +5,13 @@ use proto::mesos::internal::ResourceOffersMessage;
 use proto::numbers::mesos::internal::resource_offers_message::{OFFERS, PIDS};
 use proto::numbers::mesos::resource::allocation_info;
 use proto::numbers::mesos::scheduler::event;
-use proto::numbers::mesos::{offer as number, slave_info};
+use proto::numbers::mesos::{address, offer as number, slave_info, url};
 use proto::{DecodeError, Fields, Member, Writer};
 use resources::{Form, Resource};
 
 use crate::state::{Agent, Framework, Offer};
 
-/// The two lists of a ResourceOffersMessage.
+/// The two lists of a ResourceOffersMessage. Only drivers get the second.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Offers {
     offers: Writer,
@@ -48,12 +48,15 @@ impl Offers {
         agent: &Agent,
     ) -> Result<(), String> {
         let (resources, mut info) = (shown_resources(offer, framework)?, agent.info.fields());
-        self.pids.string(PIDS, &agent.pid.to_string());
+        let (hostname, ip) = (agent.info.hostname(), agent.pid.ip());
+        if framework.http().is_none() {
+            self.pids.string(PIDS, &agent.pid.to_string());
+        }
         self.offers.message_of_about(OFFERS, 512, |writer| {
             offer.id.encode(writer, number::ID);
             framework.id.encode(writer, number::FRAMEWORK_ID);
             agent.id.encode(writer, number::SLAVE_ID);
-            writer.string(number::HOSTNAME, agent.info.hostname());
+            writer.string(number::HOSTNAME, hostname);
             writer.fields(resources.as_slice());
             for executor in agent
                 .executors
@@ -66,7 +69,18 @@ impl Offers {
             while let Some(attribute) = info.bytes(slave_info::ATTRIBUTES) {
                 writer.bytes(number::ATTRIBUTES, attribute);
             }
-            writer.made(number::URL, &agent.url());
+            writer.message(number::URL, |writer| {
+                writer.string(url::SCHEME, "http");
+                writer.message(url::ADDRESS, |writer| {
+                    writer.string(address::HOSTNAME, hostname);
+                    writer.string(address::IP, &ip);
+                    writer.unsigned(address::PORT, agent.pid.address.port().into());
+                });
+                writer.message(url::PATH, |path| {
+                    path.fields(b"/");
+                    path.fields(agent.pid.id.as_bytes());
+                });
+            });
             if let Some(unavailability) = &offer.unavailability {
                 writer.made(number::UNAVAILABILITY, unavailability);
             }
