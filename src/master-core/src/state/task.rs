@@ -64,6 +64,8 @@ pub struct Task {
     pub command: Option<std::sync::Arc<String>>,
     /// An operator killed it. The kill is sent again if it returns from being unreachable.
     pub(crate) killed_by_operator: bool,
+    /// The timestamp of its first status; negative infinity without one. `/tasks` sorts by it.
+    pub first_status_time: f64,
     record: Box<[u8]>,
 }
 
@@ -75,6 +77,10 @@ where
     let text = fields.message(number)?.bytes(task_id::VALUE)?;
     let known = known.filter(|known| I::borrow(known).as_bytes() == text);
     known.cloned().or_else(|| str::from_utf8(text).ok().map(I::from))
+}
+
+fn first_status_time(mut task: Fields<'_>) -> f64 {
+    task.message(number::STATUSES).map_or(f64::NEG_INFINITY, |mut status| status.double(task_status::TIMESTAMP).unwrap_or_default())
 }
 
 impl Task {
@@ -91,8 +97,9 @@ impl Task {
         };
         let head = &message.rest()[..message.rest().len() - fields.rest().len()];
         let list = pool.read(&mut fields, number::RESOURCES).map_err(|text| format!("Task uses invalid resources: {text}"))?;
+        let first_status_time = first_status_time(fields);
         let record = [head, &list.refined, fields.below(number::CONTAINER), &redacted(fields, secrets)].concat().into();
-        Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, reason_uncounted: false, resources: list.resources.clone(), command: None, killed_by_operator: false, record })
+        Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, reason_uncounted: false, resources: list.resources.clone(), command: None, killed_by_operator: false, first_status_time, record })
     }
 
     /// Its `mesos.Task`.
@@ -187,6 +194,7 @@ impl Task {
         writer.message_of_about(number::STATUSES, length, |writer| [before_data, newest.rest()].iter().for_each(|part| writer.fields(part)));
         writer.fields(rest.rest());
         self.record = writer.finish().into();
+        self.first_status_time = first_status_time(self.fields());
         is_new
     }
 }
@@ -248,7 +256,7 @@ mod tests {
         let mut task = kept(&expected);
         for number in 0..200u8 {
             let (state, uuid) = (i32::from(number / 2 % 3), (number % 5 > 0).then(|| vec![number; 16].into()));
-            let status = TaskStatus { state, uuid: uuid.clone(), message: Some("m".repeat(number.into())), ..Default::default() };
+            let status = TaskStatus { state, uuid: uuid.clone(), timestamp: Some(number.into()), message: Some("m".repeat(number.into())), ..Default::default() };
             assert_eq!(task.push_status(&TaskStatus { data: Some("data".into()), ..status.clone() }.encode_to_vec()), number % 2 == 0);
             task.set_state(status.state());
             task.set_forwarded(&status);
@@ -257,6 +265,7 @@ mod tests {
             expected.statuses.drain(..expected.statuses.len().saturating_sub(MOST_STATUSES));
             (expected.state, expected.status_update_state, expected.status_update_uuid) = (state, Some(state), uuid);
             assert_eq!(task.fields().rest(), expected.encode_to_vec());
+            assert_eq!([task.first_status_time, kept(&expected).first_status_time], [expected.statuses[0].timestamp(); 2]);
         }
     }
 

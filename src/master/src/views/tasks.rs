@@ -3,9 +3,8 @@
 use master_core::State;
 use master_core::state::Task;
 use proto::json;
-use proto::numbers::mesos::task_status::TIMESTAMP;
 
-use super::entities;
+use super::{entities, model};
 
 /// What a client asked for; every number that is not one falls back to its default, as upstream.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,32 +42,43 @@ impl TasksQuery {
     }
 }
 
-/// The time of a task's first status; a task without any sorts first in ascending order.
-fn first_status(task: &Task) -> f64 {
-    task.statuses().next().map_or(f64::NEG_INFINITY, |mut status| status.double(TIMESTAMP).unwrap_or_default())
+/// The places of the `count` times that come first. Equal times stay in their order.
+fn first_places(times: impl Iterator<Item = f64>, ascending: bool, count: usize) -> impl Iterator<Item = usize> {
+    let mut found: Vec<(f64, usize)> = times.map(|time| if ascending { time } else { -time }).zip(0..).collect();
+    let order = |a: &(f64, usize), b: &(f64, usize)| a.0.total_cmp(&b.0).then(a.1.cmp(&b.1));
+    if count < found.len() {
+        found.select_nth_unstable_by(count, order);
+        found.truncate(count);
+    }
+    found.sort_unstable_by(order);
+    found.into_iter().map(|(_, place)| place)
 }
 
 /// The body of `/tasks`.
 pub fn tasks(state: &State, query: &TasksQuery) -> String {
-    let frameworks = state.frameworks.values().chain(state.completed_frameworks.iter().map(|(_, framework)| framework));
-    let found = frameworks.flat_map(|f| entities::all_tasks(f)).filter(|task| query.wants(task));
-    let mut found: Vec<_> = found.map(|task| (first_status(task), task)).collect();
-    found.sort_by(|a, b| {
-        let order = a.0.total_cmp(&b.0);
-        if query.ascending { order } else { order.reverse() }
-    });
+    let mut found: Vec<&Task> = model::all_frameworks(state).flat_map(entities::all_tasks).collect();
+    found.retain(|task| query.wants(task));
+    let times = found.iter().map(|task| task.first_status_time);
+    let places = first_places(times, query.ascending, query.offset.saturating_add(query.limit));
     json::object(|o| {
-        o.array("tasks", |a| {
-            for (_, task) in found.into_iter().skip(query.offset).take(query.limit) {
-                a.object(|o| entities::task(o, task));
-            }
-        });
+        o.array("tasks", |a| places.skip(query.offset).for_each(|place| a.object(|o| entities::task(o, found[place]))));
     })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::TasksQuery;
+    use super::{TasksQuery, first_places};
+
+    #[test]
+    fn the_first_places_are_those_of_a_stable_sort() {
+        let times: Vec<f64> = (0..200).map(|n| [f64::NEG_INFINITY, 0.0, -0.0, 7.5, f64::NAN, f64::from(n)][(n * n % 17 % 6) as usize]).collect();
+        for (ascending, count) in [true, false].into_iter().flat_map(|ascending| [0, 1, 50, 199, 200, usize::MAX].map(|count| (ascending, count))) {
+            let mut expected: Vec<usize> = (0..times.len()).collect();
+            expected.sort_by(|a, b| if ascending { times[*a].total_cmp(&times[*b]) } else { times[*b].total_cmp(&times[*a]) });
+            expected.truncate(count);
+            assert_eq!(first_places(times.iter().copied(), ascending, count).collect::<Vec<_>>(), expected);
+        }
+    }
 
     #[test]
     fn numbers_that_are_none_fall_back_to_the_defaults() {
