@@ -5,17 +5,18 @@ use std::sync::Arc;
 
 use libprocess::http::percent_encode;
 use libprocess::metrics::Metrics;
-use master_core::state::{Framework, is_terminal};
+use master_core::state::{Agent, Framework, Task, is_terminal};
 use master_core::{Resources, State};
 use proto::mesos::quota::QuotaConfig;
 use proto::mesos::{OperationState, TaskState, offer, scheduler, task_status};
 
-use resources::ResourceQuantities;
+use resources::{Resource, ResourceQuantities, Scalar};
 
 use crate::registrar::Registrar;
 use crate::shell::Handle;
 use crate::subscribers::Subscribers;
-use crate::views::roles::known_roles;
+use crate::views::model::all_frameworks;
+use crate::views::roles::{known_roles, reserving_agents};
 
 /// Adds the source of all `master/*` metrics.
 pub fn install(metrics: &Metrics, handle: &Handle, subscribers: &Subscribers, registrar: &Registrar, per_framework: bool) {
@@ -61,12 +62,14 @@ fn collect(state: &Arc<State>, subscribers: usize, per_framework: bool) -> Value
     put(&mut values, "uptime_secs", uptime(state));
     put(&mut values, "elected", f64::from(u8::from(state.elected_time.is_some())));
     put(&mut values, "operator_event_stream_subscribers", subscribers as f64);
-    agents(&mut values, state);
+    let registered: Vec<&Agent> = state.agents.values().map(|agent| &**agent).collect();
+    let counts: Vec<TaskCounts> = all_frameworks(state).map(TaskCounts::of).collect();
+    agents(&mut values, &registered, state);
     frameworks(&mut values, state);
-    tasks(&mut values, state);
-    resources(&mut values, state);
-    allocator(&mut values, state);
-    operations(&mut values, state);
+    tasks(&mut values, &counts[..state.frameworks.len()]);
+    resources(&mut values, &registered);
+    allocator(&mut values, &registered, state);
+    operations(&mut values, &registered, state);
     for (name, count) in state.counters.plain() {
         values.push((name.to_owned(), count as f64));
     }
@@ -87,8 +90,8 @@ fn collect(state: &Arc<State>, subscribers: usize, per_framework: bool) -> Value
         put(&mut values, name, 0.0);
     }
     if per_framework {
-        for framework in state.frameworks.values().chain(state.completed_frameworks.iter().map(|(_, f)| f)) {
-            of_framework(&mut values, framework, state);
+        for (framework, counts) in all_frameworks(state).zip(&counts) {
+            of_framework(&mut values, framework, counts, state);
         }
     }
     values
@@ -99,10 +102,10 @@ fn uptime(state: &State) -> f64 {
     now.as_secs_f64() - state.start_time.as_secs_f64()
 }
 
-fn agents(values: &mut Values, state: &State) {
-    let total = state.agents.len();
-    let connected = state.agents.values().filter(|agent| agent.connected).count();
-    let active = state.agents.values().filter(|agent| agent.active).count();
+fn agents(values: &mut Values, agents: &[&Agent], state: &State) {
+    let total = agents.len();
+    let connected = agents.iter().filter(|agent| agent.connected).count();
+    let active = agents.iter().filter(|agent| agent.active).count();
     put(values, "slaves_connected", connected as f64);
     put(values, "slaves_disconnected", (total - connected) as f64);
     put(values, "slaves_active", active as f64);
@@ -119,42 +122,75 @@ fn frameworks(values: &mut Values, state: &State) {
     put(values, "outstanding_offers", state.offers.len() as f64);
 }
 
-fn tasks(values: &mut Values, state: &State) {
-    let mut counts = [0u64; 5];
-    for framework in state.frameworks.values() {
-        for task in framework.tasks.values() {
-            match task.state {
-                TaskState::TaskStaging => counts[0] += 1,
-                TaskState::TaskStarting => counts[1] += 1,
-                TaskState::TaskRunning => counts[2] += 1,
-                TaskState::TaskKilling => counts[3] += 1,
-                _ => {}
-            }
+/// The numbers of a framework's tasks, indexed by state.
+struct TaskCounts {
+    live: [u64; TASK_STATES],
+    unreachable: [u64; TASK_STATES],
+}
+
+const TASK_STATES: usize = TaskState::TaskUnknown as usize + 1;
+
+impl TaskCounts {
+    fn of(framework: &Framework) -> Self {
+        // From a list, because the processor can then wait for the memory of many tasks at once.
+        let count = |tasks: Vec<&Task>| {
+            let mut counts = [0; TASK_STATES];
+            tasks.iter().for_each(|task| counts[task.state as usize] += 1);
+            counts
+        };
+        Self {
+            live: count(framework.tasks.values().map(|task| &**task).collect()),
+            unreachable: count(framework.unreachable_tasks.iter().map(|(_, task)| &**task).collect()),
         }
-        // Those of a framework that is not partition aware are lost.
-        let unreachable = framework.unreachable_tasks.iter().filter(|(_, task)| task.state == TaskState::TaskUnreachable);
-        counts[4] += unreachable.count() as u64;
-    }
-    let names = ["tasks_staging", "tasks_starting", "tasks_running", "tasks_killing", "tasks_unreachable"];
-    for (name, count) in names.into_iter().zip(counts) {
-        put(values, name, count as f64);
     }
 }
 
-fn resources(values: &mut Values, state: &State) {
-    let (mut lent, mut used) = (Resources::default(), Resources::default());
-    for agent in state.agents.values() {
-        lent += &agent.total_resources.revocable();
-        used += &agent.total_used_resources();
+fn tasks(values: &mut Values, counts: &[TaskCounts]) {
+    for state in [TaskState::TaskStaging, TaskState::TaskStarting, TaskState::TaskRunning, TaskState::TaskKilling] {
+        let name = state.as_str_name().to_lowercase().replace("task_", "tasks_");
+        put(values, &name, counts.iter().map(|counts| counts.live[state as usize]).sum::<u64>() as f64);
+    }
+    // Those of a framework that is not partition aware are lost.
+    let unreachable: u64 = counts.iter().map(|counts| counts.unreachable[TaskState::TaskUnreachable as usize]).sum();
+    put(values, "tasks_unreachable", unreachable as f64);
+}
+
+/// Sums of scalars. A shared resource counts once, however many use it.
+#[derive(Default)]
+struct ScalarSums {
+    exclusive: ResourceQuantities,
+    shared: Resources,
+}
+
+impl ScalarSums {
+    fn add(&mut self, resource: &Resource) {
+        match resource.as_scalar() {
+            Some(_) if resource.is_shared() => self.shared += resource,
+            Some(amount) => self.exclusive.add_amount(resource.name(), amount),
+            None => {}
+        }
+    }
+
+    fn get(&self, name: &str) -> f64 {
+        (self.exclusive.get(name) + self.shared.scalar(name).unwrap_or(Scalar::ZERO)).value()
+    }
+}
+
+fn resources(values: &mut Values, agents: &[&Agent]) {
+    let [mut lent, mut used, mut used_revocable]: [ScalarSums; 3] = Default::default();
+    let all = agents.iter().flat_map(|agent| agent.total_resources.iter());
+    all.filter(|resource| resource.is_revocable()).for_each(|resource| lent.add(resource));
+    let in_use: Vec<&Resources> = agents.iter().flat_map(|agent| agent.used_resources.values()).collect();
+    for resource in in_use.into_iter().flat_map(Resources::iter) {
+        if resource.is_revocable() { used_revocable.add(resource) } else { used.add(resource) }
     }
     let mut totals = [("cpus", 0.0), ("gpus", 0.0), ("mem", 0.0), ("disk", 0.0)];
-    for (name, amount) in state.agents.values().flat_map(|agent| agent.info.scalars()) {
+    for (name, amount) in agents.iter().flat_map(|agent| agent.info.scalars()) {
         totals.iter_mut().filter(|total| total.0 == name).for_each(|total| total.1 += amount);
     }
-    for (infix, lent, used) in [("", None, used.non_revocable()), ("_revocable", Some(lent), used.revocable())] {
+    for (infix, lent, used) in [("", None, used), ("_revocable", Some(lent), used_revocable)] {
         for (name, stated) in totals {
-            let amount = |resources: &Resources| resources.scalar(name).map_or(0.0, |scalar| scalar.value());
-            let (total, used) = (lent.as_ref().map_or(stated, amount), amount(&used));
+            let (total, used) = (lent.as_ref().map_or(stated, |lent| lent.get(name)), used.get(name));
             put(values, &format!("{name}{infix}_total"), total);
             put(values, &format!("{name}{infix}_used"), used);
             put(values, &format!("{name}{infix}_percent"), if total == 0.0 { 0.0 } else { used / total });
@@ -163,11 +199,9 @@ fn resources(values: &mut Values, state: &State) {
 }
 
 /// What the allocator works with, per resource and per role.
-fn allocator(values: &mut Values, state: &State) {
-    let mut total = ResourceQuantities::new();
-    for agent in state.agents.values() {
-        total += &agent.total_resources.scalar_quantities();
-    }
+fn allocator(values: &mut Values, agents: &[&Agent], state: &State) {
+    let resources = agents.iter().flat_map(|agent| agent.total_resources.iter());
+    let total: ResourceQuantities = resources.filter(|resource| resource.as_scalar().is_some()).collect();
     let mut taken = ResourceQuantities::new();
     let mut by_role: BTreeMap<Arc<str>, ResourceQuantities> = BTreeMap::new();
     for framework in state.frameworks.values() {
@@ -232,7 +266,7 @@ fn consumed_by_role(state: &State) -> BTreeMap<String, ResourceQuantities> {
         let holders = resources::roles::ancestors(role).into_iter().chain([role, ""]);
         holders.for_each(|holder| *result.entry(holder.to_owned()).or_default() += &amount);
     };
-    for agent in state.agents.values() {
+    for agent in reserving_agents(state) {
         agent.total_resources.reservations().iter().for_each(|(role, reserved)| add(role, reserved));
     }
     for framework in state.frameworks.values() {
@@ -243,7 +277,7 @@ fn consumed_by_role(state: &State) -> BTreeMap<String, ResourceQuantities> {
 }
 
 /// Offer operations that change resources: how many agents work on, and how the others ended.
-fn operations(values: &mut Values, state: &State) {
+fn operations(values: &mut Values, agents: &[&Agent], state: &State) {
     use offer::operation::Type;
     const KINDS: [Type; 8] = [
         Type::Create,
@@ -265,7 +299,7 @@ fn operations(values: &mut Values, state: &State) {
         ("recovering", OperationState::OperationRecovering),
         ("unreachable", OperationState::OperationUnreachable),
     ];
-    let live = state.agents.values().flat_map(|agent| agent.operations.values());
+    let live = agents.iter().filter(|agent| !agent.operations.is_empty()).flat_map(|agent| agent.operations.values());
     let pending: Vec<Type> = live
         .filter(|operation| operation.latest.state() == OperationState::OperationPending)
         .map(|operation| operation.info.r#type())
@@ -297,7 +331,7 @@ fn reason_name(state: i32, source: i32, reason: i32) -> Option<String> {
     Some(format!("{state}/{source}/{reason}"))
 }
 
-fn of_framework(values: &mut Values, framework: &Framework, state: &State) {
+fn of_framework(values: &mut Values, framework: &Framework, counts: &TaskCounts, state: &State) {
     let prefix = format!("frameworks/{}/{}/", percent_encode(&framework.info.name), framework.id);
     let counters = state.counters.frameworks.get(&framework.id);
     put(values, &format!("{prefix}subscribed"), f64::from(u8::from(framework.connected())));
@@ -324,15 +358,11 @@ fn of_framework(values: &mut Values, framework: &Framework, state: &State) {
         put(values, &format!("{prefix}{name}"), count.unwrap_or(0) as f64);
     }
     let ended = counters.map(|c| &c.tasks);
-    let mut live: BTreeMap<i32, u64> = BTreeMap::new();
-    for task in framework.tasks.values().chain(framework.unreachable_tasks.iter().map(|(_, task)| task)) {
-        *live.entry(task.state as i32).or_default() += 1;
-    }
     for number in 0..=13 {
         let Ok(task_state) = TaskState::try_from(number) else { continue };
         let (kind, count) = match is_terminal(task_state) {
             true => ("terminal", by_number(ended, number)),
-            false => ("active", live.get(&number).copied().unwrap_or(0) as f64),
+            false => ("active", (counts.live[task_state as usize] + counts.unreachable[task_state as usize]) as f64),
         };
         put(values, &format!("{prefix}tasks/{kind}/{}", task_state.as_str_name().to_lowercase()), count);
     }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use master_core::state::Agent;
 use master_core::{Resources, State};
 use proto::json;
 use proto::mesos;
@@ -21,6 +22,14 @@ pub struct Role {
     pub consumed: ResourceQuantities,
 }
 
+/// The agents that have reservations.
+pub fn reserving_agents(state: &State) -> Vec<&Agent> {
+    // Two short loops, because the processor can then wait for the memory of many agents at once.
+    let mut agents: Vec<&Agent> = state.agents.values().map(|agent| &**agent).collect();
+    agents.retain(|agent| agent.total_resources.iter().any(Resource::is_reserved));
+    agents
+}
+
 /// Every role that somebody knows: subscribed, allocated, reserved or weighted, and its ancestors.
 pub fn known_roles(state: &State) -> BTreeMap<String, Role> {
     let mut roles: BTreeMap<String, Role> = BTreeMap::new();
@@ -33,8 +42,9 @@ pub fn known_roles(state: &State) -> BTreeMap<String, Role> {
     state.roles.keys().for_each(|name| role(name));
     state.weights.keys().for_each(|name| role(name));
     state.quota_configs.iter().for_each(|config| role(&config.role));
-    for agent in state.agents.values() {
-        agent.total_resources.reservations().keys().for_each(|name| role(name));
+    let reserving = reserving_agents(state);
+    for agent in &reserving {
+        agent.total_resources.iter().filter_map(Resource::reservation_role).for_each(&mut role);
     }
     for (name, weight) in &state.weights {
         if let Some(role) = roles.get_mut(&**name) {
@@ -50,7 +60,7 @@ pub fn known_roles(state: &State) -> BTreeMap<String, Role> {
         add(&mut roles, &framework.total_used_resources, |role| &mut role.allocated);
         add(&mut roles, &framework.total_offered_resources, |role| &mut role.offered);
     }
-    for agent in state.agents.values() {
+    for agent in reserving {
         for (name, reserved) in agent.total_resources.reservations() {
             let used = agent.used_resources.values().fold(ResourceQuantities::new(), |sum, used| sum + &used.reserved(&name).quantities());
             let unused = reserved.quantities() - &used;
