@@ -8,6 +8,7 @@ mod browser;
 pub mod client;
 mod local;
 pub mod observe;
+mod parts;
 mod query;
 mod request;
 mod response;
@@ -20,6 +21,7 @@ mod turns;
 mod upload;
 
 pub use accept::{accepts_encoding, accepts_media_type};
+pub use parts::{Part, Parts};
 pub use query::{DecodeError, Query, percent_decode, percent_encode};
 pub use request::{BodyError, BodyReader, Request};
 pub use response::{Body, BodyReceiver, BodySender, Closed, Response};

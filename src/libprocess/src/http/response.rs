@@ -21,6 +21,8 @@ pub struct Response {
 pub enum Body {
     /// Bytes that are there. From 1024 bytes on they are compressed for clients that allow it.
     Bytes(Bytes),
+    /// The same in parts, which other responses may share.
+    Parts(super::Parts),
     /// Bytes that come later, sent chunked as they come.
     Stream(BodyReceiver),
     /// A file, read while it is sent. 404 if it is not there or is a directory.
@@ -135,6 +137,14 @@ impl Response {
                 body.push(b')');
                 Response::with_type("text/javascript", body)
             }
+        }
+    }
+
+    /// The same for JSON in parts.
+    pub fn json_in_parts(json: super::Parts, jsonp: Option<&str>) -> Response {
+        match jsonp {
+            None => Response { body: Body::Parts(json), ..Response::json("", None) },
+            Some(_) => Response::json(json.to_bytes(), jsonp),
         }
     }
 

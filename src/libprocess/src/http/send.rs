@@ -5,13 +5,13 @@ use std::path::Path;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use ::http::{HeaderValue, header};
+use ::http::{HeaderMap, HeaderValue, header};
 use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
 use tokio::io::AsyncReadExt as _;
 use tokio::sync::mpsc;
 
-use super::{Body, Response};
+use super::{Body, Parts, Response};
 
 /// Bodies below this size are never compressed.
 const GZIP_MINIMUM: usize = 1024;
@@ -23,6 +23,7 @@ const FILE_PIECES: usize = 2;
 /// A body in the shape that hyper asks for.
 pub(crate) enum Sent {
     Bytes(Bytes),
+    Parts { pieces: std::vec::IntoIter<Bytes>, left: u64 },
     Pieces { pieces: mpsc::Receiver<Bytes> },
     File { pieces: mpsc::Receiver<io::Result<Bytes>>, left: u64 },
 }
@@ -32,16 +33,9 @@ impl Sent {
     pub(crate) async fn of(response: Response, gzip: bool) -> hyper::Response<Sent> {
         let Response { status, mut headers, body } = response;
         let sent = match body {
-            Body::Bytes(bytes) => {
-                let wanted = gzip && bytes.len() >= GZIP_MINIMUM && !headers.contains_key(header::CONTENT_ENCODING);
-                match if wanted { compress(bytes.clone()).await } else { None } {
-                    Some(compressed) => {
-                        headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-                        Sent::Bytes(compressed)
-                    }
-                    None => Sent::Bytes(bytes),
-                }
-            }
+            Body::Bytes(bytes) if !gzip || bytes.len() < GZIP_MINIMUM => Sent::Bytes(bytes),
+            Body::Bytes(bytes) => in_parts(bytes.into(), gzip, &mut headers).await,
+            Body::Parts(parts) => in_parts(parts, gzip, &mut headers).await,
             Body::Stream(receiver) => Sent::Pieces { pieces: receiver.pieces },
             Body::Path(path) => match open(&path).await {
                 Some(sent) => sent,
@@ -59,19 +53,22 @@ impl Sent {
     }
 }
 
-/// Compresses large bodies away from the tasks that move messages.
-async fn compress(bytes: Bytes) -> Option<Bytes> {
-    if bytes.len() < 64 * 1024 {
-        return gzip(&bytes).ok();
+async fn in_parts(parts: Parts, gzip: bool, headers: &mut HeaderMap) -> Sent {
+    let wanted = gzip && parts.length() >= GZIP_MINIMUM && !headers.contains_key(header::CONTENT_ENCODING);
+    let compressed = if wanted { compress(parts.clone()).await } else { None };
+    if compressed.is_some() {
+        headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     }
-    tokio::task::spawn_blocking(move || gzip(&bytes)).await.ok()?.ok()
+    let pieces = compressed.unwrap_or_else(|| parts.plain());
+    Sent::Parts { left: pieces.iter().map(|piece| piece.len() as u64).sum(), pieces: pieces.into_iter() }
 }
 
-fn gzip(bytes: &[u8]) -> io::Result<Bytes> {
-    let out = Vec::with_capacity(bytes.len() / 4);
-    let mut encoder = flate2::write::GzEncoder::new(out, flate2::Compression::fast());
-    io::Write::write_all(&mut encoder, bytes)?;
-    Ok(encoder.finish()?.into())
+/// Compresses large bodies away from the tasks that move messages.
+async fn compress(parts: Parts) -> Option<Vec<Bytes>> {
+    if parts.length() < 64 * 1024 {
+        return parts.gzip();
+    }
+    tokio::task::spawn_blocking(move || parts.gzip()).await.ok()?
 }
 
 /// Opens a regular file; `None` for anything else.
@@ -118,6 +115,10 @@ impl hyper::body::Body for Sent {
         match &mut *self {
             Sent::Bytes(bytes) if bytes.is_empty() => Poll::Ready(None),
             Sent::Bytes(bytes) => Poll::Ready(Some(Ok(Frame::data(std::mem::take(bytes))))),
+            Sent::Parts { pieces, left } => Poll::Ready(pieces.find(|piece| !piece.is_empty()).map(|piece| {
+                *left -= piece.len() as u64;
+                Ok(Frame::data(piece))
+            })),
             Sent::Pieces { pieces } => pieces.poll_recv(cx).map(|piece| piece.map(|piece| Ok(Frame::data(piece)))),
             Sent::File { pieces, left } => pieces.poll_recv(cx).map(|piece| {
                 piece.map(|piece| {
@@ -133,7 +134,7 @@ impl hyper::body::Body for Sent {
         match self {
             Sent::Bytes(bytes) => bytes.is_empty(),
             Sent::Pieces { .. } => false,
-            Sent::File { left, .. } => *left == 0,
+            Sent::Parts { left, .. } | Sent::File { left, .. } => *left == 0,
         }
     }
 
@@ -141,7 +142,7 @@ impl hyper::body::Body for Sent {
         match self {
             Sent::Bytes(bytes) => SizeHint::with_exact(bytes.len() as u64),
             Sent::Pieces { .. } => SizeHint::default(),
-            Sent::File { left, .. } => SizeHint::with_exact(*left),
+            Sent::Parts { left, .. } | Sent::File { left, .. } => SizeHint::with_exact(*left),
         }
     }
 }
