@@ -10,16 +10,20 @@
 //! * [`viewer`]: what of it one reader may see.
 //! * [`building`]: where they are built.
 //! * [`cache`]: what is kept of one for the next.
+//! * [`lists`]: the same for long arrays.
+//! * [`page`]: a body that shares cached text.
 
 pub mod answer;
 pub mod building;
 pub mod cache;
 pub mod endpoints;
 pub mod entities;
+pub mod lists;
 pub mod maintenance;
 pub mod model;
 pub mod offer_constraints;
 pub mod operator;
+pub mod page;
 pub mod roles;
 pub mod summary;
 pub mod tasks;

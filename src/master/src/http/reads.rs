@@ -4,33 +4,33 @@ use std::sync::Arc;
 
 use authorizer::Action;
 use bytes::Bytes;
-use libprocess::http::{Endpoint, Method, Request, Response, Router};
+use libprocess::http::{Endpoint, Method, Parts, Request, Response, Router};
 use libprocess::processes::HelpText;
 use master_core::State;
 use proto::json;
 
 use super::{Context, READONLY, after_recovery, base_of, leader_elsewhere, leading};
 use crate::views::viewer::Viewer;
-use crate::views::{building, cache, endpoints, offer_constraints, roles, summary, tasks};
+use crate::views::{building, endpoints, offer_constraints, roles, summary, tasks};
 
 /// What builds a body from a snapshot and the request.
-type View = fn(&Arc<State>, &Viewer, &Context, &Request) -> String;
+type View = fn(&Arc<State>, &Viewer, &Context, &Request) -> Parts;
 
 const VIEWS: [(&str, &str, View); 6] = [
     ("/state", "Everything that the master knows.", |state, viewer, context, _| {
-        endpoints::state(&viewer.frameworks(state), viewer, &context.identity)
+        endpoints::state(state, viewer, &context.identity)
     }),
     ("/state-summary", "Agents and frameworks with counts of their tasks.", |state, viewer, context, _| {
         summary::state_summary(state, viewer, context.identity.cluster.as_deref())
     }),
     ("/slaves", "The agents.", |state, viewer, _, request| endpoints::slaves(state, viewer, request.query.get("slave_id"))),
     ("/frameworks", "The frameworks.", |state, viewer, _, request| {
-        endpoints::frameworks(&viewer.frameworks(state), request.query.get("framework_id"))
+        endpoints::frameworks(state, viewer, request.query.get("framework_id"))
     }),
     ("/tasks", "The tasks, by the time of their first status.", |state, viewer, _, request| {
-        tasks::tasks(&viewer.frameworks(state), &tasks::TasksQuery::new(|name| request.query.get(name)))
+        Bytes::from(tasks::tasks(&viewer.frameworks(state), &tasks::TasksQuery::new(|name| request.query.get(name)))).into()
     }),
-    ("/roles", "The roles, with their weights and resources.", |state, viewer, _, _| roles::roles(state, viewer)),
+    ("/roles", "The roles, with their weights and resources.", |state, viewer, _, _| Bytes::from(roles::roles(state, viewer)).into()),
 ];
 
 /// Adds the endpoints.
@@ -70,21 +70,21 @@ async fn show(context: Arc<Context>, request: Request, view: View) -> Response {
     let viewer = context.asker(&request).viewer();
     let what = format!("{} {:?} {:?}", request.path, request.query, request.principal);
     let bodies = context.handle.bodies.clone();
-    let work = move || cache::body(view(&context.handle.state_of_leader(state), &viewer, &context, &request));
-    built(bodies.body(what, work).await, jsonp.as_deref())
+    let work = move || view(&context.handle.state_of_leader(state), &viewer, &context, &request);
+    built(bodies.parts(what, work).await, jsonp.as_deref())
 }
 
 /// `/allocator/offer_constraints_debug`: any master answers; who does not lead knows no frameworks.
 pub async fn offer_constraints(context: Arc<Context>, request: Request) -> Response {
     let state = context.handle.state();
     let viewer = context.asker(&request).viewer();
-    let body = building::build(move || offer_constraints::excluded(&state, &viewer).into()).await;
+    let body = building::build(move || Bytes::from(offer_constraints::excluded(&state, &viewer)).into()).await;
     built(body.map_err(|error| error.to_string()), request.jsonp())
 }
 
-fn built(body: Result<Bytes, String>, jsonp: Option<&str>) -> Response {
+fn built(body: Result<Parts, String>, jsonp: Option<&str>) -> Response {
     match body {
-        Ok(body) => Response::json(body, jsonp),
+        Ok(body) => Response::json_in_parts(body, jsonp),
         Err(error) => Response::internal_server_error(error),
     }
 }

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
+use libprocess::http::Parts;
 use master_core::State;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinError;
@@ -40,7 +41,7 @@ async fn build_in<T: Send + 'static>(
     .await
 }
 
-type Answer = watch::Receiver<Option<Result<Bytes, String>>>;
+type Answer = watch::Receiver<Option<Result<Parts, String>>>;
 
 /// The bodies that wait for their turn, by what they are of.
 #[derive(Clone, Default)]
@@ -62,6 +63,11 @@ impl Bodies {
     /// The body that `work` makes when it is its turn, or that an equal request makes which waits already. Equal `what`
     /// must mean equal bodies; `work` reads the state when it runs, so that a body is never older than its request.
     pub async fn body(&self, what: String, work: impl FnOnce() -> Bytes + Send + 'static) -> Result<Bytes, String> {
+        self.parts(what, || work().into()).await.map(|parts| parts.to_bytes())
+    }
+
+    /// The same for a body in parts.
+    pub async fn parts(&self, what: String, work: impl FnOnce() -> Parts + Send + 'static) -> Result<Parts, String> {
         self.body_in(&TURNS, what, work).await
     }
 
@@ -69,16 +75,16 @@ impl Bodies {
         &self,
         turns: &'static Semaphore,
         what: String,
-        work: impl FnOnce() -> Bytes + Send + 'static,
-    ) -> Result<Bytes, String> {
+        work: impl FnOnce() -> Parts + Send + 'static,
+    ) -> Result<Parts, String> {
         let mut answer = self.ask(turns, what, work);
         match answer.wait_for(Option::is_some).await {
-            Ok(body) => body.clone().unwrap_or_else(|| Ok(Bytes::new())),
+            Ok(body) => body.clone().unwrap_or_else(|| Ok(Parts::default())),
             Err(error) => Err(error.to_string()),
         }
     }
 
-    fn ask(&self, turns: &'static Semaphore, what: String, work: impl FnOnce() -> Bytes + Send + 'static) -> Answer {
+    fn ask(&self, turns: &'static Semaphore, what: String, work: impl FnOnce() -> Parts + Send + 'static) -> Answer {
         let mut waiting = self.waiting();
         if let Some(answer) = waiting.get(&what) {
             self.shared.fetch_add(1, Ordering::Relaxed);
@@ -136,8 +142,8 @@ mod tests {
         let ask = |what: &str| {
             let (bodies, built, what) = (bodies.clone(), built.clone(), what.to_owned());
             async move {
-                let work = move || Bytes::from((built.fetch_add(1, Ordering::SeqCst) + 1).to_string());
-                bodies.body_in(&TURNS, what, work).await.unwrap()
+                let work = move || Bytes::from((built.fetch_add(1, Ordering::SeqCst) + 1).to_string()).into();
+                bodies.body_in(&TURNS, what, work).await.unwrap().to_bytes()
             }
         };
         let turn = TURNS.acquire().await.unwrap();
@@ -161,7 +167,7 @@ mod tests {
         while !bodies.waiting().is_empty() {
             tokio::task::yield_now().await;
         }
-        let next = bodies.body_in(&TURNS, "a".to_owned(), || Bytes::from("new")).await;
+        let next = bodies.body_in(&TURNS, "a".to_owned(), || Bytes::from("new").into()).await.map(|parts| parts.to_bytes());
         assert_eq!((next, bodies.shared()), (Ok(Bytes::from("new")), 0));
     }
 }

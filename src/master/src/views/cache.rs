@@ -10,15 +10,22 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use master_core::ids::AgentId;
 use master_core::state::{Agent, Task};
 use proto::Writer;
-use proto::json::{Array, Object, write_object};
+use proto::mesos::ExecutorInfo;
+
+use super::lists::Lists;
 
 /// What nobody has asked for during a whole period is freed at its end.
 const PERIOD: Duration = Duration::from_secs(60);
 
 /// Tasks as the endpoints print them.
-pub static TASKS: Pieces<Task> = Pieces::new();
+pub static TASKS: Lists<Task> = Lists::new();
+/// Executors as the endpoints print them, with their agents.
+pub static EXECUTORS: Lists<ExecutorInfo, AgentId> = Lists::new();
+/// Agents as `/slaves` prints them for a reader who sees all roles.
+pub static FULL_AGENTS: Lists<Agent> = Lists::new();
 /// Agents as `/state` prints them for who sees all roles.
 pub static AGENTS: Pieces<Agent> = Pieces::new();
 /// Tasks in the JSON of the operator API.
@@ -35,6 +42,8 @@ pub async fn expire() {
         tokio::time::sleep(PERIOD).await;
         let _ = tokio::task::spawn_blocking(|| {
             TASKS.expire();
+            EXECUTORS.expire();
+            FULL_AGENTS.expire();
             AGENTS.expire();
             API_TASKS.expire();
             API_AGENTS.expire();
@@ -82,9 +91,15 @@ impl Drop for Body {
     }
 }
 
+/// A hash of an address. Its high bits are evenly distributed, also for addresses at regular distances.
+pub(super) fn spread(address: usize) -> u64 {
+    let product = (address as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    (product ^ (product >> 32)).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+}
+
 /// For addresses, which no client chooses.
 #[derive(Default)]
-struct AddressHasher(u64);
+pub(super) struct AddressHasher(u64);
 
 impl Hasher for AddressHasher {
     fn write(&mut self, bytes: &[u8]) {
@@ -94,7 +109,7 @@ impl Hasher for AddressHasher {
     }
 
     fn write_usize(&mut self, address: usize) {
-        self.0 = (self.0 ^ address as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        self.0 = spread(self.0 as usize ^ address);
     }
 
     fn finish(&self) -> u64 {
@@ -102,7 +117,9 @@ impl Hasher for AddressHasher {
     }
 }
 
-type Table<T, P> = HashMap<usize, (Weak<T>, Box<P>), BuildHasherDefault<AddressHasher>>;
+pub(super) type ByAddress<V> = HashMap<usize, V, BuildHasherDefault<AddressHasher>>;
+
+type Table<T, P> = ByAddress<(Weak<T>, Box<P>)>;
 
 /// Entities in both media types of the operator API.
 pub struct Forms<T> {
@@ -138,20 +155,6 @@ impl<T> Pieces<T> {
             print(out);
             self.insert(entity, out[start..].into());
         }
-    }
-
-    /// The same for an object in an array.
-    pub fn object(
-        &self,
-        array: &mut Array<'_>,
-        entity: &Arc<T>,
-        fields: impl FnOnce(&mut Object<'_>, &T),
-    ) {
-        array.written(|out| {
-            self.write(out, entity, |out| {
-                write_object(out, |object| fields(object, entity))
-            })
-        });
     }
 }
 

@@ -1,12 +1,15 @@
 //! `/state`, `/slaves`, `/frameworks` (upstream: src/master/readonly_handler.cpp).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use libprocess::http::Parts;
 use libprocess::processes::Version;
 use master_core::State;
-use proto::json::{self, Array, Object};
+use master_core::state::{Agent, Framework};
+use proto::json::{Array, Object};
 
-use super::building::room;
+use super::page::Page;
 use super::viewer::Viewer;
 use super::{cache, entities};
 
@@ -37,10 +40,9 @@ fn build(o: &mut Object<'_>, version: &Version) {
 }
 
 /// The body of `/state`.
-pub fn state(state: &State, viewer: &Viewer, identity: &Identity) -> String {
+pub fn state(state: &State, viewer: &Viewer, identity: &Identity) -> Parts {
     let info = &state.info;
-    let mut text = cache::buffer(room(state));
-    json::write_object(&mut text, |o| {
+    Page::object(room(state), |o, page| {
         build(o, &identity.version);
         o.field("start_time", &state.start_time.as_secs_f64());
         o.optional("elected_time", state.elected_time.map(|time| time.as_secs_f64()));
@@ -68,23 +70,17 @@ pub fn state(state: &State, viewer: &Viewer, identity: &Identity) -> String {
         if viewer.flags {
             o.object("flags", |o| daemon::reload::in_force(&identity.flags).iter().for_each(|(name, value)| o.field(name, value)));
         }
-        o.array("slaves", |a| agents(a, state, viewer));
+        o.array("slaves", |a| state.agents.values().for_each(|agent| a.written(|out| entities::agent(out, agent, viewer))));
         o.array("recovered_slaves", |a| recovered(a, state, None));
-        frameworks_of(o, state, None);
+        frameworks_of(o, page, state, viewer, None);
         o.array("orphan_tasks", |_| {});
         o.array("unregistered_frameworks", |_| {});
-    });
-    text
+    })
 }
 
-fn agents(a: &mut Array<'_>, state: &State, viewer: &Viewer) {
-    for agent in state.agents.values() {
-        if viewer.sees_all_roles() {
-            cache::AGENTS.object(a, agent, |o, agent| entities::agent(o, agent, viewer));
-        } else {
-            a.object(|o| entities::agent(o, agent, viewer));
-        }
-    }
+/// Enough bytes for the text of a body that is not cached: mostly agents and offers.
+pub fn room(state: &State) -> usize {
+    state.agents.len() * 2048
 }
 
 fn recovered(a: &mut Array<'_>, state: &State, only: Option<&str>) {
@@ -95,45 +91,38 @@ fn recovered(a: &mut Array<'_>, state: &State, only: Option<&str>) {
     }
 }
 
-fn frameworks_of(o: &mut Object<'_>, state: &State, only: Option<&str>) {
-    let wanted = |id: &str| only.is_none_or(|only| only == id);
-    o.array("frameworks", |a| {
-        for (id, framework) in &state.frameworks {
-            if wanted(id.as_str()) {
-                a.object(|o| entities::framework(o, framework, state));
-            }
+fn frameworks_of(o: &mut Object<'_>, page: &mut Page, state: &State, viewer: &Viewer, only: Option<&str>) {
+    let mut write = |a: &mut Array<'_>, framework: &Framework| {
+        if only.is_none_or(|only| only == framework.id.as_str()) && viewer.sees_framework(&framework.info) {
+            a.object(|o| entities::framework(o, page, framework, state, viewer));
         }
-    });
-    o.array("completed_frameworks", |a| {
-        for (id, framework) in state.completed_frameworks.iter() {
-            if wanted(id.as_str()) {
-                a.object(|o| entities::framework(o, framework, state));
-            }
-        }
-    });
+    };
+    o.array("frameworks", |a| state.frameworks.values().for_each(|framework| write(a, framework)));
+    o.array("completed_frameworks", |a| state.completed_frameworks.iter().for_each(|(_, framework)| write(a, framework)));
 }
 
 /// The body of `/frameworks`, all or one.
-pub fn frameworks(state: &State, only: Option<&str>) -> String {
-    json::object(|o| {
-        frameworks_of(o, state, only);
+pub fn frameworks(state: &State, viewer: &Viewer, only: Option<&str>) -> Parts {
+    Page::object(room(state), |o, page| {
+        frameworks_of(o, page, state, viewer, only);
         o.array("unregistered_frameworks", |_| {});
     })
 }
 
 /// The body of `/slaves`, all or one.
-pub fn slaves(state: &State, viewer: &Viewer, only: Option<&str>) -> String {
-    json::object(|o| {
-        o.array("slaves", |a| {
-            for (id, agent) in &state.agents {
-                if only.is_none_or(|only| only == id.as_str()) {
-                    a.object(|o| {
-                        entities::agent(o, agent, viewer);
-                        entities::agent_resources_in_full(o, agent, viewer);
-                    });
-                }
+pub fn slaves(state: &State, viewer: &Viewer, only: Option<&str>) -> Parts {
+    let print = |out: &mut String, agent: &Arc<Agent>| {
+        entities::agent_with(out, agent, viewer, |o| entities::agent_resources_in_full(o, agent, viewer));
+    };
+    Page::object(0, |o, page| {
+        let all = state.agents.values();
+        match only {
+            Some(id) => o.array("slaves", |a| state.agents.get(id).into_iter().for_each(|agent| a.written(|out| print(out, agent)))),
+            None if viewer.sees_all_roles() => {
+                cache::FULL_AGENTS.write((o, page), ("slaves", None), all.map(|agent| (agent, &())), |_| true, &|out, (agent, ())| print(out, agent));
             }
-        });
+            None => o.array("slaves", |a| all.for_each(|agent| a.written(|out| print(out, agent)))),
+        }
         o.array("recovered_slaves", |a| recovered(a, state, only));
     })
 }

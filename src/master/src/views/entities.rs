@@ -2,6 +2,7 @@
 //! (upstream: src/master/readonly_handler.cpp `SlaveWriter`, `FullFrameworkWriter`, src/common/http.cpp).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use daemon::hardening::secrets;
 use http_api::parts::{command, labels, status};
@@ -14,6 +15,7 @@ use proto::{Fields, mesos};
 use resources::{Attributes, to_endpoint_format};
 
 use super::cache;
+use super::page::Page;
 use super::viewer::Viewer;
 
 /// The keys of an agent's info that every list of agents begins with.
@@ -33,8 +35,24 @@ pub fn domain(o: &mut Object<'_>, domain: Option<&DomainInfo>) {
     }
 }
 
-/// A registered agent as in `/state`. Sums tell of all roles.
-pub fn agent(o: &mut Object<'_>, agent: &Agent, viewer: &Viewer) {
+/// Appends a registered agent as in `/state`.
+pub fn agent(out: &mut String, agent: &Arc<Agent>, viewer: &Viewer) {
+    let print = |out: &mut String| write_object(out, |o| agent_fields(o, agent, viewer));
+    if viewer.sees_all_roles() { cache::AGENTS.write(out, agent, print) } else { print(out) }
+}
+
+/// The same with one or more further fields.
+pub fn agent_with(out: &mut String, agent: &Arc<Agent>, viewer: &Viewer, more: impl FnOnce(&mut Object<'_>)) {
+    self::agent(out, agent, viewer);
+    // Two objects are joined: a comma replaces the braces between them.
+    out.pop();
+    let joint = out.len();
+    write_object(out, more);
+    out.replace_range(joint..=joint, ",");
+}
+
+/// Sums tell of all roles.
+fn agent_fields(o: &mut Object<'_>, agent: &Agent, viewer: &Viewer) {
     slave_info(o, &agent.info);
     o.field("pid", &agent.pid.to_string());
     o.field("registered_time", &agent.registered_time.as_secs_f64());
@@ -105,7 +123,7 @@ pub fn framework_summary(o: &mut Object<'_>, framework: &Framework) {
 }
 
 /// A framework as in `/state` and `/frameworks`.
-pub fn framework(o: &mut Object<'_>, framework: &Framework, state: &State) {
+pub fn framework(o: &mut Object<'_>, page: &mut Page, framework: &Framework, state: &State, viewer: &Viewer) {
     framework_summary(o, framework);
     let info = &framework.info;
     o.field("user", &info.user);
@@ -128,23 +146,25 @@ pub fn framework(o: &mut Object<'_>, framework: &Framework, state: &State) {
         #[allow(deprecated)]
         o.field("role", info.role());
     }
-    o.array("tasks", |a| framework.tasks.values().for_each(|t| cache::TASKS.object(a, t, task)));
-    o.array("unreachable_tasks", |a| framework.unreachable_tasks.iter().for_each(|(_, t)| cache::TASKS.object(a, t, task)));
-    o.array("completed_tasks", |a| framework.completed_tasks.iter().for_each(|t| cache::TASKS.object(a, t, task)));
+    let mut tasks = |name, tasks: &mut dyn Iterator<Item = &Arc<Task>>| {
+        let (items, shown) = (tasks.map(|task| (task, &())), |task: &Task| viewer.sees_task(task, info));
+        cache::TASKS.write((o, page), (name, Some(&framework.id)), items, shown, &|out, (t, ())| write_object(out, |o| task(o, t)));
+    };
+    tasks("tasks", &mut framework.tasks.values());
+    tasks("unreachable_tasks", &mut framework.unreachable_tasks.iter().map(|(_, task)| task));
+    tasks("completed_tasks", &mut framework.completed_tasks.iter());
     o.array("offers", |a| {
         for offer in framework.offers.iter().filter_map(|id| state.offers.get(id)) {
             a.object(|o| self::offer(o, offer));
         }
     });
-    o.array("executors", |a| {
-        for (agent, executors) in &framework.executors {
-            for info in executors.values() {
-                a.object(|o| {
-                    executor(o, info);
-                    o.field("slave_id", agent.as_str());
-                });
-            }
-        }
+    let executors = framework.executors.iter().flat_map(|(agent, executors)| executors.values().map(move |info| (info, agent)));
+    let shown = |executor: &ExecutorInfo| viewer.sees_executor(executor, info);
+    cache::EXECUTORS.write((o, page), ("executors", Some(&framework.id)), executors, shown, &|out, (info, agent)| {
+        write_object(out, |o| {
+            executor(o, info);
+            o.field("slave_id", agent.as_str());
+        });
     });
     if let Some(list) = &info.labels {
         labels(o, list);

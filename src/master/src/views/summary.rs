@@ -2,14 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use libprocess::http::Parts;
 use master_core::State;
 use master_core::ids::{AgentId, FrameworkId};
 use master_core::state::Task;
-use proto::json::{self, Object};
+use proto::json::Object;
 use proto::mesos::TaskState;
 
-use super::entities;
+use super::page::Page;
 use super::viewer::Viewer;
+use super::{endpoints, entities};
 
 /// The states that are counted, in printing order; others are left out by upstream too.
 const COUNTED: [TaskState; 10] = [
@@ -54,7 +56,7 @@ impl<K> Default for Tally<K> {
 }
 
 /// The body of `/state-summary`. What is counted on an agent is counted of all registered frameworks.
-pub fn state_summary(state: &State, viewer: &Viewer, cluster: Option<&str>) -> String {
+pub fn state_summary(state: &State, viewer: &Viewer, cluster: Option<&str>) -> Parts {
     let mut agents: BTreeMap<&AgentId, Tally<&FrameworkId>> = BTreeMap::new();
     let mut frameworks: BTreeMap<&FrameworkId, Tally<&AgentId>> = BTreeMap::new();
     for (id, framework) in &state.frameworks {
@@ -68,17 +70,17 @@ pub fn state_summary(state: &State, viewer: &Viewer, cluster: Option<&str>) -> S
         }
     }
     let (no_agents, no_frameworks) = (Tally::default(), Tally::default());
-    json::object(|o| {
+    Page::object(endpoints::room(state), |o, _| {
         o.field("hostname", &state.info.hostname());
         o.optional("cluster", cluster);
         o.array("slaves", |a| {
             for (id, agent) in &state.agents {
                 let tally = agents.get(id).unwrap_or(&no_frameworks);
-                a.object(|o| {
-                    entities::agent(o, agent, viewer);
+                let counts = |o: &mut Object<'_>| {
                     tally.counts.write(o);
                     o.array("framework_ids", |a| tally.others.iter().for_each(|id| a.element(id.as_str())));
-                });
+                };
+                a.written(|out| entities::agent_with(out, agent, viewer, counts));
             }
         });
         o.array("frameworks", |a| {

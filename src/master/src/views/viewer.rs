@@ -7,7 +7,7 @@ use std::sync::Arc;
 use authorizer::{Action, Approver, Authorizer, Subject};
 use master_core::state::{Agent, AgentInfo, Framework, Task};
 use master_core::{OperatorEvent, Resources, State};
-use proto::mesos::FrameworkInfo;
+use proto::mesos::{ExecutorInfo, FrameworkInfo};
 use resources::{Resource, resource_conversions};
 
 /// What somebody may see.
@@ -55,8 +55,14 @@ impl Viewer {
             && resource.allocation_role().is_none_or(|role| self.sees_role(role))
     }
 
-    fn sees_task(&self, task: &Task, framework: &FrameworkInfo) -> bool {
-        self.tasks.approves(Some(task.user().unwrap_or(&framework.user)))
+    /// Whether the task is shown, if its framework is.
+    pub fn sees_task(&self, task: &Task, framework: &FrameworkInfo) -> bool {
+        self.tasks.approves_everything() || self.tasks.approves(Some(task.user().unwrap_or(&framework.user)))
+    }
+
+    /// Whether the executor is shown, if its framework is.
+    pub fn sees_executor(&self, executor: &ExecutorInfo, framework: &FrameworkInfo) -> bool {
+        self.executors.approves_everything() || self.executors.approves(Some(authorizer::executor_user(executor, framework)))
     }
 
     /// Whether the event is told.
@@ -109,7 +115,7 @@ impl Viewer {
         shown.completed_tasks.retain(|task| self.sees_task(task, &framework.info));
         for (agent, executors) in &framework.executors {
             for (id, info) in executors {
-                if !self.executors.approves(Some(authorizer::executor_user(info, &framework.info)))
+                if !self.sees_executor(info, &framework.info)
                     && let Some(executors) = shown.executors.get_mut(agent)
                 {
                     executors.remove(id);
