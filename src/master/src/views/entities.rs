@@ -9,7 +9,7 @@ use http_api::parts::{command, labels, status};
 use master_core::Resources;
 use master_core::state::{Agent, AgentInfo, Connection, Framework, Offer, State, Task};
 use proto::json::{Array, Json, Object, Protobuf, write_object};
-use proto::mesos::{CommandInfo, DomainInfo, ExecutorInfo, TaskState, TaskStatus};
+use proto::mesos::{CommandInfo, DomainInfo, ExecutorInfo, TaskStatus};
 use proto::numbers::mesos::{label, labels, task as number, task_status};
 use proto::{Fields, mesos};
 use resources::{Attributes, to_endpoint_format};
@@ -260,9 +260,4 @@ pub fn all_tasks(framework: &Framework) -> impl Iterator<Item = &Task> {
     let unreachable = framework.unreachable_tasks.iter().map(|(_, task)| task);
     let completed = framework.completed_tasks.iter();
     live.chain(unreachable).chain(completed).map(|task| &**task)
-}
-
-/// The state of a task as counted by summaries.
-pub fn task_state(task: &Task) -> TaskState {
-    task.state
 }

@@ -1,11 +1,10 @@
 //! `/state-summary` (upstream: src/master/readonly_handler.cpp `stateSummary`).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::HashMap;
 
 use libprocess::http::Parts;
 use master_core::State;
 use master_core::ids::{AgentId, FrameworkId};
-use master_core::state::Task;
 use proto::json::Object;
 use proto::mesos::TaskState;
 
@@ -31,8 +30,8 @@ const COUNTED: [TaskState; 10] = [
 struct Counts([u64; COUNTED.len()]);
 
 impl Counts {
-    fn add(&mut self, task: &Task) {
-        if let Some(place) = COUNTED.iter().position(|state| *state == entities::task_state(task)) {
+    fn add(&mut self, state: TaskState) {
+        if let Some(place) = COUNTED.iter().position(|counted| *counted == state) {
             self.0[place] += 1;
         }
     }
@@ -46,30 +45,38 @@ impl Counts {
 
 struct Tally<K> {
     counts: Counts,
-    others: BTreeSet<K>,
+    /// Sorted, each once.
+    others: Vec<K>,
 }
 
 impl<K> Default for Tally<K> {
     fn default() -> Self {
-        Self { counts: Counts::default(), others: BTreeSet::new() }
+        Self { counts: Counts::default(), others: Vec::new() }
     }
 }
 
 /// The body of `/state-summary`. What is counted on an agent is counted of all registered frameworks.
 pub fn state_summary(state: &State, viewer: &Viewer, cluster: Option<&str>) -> Parts {
-    let mut agents: BTreeMap<&AgentId, Tally<&FrameworkId>> = BTreeMap::new();
-    let mut frameworks: BTreeMap<&FrameworkId, Tally<&AgentId>> = BTreeMap::new();
+    let mut agents: HashMap<&AgentId, Tally<&FrameworkId>> = HashMap::with_capacity(state.agents.len());
+    let mut frameworks: Vec<Tally<&AgentId>> = Vec::new();
     for (id, framework) in &state.frameworks {
-        for task in entities::all_tasks(framework) {
-            let on_agent = agents.entry(&task.agent_id).or_default();
-            on_agent.counts.add(task);
-            on_agent.others.insert(id);
-            let of_framework = frameworks.entry(id).or_default();
-            of_framework.counts.add(task);
-            of_framework.others.insert(&task.agent_id);
+        // Short loops, because the processor can then wait for the memory of many tasks at once.
+        let tasks: Vec<_> = entities::all_tasks(framework).collect();
+        let tasks: Vec<_> = tasks.into_iter().map(|task| (&task.agent_id, task.state)).collect();
+        let mut of_framework = Tally::default();
+        for (agent, state) in tasks {
+            let on_agent = agents.entry(agent).or_default();
+            on_agent.counts.add(state);
+            of_framework.counts.add(state);
+            if on_agent.others.last() != Some(&id) {
+                on_agent.others.push(id);
+                of_framework.others.push(agent);
+            }
         }
+        of_framework.others.sort_unstable();
+        frameworks.push(of_framework);
     }
-    let (no_agents, no_frameworks) = (Tally::default(), Tally::default());
+    let no_frameworks = Tally::default();
     Page::object(endpoints::room(state), |o, _| {
         o.field("hostname", &state.info.hostname());
         o.optional("cluster", cluster);
@@ -84,8 +91,7 @@ pub fn state_summary(state: &State, viewer: &Viewer, cluster: Option<&str>) -> P
             }
         });
         o.array("frameworks", |a| {
-            for (id, framework) in state.frameworks.iter().filter(|(_, framework)| viewer.sees_framework(&framework.info)) {
-                let tally = frameworks.get(id).unwrap_or(&no_agents);
+            for (framework, tally) in state.frameworks.values().zip(&frameworks).filter(|(framework, _)| viewer.sees_framework(&framework.info)) {
                 a.object(|o| {
                     entities::framework_summary(o, framework);
                     tally.counts.write(o);
