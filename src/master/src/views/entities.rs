@@ -12,7 +12,7 @@ use proto::json::{Array, Json, Object, Protobuf, write_object};
 use proto::mesos::{CommandInfo, DomainInfo, ExecutorInfo, TaskStatus};
 use proto::numbers::mesos::{label, labels, task as number, task_status};
 use proto::{Fields, mesos};
-use resources::{Attributes, to_endpoint_format};
+use resources::{Attributes, Resource, Value, to_endpoint_format};
 
 use super::cache;
 use super::page::Page;
@@ -95,9 +95,43 @@ pub fn agent_resources_in_full(o: &mut Object<'_>, agent: &Agent, viewer: &Viewe
 }
 
 fn in_full(a: &mut Array<'_>, resources: &Resources) {
-    let mut list = resources.to_proto();
-    to_endpoint_format(&mut list);
-    list.iter().for_each(|resource| a.element(&Protobuf(resource)));
+    for resource in resources.iter() {
+        if resource.is_plain() && !matches!(resource.value(), Value::Set(_)) {
+            a.object(|o| plain_in_full(o, resource));
+        } else {
+            a.element(&Protobuf(&in_endpoint_format(resource)));
+        }
+    }
+}
+
+fn in_endpoint_format(resource: &Resource) -> mesos::Resource {
+    let mut message = resource.to_proto();
+    to_endpoint_format(std::slice::from_mut(&mut message));
+    message
+}
+
+/// The most common resources, without the detour through a message.
+fn plain_in_full(o: &mut Object<'_>, resource: &Resource) {
+    o.field("name", resource.name().as_str());
+    o.field("type", resource.value().kind().as_str_name());
+    match resource.value() {
+        Value::Scalar(amount) => o.object("scalar", |o| o.field("value", &amount.value())),
+        Value::Ranges(ranges) => o.object("ranges", |o| {
+            o.array("range", |a| {
+                for range in ranges.iter() {
+                    a.object(|o| {
+                        o.field("begin", &range.begin);
+                        o.field("end", &range.end);
+                    });
+                }
+            });
+        }),
+        Value::Set(_) => {}
+    }
+    o.field("role", "*");
+    if let Some(role) = resource.allocation_role() {
+        o.object("allocation_info", |o| o.optional("role", Some(&**role).filter(|role| !role.is_empty())));
+    }
 }
 
 /// The keys of a framework that `/state-summary` and `/state` share.
@@ -260,4 +294,21 @@ pub fn all_tasks(framework: &Framework) -> impl Iterator<Item = &Task> {
     let unreachable = framework.unreachable_tasks.iter().map(|(_, task)| task);
     let completed = framework.completed_tasks.iter();
     live.chain(unreachable).chain(completed).map(|task| &**task)
+}
+
+#[cfg(test)]
+mod tests {
+    use proto::json;
+
+    use super::*;
+
+    #[test]
+    fn resources_in_full_are_printed_as_their_messages() {
+        let mut resources = Resources::parse_combined("cpus:1.5;cpus(a):0.001;mem:64;ports:[1-2,5-9];ports(a):[20-20];k:{x,y}", "*").unwrap();
+        for role in [None, Some(""), Some("r")] {
+            role.into_iter().for_each(|role| resources.allocate(role));
+            let expected = json::array(|a| resources.iter().for_each(|resource| a.element(&Protobuf(&in_endpoint_format(resource)))));
+            assert_eq!(json::array(|a| in_full(a, &resources)), expected);
+        }
+    }
 }
