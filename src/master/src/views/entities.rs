@@ -2,13 +2,14 @@
 //! (upstream: src/master/readonly_handler.cpp `SlaveWriter`, `FullFrameworkWriter`, src/common/http.cpp).
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use daemon::hardening::secrets;
 use http_api::parts::{command, labels, status};
 use master_core::Resources;
 use master_core::state::{Agent, AgentInfo, Connection, Framework, Offer, State, Task};
-use proto::json::{Array, Json, Object, Protobuf, write_object};
+use proto::descriptor::MessageDescriptor;
+use proto::json::{Array, Json, Object, Protobuf, print_wire, write_object};
 use proto::mesos::{CommandInfo, DomainInfo, ExecutorInfo, TaskStatus};
 use proto::numbers::mesos::{label, labels, task as number, task_status};
 use proto::{Fields, mesos};
@@ -229,20 +230,32 @@ pub fn task(o: &mut Object<'_>, task: &Task) {
     o.field("state", task.state.as_str_name());
     o.field("resources", &task.resources);
     let (statuses, labels) = (Fields::new(fields.all(number::STATUSES)), fields.message(number::LABELS));
-    let details = (!fields.rest().is_empty()).then(|| fields.decode::<mesos::Task>());
-    if let Some(details) = details.as_ref().filter(|d| !d.limits.is_empty()) {
-        o.field("limits", &Limits(&details.limits));
+    let (discovery, container) = (fields.bytes(number::DISCOVERY), fields.bytes(number::CONTAINER));
+    let (user, health_check) = (fields.string(number::USER), fields.bytes(number::HEALTH_CHECK));
+    let limits = fields.all(number::LIMITS);
+    if !limits.is_empty() {
+        o.field("limits", &Limits(&Fields::new(limits).decode::<mesos::Task>().limits));
     }
     o.field("role", task.role().unwrap_or_default());
     o.array("statuses", |a| statuses.messages(number::STATUSES).for_each(|fields| a.object(|o| status(o, &printed_of(fields)))));
-    o.optional("user", details.as_ref().and_then(|details| details.user.as_ref()));
+    o.optional("user", user);
     if let Some(list) = labels {
         o.array("labels", |a| list.messages(labels::LABELS).for_each(|fields| a.object(|o| label(o, fields))));
     }
-    let Some(details) = details else { return };
-    o.optional("discovery", details.discovery.as_deref().map(Protobuf));
-    o.optional("container", details.container.as_deref().map(Protobuf));
-    o.optional("health_check", details.health_check.as_deref().map(Protobuf));
+    static TYPES: LazyLock<[Option<MessageDescriptor>; 3]> =
+        LazyLock::new(|| ["mesos.DiscoveryInfo", "mesos.ContainerInfo", "mesos.HealthCheck"].map(MessageDescriptor::find));
+    for ((name, bytes), descriptor) in [("discovery", discovery), ("container", container), ("health_check", health_check)].into_iter().zip(*TYPES) {
+        o.optional(name, descriptor.zip(bytes).map(|(descriptor, bytes)| Encoded(descriptor, bytes)));
+    }
+}
+
+/// An encoded message of this type.
+struct Encoded<'a>(MessageDescriptor, &'a [u8]);
+
+impl Json for Encoded<'_> {
+    fn write(&self, out: &mut String) {
+        print_wire(out, self.0, self.1, false);
+    }
 }
 
 /// The parts of a status that the endpoints print.
