@@ -208,8 +208,8 @@ impl Master {
             }
             return;
         }
-        match self.framework_pids.get(&from).and_then(|id| self.state.frameworks.get(id)).cloned() {
-            Some(sender) => self.receive_from_framework(&sender, from, message, principal),
+        match self.framework_pids.get(&from).and_then(|id| self.state.frameworks.get(id)) {
+            Some(sender) => self.receive_from_framework(&sender.info.clone(), from, message, principal),
             None => self.process(from, message, principal),
         }
     }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use proto::mesos::RateLimits;
+use proto::mesos::{FrameworkInfo, RateLimits};
 use record::warning;
 
 use crate::config::RateLimit;
@@ -13,7 +13,7 @@ use crate::ids::{Pid, Principal};
 use crate::limiter::Limiter;
 use crate::master::Master;
 use crate::message::IncomingMessage;
-use crate::state::{Framework, MessageCounters};
+use crate::state::MessageCounters;
 use crate::time::Instant;
 
 /// How many messages may wait where no capacity is stated. Upstream has no bound there.
@@ -140,12 +140,12 @@ impl Master {
     /// A message of a framework: counted, and handled when its turn comes.
     pub(crate) fn receive_from_framework(
         &mut self,
-        sender: &Framework,
+        sender: &FrameworkInfo,
         from: Pid,
         message: IncomingMessage,
         principal: Option<&Principal>,
     ) {
-        let name = sender.info.principal.as_deref();
+        let name = sender.principal.as_deref();
         self.count_message(name, |counters| &mut counters.received);
         if self.throttle.is_off() {
             self.process_of_framework(name, from, message, principal);
@@ -157,7 +157,7 @@ impl Master {
             Held::Waits => {}
             Held::Exceeds(capacity) => {
                 let text = format!("Message {kind} dropped: capacity({capacity}) exceeded");
-                warning!(self, [pid], "Framework {} at {pid}: {text}", sender.id);
+                warning!(self, [pid], "Framework {} at {pid}: {text}", sender.id.as_ref().map_or("", |id| &id.value));
                 self.refuse(&pid, text);
             }
         }

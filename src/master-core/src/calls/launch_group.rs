@@ -26,7 +26,7 @@ impl Master {
         budget: &mut Budget,
     ) {
         let labels = self.hooks.decorations.next_group_labels(group.task_group.tasks.len());
-        let (Some(framework), Some(entry)) = (self.framework(id).cloned(), self.agent(agent).cloned()) else { return };
+        let (Some(framework), Some(entry)) = (self.framework(id), self.agent(agent)) else { return };
         let operation::LaunchGroup { executor, task_group } = group;
         // As upstream, the last task that may not run is the one that is told of.
         let forbidden = task_group.tasks.iter().rev().find_map(|task| {
@@ -51,7 +51,7 @@ impl Master {
                 let task = &task.task_id.value;
                 Err(format!("Task '{task}' is invalid: Task has duplicate ID: {task}"))
             }
-            None => validation::group::validate(&task_group, &executor, &framework, &entry, &budget.remaining),
+            None => validation::group::validate(&task_group, &executor, framework, entry, &budget.remaining),
         };
         if let Err(text) = valid {
             let update = MasterUpdate::new(TaskState::TaskError, task_status::Reason::TaskGroupInvalid, text);
@@ -60,6 +60,9 @@ impl Master {
         }
         let mut consumed = Resources::new();
         let launch_executor = !entry.has_executor(id, &ExecutorId::from(&executor.executor_id));
+        // Neither entry is held while the tasks are added: it would have to be copied to be changed.
+        let (info, pid, resource_version_uuids) = ((*framework.info).clone(), entry.pid.clone(), resource_versions(entry));
+        let refines = entry.capabilities.has(AgentCapability::ReservationRefinement);
         if launch_executor {
             self.add_executor(agent, id, &executor);
             consumed += &Resources::from_proto(&executor.resources);
@@ -73,25 +76,27 @@ impl Master {
         info!(
             self,
             [id, agent, executor.executor_id, (Field::Object, tasks()), self.accepted("LAUNCH_GROUP")],
-            "Launching task group {{ {} }} of framework {framework} with resources {consumed} on agent {entry} on  {} executor",
+            "Launching task group {{ {} }} of framework {} with resources {consumed} on agent {} on  {} executor",
             tasks(),
+            self.framework_name(id),
+            self.agent_name(agent),
             if launch_executor { "new" } else { "existing" }
         );
         *self.state.counters.framework(id).operations.entry(operation::Type::LaunchGroup as i32).or_insert(0) += 1;
         let mut message = m::RunTaskGroupMessage {
-            framework: (*framework.info).clone(),
+            framework: info,
             executor,
             task_group,
-            resource_version_uuids: resource_versions(&entry),
+            resource_version_uuids,
             launch_executor: Some(launch_executor),
         };
         for (task, labels) in message.task_group.tasks.iter_mut().zip(labels) {
             task.labels = labels;
         }
-        if !entry.capabilities.has(AgentCapability::ReservationRefinement) {
+        if !refines {
             downgrade(&mut message);
         }
-        self.send(&entry.pid, message);
+        self.send(&pid, message);
     }
 }
 

@@ -105,20 +105,23 @@ impl Master {
 
     /// All tasks are killed, as far as this master is concerned; nobody is told.
     fn end_tasks(&mut self, id: &FrameworkId) {
-        let Some(framework) = self.framework(id).cloned() else { return };
+        let Some(framework) = self.framework(id) else { return };
+        // Only the IDs: a task that is held here would have to be copied to be changed.
+        let (live, unreachable) = (framework.tasks.keys().cloned().collect::<Vec<_>>(), framework.unreachable_tasks.clone());
         let update = MasterUpdate {
             state: TaskState::TaskKilled,
             reason: task_status::Reason::FrameworkRemoved,
             message: format!("Framework {id} removed"),
             unreachable_time: None,
         };
-        for task in framework.tasks.values() {
-            let update = self.update_for_task(task, &update);
-            self.update_task(id, &task.id, &update);
-            self.remove_task(id, &task.id, false);
-            self.check_drained(&task.agent_id);
+        for task_id in &live {
+            let Some(task) = self.framework(id).and_then(|framework| framework.tasks.get(task_id)) else { continue };
+            let (update, agent) = (self.update_for_task(task, &update), task.agent_id.clone());
+            self.update_task(id, task_id, &update);
+            self.remove_task(id, task_id, false);
+            self.check_drained(&agent);
         }
-        for (_, task) in framework.unreachable_tasks.iter() {
+        for (_, task) in unreachable.iter() {
             let update = self.update_for_task(task, &update);
             self.update_unreachable_task(id, &task.id, &update);
             if let Some(framework) = self.framework_mut(id)
