@@ -12,7 +12,7 @@ use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, FrameworkId, TaskId};
 use crate::master::Master;
 use crate::state::{Framework, Task};
-use crate::tasks::{LATEST_STATE, MasterUpdate, reconciliation_event};
+use crate::tasks::{LATEST_STATE, MasterUpdate, preload, reconciliation_event};
 
 impl Master {
     /// No tasks: all that the framework has. Each answer is one update without uuid.
@@ -21,13 +21,13 @@ impl Master {
         let Some(framework) = self.framework(id).cloned() else { return };
         if tasks.is_empty() {
             info!(self, [id], "Performing implicit task state reconciliation for framework {framework}");
-            return self.send_latest_states(&framework, framework.tasks.values());
+            return self.send_latest_states(&framework, &framework.tasks.values().collect::<Vec<_>>());
         }
         info!(self, [id], "Performing explicit task state reconciliation for {} tasks of framework {framework}", tasks.len());
         for asked in tasks {
             let task_id = TaskId::from(&asked.task_id);
             if let Some(task) = framework.tasks.get(&task_id) {
-                self.send_latest_states(&framework, std::iter::once(task));
+                self.send_latest_states(&framework, &[task]);
                 continue;
             }
             let agent = asked.slave_id.as_ref().map(AgentId::from);
@@ -38,15 +38,18 @@ impl Master {
         }
     }
 
-    fn send_latest_states<'a>(&mut self, framework: &Framework, tasks: impl ExactSizeIterator<Item = &'a Arc<Task>>) {
+    fn send_latest_states(&mut self, framework: &Framework, tasks: &[&Arc<Task>]) {
         // Drivers and the verbose log need the update as a message.
         let stream = framework.http().filter(|_| framework.connected() && self.detail.least > Level::Debug);
-        let Some(connection) = stream.map(|http| http.connection).filter(|_| tasks.len() > 0) else {
-            return tasks.for_each(|task| self.send_reconciliation(&framework.id, self.latest_state(task)));
+        let Some(connection) = stream.map(|http| http.connection).filter(|_| !tasks.is_empty()) else {
+            return tasks.iter().for_each(|task| self.send_reconciliation(&framework.id, self.latest_state(task)));
         };
         *self.state.counters.framework(&framework.id).events.entry(event::Type::Update as i32).or_insert(0) += tasks.len() as u64;
-        for task in tasks {
-            self.emit(Effect::StreamEvent { connection, event: reconciliation_event(task, self.now.wall) });
+        for group in tasks.chunks(16) {
+            preload(group);
+            for task in group {
+                self.emit(Effect::StreamEvent { connection, event: reconciliation_event(task, self.now.wall) });
+            }
         }
     }
 

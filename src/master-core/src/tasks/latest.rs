@@ -1,5 +1,7 @@
 //! What the master repeats of a task in its own updates, read from the encoded task in one pass.
 
+use std::sync::Arc;
+
 use proto::mesos::scheduler::event::Type;
 use proto::mesos::task_status::{Reason, Source};
 use proto::mesos::{TaskState, TaskStatus};
@@ -42,6 +44,20 @@ impl<'a> Latest<'a> {
         status.container_status = self.container.map(Fields::decode);
         status.check_status = self.check.map(Fields::decode);
     }
+}
+
+/// Loads the start of each task into the processor's cache. These loads overlap; a parser would wait for one after the other.
+pub(crate) fn preload(tasks: &[&Arc<Task>]) {
+    const CACHE_LINE: usize = 64;
+    const UP_TO_THE_STATUSES: usize = 1024;
+    let lines = tasks.iter().flat_map(|task| {
+        task.fields()
+            .rest()
+            .iter()
+            .take(UP_TO_THE_STATUSES)
+            .step_by(CACHE_LINE)
+    });
+    std::hint::black_box(lines.fold(0, |all, byte| all | byte));
 }
 
 /// The encoded `scheduler.Event` that reconciles a known task. One call asks for all tasks of a framework, so no message is built.
