@@ -156,8 +156,7 @@ impl Pid {
 
 /// Whether a text of a message names a process. Unlike [`Pid`] it may do so by host name.
 pub(crate) fn names_a_process(text: &str) -> bool {
-    let empty = text.parse::<Pid>().is_ok_and(|pid| pid.is_empty());
-    !empty && text.split_once('@').is_some_and(|(id, address)| !id.is_empty() && address.contains(':'))
+    text.split_once('@').is_some_and(|(id, address)| !id.is_empty() && address.contains(':'))
 }
 
 impl fmt::Display for Pid {

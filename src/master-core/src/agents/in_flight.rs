@@ -171,12 +171,9 @@ impl Master {
     pub(super) fn take_update_of_earlier_task(
         &mut self,
         agent: &AgentId,
+        key: &(FrameworkId, TaskId),
         update: &m::StatusUpdate,
     ) -> bool {
-        let key = (
-            FrameworkId::from(&update.framework_id),
-            TaskId::from(&update.status.task_id),
-        );
         let Some(framework) = self
             .framework(&key.0)
             .filter(|_| is_terminal(update.status.state()))
@@ -199,10 +196,10 @@ impl Master {
                 "Acknowledging status update {} of an earlier task with that ID",
                 words::update(update)
             );
-            self.acknowledge_stray(agent, &key, update.uuid.as_deref().unwrap_or_default());
+            self.acknowledge_stray(agent, key, update.uuid.as_deref().unwrap_or_default());
             // The acknowledgement also discards an update for the new task that was queued behind this one.
             if same_agent {
-                self.ask_about_task(&key);
+                self.ask_about_task(key);
             }
         }
         earlier

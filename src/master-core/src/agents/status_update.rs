@@ -27,13 +27,13 @@ impl Master {
             }
             (Ok(_), None) => return,
         };
-        let framework = FrameworkId::from(&update.framework_id);
-        let task = TaskId::from(&update.status.task_id);
+        let key = (FrameworkId::from(&update.framework_id), TaskId::from(&update.status.task_id));
         info!(self, [update], "Status update {} from agent {}", words::update(&update), self.agent_name(&agent));
-        if self.take_stray_update(&agent, &update) || self.take_update_of_earlier_task(&agent, &update) {
+        if self.take_stray_update(&agent, &key, &update) || self.take_update_of_earlier_task(&agent, &key, &update) {
             self.state.counters.invalid_status_updates += 1;
             return;
         }
+        let (framework, task) = key;
         let connected = self.framework(&framework).is_some_and(|framework| framework.connected());
         if connected {
             self.forward(&framework, update.clone(), pid);

@@ -193,16 +193,17 @@ impl Master {
     }
 
     /// Handles the update if it is about a stray task. Returns whether it is.
-    pub(super) fn take_stray_update(&mut self, id: &AgentId, update: &m::StatusUpdate) -> bool {
-        let key = (
-            FrameworkId::from(&update.framework_id),
-            TaskId::from(&update.status.task_id),
-        );
+    pub(super) fn take_stray_update(
+        &mut self,
+        id: &AgentId,
+        key: &(FrameworkId, TaskId),
+        update: &m::StatusUpdate,
+    ) -> bool {
         let (Some(agent), Some(framework)) = (self.agent(id), self.framework(&key.0)) else {
             return false;
         };
         let uuid = update.uuid.as_deref().unwrap_or_default();
-        let recorded = match agent.strays.get(&key) {
+        let recorded = match agent.strays.get(key) {
             Some(Stray::Killed(_)) => true,
             Some(Stray::Acknowledged(acknowledged)) => **acknowledged == *uuid,
             None => false,
@@ -225,12 +226,12 @@ impl Master {
                 "Acknowledging status update {} of a stray task on agent {id}",
                 words::update(update)
             );
-            self.acknowledge_stray(id, &key, uuid);
+            self.acknowledge_stray(id, key, uuid);
             if recorded && is_terminal(update.status.state()) {
-                self.forget_stray(id, &key);
+                self.forget_stray(id, key);
                 self.check_drained(id);
             } else if !recorded && running {
-                self.kill_stray(id, &key);
+                self.kill_stray(id, key);
             }
         }
         stray
