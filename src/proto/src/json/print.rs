@@ -70,6 +70,7 @@ pub fn to_string<M: Message + Name>(message: &M) -> String {
 /// Appends the JSON text of an encoded message, its fields in declaration order or sorted by name. Malformed
 /// bytes end the object early; bytes that [`crate::decode`] accepted never are.
 pub fn print_wire(out: &mut String, descriptor: MessageDescriptor, bytes: &[u8], sorted: bool) {
+    out.reserve(2 * bytes.len() + 64);
     Printer { sorted, v1_names: false }.message(out, descriptor, bytes, 0);
 }
 
