@@ -95,6 +95,10 @@ impl Allocator {
             self.changed.insert(agent);
             if filters.is_empty() {
                 record.filters.remove(&(framework, role));
+                if record.filters.is_empty() {
+                    // An emptied map keeps its node.
+                    record.filters.clear();
+                }
                 self.forget_filtered(framework, role, agent);
             }
         }

@@ -104,11 +104,16 @@ impl Master {
     fn adopt(&mut self, agent: &mut Agent, tasks: &[Arc<Task>], executors: Vec<ExecutorInfo>) {
         let frameworks = by_framework(tasks).count();
         (agent.tasks, agent.used_resources) = (LiteMap::with_capacity(frameworks), LiteMap::with_capacity(frameworks));
-        for info in executors.into_iter().map(Arc::new) {
+        for mut info in executors {
+            // The decoder leaves room for four, and each takes hundreds of bytes.
+            info.resources = info.resources.to_vec();
+            let info = Arc::new(info);
             let Some(framework) = info.framework_id.as_ref().map(FrameworkId::from) else { continue };
-            agent.executors.entry(framework.clone()).or_default().insert(ExecutorId::from(&info.executor_id), info.clone());
-            add_to(&mut agent.used_resources, &framework, &Resources::from_proto(&info.resources));
-            self.add_executor_to_framework(&agent.id, &framework, info);
+            let id = ExecutorId::from(&info.executor_id);
+            agent.executors.entry(framework.clone()).or_default().insert(id.clone(), info.clone());
+            let resources = Resources::from_proto(&info.resources);
+            add_to(&mut agent.used_resources, &framework, &resources);
+            self.add_executor_to_framework(&agent.id, &framework, id, info, &resources);
         }
         for (id, tasks) in by_framework(tasks) {
             agent.tasks.entry(id.clone()).or_default().extend(tasks.iter().map(|task| task.id.clone()));

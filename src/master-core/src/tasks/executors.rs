@@ -25,10 +25,10 @@ impl Master {
             self.agent_name(agent)
         );
         if let Some(entry) = self.agent_mut(agent) {
-            entry.executors.entry(framework.clone()).or_default().insert(id, info.clone());
+            entry.executors.entry(framework.clone()).or_default().insert(id.clone(), info.clone());
             add_to(&mut entry.used_resources, framework, &resources);
         }
-        self.add_executor_to_framework(agent, framework, info);
+        self.add_executor_to_framework(agent, framework, id, info, &resources);
     }
 
     /// The framework's half of [`Master::add_executor`].
@@ -36,14 +36,14 @@ impl Master {
         &mut self,
         agent: &AgentId,
         framework: &FrameworkId,
+        id: ExecutorId,
         info: Arc<ExecutorInfo>,
+        resources: &Resources,
     ) {
-        let resources = Resources::from_proto(&info.resources);
         let Some(entry) = self.framework_mut(framework) else { return };
-        let id = ExecutorId::from(&info.executor_id);
         entry.executors.entry(agent.clone()).or_default().insert(id, info);
-        entry.total_used_resources += &resources;
-        self.track_allocation(framework, &resources);
+        entry.total_used_resources += resources;
+        self.track_allocation(framework, resources);
     }
 
     /// Takes an executor out of all books.
