@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use libprocess::http::Parts;
 use master_core::State;
-use master_core::ids::{AgentId, FrameworkId};
+use master_core::ids::FrameworkId;
 use proto::json::Object;
 use proto::mesos::TaskState;
 
@@ -57,12 +57,12 @@ impl<K> Default for Tally<K> {
 
 /// The body of `/state-summary`. What is counted on an agent is counted of all registered frameworks.
 pub fn state_summary(state: &State, viewer: &Viewer, cluster: Option<&str>) -> Parts {
-    let mut agents: HashMap<&AgentId, Tally<&FrameworkId>> = HashMap::with_capacity(state.agents.len());
-    let mut frameworks: Vec<Tally<&AgentId>> = Vec::new();
+    let mut agents: HashMap<&str, Tally<&FrameworkId>> = HashMap::with_capacity(state.agents.len());
+    let mut frameworks: Vec<Tally<&str>> = Vec::new();
     for (id, framework) in &state.frameworks {
         // Short loops, because the processor can then wait for the memory of many tasks at once.
         let tasks: Vec<_> = entities::all_tasks(framework).collect();
-        let tasks: Vec<_> = tasks.into_iter().map(|task| (&task.agent_id, task.state)).collect();
+        let tasks: Vec<_> = tasks.into_iter().map(|task| (task.agent_id.as_str(), task.state)).collect();
         let mut of_framework = Tally::default();
         for (agent, state) in tasks {
             let on_agent = agents.entry(agent).or_default();
@@ -82,7 +82,7 @@ pub fn state_summary(state: &State, viewer: &Viewer, cluster: Option<&str>) -> P
         o.optional("cluster", cluster);
         o.array("slaves", |a| {
             for (id, agent) in &state.agents {
-                let tally = agents.get(id).unwrap_or(&no_frameworks);
+                let tally = agents.get(id.as_str()).unwrap_or(&no_frameworks);
                 let counts = |o: &mut Object<'_>| {
                     tally.counts.write(o);
                     o.array("framework_ids", |a| tally.others.iter().for_each(|id| a.element(id.as_str())));
@@ -95,7 +95,7 @@ pub fn state_summary(state: &State, viewer: &Viewer, cluster: Option<&str>) -> P
                 a.object(|o| {
                     entities::framework_summary(o, framework);
                     tally.counts.write(o);
-                    o.array("slave_ids", |a| tally.others.iter().for_each(|id| a.element(id.as_str())));
+                    o.array("slave_ids", |a| tally.others.iter().for_each(|id| a.element(id)));
                 });
             }
         });
