@@ -5,6 +5,7 @@
 
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hasher};
+use std::hint::black_box;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
 use std::time::Duration;
@@ -15,7 +16,7 @@ use master_core::state::{Agent, Task};
 use proto::Writer;
 use proto::mesos::ExecutorInfo;
 
-use super::lists::Lists;
+use super::lists::{Entity, Lists};
 
 /// What nobody has asked for during a whole period is freed at its end.
 const PERIOD: Duration = Duration::from_secs(60);
@@ -32,6 +33,29 @@ pub static AGENTS: Pieces<Agent> = Pieces::new();
 pub static API_TASKS: Pieces<Task> = Pieces::new();
 /// Agents in the operator API.
 pub static API_AGENTS: Forms<Agent> = Forms::new();
+
+impl Entity for Task {
+    fn prefetch(&self) {
+        const CACHE_LINE: usize = 64;
+        for bytes in [self.fields().rest(), self.id.as_str().as_bytes()] {
+            black_box(
+                bytes
+                    .iter()
+                    .step_by(CACHE_LINE)
+                    .fold(0, |all, byte| all | byte),
+            );
+        }
+        black_box(
+            self.resources
+                .iter()
+                .filter(|resource| resource.is_plain())
+                .count(),
+        );
+    }
+}
+
+impl Entity for ExecutorInfo {}
+impl Entity for Agent {}
 
 /// The memory of a body that has been sent. New pages cost more than what is written to them.
 static SPARE: Mutex<Vec<u8>> = Mutex::new(Vec::new());

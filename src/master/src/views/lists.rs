@@ -30,6 +30,12 @@ pub type Item<'a, T, C> = (&'a Arc<T>, &'a C);
 /// The name of an array, and the framework that it belongs to.
 type Key = (&'static str, Option<FrameworkId>);
 
+/// What a list consists of.
+pub trait Entity {
+    /// Reads the memory that printing will need. Done for a whole run first, the processor waits for all of it at once.
+    fn prefetch(&self) {}
+}
+
 /// All cached arrays of one kind of entity.
 pub struct Lists<T, C = ()>(Mutex<BTreeMap<Key, Arc<List<T, C>>>>);
 
@@ -56,7 +62,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl<T, C: Clone + PartialEq> Lists<T, C> {
+impl<T: Entity, C: Clone + PartialEq> Lists<T, C> {
     pub(super) const fn new() -> Self {
         Self(Mutex::new(BTreeMap::new()))
     }
@@ -117,7 +123,7 @@ fn split<'a, 'b, T, C>(items: &'b [Item<'a, T, C>]) -> impl Iterator<Item = &'b 
 /// For each entity of an outdated run: that run, and the entity's place in it.
 type OldTexts<T, C> = ByAddress<(Arc<Run<T, C>>, usize)>;
 
-impl<T, C: Clone + PartialEq> List<T, C> {
+impl<T: Entity, C: Clone + PartialEq> List<T, C> {
     /// The runs of `items`, which replace the cached ones. Other readers of this list wait, and then find them.
     fn update(
         &self,
@@ -165,13 +171,17 @@ impl<T, C: PartialEq> Member<T, C> {
     }
 }
 
-impl<T, C: Clone + PartialEq> Run<T, C> {
+impl<T: Entity, C: Clone + PartialEq> Run<T, C> {
     fn new(
         items: &[Item<'_, T, C>],
         old: &mut OldTexts<T, C>,
         text: &mut String,
         print: &dyn Fn(&mut String, Item<'_, T, C>),
     ) -> Self {
+        let new = items
+            .iter()
+            .filter(|(entity, _)| !old.contains_key(&address(entity)));
+        new.for_each(|(entity, _)| entity.prefetch());
         text.clear();
         let member = |&item: &Item<'_, T, C>| {
             if !text.is_empty() {
@@ -236,6 +246,8 @@ mod tests {
     use std::cell::Cell;
 
     use super::*;
+
+    impl Entity for u32 {}
 
     type Entities = Vec<(Arc<u32>, u8)>;
 
