@@ -3,6 +3,7 @@ import re
 import shutil
 import statistics
 import subprocess
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -68,6 +69,9 @@ def instructions() -> int:
     print(f"\ninstructions per agent with {TASKS} tasks ({AGENTS:,} agents)")
     try:
         print(f"  {'it registers':34}{registration(master, fleet, CountedMaster.instructions):12,.0f}")
+        # The first pongs arrive after the registrations, and are no part of a read.
+        time.sleep(3)
+        master.instructions()
         for what, *view in VIEWS:
             for when in ("the first", "the next"):
                 before = master.total
