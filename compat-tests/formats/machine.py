@@ -181,7 +181,7 @@ class Machine:
 
     def remove(self) -> None:
         self.kill()
-        shutil.rmtree(self.directory)
+        shutil.rmtree(self.directory, ignore_errors=True)
 
     def save(self, archive: pathlib.Path, **about: Any) -> None:
         """What the daemons have left, and a manifest beside it. Programs of this machine are named, not kept."""

@@ -21,7 +21,7 @@ CHECKS = ["levelDb", "zooKeeper", "log", "replicas"]
 def directory():
     directory = scratch("java-state")
     yield directory
-    shutil.rmtree(directory)
+    shutil.rmtree(directory, ignore_errors=True)
 
 
 def initialize(path):

@@ -52,7 +52,7 @@ def test_tasks_run_with_ports_and_what_fails_is_started_again(cluster, start):
     # it subscribes again with its id, although it ended itself
     scheduler.wait("error", lambda e: e["message"] == "Error received from Mesos master: Framework has been removed")
     assert not framework(cluster, id)["active"]
-    shutil.rmtree(mark.parent)
+    shutil.rmtree(mark.parent, ignore_errors=True)
 
 
 def test_a_killed_scheduler_finds_its_id_and_its_tasks_in_zookeeper(cluster, start, zookeeper, kazoo):  # noqa: F811

@@ -26,14 +26,14 @@ def as_user(user):
 
 @pytest.fixture
 def temporary():
-    """Stands for /tmp."""
-    with tempfile.TemporaryDirectory() as name:
+    """Stands for /tmp. An executor that outlives its cluster may still write here."""
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
         os.chmod(name, 0o1777)
         yield pathlib.Path(name)
 
 
 @pytest.fixture
-def local(daemons, temporary):
+def local(temporary, daemons):
     def start(wait=True, user=None, programs=BIN_DIR, **flags):
         cluster = daemons(Daemon("mesos-local", free_port()))
         environment = plain_environment() | {"TMPDIR": str(temporary), "MESOS_LAUNCHER": "posix", "MESOS_REGISTRATION_BACKOFF_FACTOR": "10ms"}

@@ -40,4 +40,4 @@ def test_a_workflow_of_toil_computes_its_result(cluster, endpoint):
     (framework,) = http.get_json(cluster.master.address, "/master/frameworks")["completed_frameworks"]
     ended = sorted((int(t["id"]), t["state"]) for t in framework["completed_tasks"])
     assert ended == [(n, "TASK_FINISHED") for n in range(1, JOBS + 3)]
-    shutil.rmtree(directory)
+    shutil.rmtree(directory, ignore_errors=True)

@@ -84,7 +84,7 @@ def test_frameworks_on_the_jvm_find_master_replicas_and_state(zookeeper, path, e
     assert "Framework registered with" in log.splitlines()[-1], log
     driver.call("stop")
     driver.close()
-    shutil.rmtree(directory)
+    shutil.rmtree(directory, ignore_errors=True)
 
 
 # --- What only newer servers do -------------------------------------------------------------------------------------------
