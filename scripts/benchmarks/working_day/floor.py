@@ -26,6 +26,15 @@ def response(request: Frame, traffic: Traffic) -> Frame:
     return Frame(request.connection, traffic.mean_size(RESPONSE))
 
 
+def registration(traffic: Traffic) -> Script:
+    """A message from each agent, and one in return. The one call and its echo are the signal to start."""
+    messages = [Frame(FROM_AGENT + agent, traffic.mean_size("ReregisterSlaveMessage"), agent) for agent in range(AGENTS)]
+    replies = to_all_agents(traffic.mean_size("SlaveReregisteredMessage"))
+    return Script([Frame(CALLS, HEADER.size)],
+                  lambda frame: [frame] if frame.connection == CALLS else [response(frame, traffic), replies[frame.agent]],
+                  lambda frame: messages if frame.connection == CALLS else [])
+
+
 def offers(traffic: Traffic) -> Script:
     """Each offer is declined by a call. One event has all new offers."""
     event = Frame(EVENTS, traffic.bytes["OFFERS"] // rows.OFFER_CYCLES)
@@ -77,8 +86,8 @@ def teardown(traffic: Traffic) -> Script:
     return Script([Frame(CALLS, traffic.mean_size("TEARDOWN"))], lambda call: [response(call, traffic), *shutdowns])
 
 
-SCRIPTS = {rows.OFFERS: offers, rows.RECONCILE: reconciliation, rows.TASKS: tasks, **dict.fromkeys(rows.READS, read),
-           rows.IDLE: idle, rows.TEARDOWN: teardown}
+SCRIPTS = {rows.REGISTER: registration, rows.OFFERS: offers, rows.RECONCILE: reconciliation, rows.TASKS: tasks,
+           **dict.fromkeys(rows.READS, read), rows.IDLE: idle, rows.TEARDOWN: teardown}
 
 
 def floor() -> int:
