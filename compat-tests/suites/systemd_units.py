@@ -12,7 +12,7 @@ from harness import cgroups, dockerd, guarded, http, messages
 from harness.batch import Batch
 from harness.cgroups import disposable, v2_only
 from harness.long import long
-from harness.waiting import eventually
+from harness.waiting import NotReady, eventually
 
 pytestmark = [disposable, pytest.mark.ours_only("the package is ours")]
 MASTER, AGENT = "127.0.0.1:5050", "127.0.0.1:5051"
@@ -78,8 +78,19 @@ def sandbox(executor):
     return latest.resolve()
 
 
+def agent_is_alone_in_its_unit():
+    unit = cgroups.HIERARCHIES / ("" if cgroups.V2 else "systemd") / "system.slice/mesos-slave.service"
+    pids = set((unit / "cgroup.procs").read_text().split()) - {systemctl("show", "--property=MainPID", "--value", "mesos-slave")}
+    commands = [pathlib.Path(f"/proc/{pid}/cmdline").read_text() for pid in pids]
+    # The unit's wrapper sends the agent's own output to syslog.
+    if others := [command for command in commands if not command.startswith("logger\0")]:
+        raise NotReady(others)
+    return True
+
+
 def restart_and_finish(batch, name):
     """For a task that runs UNTIL_TOLD."""
+    eventually(agent_is_alone_in_its_unit, 20, "a restart of the unit affects only the agent", 0.2)
     before = systemctl("show", "--property=MainPID", "mesos-slave")
     systemctl("restart", "mesos-slave")
     wait_for_agent()

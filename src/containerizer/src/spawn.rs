@@ -16,7 +16,7 @@ use std::io;
 use std::os::fd::RawFd;
 use std::path::Path;
 
-pub use namespaces::{Enter, spawn_in};
+pub use namespaces::{Enter, join, spawn_in, spawn_joining};
 
 /// What to start.
 pub struct Command<'a> {

@@ -19,7 +19,7 @@ use tokio::sync::watch;
 
 use crate::process::{Handle, Leader, bears_name};
 use crate::sandbox::{Output, chown_to_user};
-use crate::spawn::{Command, spawn};
+use crate::spawn::Command;
 use crate::{Config, checkpoint, paths};
 
 /// How long a switchboard may wait for a client after its container has ended.
@@ -132,7 +132,7 @@ impl Switchboard {
         environment.insert("LIBPROCESS_IP".to_owned(), "127.0.0.1".to_owned());
         let null = File::open("/dev/null").map_err(|error| stout::strerror(&error))?;
         let inherit: Vec<i32> = wires.switchboard.iter().map(AsRawFd::as_raw_fd).collect();
-        let pid = spawn(&Command {
+        let pid = crate::systemd::spawn_detached(settings, &Command {
             path: &program,
             arguments: &arguments,
             environment: &environment,
@@ -141,7 +141,6 @@ impl Switchboard {
             session: true,
         })
         .map_err(|error| format!("Failed to create io switchboard server process: {}", stout::strerror(&error)))?;
-        crate::systemd::detach(settings, pid);
         tracing::info!("Created I/O switchboard server (pid: {pid}) listening on socket file '{socket}'");
         let handle = Handle::open(pid).map_err(|error| stout::strerror(&error))?;
         let switchboard = Switchboard::watched(handle);

@@ -18,7 +18,7 @@ use stout::Duration;
 use super::{Facts, Settings, cli, gpus, resources, unprivileged};
 use crate::containerizer::{Container, LaunchRequest, Shared};
 use crate::process::Handle;
-use crate::spawn::{Command, spawn};
+use crate::spawn::Command;
 use crate::{checkpoint, detect, process};
 
 const PROGRAM: &str = "mesos-docker-executor";
@@ -65,7 +65,7 @@ pub fn start_program(
     let output = shared.config.logger.open(&shared.config, config, container)?;
     let failed = |error: std::io::Error| format!("Failed to fork executor: {}", stout::strerror(&error));
     let null = std::fs::File::open("/dev/null").map_err(failed)?;
-    let pid = spawn(&Command {
+    let pid = crate::systemd::spawn_detached(&shared.config, &Command {
         path: &shared.config.launcher_dir.join(PROGRAM),
         arguments: &arguments,
         environment: &environment(request),
@@ -74,7 +74,6 @@ pub fn start_program(
         session: true,
     })
     .map_err(failed)?;
-    crate::systemd::detach(&shared.config, pid);
     let handle = Handle::open(pid).map_err(failed);
     // Nobody else knows of it.
     handle.and_then(|handle| watched(container, request, pid).map(|()| handle)).inspect_err(|_| process::end_child(pid))
@@ -141,8 +140,9 @@ pub async fn start_container(
     let mut command = cli::command(&words);
     let input = Capture::holding(&input).map_err(|error| format!("Failed to create subprocess: {}", stout::strerror(&error)))?;
     command.envs(environment).stdin(input).stdout(output.stdout).stderr(output.stderr);
-    let mut run = cli::Running::start(&mut command, &words)?;
     // The client passes signals on to the container.
+    crate::systemd::detach_before_exec(&shared.config, &mut command);
+    let mut run = cli::Running::start(&mut command, &words)?;
     crate::systemd::detach(&shared.config, run.pid());
     let found = {
         let failed = async {

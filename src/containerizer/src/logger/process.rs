@@ -16,7 +16,7 @@ use proto::mesos::slave::ContainerConfig;
 use super::Failure;
 use crate::process::Handle;
 use crate::sandbox::{self, Output};
-use crate::spawn::{Command, spawn};
+use crate::spawn::Command;
 
 /// The helper program of the built-in loggers.
 pub(super) const HELPER: &str = "mesos-logrotate-logger";
@@ -108,15 +108,15 @@ impl Reader<'_> {
             null.as_raw_fd(),
             io::stderr().as_raw_fd(),
         ];
-        let pid = spawn(&Command {
+        let command = Command {
             path,
             arguments,
             environment,
             standard,
             inherit,
             session: true,
-        })?;
-        crate::systemd::detach(self.agent, pid);
+        };
+        let pid = crate::systemd::spawn_detached(self.agent, &command)?;
         let handle = Handle::open(pid)?;
         let (failure, directory) = (Arc::clone(self.failure), self.config.directory.clone());
         tokio::spawn(async move {

@@ -37,7 +37,7 @@ pub struct Enter {
 /// As [`spawn`](super::spawn), in new namespaces (`CLONE_NEW...`). With `enter` the child is in these of another process,
 /// and a new process namespace is within that process's.
 pub fn spawn_in(command: &Command<'_>, namespaces: libc::c_int, enter: Option<Enter>) -> io::Result<i32> {
-    let Some(enter) = enter else { return clone_in(command, namespaces, false, None) };
+    let Some(enter) = enter else { return clone_in(command, namespaces, false, None, &[]) };
     let wanted = NAMES.iter().filter(|(flag, _)| enter.namespaces & flag != 0);
     let open = |(flag, name): &(libc::c_int, &str)| Ok((*flag, File::open(format!("/proc/{}/ns/{name}", enter.target))?));
     let opened: Vec<(libc::c_int, File)> = wanted.map(open).collect::<io::Result<_>>()?;
@@ -46,9 +46,9 @@ pub fn spawn_in(command: &Command<'_>, namespaces: libc::c_int, enter: Option<En
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().spawn_scoped(scope, move || {
             opened.iter().try_for_each(|(flag, file)| setns(file, CloneFlags::from_bits_retain(*flag)))?;
-            match clone_in(command, namespaces, both, None) {
+            match clone_in(command, namespaces, both, None, &[]) {
                 Err(error) if error.raw_os_error() == Some(libc::EINVAL) && enter.namespaces & libc::CLONE_NEWPID != 0 => {
-                    clone_in(command, namespaces, both, Some(SharedErrno::new()?))
+                    clone_in(command, namespaces, both, Some(SharedErrno::new()?), &[])
                 }
                 cloned => cloned,
             }
@@ -57,12 +57,25 @@ pub fn spawn_in(command: &Command<'_>, namespaces: libc::c_int, enter: Option<En
     })
 }
 
+/// As [`spawn`](super::spawn). The child [joins](join) `cgroups` before it becomes the program.
+pub fn spawn_joining(command: &Command<'_>, cgroups: &[File]) -> io::Result<i32> {
+    clone_in(command, 0, false, None, cgroups)
+}
+
+/// Moves this process to the cgroups whose `cgroup.procs` these are, as far as it can. Safe between `fork` and `exec`.
+pub fn join(cgroups: &[File]) {
+    for processes in cgroups {
+        let _ = nix::unistd::write(processes, b"0");
+    }
+}
+
 /// The program and its text, for use where nothing can be allocated.
 struct Prepared<'a> {
     command: &'a Command<'a>,
     path: CString,
     argv: Vec<*mut libc::c_char>,
     envp: Vec<*mut libc::c_char>,
+    cgroups: &'a [File],
     /// Gets a byte, with which comes the child's process id.
     announce: Option<RawFd>,
     /// Why there is no program.
@@ -78,6 +91,7 @@ impl Prepared<'_> {
 
     /// Runs in the child.
     fn become_program(&self) -> ! {
+        join(self.cgroups);
         // SAFETY: only system calls, on descriptors and live locals of the parent's thread, which waits meanwhile.
         unsafe {
             for signal in 1..=64 {
@@ -121,7 +135,7 @@ fn stack() -> Vec<u8> {
 ///
 /// Before Linux 3.13, `CLONE_PARENT` and `CLONE_VM` can be refused across PID namespaces. With `old_kernel` neither is used:
 /// the memory is copied, and with `twice` the program becomes a child of the entered namespace's first process.
-fn clone_in(command: &Command<'_>, namespaces: libc::c_int, twice: bool, old_kernel: Option<SharedErrno>) -> io::Result<i32> {
+fn clone_in(command: &Command<'_>, namespaces: libc::c_int, twice: bool, old_kernel: Option<SharedErrno>, cgroups: &[File]) -> io::Result<i32> {
     let arguments: Vec<CString> = command.arguments.iter().map(|a| c_string(a.as_bytes())).collect::<io::Result<_>>()?;
     let variables = command.environment.iter().map(|(name, value)| c_string(format!("{name}={value}").as_bytes()));
     let variables: Vec<CString> = variables.collect::<io::Result<_>>()?;
@@ -136,6 +150,7 @@ fn clone_in(command: &Command<'_>, namespaces: libc::c_int, twice: bool, old_ker
         path: c_string(command.path.as_os_str().as_bytes())?,
         argv: pointers(&arguments),
         envp: pointers(&variables),
+        cgroups,
         announce: pair.as_ref().map(|(_, there)| there.as_raw_fd()),
         failure,
     };
