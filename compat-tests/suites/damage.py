@@ -3,13 +3,16 @@
 import contextlib
 import os
 import pathlib
+import shlex
 import shutil
 import signal
 import subprocess
+import sys
 
 import pytest
 from harness import cluster as clusters
 from harness.site import Site
+from harness.tasks import custom_task
 from harness.waiting import eventually
 
 pytestmark = pytest.mark.ours_only("an agent of 1.11.0 does not start, or ends tasks")
@@ -127,6 +130,53 @@ def test_a_stranger_with_an_executors_pid_lives_and_a_clock_set_forward_makes_no
         site.batch.wait(["victim"])
         site.all_is_well()
         assert stranger.poll() is None
+
+
+def kill_container_but_the_victim(site):
+    """While no agent runs. Returns the ID of the container's first process."""
+    site.agent.kill()
+    first = next(site.agent.work_dir.glob("meta/slaves/latest/frameworks/*/executors/victim/runs/latest/pids/forked.pid")).read_text()
+    os.killpg(int(first), signal.SIGKILL)
+    eventually(lambda: not runs(first), 20, "it has ended")
+    return first
+
+
+def test_a_daemon_whose_session_has_the_id_of_an_ended_executor_lives(daemons):
+    site = Site(daemons)
+    pid = start_victim(site)
+    first = kill_container_but_the_victim(site)
+    os.kill(pid, signal.SIGKILL)
+    forks = ["sh", "-c", "exec 3<&0; cat <&3 >/dev/null & echo $!"]
+    with subprocess.Popen(forks, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as leader:
+        stranger = int(leader.stdout.readline())
+        leader.wait()
+        for file in [*site.agent.directory.rglob("forked.pid"), *site.agent.directory.rglob("pid")]:
+            if file.read_text() == first:
+                file.write_text(str(leader.pid))
+        site.start_again()
+        site.batch.wait(["victim"])
+        site.all_is_well()
+        assert runs(stranger) and f"Leaving processes [{stranger}] alone" in site.agent.log()
+
+
+def test_what_is_left_in_the_session_of_an_ended_executor_is_killed_even_without_its_environment(daemons):
+    site = Site(daemons)
+    file = site.agent.directory / "left"
+    script = f"import os, time; os.setpgid(0, 0); open('{file}', 'w').write(str(os.getpid())); time.sleep(1000)"
+
+    def operations(offer):
+        command = {"value": f"env -i {sys.executable} -c {shlex.quote(script)} & wait"}
+        task = custom_task("victim", offer, site.batch.scheduler.framework_id, "", executor_id="victim", command=command)
+        return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
+
+    site.batch.accept(operations)
+    left = int(eventually(file.read_text, 60, "it has started"))
+    kill_container_but_the_victim(site)
+    assert runs(left)
+    site.start_again()
+    site.batch.wait(["victim"])
+    eventually(lambda: not runs(left), 20, "it is killed")
+    site.all_is_well()
 
 
 def test_a_second_agent_is_refused_the_same_work_dir_and_leaves_tasks_alone_with_another(daemons):

@@ -19,7 +19,7 @@ use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::{Pid, getsid};
 
 pub use self::handle::Handle;
-pub use self::stranger::{bears_name, boot_time, is_stranger};
+pub use self::stranger::{bears_name, boot_time, has_leftovers, is_stranger};
 use self::table::Table;
 use crate::error::Error;
 

@@ -17,7 +17,7 @@ pub(crate) use self::neighbours::Neighbours;
 use crate::ContainerId;
 use crate::containerizer::{Container, Containerizer, Facts, Owner, Shared, State};
 use crate::isolator::Recovered;
-use crate::process::{Handle, Leader};
+use crate::process::{Handle, Leader, has_leftovers};
 use crate::switchboard::Switchboard;
 use crate::{checkpoint, docker, life, paths};
 
@@ -279,7 +279,7 @@ async fn finish(shared: Arc<Shared>, id: String, pid: Option<i32>) -> Option<Con
         let name = ContainerId::parse(&id);
         // Its tasks are reported as ended, so it must not run on if only the agent's checkpoints have lost it.
         let alive = runtime::pid(&shared.config.runtime_dir, &id).filter(|pid| is_helper(*pid, &id));
-        if let Err(error) = shared.launcher.destroy(&name, alive.or(pid.filter(|pid| nothing_but_leftovers(*pid)))) {
+        if let Err(error) = shared.launcher.destroy(&name, alive.or(pid.filter(|pid| has_leftovers(*pid, &id)))) {
             tracing::error!("Failed to kill what is left of container {id}: {error}");
         }
         let status = life::exit_status(&shared.config.runtime_dir, &id, None);
@@ -288,11 +288,6 @@ async fn finish(shared: Arc<Shared>, id: String, pid: Option<i32>) -> Option<Con
         pid.map(|_| termination)
     };
     tokio::task::spawn_blocking(work).await.ok().flatten()
-}
-
-/// Whether the id is free, so that what has it as its session can only be the container's.
-fn nothing_but_leftovers(pid: i32) -> bool {
-    Leader::of(pid) == Leader::Exited
 }
 
 #[cfg(test)]
