@@ -1,6 +1,7 @@
 //! Processes that outlive a command. A subreaper adopts them, so each is its child or a descendant of one.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
@@ -14,17 +15,27 @@ use crate::process_tree::{self, Process, Tree};
 pub const EXIT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 /// The children of this process, including zombies, except for TLS relays. Reads no file if there is no child.
-pub fn list() -> Vec<i32> {
+fn read() -> io::Result<Vec<i32>> {
     let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
     if waitid(Id::All, peek) == Err(nix::errno::Errno::ECHILD) {
-        return Vec::new();
+        return Ok(Vec::new());
     }
-    let mut children = linux::process::children(Pid::this().as_raw()).unwrap_or_default();
+    let mut children = linux::process::children(Pid::this().as_raw())?;
     children.retain(|pid| match Process::read(*pid) {
         Ok(child) => child.is_some_and(|child| !child.command.contains(relay::PROGRAM)),
         Err(_) => true,
     });
-    children
+    Ok(children)
+}
+
+/// The orphans that can be found, for signals. The agent kills the others when it destroys the container.
+pub fn list() -> Vec<i32> {
+    read().unwrap_or_default()
+}
+
+/// Whether it is certain that none is left.
+pub fn are_gone() -> bool {
+    read().is_ok_and(|orphans| orphans.is_empty())
 }
 
 /// The IDs of all processes in `trees`.

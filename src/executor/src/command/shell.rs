@@ -138,7 +138,7 @@ impl Shell<'_> {
             return;
         }
         orphans::signal(&std::mem::take(&mut self.daemons), Signal::SIGTERM);
-        if orphans::list().is_empty() {
+        if orphans::are_gone() {
             for effect in self.executor.last_process_exited(program::now(now)) {
                 self.act(now, effect);
             }
