@@ -11,6 +11,7 @@ import pytest
 
 from harness import http
 from harness.cluster import SCRATCH
+from harness.linux_agent import linux_agent
 from harness.v1_tasks import dev
 from harness.old_kernel import needs_new_kernel
 from harness.waiting import eventually
@@ -194,18 +195,32 @@ def test_what_is_mounted_in_a_shared_volume_is_seen_on_both_sides(cluster, v1, g
     # upstream: VolumeHostPathIsolatorTest.ROOT_MountPropagation
     volume = host_path(tmp_path, "shared")
     volume["source"]["host_path"]["mount_propagation"] = {"mode": "BIDIRECTIONAL"}
-    status = run(v1, cluster, "true", [volume], state="TASK_FAILED")
-    golden.check("a volume that is not in a shared mount", status["message"].replace(str(tmp_path), "PATH"))
-    if cluster.in_process:
-        pytest.skip("the agent has a view of mounts of its own, which new ones of the host do not reach")
-    subprocess.run(["mount", "-t", "tmpfs", "none", tmp_path], check=True)
+    # Under systemd, the mount above is shared.
+    subprocess.run(["mount", "-t", "tmpfs", "--make-private", "none", tmp_path], check=True)
     try:
+        status = run(v1, cluster, "true", [volume], state="TASK_FAILED")
+        golden.check("a volume that is not in a shared mount", status["message"].replace(str(tmp_path), "PATH"))
+        if cluster.in_process:
+            pytest.skip("the agent has a view of mounts of its own, which new ones of the host do not reach")
         subprocess.run(["mount", "--make-shared", tmp_path], check=True)
         (tmp_path / "inner").mkdir()
         run(v1, cluster, "mount -t tmpfs none shared/inner && touch shared/inner/file", [volume], **linux(seccomp={"unconfined": True}))
         assert (tmp_path / "inner/file").exists()
     finally:
         subprocess.run(["umount", "--recursive", tmp_path], check=True)
+
+
+@pytest.mark.ours_only("1.11.0 fails to mark a covered mount")
+def test_a_shared_volume_works_below_a_mount_that_covers_another(tmp_path):
+    volume = host_path(tmp_path / "covered", "shared")
+    volume["source"]["host_path"]["mount_propagation"] = {"mode": "BIDIRECTIONAL"}
+    mounts = f"cd {tmp_path}; mkdir covered; mount -t tmpfs none covered; mount -t tmpfs --make-shared none .; mkdir -p {tmp_path}/covered/inner"
+    with linux_agent() as node:
+        node.agent.enter = ["unshare", "--mount", "sh", "-ec", f'({mounts}); exec "$@"', "sh"]
+        node.restart()
+        node.run("mount -t tmpfs none shared/inner && touch shared/inner/file", {"type": "MESOS", "volumes": [volume]})
+        assert pathlib.Path(f"/proc/{node.agent.process.pid}/root{tmp_path}/covered/inner/file").exists()
+        node.until_idle()
 
 
 @pytest.mark.skipif(not PERF, reason="there is no program perf (package linux-perf), or the kernel has no perf_event cgroups")

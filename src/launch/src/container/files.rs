@@ -107,9 +107,14 @@ fn hide_changes(shared: &[&ContainerMountInfo]) -> Result<(), Failure> {
         return Ok(());
     }
     let hidden = |one: &&Mount| shared.iter().all(|shared| one.target != Path::new(&shared.target));
-    table()?.iter().rev().filter(hidden).try_for_each(|one| {
+    let table = table()?;
+    table.iter().rev().filter(hidden).try_for_each(|one| {
         let what = || format!("Failed to mark '{}' as slave", one.target.display());
-        mount(none, &one.target, none, MsFlags::MS_SLAVE, none).map_err(|errno| Failure::errno(what(), errno))
+        match mount(none, &one.target, none, MsFlags::MS_SLAVE, none) {
+            // Another mount covers it, so no path leads to it.
+            Err(_) if mounts::around(&table, &one.target) != Some(one) => Ok(()),
+            marked => marked.map_err(|errno| Failure::errno(what(), errno)),
+        }
     })
 }
 

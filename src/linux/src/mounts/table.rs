@@ -10,6 +10,10 @@ use std::path::{Path, PathBuf};
 /// One line of `/proc/PID/mountinfo`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Mount {
+    /// Unique in the table.
+    pub id: u64,
+    /// The ID of the mount that it is mounted on, which may be missing from the table.
+    pub parent: u64,
     /// The directory of the file system that is mounted. It is not `/` for a bind mount.
     pub root: PathBuf,
     /// The mount point.
@@ -51,7 +55,9 @@ fn parse_line(line: &[u8]) -> Option<Mount> {
     let text = |field| String::from_utf8_lossy(&unescape(field)).into_owned();
     // Runs of blanks are not merged, because the source can be empty.
     let mut fields = line.split(|byte| *byte == b' ');
-    let (root, target) = (path(fields.nth(3)?), path(fields.next()?));
+    let mut number = || str::from_utf8(fields.next()?).ok()?.parse().ok();
+    let (id, parent) = (number()?, number()?);
+    let (root, target) = (path(fields.nth(1)?), path(fields.next()?));
     let tags = fields.by_ref().skip(1).take_while(|field| *field != b"-");
     let shared = tags.filter(|tag| tag.starts_with(b"shared:")).count() > 0;
     let filesystem = text(fields.next()?);
@@ -61,6 +67,8 @@ fn parse_line(line: &[u8]) -> Option<Mount> {
         .map(text)
         .collect();
     Some(Mount {
+        id,
+        parent,
         root,
         target,
         shared,
@@ -83,11 +91,24 @@ pub fn table() -> io::Result<Vec<Mount>> {
     Ok(parse(std::fs::read("/proc/self/mountinfo")?))
 }
 
-/// The mount that contains `path`, which must have no symbolic links.
+/// The mount that contains `path`, which must have no symbolic links. Mounts that others cover do not count.
 pub fn around<'a>(table: &'a [Mount], path: &Path) -> Option<&'a Mount> {
-    let above = table.iter().filter(|mount| path.starts_with(&mount.target));
-    // Of several mounts on one mount point, the last one is visible.
-    above.max_by_key(|mount| mount.target.components().count())
+    let mut above: Vec<&Mount> = table
+        .iter()
+        .rev()
+        .filter(|mount| path.starts_with(&mount.target))
+        .collect();
+    // As the kernel resolves a path: of the mounts on one parent, the one nearest to the root covers the others.
+    above.sort_by_key(|mount| mount.target.components().count());
+    let is_on = |mount: &Mount, parent: &Mount| mount.parent == parent.id && mount.id != parent.id;
+    let first = above
+        .iter()
+        .find(|mount| !above.iter().any(|parent| is_on(mount, parent)));
+    let next = |parent: &&Mount| above.iter().copied().find(|mount| is_on(mount, parent));
+    // A table that changes while it is read can have a cycle.
+    std::iter::successors(first.copied(), next)
+        .take(above.len())
+        .last()
 }
 
 #[cfg(test)]
@@ -102,6 +123,8 @@ mod tests {
             "37 35 0:9 /a\\040b /c\\134 rw master:1 shared:7 - cgroup none rw,cpu,name=x\\054y\n",
         );
         let expected = Mount {
+            id: 37,
+            parent: 35,
             root: "/a b".into(),
             target: "/c\\".into(),
             shared: true,
@@ -134,5 +157,23 @@ mod tests {
         assert_eq!(around(&table, Path::new("/a/b/c")), Some(&table[1]));
         assert_eq!(around(&table, Path::new("/a/bc")), Some(&table[0]));
         assert_eq!(around(&table, Path::new("/b")), None);
+    }
+
+    #[test]
+    fn a_mount_that_another_covers_contains_no_path() {
+        // 1 is its own parent, as `rootfs` is on old kernels. 4 covers 3, and 6 covers 5. 7 was moved to its place.
+        let mounts = [
+            "7 6 /h/m/n",
+            "1 1 /",
+            "2 1 /",
+            "3 2 /h/b",
+            "4 2 /h",
+            "5 4 /h/m",
+            "6 5 /h/m",
+        ];
+        let line = |mount: &str| mount.replacen(" /", " 0:1 / /", 1) + " rw - tmpfs none rw\n";
+        let table = parse(mounts.map(line).concat());
+        let id = |path| around(&table, Path::new(path)).unwrap().id;
+        assert_eq!(["/x", "/h/b/c", "/h/m/x", "/h/m/n"].map(id), [2, 4, 6, 7]);
     }
 }
