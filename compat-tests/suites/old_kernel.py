@@ -3,15 +3,17 @@
 import errno
 import os
 import pathlib
+import resource
 import subprocess
 
 import pytest
 
 from harness import cluster as clusters
 from harness import dockerd, guarded, old_kernel
+from harness.cgroups import v2_only
 from harness.linux_agent import linux_agent
 from harness.site import Site, under
-from harness.waiting import eventually
+from harness.waiting import eventually, never
 from suites.cgroups import why_not
 from suites.docker import container, daemon  # noqa: F401
 
@@ -56,6 +58,25 @@ def test_a_process_that_cannot_be_inspected_has_not_exited(daemons):
     site.start_again()
     site.all_is_well()
     site.agent.until(lambda: not list(site.agent.directory.glob("run/containers/*")), 60, "has seen all executors exit")
+
+
+def test_an_executor_that_cannot_list_its_children_gives_them_their_grace_period(daemons):
+    site = Site(daemons)
+    ids, saved = site.agent.directory / "ids", site.agent.directory / "saved"
+    child = f"trap '' TERM; echo $$ $PPID >{ids}; {site.until_opened('child')}; : >{saved}"
+    site.batch.start("t", f"({child}) & wait", kill_policy={"grace_period": {"nanoseconds": 3600 * 10**9}})
+    command, executor = map(int, eventually(lambda: ids.read_text().split(), 60, "the child has started"))
+    used = set(map(int, os.listdir(f"/proc/{executor}/fd")))
+    lowest_free = min(set(range(len(used) + 1)) - used)
+    before = resource.prlimit(executor, resource.RLIMIT_NOFILE)
+    resource.prlimit(executor, resource.RLIMIT_NOFILE, (lowest_free, before[1]))
+    site.batch.scheduler.kill("t", site.id)
+    eventually(lambda: not os.path.exists(f"/proc/{command}"), 60, "the executor has reaped the command")
+    never(lambda: site.batch.pump() or "TASK_KILLED" in site.batch.states("t"), 0.5, "the end of the task")
+    resource.prlimit(executor, resource.RLIMIT_NOFILE, before)
+    site.open("child")
+    assert site.batch.wait(["t"])[0]["state"] == "TASK_KILLED" and saved.exists()
+    site.all_is_well()
 
 
 def test_the_launcher_of_an_image_is_no_file_of_the_host_and_cannot_be_written(site):
@@ -109,3 +130,11 @@ def test_preflight_and_the_agent_name_what_the_kernel_lacks(site, daemons):
     for program in (preflight, agent):
         status, text = run("setarch", os.uname().machine, "--uname-2.6", *program)
         assert status == 1 and "the agent needs Linux 3.10 or later" in text, text
+
+
+@v2_only
+def test_preflight_and_the_agent_refuse_the_devices_isolator_without_ebpf(tmp_path):
+    flags = clusters.OurAgent("127.0.0.1:1", {"launcher": "linux", "isolation": "cgroups/devices"}, directory=tmp_path).arguments()
+    for program in ([clusters.BIN_DIR / "mesos-preflight", "agent"], [clusters.BIN_DIR / "mesos-agent"]):
+        done = subprocess.run([*old_kernel.PREFIX, *program, *flags], env=clusters.plain_environment(), capture_output=True, text=True, timeout=60)
+        assert done.returncode == 1 and "needs eBPF device filters" in done.stdout + done.stderr, done

@@ -69,7 +69,7 @@ pub fn errors(flags: &AgentFlags, kernel: &Kernel) -> Vec<String> {
     if flags.images.image_provisioner_backend.as_deref() == Some("overlay") && !kernel.overlay {
         lacks(
             "Provisioner backend 'overlay'",
-            "overlayfs (Linux 3.18)",
+            "overlayfs with several lower layers (Linux 4.0)",
             "load the module 'overlay', or use the backend 'copy'",
         );
     }

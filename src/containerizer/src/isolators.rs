@@ -43,7 +43,7 @@ pub fn check(config: &Config) -> Result<(), String> {
     if config.isolation.iter().any(|name| name == "filesystem/shared") {
         filesystem_shared::check()?;
     }
-    if config.launcher == LauncherKind::Linux && !launcher::available() {
+    if config.launcher == LauncherKind::Linux && !launcher::available_at(&config.cgroups.hierarchy) {
         return Err("the Linux launcher needs root, and control groups that can be frozen".to_owned());
     }
     if config.isolation.iter().any(|name| name == "docker/volume") {

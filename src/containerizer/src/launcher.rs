@@ -19,7 +19,7 @@ use crate::config::{Config, LauncherKind};
 use crate::{process, umask};
 use crate::spawn::{Command, Enter, spawn, spawn_in};
 
-pub use linux::{LinuxLauncher, available};
+pub use linux::{LinuxLauncher, available, available_at};
 
 /// How long killed processes may take to disappear before the destroy counts as failed.
 const KILL_PATIENCE: Duration = Duration::from_secs(60);

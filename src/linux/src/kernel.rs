@@ -1,6 +1,6 @@
 //! What the running kernel supports.
 //!
-//! Features are probed, never inferred from the version, because distributions backport them.
+//! Features are probed wherever possible, because distributions backport them to older versions.
 
 use std::path::Path;
 
@@ -27,7 +27,7 @@ pub struct Kernel {
     pub ambient_capabilities: bool,
     /// `CONFIG_SECCOMP_FILTER`.
     pub seccomp_filters: bool,
-    /// The overlay file system, Linux 3.18.
+    /// See [`has_overlay`].
     pub overlay: bool,
     /// Which of the namespaces `ipc`, `mnt` and `pid` it has.
     pub namespaces: Vec<&'static str>,
@@ -47,15 +47,35 @@ pub fn has_ambient_capabilities() -> bool {
     ) != Err(Errno::EINVAL)
 }
 
+fn release() -> String {
+    nix::sys::utsname::uname()
+        .map(|names| names.release().to_string_lossy().into_owned())
+        .unwrap_or_default()
+}
+
+/// The major and minor number of a release.
+fn version(release: &str) -> Option<(u32, u32)> {
+    let mut numbers = release.split(|letter: char| !letter.is_ascii_digit());
+    Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
+}
+
+/// Linux 3.18 and 3.19 take only one lower layer. Backports to earlier versions are from 4.0 or later.
+fn stacks_layers(release: &str) -> bool {
+    !matches!(version(release), Some((3, 18 | 19)))
+}
+
+/// Whether the kernel has an overlay file system that can stack the layers of an image.
+pub fn has_overlay() -> bool {
+    overlay::known_to_kernel("overlay").unwrap_or(false) && stacks_layers(&release())
+}
+
 impl Kernel {
     /// Probes the running kernel. Changes nothing.
     pub fn probe() -> Kernel {
         let own = std::process::id().cast_signed();
         let has_namespace = |name: &&str| Path::new("/proc/self/ns").join(name).exists();
         Kernel {
-            release: nix::sys::utsname::uname()
-                .map(|names| names.release().to_string_lossy().into_owned())
-                .unwrap_or_default(),
+            release: release(),
             proc: matches!(Stat::read(own), Ok(Some(_))),
             pidfd: Watch::open(own).is_some_and(|watch| watch.descriptor().is_some()),
             memory_files: memory_file::create(c"probe").is_ok(),
@@ -63,7 +83,7 @@ impl Kernel {
             // A kernel with filters fails on the null pointer instead.
             seccomp_filters: prctl(libc::PR_SET_SECCOMP, libc::SECCOMP_MODE_FILTER.into())
                 != Err(Errno::EINVAL),
-            overlay: overlay::known_to_kernel("overlay").unwrap_or(false),
+            overlay: has_overlay(),
             namespaces: ["ipc", "mnt", "pid"]
                 .into_iter()
                 .filter(has_namespace)
@@ -73,17 +93,24 @@ impl Kernel {
 
     /// Whether the release is older than [`OLDEST`]. One that cannot be parsed is not.
     pub fn is_too_old(&self) -> bool {
-        let mut numbers = self
-            .release
-            .split(|letter: char| !letter.is_ascii_digit())
-            .map(str::parse::<u32>);
-        matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) < OLDEST)
+        version(&self.release).is_some_and(|version| version < OLDEST)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_first_two_releases_with_overlayfs_cannot_stack_layers() {
+        let releases = [
+            "3.10.0-1160.el7.x86_64",
+            "3.18.140",
+            "3.19.0-80-generic",
+            "4.4.0",
+        ];
+        assert_eq!(releases.map(stacks_layers), [true, false, false, true]);
+    }
 
     #[test]
     fn releases_are_compared_by_their_numbers() {

@@ -13,6 +13,7 @@ mod exceeded;
 mod memory;
 mod net_cls;
 mod perf_event;
+mod requirements;
 mod sharing;
 mod subsystem;
 mod view;
@@ -84,8 +85,11 @@ fn controllers(isolation: &[String], hierarchies: &Hierarchies) -> Result<BTreeS
 /// Whether this machine has the controllers that `isolation` names.
 pub fn check(config: &Config) -> Result<(), String> {
     let hierarchies = Hierarchies::at(&config.cgroups.hierarchy);
-    let missing = controllers(&config.isolation, &hierarchies)?.into_iter().find(|controller| !hierarchies.can_have(controller));
-    missing.map_or(Ok(()), |controller| Err(PrepareError::Absent(controller.to_owned()).to_string()))
+    controllers(&config.isolation, &hierarchies)?.into_iter().try_for_each(|controller| match hierarchies.find(controller) {
+        Some(hierarchy) => requirements::check(controller, &hierarchy, &config.cgroups),
+        None if hierarchies.can_have(controller) => Ok(()),
+        None => Err(PrepareError::Absent(controller.to_owned()).to_string()),
+    })
 }
 
 pub(super) fn shares_cgroups(id: &ContainerId, info: Option<&ContainerInfo>) -> bool {
@@ -113,6 +117,8 @@ impl Cgroups {
             let hierarchy = hierarchies
                 .prepare(&settings.hierarchy, controller, &settings.root)
                 .map_err(|error| format!("Failed to prepare hierarchy for the subsystem '{controller}': {error}"))?;
+            // The controller may have been mounted or enabled only now.
+            requirements::check(controller, &hierarchy, &settings)?;
             let subsystem = subsystem::create(controller, &settings, &hierarchy.cgroup(&settings.root))
                 .map_err(|error| format!("Failed to create subsystem '{controller}': {error}"))?;
             match mounted.iter_mut().find(|one| one.hierarchy == hierarchy) {
@@ -233,6 +239,13 @@ fn owner_of(config: &ContainerConfig) -> Option<&str> {
     }
 }
 
+/// Lets that user make cgroups below the container's, and move the container's processes there.
+fn delegate(cgroup: &Cgroup, config: &ContainerConfig) -> Result<(), String> {
+    let Some(user) = owner_of(config) else { return Ok(()) };
+    let delegated = sandbox::ids(user).and_then(|(uid, gid)| cgroup.delegate(uid, gid).map_err(|error| stout::strerror(&error)));
+    delegated.map_err(|error| format!("Failed to chown the cgroup at '{}' to user '{user}': {error}", cgroup.path().display()))
+}
+
 impl Isolator for Cgroups {
     fn name(&self) -> &'static str {
         "cgroups"
@@ -260,6 +273,8 @@ impl Isolator for Cgroups {
         if shares_cgroups(id, config.container_info.as_ref()) {
             if !is_check(id, config) {
                 self.nest(id).unwrap_or_else(|error| tracing::warn!("Container {id} cannot see the limits that it shares: {error}"));
+                let own = self.unified().map(|unified| unified.hierarchy.cgroup(self.path(id))).filter(Cgroup::exists);
+                own.map_or(Ok(()), |own| delegate(&own, config)).unwrap_or_else(|error| tracing::warn!("{error}"));
             }
             return self.view(id, config);
         }
@@ -280,10 +295,7 @@ impl Isolator for Cgroups {
                 self.containers().entry(id.clone()).or_default().insert(subsystem.name());
                 errors.extend(subsystem.prepare(id, &cgroup, config).err());
             }
-            if let Some(user) = owner_of(config) {
-                sandbox::chown_to_user(cgroup.path(), user)
-                    .map_err(|error| format!("Failed to chown the cgroup at '{shown}' to user '{user}': {error}"))?;
-            }
+            delegate(&cgroup, config)?;
         }
         together("Failed to prepare subsystems", ";", errors)?;
         let update = Update {

@@ -18,10 +18,16 @@ use crate::spawn::{Command, Enter};
 /// Whether this process may use the Linux launcher: it is root, and can make cgroups that can be frozen. Inside of
 /// other containers it often cannot.
 pub fn available() -> bool {
-    let hierarchies = Hierarchies::read();
+    available_at(&Settings::default().hierarchy)
+}
+
+/// As [`available`], for another `--cgroups_hierarchy`.
+pub fn available_at(base: &Path) -> bool {
+    let hierarchies = Hierarchies::at(base);
     let path = match hierarchies.find("freezer") {
         Some(hierarchy) => hierarchy.path,
-        None if hierarchies.enabled("freezer") => Settings::default().hierarchy,
+        // The launcher makes the mount point.
+        None if hierarchies.enabled("freezer") => base.ancestors().find(|path| path.exists()).unwrap_or(Path::new(".")).to_owned(),
         None => return false,
     };
     nix::unistd::geteuid().is_root() && nix::unistd::access(&path, nix::unistd::AccessFlags::W_OK).is_ok()

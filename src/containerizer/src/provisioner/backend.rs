@@ -67,9 +67,8 @@ impl Backend {
         if self == Backend::Bind {
             return None;
         }
-        match overlay::known_to_kernel("overlay") {
-            Ok(true) => {}
-            _ => return Some("the kernel does not have it".to_owned()),
+        if !linux::kernel::has_overlay() {
+            return Some("the kernel does not have it".to_owned());
         }
         overlay::unfit(directory).map_or_else(|error| Some(stout::strerror(&error)), |why| why.map(str::to_owned))
     }

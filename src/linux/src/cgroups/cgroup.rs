@@ -103,6 +103,19 @@ impl Cgroup {
         std::fs::create_dir_all(&self.path).map_err(|error| self.failed("create directory", "", error))
     }
 
+    /// Lets a user make cgroups below this one, and move its processes there. Its own limits stay root's.
+    pub fn delegate(&self, uid: u32, gid: u32) -> io::Result<()> {
+        self.give_membership_to(uid, gid)?;
+        std::os::unix::fs::lchown(&self.path, Some(uid), Some(gid))
+    }
+
+    /// Version 2: only the owner of these files can move processes between the cgroups below.
+    pub(super) fn give_membership_to(&self, uid: u32, gid: u32) -> io::Result<()> {
+        let files = ["cgroup.procs", "cgroup.threads", "cgroup.subtree_control"].into_iter();
+        let mut files = files.filter(|file| self.version == Version::V2 && self.has(file));
+        files.try_for_each(|file| std::os::unix::fs::lchown(self.path.join(file), Some(uid), Some(gid)))
+    }
+
     /// The whole text of a file.
     pub fn read(&self, file: &str) -> Result<String, CgroupError> {
         std::fs::read_to_string(self.path.join(file)).map_err(|error| self.failed("read", file, error))

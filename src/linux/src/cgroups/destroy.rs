@@ -10,7 +10,7 @@ use cgroups_rs::freezer::{FreezerController, FreezerState};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getpid};
 
-use super::cgroup::{Cgroup, CgroupError};
+use super::cgroup::{Cgroup, CgroupError, Version};
 
 /// How long processes may take to freeze before they are killed as they are.
 const FREEZE_PATIENCE: Duration = Duration::from_millis(500);
@@ -133,7 +133,12 @@ fn freeze(cgroup: &Cgroup) -> Result<(), CgroupError> {
     let freezer = cgroup.controller(FreezerController::new);
     loop {
         cgroup.written(freezer_file(cgroup), freezer.freeze())?;
-        if matches!(freezer.state(), Ok(FreezerState::Frozen)) || Instant::now() >= deadline {
+        let is_frozen = match cgroup.version() {
+            Version::V1 => matches!(freezer.state(), Ok(FreezerState::Frozen)),
+            // There, `cgroups-rs` reports what was requested.
+            Version::V2 => cgroup.read_table("cgroup.events").is_ok_and(|events| events.get("frozen") == Some(1)),
+        };
+        if is_frozen || Instant::now() >= deadline {
             return Ok(());
         }
         pause.take();

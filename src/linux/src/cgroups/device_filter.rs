@@ -2,12 +2,17 @@
 //!
 //! Kernel: `Documentation/bpf/standardization/instruction-set.rst`, `struct bpf_cgroup_dev_ctx` in `linux/bpf.h`.
 
+use std::cell::Cell;
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::path::Path;
 
 use nix::errno::Errno;
+use nix::sched::{CloneFlags, clone};
+use nix::sys::resource::{RLIM_INFINITY, Resource, setrlimit};
+use nix::sys::signal::{SigSet, SigmaskHow};
+use nix::sys::wait::waitpid;
 
 use super::devices::{Kind, Rule};
 
@@ -117,9 +122,44 @@ fn compile(rule: &Rule, allowed: bool) -> Vec<Instruction> {
     code
 }
 
-/// Adds a filter that allows or denies what the rules cover, and does the opposite for all other devices.
-pub fn attach(cgroup: &Path, rules: &[Rule], allowed: bool) -> io::Result<()> {
-    let cgroup = File::open(cgroup)?;
+/// Before Linux 5.11, the programs of all of root's processes count against the caller's `RLIMIT_MEMLOCK`, and systemd's
+/// default allows about a dozen. If `load` is refused, a child without that limit repeats it: tasks would inherit the agent's.
+///
+/// # Safety
+///
+/// `load` must only make system calls. The child shares this process's memory and descriptors.
+unsafe fn with_locked_memory(
+    load: impl Fn() -> nix::Result<libc::c_long>,
+) -> nix::Result<libc::c_long> {
+    let loaded = Cell::new(load());
+    if loaded.get() != Err(Errno::EPERM) {
+        return loaded.get();
+    }
+    let again = || {
+        loaded.set(
+            setrlimit(Resource::RLIMIT_MEMLOCK, RLIM_INFINITY, RLIM_INFINITY).and_then(|()| load()),
+        );
+        0
+    };
+    let flags = CloneFlags::CLONE_VFORK | CloneFlags::CLONE_VM | CloneFlags::CLONE_FILES;
+    // No signal handler may run in the child.
+    let mask = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
+    // SAFETY: the child has its own stack, and this thread waits until it has exited.
+    let child = unsafe {
+        clone(
+            Box::new(again),
+            &mut vec![0; 64 * 1024],
+            flags,
+            Some(libc::SIGCHLD),
+        )
+    };
+    let _ = child.and_then(|child| waitpid(child, None));
+    mask.thread_set_mask()?;
+    loaded.get()
+}
+
+/// Loads a filter that allows or denies what the rules cover, and does the opposite for all other devices.
+pub fn load(rules: &[Rule], allowed: bool) -> io::Result<OwnedFd> {
     let code: Vec<Instruction> = rules
         .iter()
         .flat_map(|rule| compile(rule, allowed))
@@ -131,11 +171,24 @@ pub fn attach(cgroup: &Path, rules: &[Rule], allowed: bool) -> io::Result<()> {
         instructions: code.as_ptr() as u64,
         license: c"Apache-2.0".as_ptr() as u64,
     };
-    // SAFETY: the request and what it points to outlive the call; nobody else owns the new descriptor.
-    let program = unsafe {
-        let loaded = libc::syscall(libc::SYS_bpf, PROG_LOAD, &raw const load, size_of::<Load>());
-        OwnedFd::from_raw_fd(Errno::result(loaded)? as libc::c_int)
-    };
+    // SAFETY: the closure makes one system call. The request and what it points to outlive it, and nobody else owns the new descriptor.
+    unsafe {
+        let loaded = with_locked_memory(|| {
+            Errno::result(libc::syscall(
+                libc::SYS_bpf,
+                PROG_LOAD,
+                &raw const load,
+                size_of::<Load>(),
+            ))
+        })?;
+        Ok(OwnedFd::from_raw_fd(loaded as libc::c_int))
+    }
+}
+
+/// Adds such a filter to a cgroup.
+pub fn attach(cgroup: &Path, rules: &[Rule], allowed: bool) -> io::Result<()> {
+    let cgroup = File::open(cgroup)?;
+    let program = load(rules, allowed)?;
     let attach = Attach {
         cgroup: cgroup.as_raw_fd(),
         program: program.as_raw_fd(),
@@ -152,4 +205,39 @@ pub fn attach(cgroup: &Path, rules: &[Rule], allowed: bool) -> io::Result<()> {
         )
     };
     Ok(Errno::result(attached).map(drop)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use nix::sys::resource::getrlimit;
+
+    use super::*;
+
+    #[test]
+    fn a_refused_load_is_repeated_without_the_limit_which_this_process_keeps() {
+        let limit = || getrlimit(Resource::RLIMIT_MEMLOCK).unwrap();
+        let before = limit();
+        let may_lift = Command::new("sh")
+            .args(["-c", "ulimit -l unlimited"])
+            .output()
+            .unwrap()
+            .status
+            .success();
+        let old_kernel = || {
+            if limit().0 != RLIM_INFINITY {
+                return Err(Errno::EPERM);
+            }
+            // SAFETY: takes integers only.
+            Errno::result(unsafe { libc::eventfd(0, libc::EFD_CLOEXEC) }.into())
+        };
+        // SAFETY: the closure only makes system calls.
+        let loaded = unsafe { with_locked_memory(old_kernel) };
+        assert_eq!((loaded.is_ok(), limit()), (may_lift, before));
+        if let Ok(descriptor) = loaded {
+            let target = std::fs::read_link(format!("/proc/self/fd/{descriptor}")).unwrap();
+            assert_eq!(target, Path::new("anon_inode:[eventfd]"));
+        }
+    }
 }

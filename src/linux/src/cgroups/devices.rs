@@ -84,6 +84,11 @@ impl FromStr for Rule {
 }
 
 impl Devices<'_> {
+    /// Version 2: fails if this process cannot load device filters. Changes nothing.
+    pub fn probe_filters() -> std::io::Result<()> {
+        super::device_filter::load(&[], true).map(drop)
+    }
+
     /// Version 2: denies all other devices in a new cgroup.
     pub fn allow_only(self, rules: &[Rule]) -> Result<(), CgroupError> {
         self.attach(rules, true)

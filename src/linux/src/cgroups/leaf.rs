@@ -3,7 +3,10 @@
 //! A cgroup keeps its processes until it needs such children. Then it is split: the processes move to the child `leaf`.
 
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::time::{Duration, Instant};
+
+use nix::unistd::{getegid, geteuid};
 
 use super::cgroup::{Cgroup, CgroupError, Version};
 use super::hierarchies::unified_name;
@@ -29,6 +32,15 @@ impl Cgroup {
     /// Moves the processes to the leaf and enables `controllers` for all children. Repeating it is harmless.
     pub fn split(&self, controllers: &[&str]) -> Result<(), CgroupError> {
         let leaf = self.create_child(LEAF)?;
+        // Whoever could make cgroups below the processes still can.
+        let delegated = self
+            .path()
+            .metadata()
+            .and_then(|own| leaf.delegate(own.uid(), own.gid()));
+        delegated.map_err(|error| leaf.failed("change the owner of", "", error))?;
+        // Otherwise a task could leave its own limits for the leaf.
+        let revoked = self.give_membership_to(geteuid().as_raw(), getegid().as_raw());
+        revoked.map_err(|error| self.failed("change the owner of", "cgroup.procs", error))?;
         let deadline = Instant::now() + SPLIT_TIMEOUT;
         // A process may fork while it is moved.
         while let processes @ [_, ..] = self.processes()?.as_slice() {

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use linux::cgroups::{self, Cgroup, Version};
+use linux::cgroups::{self, Cgroup};
 use proto::mesos::ResourceStatistics;
 use resources::Resources;
 
@@ -28,13 +28,9 @@ pub struct Cpu {
 }
 
 impl Cpu {
-    /// Fails if hard limits are wanted and the kernel has none.
-    pub fn new(settings: &Settings, root: &Cgroup) -> Result<Cpu, String> {
-        if settings.enable_cfs && root.version() == Version::V1 && !root.has("cpu.cfs_quota_us") {
-            return Err("Failed to find 'cpu.cfs_quota_us'. Your kernel might be too old to use the CFS quota feature"
-                .to_owned());
-        }
-        Ok(Cpu { enable_cfs: settings.enable_cfs, revocable_low_priority: settings.revocable_low_priority })
+    /// With the agent's settings.
+    pub fn new(settings: &Settings) -> Cpu {
+        Cpu { enable_cfs: settings.enable_cfs, revocable_low_priority: settings.revocable_low_priority }
     }
 
     fn shares(&self, requests: &Resources, cpus: f64) -> u64 {

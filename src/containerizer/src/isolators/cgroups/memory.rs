@@ -60,9 +60,6 @@ impl Memory {
     pub fn new(settings: &Settings, root: &Cgroup) -> Result<Memory, String> {
         let memory = cgroups::Memory(root);
         memory.enable_oom_killer().map_err(|error| format!("Failed to enable kernel OOM killer: {error}"))?;
-        if settings.limit_swap && !memory.counts_swap() {
-            return Err("'memory.memsw.limit_in_bytes' is not available".to_owned());
-        }
         Ok(Memory { limit_swap: settings.limit_swap, root: root.clone(), containers: Arc::default(), exceeded: Arc::default() })
     }
 

@@ -82,7 +82,7 @@ impl Subsystem for Plain {
 pub fn create(controller: &'static str, settings: &Settings, root: &Cgroup) -> Result<Box<dyn Subsystem>, String> {
     Ok(match controller {
         "blkio" => Box::new(blkio::Blkio),
-        "cpu" => Box::new(cpu::Cpu::new(settings, root)?),
+        "cpu" => Box::new(cpu::Cpu::new(settings)),
         "cpuacct" => Box::new(cpuacct::Cpuacct { count_processes: settings.count_processes }),
         "devices" => Box::new(devices::Devices::new(settings)?),
         "memory" => Box::new(memory::Memory::new(settings, root)?),
