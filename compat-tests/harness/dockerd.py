@@ -89,14 +89,14 @@ class Unavailable(Exception):
 class Dockerd:
     """The daemon, in DIRECTORY."""
 
-    def start(self):
+    def start(self, *options):
         DIRECTORY.mkdir(parents=True)
         write_command()
         with open(DIRECTORY / "log", "ab") as log:
             for change in (["link", "add", BRIDGE, "type", "bridge"], ["address", "add", ADDRESS, "dev", BRIDGE]):
                 subprocess.run(["ip", *change], stderr=log)
             self.process = subprocess.Popen(["dockerd", "--data-root", DIRECTORY / "data", "--exec-root", DIRECTORY / "exec", "-H", f"unix://{SOCKET}",
-                                             "-p", DIRECTORY / "pid", "--bridge", BRIDGE, "--iptables=false", "--ip6tables=false", "--ip-forward=false"],
+                                             "-p", DIRECTORY / "pid", "--bridge", BRIDGE, "--iptables=false", "--ip6tables=false", "--ip-forward=false", *options],
                                             stdout=log, stderr=log, start_new_session=True)
         answers = lambda: subprocess.run(["docker", "-H", f"unix://{SOCKET}", "info"], capture_output=True).returncode == 0  # noqa: E731
         eventually(lambda: self.process.poll() is not None or answers(), 60, "the docker daemon answers")

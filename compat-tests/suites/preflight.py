@@ -86,14 +86,16 @@ def test_secrets_are_not_shown(tmp_path):
 
 
 #: Hides from a program that the kernel has control groups.
-WITHOUT_CGROUPS = ["unshare", "--mount", "sh", "-c", 'mount --bind /dev/null /proc/cgroups && exec "$0" "$@"']
+WITHOUT_CGROUPS = ["unshare", "--mount", "sh", "-ec", 'for file in /proc/cgroups /sys/fs/cgroup/cgroup.controllers; do '
+                   'test ! -e $file || mount --bind /dev/null $file; done; exec "$0" "$@"']
 
 
 @pytest.mark.ours_only("needs no Mesos")
 @pytest.mark.skipif(os.geteuid() != 0, reason="hiding control groups needs root")
-def test_what_the_machine_lacks_is_foreseen(tmp_path):
+@pytest.mark.parametrize("hierarchy", ["/sys/fs/cgroup", "/cgroup"])
+def test_what_the_machine_lacks_is_foreseen(tmp_path, hierarchy):
     def run(*program):
-        arguments = clusters.OurAgent("127.0.0.1:1", dict(isolation="cgroups/mem"), directory=tmp_path).arguments()
+        arguments = clusters.OurAgent("127.0.0.1:1", dict(isolation="cgroups/mem", cgroups_hierarchy=hierarchy), directory=tmp_path).arguments()
         return subprocess.run(WITHOUT_CGROUPS + list(map(str, program)) + arguments, capture_output=True, text=True, timeout=60, env=plain_environment())
     foreseen, ended = run(BIN_DIR / "mesos-preflight", "agent"), run(BIN_DIR / "mesos-agent")
     assert (foreseen.returncode, ended.returncode) == (1, 1), (foreseen, ended)

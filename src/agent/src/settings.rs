@@ -240,6 +240,7 @@ fn docker(flags: &AgentFlags) -> containerizer::docker::Settings {
         kill_orphans: docker.docker_kill_orphans,
         sandbox_directory: flags.directories.sandbox_directory.clone(),
         mesos_image: docker.docker_mesos_image.clone(),
+        systemd_directory: PathBuf::from(&flags.linux.systemd_runtime_directory),
         pulls: tokio::sync::broadcast::Sender::new(64),
         default_dns: flags.network.default_container_dns.as_ref().map(|dns| (**dns).clone()),
     }
@@ -288,16 +289,15 @@ pub fn errors(flags: &AgentFlags) -> Vec<String> {
     let why = daemon::obstacles::cannot_make(Path::new(work_dir)).filter(|_| !work_dir.is_empty());
     let why = why.map(|why| refuse(format!("Failed to create agent work directory '{work_dir}': {why}")));
     let isolation = flags.containerizer.isolation();
-    let usual_cgroups = cgroups(&flags.cgroups).hierarchy == Settings::default().hierarchy;
     let results = [
         why.map_or(Ok(()), Err),
         resources(flags, work_dir).and_then(|resources| check_disks(&resources)),
         attributes(flags).map(drop),
         flags.address.ip6.as_deref().map_or(Ok(()), |text| ipv6(text).map(drop)),
         check_networks(flags).map_err(in_context),
-        // What it needs of modules is told with these. Where cgroups are elsewhere, only the start itself can tell.
+        // What it needs of modules is told with these.
         match isolation {
-            Ok(_) if modules::errors(flags).is_empty() && usual_cgroups => check_machine(flags),
+            Ok(_) if modules::errors(flags).is_empty() => check_machine(flags),
             _ => Ok(()),
         },
     ];

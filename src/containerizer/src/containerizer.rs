@@ -430,16 +430,16 @@ impl Containerizer {
         limits: BTreeMap<String, value::Scalar>,
     ) -> Result<(), crate::Error> {
         let Some(container) = self.shared.containers().get(id).cloned() else { return Ok(()) };
-        let (directory, before) = {
+        let (directory, before, pid) = {
             let facts = container.facts();
-            (facts.directory.clone(), facts.resources.clone().unwrap_or_default())
+            (facts.directory.clone(), facts.resources.clone().unwrap_or_default(), facts.pid)
         };
         let update = Update { directory: &directory, before: &before, resources: &resources, limits: &limits };
         let updated = match &container.docker {
             // The docker executor has told docker.
             Some(docker) if docker.command_task => Ok(()),
-            Some(docker) => docker.pid().map_or(Ok(()), |pid| {
-                docker::resources::update(pid, &resources, &limits, &self.shared.config.cgroups)
+            Some(docker) => docker.pid().or(pid).map_or(Ok(()), |pid| {
+                docker::resources::update(&self.shared.config, docker, pid, &resources, &limits)
             }),
             None => self.shared.isolators.update(container.name(), &update),
         };

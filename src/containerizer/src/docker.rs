@@ -17,10 +17,12 @@ mod image;
 pub(crate) mod life;
 pub(crate) mod recovery;
 pub(crate) mod resources;
+mod scope;
 mod unprivileged;
 mod user;
 
 use std::os::unix::process::ExitStatusExt;
+use std::path::PathBuf;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 pub use docker::Docker;
@@ -50,6 +52,8 @@ pub struct Settings {
     /// The image with `mesos-docker-executor` for an agent that is in a container itself: the executors of tasks are in one each, too,
     /// and outlive the agent.
     pub mesos_image: Option<String>,
+    /// `--systemd_runtime_directory`
+    pub systemd_directory: PathBuf,
     /// Who resolves names for containers.
     pub default_dns: Option<ContainerDnsInfo>,
     /// Who wants to know how long it took to get an image.
@@ -90,6 +94,8 @@ pub(crate) struct Facts {
     pub added_parameters: OnceLock<Vec<Parameter>>,
     /// Variables that hooks give the task, as a JSON object.
     pub task_environment: OnceLock<String>,
+    /// The directory of the file that tells systemd of the container's limits.
+    drop_in: OnceLock<PathBuf>,
     /// The first process in the container, once somebody asked for it.
     pid: Mutex<Option<i32>>,
 }
@@ -97,7 +103,7 @@ pub(crate) struct Facts {
 impl Facts {
     /// Of a container that may not be there yet.
     pub fn new(name: String, command_task: bool) -> Facts {
-        Facts { name, command_task, added_parameters: OnceLock::new(), task_environment: OnceLock::new(), pid: Mutex::new(None) }
+        Facts { name, command_task, added_parameters: OnceLock::new(), task_environment: OnceLock::new(), drop_in: OnceLock::new(), pid: Mutex::new(None) }
     }
 
     pub fn pid(&self) -> Option<i32> {

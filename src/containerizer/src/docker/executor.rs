@@ -163,7 +163,7 @@ pub async fn start_container(
     let pid = found.pid.ok_or("Unable to get executor pid after launch")?;
     facts.has_pid(pid);
     let handle = Handle::open(pid).map_err(|_| "Unable to get executor pid after launch".to_owned())?;
-    resources::update(pid, &config.resources, &config.limits, &shared.config.cgroups)?;
+    resources::update(&shared.config, facts, pid, &config.resources, &config.limits)?;
     watched(container, request, pid)?;
     Ok(handle)
 }

@@ -196,6 +196,7 @@ pub(super) async fn clean_up(shared: &Arc<Shared>, container: &Arc<Container>) {
         if let Some(link) = executor::link(shared, &container.id, &directory).filter(|_| directory.contains(':')) {
             let _ = std::fs::remove_file(link);
         }
+        container.docker.iter().for_each(super::scope::forget);
         volumes(shared).cleanup(container.name())
     });
     if let Err(error) = cleaned.await {

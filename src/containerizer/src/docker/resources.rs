@@ -11,12 +11,12 @@ use linux::cgroups::{self, Cgroup, CgroupError};
 use proto::mesos::{Resource, ResourceStatistics, value};
 use resources::{Resources, Scalar};
 
-use super::{Settings, cli};
+use super::{Facts, Settings, cli, scope};
 use crate::error::Error;
 use crate::cgroups::Settings as Cgroups;
 use crate::containerizer::Container;
 use crate::isolators::cgroups::cpu;
-use crate::statistics;
+use crate::{Config, statistics};
 
 /// What a docker executor has for itself, which is not the container's.
 const EXECUTOR: [(&str, Scalar); 2] =
@@ -24,17 +24,22 @@ const EXECUTOR: [(&str, Scalar); 2] =
 
 /// Changes what the container of this process may use. Blocks.
 pub fn update(
+    config: &Config,
+    facts: &Facts,
     pid: i32,
     requests: &[Resource],
     limits: &BTreeMap<String, value::Scalar>,
-    settings: &Cgroups,
 ) -> Result<(), Error> {
-    let limits = Limits::new(requests, limits, settings.enable_cfs);
-    if let Some(cgroup) = cgroup(pid, "cpu") {
-        set_cpus(&cgroup, &limits).map_err(|error| Error::caused("Failed to update 'cpu.shares'", &error))?;
+    let limits = Limits::new(requests, limits, config.cgroups.enable_cfs);
+    let (cpu, memory) = (cgroup(pid, "cpu"), cgroup(pid, "memory"));
+    if let Some(cgroup) = &cpu {
+        set_cpus(cgroup, &limits).map_err(|error| Error::caused("Failed to update 'cpu.shares'", &error))?;
     }
-    if let Some(cgroup) = cgroup(pid, "memory") {
-        set_memory(&cgroup, &limits).map_err(|error| Error::caused("Failed to set 'memory.limit_in_bytes'", &error))?;
+    if let Some(cgroup) = &memory {
+        set_memory(cgroup, &limits).map_err(|error| Error::caused("Failed to set 'memory.limit_in_bytes'", &error))?;
+    }
+    if let (Some(cpu), Some(memory)) = (cpu, memory) {
+        scope::record(config, facts, &cpu, &memory, &limits);
     }
     Ok(())
 }
@@ -54,8 +59,8 @@ fn set_memory(cgroup: &Cgroup, limits: &Limits) -> Result<(), CgroupError> {
     let memory = cgroups::Memory(cgroup);
     limits.requested.map_or(Ok(()), |requested| memory.set_soft_limit(requested.bytes()))?;
     match limits.memory {
-        Most::Unlimited => memory.set_limit(None),
-        Most::Limit(limit) if limit.bytes() > memory.limit()? => memory.set_limit(Some(limit.bytes())),
+        Most::Unlimited => memory.raise_limit(None),
+        Most::Limit(limit) if limit.bytes() > memory.limit()? => memory.raise_limit(Some(limit.bytes())),
         Most::Unset | Most::Limit(_) => Ok(()),
     }
 }

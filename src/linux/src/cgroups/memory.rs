@@ -71,6 +71,15 @@ impl Memory<'_> {
         self.0.written(self.0.file("memory.limit_in_bytes", "memory.max"), self.controller().set_limit(signed(limit)))
     }
 
+    /// Raises the limit, and keeps the amount of swap that is allowed. In version 1 that limit includes memory, and cannot be the lower one.
+    pub fn raise_limit(self, limit: Option<u64>) -> Result<(), CgroupError> {
+        if self.0.version() == Version::V1 && self.counts_swap() {
+            let swap = self.0.read_number("memory.memsw.limit_in_bytes")?.saturating_sub(self.limit()?);
+            self.set_swap_limit(limit.map(|limit| limit.saturating_add(swap)))?;
+        }
+        self.set_limit(limit)
+    }
+
     /// Whether swap can be limited.
     pub fn counts_swap(self) -> bool {
         self.0.has(self.0.file("memory.memsw.limit_in_bytes", "memory.swap.max"))

@@ -123,8 +123,15 @@ fn processor_limits_of_version_2_mean_the_same() {
         Cpu(&cgroup).set_shares(shares).unwrap();
         assert_eq!(files.text("cpu.weight"), weight);
     }
-    Cpu(&cgroup).set_docker_shares(1024).unwrap();
-    assert_eq!(files.text("cpu.weight"), "39");
+    // Docker gave one CPU the weight 39 or 100.
+    for (weight, expected) in [("39", "79"), ("100", "174")] {
+        let docker = Files::new("docker", &[("cpu.weight", weight)]);
+        let cgroup = docker.cgroup(Version::V2);
+        Cpu(&cgroup).set_docker_shares(1024).unwrap();
+        assert_eq!(docker.text("cpu.weight"), weight);
+        Cpu(&cgroup).set_docker_shares(2048).unwrap();
+        assert_eq!(docker.text("cpu.weight"), expected);
+    }
     Cpu(&cgroup).set_quota(Some(Duration::from_millis(150)), period).unwrap();
     assert_eq!(files.text("cpu.max"), "150000 100000");
     Cpu(&cgroup).set_quota(None, period).unwrap();

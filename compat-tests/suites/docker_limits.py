@@ -1,0 +1,79 @@
+"""The limits of a framework's executor in Docker follow its tasks, with either of Docker's cgroup drivers."""
+
+import pathlib
+import subprocess
+
+import pytest
+
+from formats.machine import own_network
+from harness import cgroups, dockerd
+from harness.cgroups import V2, disposable
+from harness.linux_agent import linux_agent
+from harness.tasks import custom_task
+from harness.waiting import eventually
+from suites.docker import HOST_FILES, container
+
+REASON = cgroups.why_not() or dockerd.why_not()
+pytestmark = [
+    pytest.mark.skipif(bool(REASON), reason=str(REASON)),
+    pytest.mark.ours_only("1.11.0 cannot raise a memory limit above Docker's swap limit, and does not tell systemd"),
+]
+DROP_INS = pathlib.Path("/run/systemd/system")
+
+
+@pytest.fixture(params=["cgroupfs", pytest.param("systemd", marks=disposable)])
+def driver(request):
+    with own_network():
+        try:
+            daemon = dockerd.Dockerd().start("--exec-opt", f"native.cgroupdriver={request.param}")
+        except dockerd.Unavailable as why:
+            pytest.skip(str(why))
+        yield request.param
+        daemon.stop()
+
+
+def add_task(node, name, cpus, mem):
+    """Returns the name of the executor's Docker container."""
+
+    def operations(offer):
+        info = container(volumes=HOST_FILES)
+        task = custom_task(name, offer, node.batch.scheduler.framework_id, "v0_executor.py", cpus=cpus, mem=mem, container=info)
+        task["executor"]["command"]["value"] = "cd $MESOS_SANDBOX; " + task["executor"]["command"]["value"]
+        return [{"type": "LAUNCH", "launch": {"task_infos": [task]}}]
+
+    node.batch.accept(operations)
+    return "mesos-" + node.reaches(name, "TASK_RUNNING")["container_status"]["container_id"]["value"]
+
+
+def limits(name):
+    """A container's CPU weight or shares, CPU quota and memory limit."""
+    pid = dockerd.docker("inspect", "--format", "{{.State.Pid}}", name)
+    lines = [line.split(":", 2) for line in pathlib.Path(f"/proc/{pid}/cgroup").read_text().splitlines()]
+
+    def read(file):
+        controller = file.partition(".")[0]
+        path = next(path for _, names, path in lines if (not names if V2 else controller in names.split(",")))
+        return int(cgroups.read(cgroups.hierarchy(controller) / path.lstrip("/"), file))
+
+    return [read(file) for file in ("cpu.shares", "cpu.cfs_quota_us", "memory.limit_in_bytes")]
+
+
+def test_an_executor_grows_with_its_tasks_across_a_restart_of_the_agent_and_a_reload_of_systemd(driver):
+    flags = {"containerizers": "docker,mesos", "docker_socket": dockerd.SOCKET, "docker_kill_orphans": "false", "cgroups_enable_cfs": "true"}
+    with linux_agent(**flags, systemd_enable_support=str(driver == "systemd").lower(), executor_reregistration_timeout="5secs") as node:
+        name = add_task(node, "first", 0.4, 96)
+        add_task(node, "ends", 1, 32)
+        node.restart()
+        node.kill("ends")
+        add_task(node, "second", 0.5, 512)
+        dockerd.docker("run", "--detach", "--name=model", "--cpu-shares=1024", "--cpu-quota=100000", "--memory=640m", dockerd.IMAGE, "sleep", "1000")
+        assert limits(name) == limits("model")
+        if driver == "systemd":
+            assert list(DROP_INS.glob("docker-*.scope.d"))
+            subprocess.run(["systemctl", "daemon-reload"], check=True)
+            # Comes back after systemd has applied what it loaded.
+            subprocess.run(["systemd-run", "--quiet", "--scope", "true"], check=True)
+            assert limits(name) == limits("model")
+        node.batch.scheduler.call("TEARDOWN")
+        node.agent.until(lambda: not node.agent.state()["frameworks"], 60, "the executor has ended")
+        eventually(lambda: driver != "systemd" or not list(DROP_INS.glob("docker-*.scope.d")), 60, "nothing is left for systemd")
