@@ -137,7 +137,7 @@ def test_preflight_demands_that_masters_are_upgraded_first(stand_in, tmp_path, v
     assert "upgrade all masters first" in problem and ("aborts" in problem) == aborts
 
 
-@pytest.mark.parametrize("version, releases", [("1.4.3", "5 5 7 8 9"), ("1.7.3", "8 9"), ("1.9.0", "")])
+@pytest.mark.parametrize("version, releases", [("1.4.3", "5 5 6 7 8 9"), ("1.7.3", "8 9"), ("1.9.0", "")])
 def test_preflight_names_what_has_changed_since_the_agent_that_runs(stand_in, tmp_path, version, releases):
     found = preflight(*agent_flags(stand_in("1.11.0"), stand_in(version), tmp_path), status=0, LIBPROCESS_SSL_VERIFY_CERT="true")
     assert [text[len("since Mesos 1.")] for text in found["warning"] if text.startswith("since Mesos")] == releases.split()
@@ -145,11 +145,49 @@ def test_preflight_names_what_has_changed_since_the_agent_that_runs(stand_in, tm
 
 @pytest.mark.parametrize("release, unknown", [("1.6", ["--no-docker_ignore_runtime", "--log_format", "linux/nnp", "--cgroups_destroy_timeout"]),
                                               ("1.8.1", ["--no-docker_ignore_runtime", "--log_format", "linux/nnp"]), ("1.11", ["--log_format"])])
-def test_preflight_names_the_flags_that_an_older_release_exits_at(stand_in, tmp_path, release, unknown):
+def test_preflight_names_the_flags_that_an_older_release_rejects(stand_in, tmp_path, release, unknown):
     flags = ["--no-docker_ignore_runtime", "--log_format=json", "--isolation=posix/cpu,linux/nnp", "--cgroups_destroy_timeout=1mins"]
     found = preflight(f"--rollback-to={release}", *agent_flags(stand_in("1.11.0"), free_port(), tmp_path), *flags, status=1)
     problems = [text for text in found["PROBLEM"] if text.startswith("rollback:")]
     assert len(problems) == len(unknown) and all(name.replace("--no-", "--") in "".join(problems) for name in unknown), problems
+
+
+def test_preflight_assumes_the_oldest_release_if_the_running_daemon_does_not_tell_its_version(stand_in, tmp_path):
+    found = preflight("master", "--ip=127.0.0.1", f"--port={stand_in(None)}", "--registry=in_memory", status=0)["warning"]
+    assert any("its version cannot be read" in text for text in found) and any("since Mesos 1.8" in text for text in found), found
+    found = preflight("master", "--ip=127.0.0.1", f"--port={free_port()}", "--registry=in_memory", status=0)["warning"]
+    assert not any("version" in text or "since Mesos" in text for text in found), found
+
+
+def test_preflight_names_the_text_format_of_credentials(stand_in, tmp_path):
+    (tmp_path / "text").write_text("ops hunter2\n")
+    for flags in (["master", "--registry=in_memory", "--ip=127.0.0.1", f"--port={free_port()}", f"--credentials={tmp_path}/text"],
+                  [*agent_flags(stand_in("1.11.0"), free_port(), tmp_path), f"--credential=file://{tmp_path}/text"]):
+        refusal, remedy = sorted(preflight(*flags, status=1)["PROBLEM"], key=lambda text: "text format" in text)
+        assert "credential" in refusal and "dropped the text format" in remedy and "hunter2" not in refusal + remedy
+
+
+@pytest.mark.parametrize("new, old", [("VERIFY_SERVER_CERT", "VERIFY_CERT"), ("REQUIRE_CLIENT_CERT", "REQUIRE_CERT")])
+def test_preflight_refuses_a_rollback_that_would_end_the_checks_of_certificates(stand_in, tmp_path, new, old):
+    flags, setting = agent_flags(stand_in("1.11.0"), free_port(), tmp_path), {f"LIBPROCESS_SSL_{new}": "true"}
+    (problem,) = preflight("--rollback-to=1.9", *flags, status=1, **setting)["PROBLEM"]
+    assert f"set LIBPROCESS_SSL_{old} instead" in problem
+    preflight("--rollback-to=1.10", *flags, status=0, **setting)
+    preflight("--rollback-to=1.9", *flags, status=0, **setting, **{f"LIBPROCESS_SSL_{old}": "true"})
+
+
+def test_a_value_that_apache_mesos_rejects_is_a_problem_only_for_a_rollback(stand_in, tmp_path):
+    flags = agent_flags(stand_in("1.11.0"), free_port(), tmp_path)
+    preflight(*flags, status=0, MESOS_RECONFIGURATION_POLICY="safe")
+    preflight("--rollback-to=1.4", *flags, status=0, MESOS_RECONFIGURATION_POLICY="safe")
+    (problem,) = preflight("--rollback-to=1.11", *flags, status=1, MESOS_RECONFIGURATION_POLICY="safe")["PROBLEM"]
+    assert "the value 'safe'" in problem
+
+
+def test_preflight_ignores_the_variables_of_the_other_daemon(tmp_path):
+    (tmp_path / "text").write_text("ops hunter2\n")
+    of_agents = {"MESOS_CREDENTIAL": str(tmp_path / "text"), "MESOS_RECONFIGURATION_POLICY": "safe"}
+    preflight("--rollback-to=1.11", "master", "--registry=in_memory", "--ip=127.0.0.1", f"--port={free_port()}", status=0, **of_agents)
 
 
 def test_preflight_refuses_a_release_that_it_has_no_rules_for():
@@ -174,3 +212,23 @@ def test_preflight_gives_the_remedy_for_registry_entries_that_older_masters_refu
         preflight("--rollback-to=1.11", master.process.pid, status=0)
     finally:
         agent.close()
+
+
+def test_preflight_gives_the_remedy_when_the_last_drained_agent_is_gone(daemons):
+    master = daemons(clusters.OurMaster({"registry": "replicated_log"})).start()
+
+    def obstacles():
+        return [text for text in preflight(master.process.pid, status=0)["warning"] if "AGENT_DRAINING" in text]
+
+    def deactivate_a_new_agent_and(then):
+        with contextlib.closing(SimAgent(master.address)) as agent:
+            agent.register()
+            agent_id = {"value": clusters.agent_active(master.address)["id"]}
+            for kind in ("DEACTIVATE_AGENT", then):
+                call(master, kind, agent_id=agent_id)
+
+    deactivate_a_new_agent_and("MARK_AGENT_GONE")
+    (obstacle,) = obstacles()
+    assert "`mesos agent deactivate AGENT` and then `mesos agent reactivate AGENT`" in obstacle
+    deactivate_a_new_agent_and("REACTIVATE_AGENT")
+    assert obstacles() == []

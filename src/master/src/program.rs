@@ -333,7 +333,8 @@ async fn replicate(log: Log, url: zookeeper::Url, session_timeout: std::time::Du
     let _ = inputs.send(Input::Failed(reason)).await;
 }
 
-pub(crate) fn listen(address: &AddressFlags) -> Listen<'_> {
+/// Where the master listens, and what it advertises.
+pub fn listen(address: &AddressFlags) -> Listen<'_> {
     Listen {
         ip: address.ip.as_deref(),
         ip_discovery_command: address.ip_discovery_command.as_deref(),

@@ -35,7 +35,7 @@ With a PID, uses the flags, environment and working directory of that running ma
 Otherwise, uses FLAGS and the MESOS_* environment variables as the daemon would.
 
 With --rollback-to, such as --rollback-to=1.7, it also reports what keeps that release of Apache Mesos (1.4 to 1.11)
-from taking over from this build.
+from taking over from this build. The rules are those of its last patch release.
 
 Exit status: 0 if it would start, 1 if there are problems, 2 if the check could not be run.
 ";
@@ -86,6 +86,11 @@ pub fn main() -> ExitCode {
     let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
     let mut arguments: Vec<String> = std::env::args_os().map(text).collect();
     let Ok(rollback_to) = take_rollback_target(&mut arguments) else {
+        logging::errln!(
+            "{ROLLBACK_TO} needs a release from {} to {}\n",
+            Release::OLDEST,
+            Release::CURRENT
+        );
         return usage();
     };
     let Some(what) = arguments.get(1) else {
@@ -113,7 +118,9 @@ pub fn main() -> ExitCode {
         secrets: secrets::values(&argv, &flags::environment()),
         ..Report::default()
     };
-    way_back::check(&argv, &flags::environment(), &report);
+    let given = flags::given(&argv);
+    way_back::check(&argv, &given, rollback_to, &mut report);
+    upgrade::check_credentials(&given, &mut report);
     match argv[0].as_str() {
         "mesos-master" => runtime.block_on(master::check(argv, rollback_to, &mut report)),
         "mesos-agent" => runtime.block_on(agent::check(argv, rollback_to, &mut report)),
@@ -124,6 +131,11 @@ pub fn main() -> ExitCode {
     match report.problems.len() {
         0 => {
             say("\nIt would start here.");
+            if let Some(target) = rollback_to {
+                say(&format!(
+                    "No obstacle to a rollback to Mesos {target} was found."
+                ));
+            }
             ExitCode::SUCCESS
         }
         count if rollback_to.is_some() => {

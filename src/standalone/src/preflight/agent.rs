@@ -6,7 +6,7 @@ use agent::flags::AgentFlags;
 use agent::{launcher_dir, program, recovery, settings};
 use agent_core::recovered::RecoveredState;
 use agent_core::{Agent, Effect, Event, Time};
-use libprocess::{Address, Config, Node};
+use libprocess::Address;
 
 use super::release::{self, Release};
 use super::{Report, flags, peers, rollback, upgrade};
@@ -26,13 +26,13 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         [] => report.fine(format!("the executors and helpers are in {}", launcher_dir.display())),
         _ => report.problem(format!("{} has no {} (see --launcher_dir)", launcher_dir.display(), missing.join(", "))),
     }
-    let address = match address(&flags).await {
-        Ok(address) => address,
+    let place = match upgrade::Place::of(program::listen(&flags.address)).await {
+        Ok(place) => place,
         Err(text) => return report.problem(text),
     };
-    if let Some(version) = peers::version(&address.to_string()).await {
+    let address = place.advertised;
+    if let Some((_, version)) = upgrade::check_predecessor(&place, upgrade::OF_AGENT, report).await {
         report.warn(format!("version {version} serves {address}: it has to end first; its tasks go on"));
-        upgrade::check_predecessor(&version, upgrade::OF_AGENT, report);
     }
     match flags.registration.master_address() {
         Ok(place) => {
@@ -53,14 +53,6 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         }
         Err(text) => report.problem(format!("what the agent left in {work_dir} cannot be read: {text}")),
     }
-}
-
-/// Where the agent will be reached: the port may be in use now, so another one is tried.
-async fn address(flags: &AgentFlags) -> Result<Address, String> {
-    let config = program::listen(&flags.address).config().map_err(|error| error.to_string())?;
-    let port = config.advertise_port.unwrap_or(config.port);
-    let node = Node::bind(Config { port: 0, ..config }).await.map_err(|error| error.to_string())?;
-    Ok(Address { port, ..node.address() })
 }
 
 /// Lets an agent decide about what was found, without doing what it decides.

@@ -20,10 +20,13 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         rollback::check_flags(&argv, release::MASTER_FLAGS, target, report);
     }
     let Some(flags) = flags::tell(MasterFlags::examine(&argv, &flags::environment()), report) else { return };
-    let address = format!("{}:{}", flags.address.ip.as_ref().map_or("127.0.0.1".to_owned(), ToString::to_string), flags.address.port);
-    if let Some(version) = peers::version(&address).await {
-        report.warn(format!("version {version} serves {address}: it has to end first"));
-        upgrade::check_predecessor(&version, upgrade::OF_MASTER, report);
+    let place = upgrade::Place::of(master::program::listen(&flags.address)).await.map_err(|text| report.problem(text)).ok();
+    let mut address = place.as_ref().map_or_else(|| format!("127.0.0.1:{}", flags.address.port), |place| place.local.clone());
+    if let Some(place) = &place
+        && let Some((answered, version)) = upgrade::check_predecessor(place, upgrade::OF_MASTER, report).await
+    {
+        report.warn(format!("version {version} serves {answered}: it has to end first"));
+        address = answered;
     }
     match flags.registry.storage(flags.election.zk.is_some()) {
         Ok(Registry::ReplicatedLog { work_dir, .. }) => check_registry(&Path::new(&work_dir).join("replicated_log"), rollback_to, report).await,

@@ -36,6 +36,12 @@ pub async fn version(address: &str) -> Option<String> {
     tokio::time::timeout(PATIENCE, ask).await.ok().flatten()
 }
 
+/// Whether anything accepts connections at `host:port`.
+pub async fn listens(address: &str) -> bool {
+    let connect = tokio::net::TcpStream::connect(address);
+    matches!(tokio::time::timeout(PATIENCE, connect).await, Ok(Ok(_)))
+}
+
 /// The leading master by what `--master` or `--zk` say; an error says why it is not known.
 pub async fn leader(place: &str) -> Result<Master, String> {
     let mut detector = MasterDetector::create(place, PATIENCE)

@@ -77,6 +77,15 @@ impl Release {
         }
     }
 
+    /// Its last patch release, if patch releases added flags.
+    pub fn last_patch_with_new_flags(self) -> Option<u32> {
+        match self.0 {
+            4 | 5 | 7 => Some(3),
+            6 => Some(2),
+            _ => None,
+        }
+    }
+
     /// The release that added `name`, if that is later than this one.
     pub fn lacks(self, additions: Additions, name: &str) -> Option<Release> {
         let adds = |names: &str| names.split(' ').any(|added| added == name);

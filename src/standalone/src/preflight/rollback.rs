@@ -9,26 +9,32 @@ use super::{Report, flags, peers};
 /// Masters before this release know neither the current format of quota nor draining.
 const QUOTA_AND_DRAINING: Release = Release(9);
 
-/// Names the flags and isolators that `target` exits at. It ignores variables for flags that it does not know.
+/// TLS variables that 1.10 renamed, with their earlier names.
+const TLS_NAMES: [(&str, &str); 2] = [
+    ("VERIFY_SERVER_CERT", "VERIFY_CERT"),
+    ("REQUIRE_CLIENT_CERT", "REQUIRE_CERT"),
+];
+
+/// Names the flags and isolators that `target` rejects. It ignores variables for flags that it does not know.
 pub fn check_flags(argv: &[String], additions: Additions, target: Release, report: &mut Report) {
-    let mut isolation = flags::environment()
-        .remove("MESOS_ISOLATION")
-        .unwrap_or_default();
-    for flag in argv
-        .iter()
-        .filter_map(|argument| argument.strip_prefix("--"))
-    {
-        let (name, value) = flag.split_once('=').unwrap_or((flag, ""));
-        let name = name.strip_prefix("no-").unwrap_or(name).to_lowercase();
+    for (name, _) in flags::arguments(argv) {
         if daemon::OWN_FLAGS.contains(&name.as_str()) || target.lacks(additions, &name).is_some() {
             report.problem(format!(
-                "rollback: Mesos {target} exits at --{name}: remove it"
+                "rollback: Mesos {target} rejects --{name}: remove it"
             ));
         }
-        if name == "isolation" {
-            value.clone_into(&mut isolation);
+    }
+    for (new, old) in TLS_NAMES.into_iter().filter(|_| target < Release(10)) {
+        if flags::is_tls_set(new) && !flags::is_tls_set(old) {
+            report.problem(format!(
+                "rollback: Mesos {target} ignores LIBPROCESS_SSL_{new} and would not check these certificates: set LIBPROCESS_SSL_{old} instead"
+            ));
         }
     }
+    if let Some(patch) = target.last_patch_with_new_flags() {
+        report.warn(format!("rollback: these checks assume Mesos {target}.{patch}. Earlier patch releases lack some of its flags"));
+    }
+    let isolation = flags::given(argv).remove("isolation").unwrap_or_default();
     for isolator in isolation.split(',').map(str::trim) {
         if let Some(release) = target.lacks(release::ISOLATORS, isolator) {
             report.problem(format!("rollback: the isolator {isolator} needs Mesos {release}: remove it from --isolation"));
@@ -86,6 +92,15 @@ fn obstacles(registry: &Registry) -> Vec<String> {
             "the drained or deactivated agents {} (AGENT_DRAINING): run `mesos agent reactivate AGENT` first",
             agents.join(", ")
         ));
+    } else if registry
+        .minimum_capabilities
+        .iter()
+        .any(|needed| needed.capability == "AGENT_DRAINING")
+    {
+        // Only a reactivation clears the entry, not the removal of the last drained agent.
+        found.push(
+            "the record of an earlier drain (AGENT_DRAINING): run `mesos agent deactivate AGENT` and then `mesos agent reactivate AGENT` on any agent first".to_owned(),
+        );
     }
     found
 }
@@ -106,7 +121,7 @@ pub async fn check_agents(leader: &str, target: Release, report: &mut Report) {
     let hosts: Vec<&str> = newer.map(|(host, _)| host.as_str()).collect();
     if let Some(host) = hosts.first() {
         report.problem(format!(
-            "rollback: {} agents, among them {host}, are newer than {target}: roll back all agents first",
+            "rollback: the agent on {host} is newer than {target} ({} in all): roll back all agents first",
             hosts.len()
         ));
     }

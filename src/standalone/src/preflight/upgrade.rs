@@ -1,5 +1,10 @@
 //! What is different when the cluster still runs a release before 1.11.
 
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use libprocess::{Address, Config, Node};
+
 use super::release::Release;
 use super::{Report, flags, peers};
 
@@ -29,37 +34,103 @@ pub const OF_AGENT: Changes = &[
         "containers record their image layers. Images cannot be pruned until the older containers with images have ended",
     ),
     (
+        Release(6),
+        "new sandboxes have the mode 0750. Log collectors that read them need root or the task's group",
+    ),
+    (
         Release(7),
         "read-only volumes are mounted read-only. New tasks that write to one will fail",
     ),
     JSON_NAMES,
 ];
 
-/// Warns of the changes since `version`, that of the daemon to be replaced.
-pub fn check_predecessor(version: &str, changes: Changes, report: &Report) {
-    let Some(running) = Release::of(version) else {
-        return;
-    };
+/// Where a daemon with these flags is reached.
+pub struct Place {
+    /// By other machines.
+    pub advertised: Address,
+    /// On this machine.
+    pub local: String,
+}
+
+impl Place {
+    /// The port may be in use now, so another one is tried.
+    pub async fn of(listen: daemon::Listen<'_>) -> Result<Place, String> {
+        let config = listen.config().map_err(|error| error.to_string())?;
+        let local = format!(
+            "{}:{}",
+            config.ip.unwrap_or(Ipv4Addr::LOCALHOST),
+            config.port
+        );
+        let port = config.advertise_port.unwrap_or(config.port);
+        let node = Node::bind(Config { port: 0, ..config })
+            .await
+            .map_err(|error| error.to_string())?;
+        Ok(Place {
+            advertised: Address {
+                port,
+                ..node.address()
+            },
+            local,
+        })
+    }
+}
+
+/// Asks the daemon to be replaced for its version, and warns of the changes since. Returns the address that answered, and the version.
+pub async fn check_predecessor(
+    place: &Place,
+    changes: Changes,
+    report: &Report,
+) -> Option<(String, String)> {
+    // A certificate may be valid only for the advertised address, and NAT may hide that one from its own machine.
+    for address in [place.local.clone(), place.advertised.to_string()] {
+        if let Some(version) = peers::version(&address).await {
+            if let Some(running) = Release::of(&version) {
+                warn_of_changes(running, changes, report);
+            }
+            return Some((address, version));
+        }
+    }
+    if peers::listens(&place.local).await {
+        report.warn(format!(
+            "a program listens on {}, but its version cannot be read; check the TLS settings. Assuming Mesos {}",
+            place.local,
+            Release::OLDEST
+        ));
+        warn_of_changes(Release::OLDEST, changes, report);
+    }
+    None
+}
+
+fn warn_of_changes(running: Release, changes: Changes, report: &Report) {
     if running < Release::OLDEST {
         report.warn(format!(
-            "a migration from {version} is untested: upgrade to Apache Mesos {} first",
+            "a migration from {running} is untested: upgrade to Apache Mesos {} first",
             Release::OLDEST
         ));
     }
     for (release, change) in changes.iter().filter(|(release, _)| *release > running) {
         report.warn(format!("since Mesos {release}, {change}"));
     }
-    let environment = flags::environment();
-    let is_set = |name: &str| {
-        let values =
-            ["LIBPROCESS_SSL_", "SSL_"].map(|prefix| environment.get(&format!("{prefix}{name}")));
-        values
-            .into_iter()
-            .flatten()
-            .any(|value| value == "true" || value == "1")
-    };
-    if running < Release(9) && is_set("VERIFY_CERT") && !is_set("REQUIRE_CERT") {
+    if running < Release(9)
+        && flags::is_tls_set("VERIFY_CERT")
+        && !flags::is_tls_set("REQUIRE_CERT")
+    {
         report.warn("since Mesos 1.9, LIBPROCESS_SSL_VERIFY_CERT checks only servers. LIBPROCESS_SSL_REQUIRE_CERT checks clients");
+    }
+}
+
+/// Names the credential files that have lines of a principal and a secret, which releases before 1.11 accept.
+pub fn check_credentials(given: &BTreeMap<String, String>, report: &mut Report) {
+    for name in ["credential", "credentials", "http_credentials"] {
+        let Some(value) = given.get(name) else {
+            continue;
+        };
+        let text =
+            std::fs::read(value.strip_prefix("file://").unwrap_or(value)).unwrap_or_default();
+        let text = stout::text::decode(&text);
+        if text.split_whitespace().count() >= 2 && !text.trim_start().starts_with(['{', '[']) {
+            report.problem(format!("--{name} is not JSON: Mesos 1.11 dropped the text format of credentials. Convert the file; older releases accept JSON too"));
+        }
     }
 }
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::Report;
+use super::release::{self, Release};
+use super::{Report, flags};
 
 /// Flags whose value may be a plain path to a file with text.
 const PATHS: [&str; 5] = [
@@ -14,28 +15,40 @@ const PATHS: [&str; 5] = [
     "rate_limits",
 ];
 
-/// Warns of each such flag and value.
-pub fn check(argv: &[String], environment: &BTreeMap<String, String>, report: &Report) {
-    let variables = environment.iter().filter_map(|(name, value)| {
-        Some((name.strip_prefix("MESOS_")?.to_lowercase(), value.as_str()))
-    });
-    let mut given: BTreeMap<String, &str> = variables.collect();
-    for flag in argv
-        .iter()
-        .filter_map(|argument| argument.strip_prefix("--"))
+/// The last capability that Apache Mesos knows, `CAP_AUDIT_READ`.
+const LAST_CAPABILITY: u32 = 37;
+
+/// Names each such flag and value: as a warning, or as a problem if a rollback to `target` is planned.
+pub fn check(
+    argv: &[String],
+    given: &BTreeMap<String, String>,
+    target: Option<Release>,
+    report: &mut Report,
+) {
+    for (name, _) in
+        flags::arguments(argv).filter(|(name, _)| daemon::OWN_FLAGS.contains(&name.as_str()))
     {
-        let (name, value) = flag.split_once('=').unwrap_or((flag, ""));
-        let name = name.strip_prefix("no-").unwrap_or(name).to_lowercase();
-        if daemon::OWN_FLAGS.contains(&name.as_str()) {
-            report.warn(format!("way back: Apache Mesos exits at --{name}; set MESOS_{} in /etc/default instead, which it ignores", name.to_uppercase()));
-        }
-        given.insert(name, value);
+        report.warn(format!("way back: Apache Mesos exits at --{name}; set MESOS_{} in /etc/default instead, which it ignores", name.to_uppercase()));
     }
-    for (name, value) in &given {
-        if let Some(why) = of_file(name, value).or_else(|| of_value(name, value)) {
-            report.warn(format!("way back: --{name}: Apache Mesos {why}"));
+    for (name, value) in given {
+        let Some(why) = of_file(name, value).or_else(|| of_value(name, value)) else {
+            continue;
+        };
+        // Networks matter only while tasks use them.
+        match target.filter(|_| name != "network_cni_config_dir") {
+            // It ignores a variable for a flag that it lacks.
+            Some(target) if target.lacks(release::AGENT_FLAGS, name).is_some() => {}
+            Some(_) => report.problem(format!("rollback: --{name}: Apache Mesos {why}")),
+            None => report.warn(format!("way back: --{name}: Apache Mesos {why}")),
         }
     }
+}
+
+fn has_newer_capabilities() -> bool {
+    let last = std::fs::read_to_string("/proc/sys/kernel/cap_last_cap").unwrap_or_default();
+    last.trim()
+        .parse()
+        .is_ok_and(|last: u32| last > LAST_CAPABILITY)
 }
 
 fn of_file(name: &str, value: &str) -> Option<&'static str> {
@@ -65,9 +78,9 @@ fn of_value(name: &str, value: &str) -> Option<&'static str> {
     };
     Some(match name {
         "isolation" | "launcher" if unified && (value == "linux" || value.contains("cgroups/")) => {
-            "needs control groups of version 1"
+            "needs cgroups v1"
         }
-        "isolation" if value.contains("linux/capabilities") => {
+        "isolation" if value.contains("linux/capabilities") && has_newer_capabilities() => {
             "does not start with linux/capabilities on Linux 5.8 and later"
         }
         "network_cni_config_dir" if std::fs::read_dir(value).ok()?.flatten().any(is_list) => {
