@@ -158,7 +158,7 @@ class OracleMaster(Daemon):
                 del self.flags["agent_subsystems"]
 
     def launch(self):
-        if cgroups.V2 and self.flags.get("launcher") == "linux":
+        if cgroups.V2 and (self.flags.get("launcher") == "linux" or "docker" in str(self.flags.get("containerizers"))):
             pytest.skip("Apache Mesos 1.11.0 does not support cgroups v2")
         # Where it listens is not for this process's flags to say: libprocess is initialised before.
         listen = {"ip", "advertise_ip", "ip6"}

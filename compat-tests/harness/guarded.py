@@ -244,8 +244,10 @@ def is_child(status: pathlib.Path, parent: str) -> bool:
 
 
 @contextlib.contextmanager
-def started(launcher: str, master_flags: Json | None = None, target: str = "ours", checkpoint: bool = False, **flags: Any) -> Iterator[Guarded]:
+def started(launcher: str, master_flags: Json | None = None, target: str = "ours", checkpoint: bool = False,
+            framework: Json | None = None, **flags: Any) -> Iterator[Guarded]:
     site = Guarded(launcher, master_flags or {}, flags, target)
+    site.scheduler.framework |= framework or {}
     if checkpoint:
         site.scheduler.framework["checkpoint"] = True
     with contextlib.ExitStack() as ending:

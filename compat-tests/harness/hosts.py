@@ -11,6 +11,7 @@ from collections.abc import Iterable
 
 from formats.machine import BRIDGE, GATEWAY
 
+from .cgroups import HIERARCHIES, V2
 from .cluster import scratch
 from .waiting import eventually
 
@@ -41,6 +42,10 @@ mount --rbind /dev dev
 mkdir -p var/lib/docker
 for directory in run var/lib/docker sys/fs/cgroup; do mount -t tmpfs -o mode=755 none $directory; done
 for kind in "${@:2}"; do
+  if [ -z "$kind" ]; then
+    mount -t cgroup2 cgroup2 sys/fs/cgroup
+    continue
+  fi
   mkdir sys/fs/cgroup/${kind#name=}
   mount -t cgroup -o $kind cgroup sys/fs/cgroup/${kind#name=}
 done
@@ -58,7 +63,12 @@ exit
 
 
 def control_groups(name: str) -> dict[str, pathlib.Path]:
-    """New ones of version 1 within those of this process, by their controllers."""
+    """New ones of version 1 within those of this process, by their controllers; or one of version 2, without a name."""
+    if V2:
+        controllers = (HIERARCHIES / "cgroup.controllers").read_text().split()
+        (HIERARCHIES / "cgroup.subtree_control").write_text(" ".join(f"+{controller}" for controller in controllers))
+        (HIERARCHIES / name).mkdir()
+        return {"": HIERARCHIES / name}
     groups = {}
     for line in pathlib.Path("/proc/self/cgroup").read_text().splitlines():
         _, kind, own = line.split(":", 2)
@@ -86,6 +96,14 @@ class Host:
         assert self.process.stdout and self.process.stdout.readline() == b"up\n"
         self.pid = pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text().strip()
         self.root = pathlib.Path(f"/proc/{self.pid}/root")
+        if V2:
+            # The root of the host's cgroups can give controllers to its children only if it has no process.
+            init = self.groups[""] / "init"
+            init.mkdir()
+            for pid in (self.groups[""] / "cgroup.procs").read_text().split():
+                with contextlib.suppress(ProcessLookupError):
+                    (init / "cgroup.procs").write_text(pid)
+            self.join = ["sh", "-ec", f'echo $$ >{init}/cgroup.procs; exec "$@"', "-"]
         self.enter = [*self.join, "nsenter", "-t", self.pid, "--all"]
         outside = f"link add {name} type veth peer name eth0 netns {self.pid}\nlink set {name} master {BRIDGE} up\n"
         inside = f"link set lo up\naddress add {self.address}/24 dev eth0\nlink set eth0 up\n"

@@ -83,20 +83,46 @@ def go_program():
     return program.resolve()
 
 
+def run_with_host_files(site, kind, command, paths):
+    volumes = [guarded.mapped(path, str(path), "RO") for path in paths if "image" in kind]
+    return site.finish(start(site, kind, command, volumes))
+
+
 @long
 @pytest.mark.parametrize("kind", KINDS)
-def test_java_and_go_report_their_limits(site, go_program, kind):
+def test_go_reports_its_cpu_quota(site, go_program, kind):
+    go = shutil.copy(go_program, site.directory)
+    assert f"Go quota: {limits_of(kind)[1]}" in run_with_host_files(site, kind, str(go), [go]).splitlines()
+
+
+@long
+@pytest.mark.parametrize("kind", KINDS)
+def test_java_reports_its_limits(site, kind):
     if not shutil.which("java"):
         pytest.skip("not installed: default-jdk-headless")
     java = pathlib.Path(shutil.which("java")).resolve()
-    go = shutil.copy(go_program, site.directory)
-    needed = [go, *filter(os.path.exists, ["/usr", "/lib", "/lib64", "/etc"]), java.parents[1]]
-    volumes = [guarded.mapped(path, str(path), "RO") for path in needed if "image" in kind]
-    said = site.finish(start(site, kind, f"{go} && {java} -Xint -XshowSettings:system -XX:+PrintFlagsFinal -version 2>&1", volumes))
+    needed = [*filter(os.path.exists, ["/usr", "/lib", "/lib64", "/etc"]), java.parents[1]]
+    said = run_with_host_files(site, kind, f"{java} -Xint -XshowSettings:system -XX:+PrintFlagsFinal -version 2>&1", needed)
     memory, quota = limits_of(kind)
-    assert f"Go quota: {quota}\n" in said
     assert f"CPU Quota: {quota}us" in said and f"Memory Limit: {memory >> 20}.00M" in said, said[-1500:]
     assert int(re.search(r" MaxHeapSize += (\d+)", said)[1]) <= memory / 2
+
+
+# In v1, a task that shares its pod's cgroup is in a directory of the executor's user.
+@pytest.mark.parametrize("kind", ["command", pytest.param("pod", marks=v2_only), "task limits"])
+def test_a_user_can_move_to_a_cgroup_below_its_own_but_cannot_raise_its_limit(site, kind):
+    pattern, limit = ("0::", "memory.max") if V2 else ("[0-9]*:memory:", "memory.limit_in_bytes")
+    own = f"{cgroups.hierarchy('memory')}$(sed -n 's/^{pattern}//p' /proc/self/cgroup)"
+    command = f"cd {own} && mkdir mine && echo $$ >mine/cgroup.procs && grep -c /mine$ /proc/self/cgroup && ! (echo 9G >{limit})"
+    assert site.finish(start(site, kind, command)).splitlines()[-1] == "1"
+
+
+@v2_only
+def test_a_task_cannot_leave_its_own_limits_for_those_of_its_pod():
+    pod = "/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/../.."
+    moves = "for to in . leaf mine leaf/mine; do (echo $$ >$to/cgroup.procs) || echo refused; done"
+    with guarded.started("linux", framework={"user": "nobody"}, **FLAGS | {"isolation": FLAGS["isolation"] + ",docker/runtime"}) as site:
+        assert site.finish(start(site, "task limits", f"cd {pod} && mkdir mine leaf/mine && {moves}")).split() == ["refused"] * 4
 
 
 @pytest.mark.ours_only("in 1.11.0 the executor's update can overtake the kernel's notification")
@@ -195,6 +221,31 @@ def test_containers_of_an_earlier_agent_get_the_same_weights_and_limits_as_new_o
         http.post_json(node.agent.address, "/api/v1", {"type": "KILL_CONTAINER", "kill_container": {"container_id": {"value": "alone"}}})
         node.until_idle()
         eventually(lambda: not pod.exists() and not alone.exists(), 60, "the cgroups are removed")
+
+
+@long
+@pytest.mark.skipif(not RELEASED.exists(), reason="COMPAT_RELEASED is not set: scripts/compat sets it")
+@pytest.mark.ours_only("both builds are ours")
+def test_containers_of_the_last_release_survive_the_upgrade_and_get_their_oom_reason():
+    with guarded.started("linux", checkpoint=True, **FLAGS | {"isolation": FLAGS["isolation"] + ",docker/runtime"}) as site:
+        helpers = site.agent.flags["launcher_dir"]
+        site.agent.program = RELEASED / "mesos-agent"
+        site.restart(launcher_dir=RELEASED, executor_reregistration_timeout="10secs")
+        ends = {"true": ("TASK_FINISHED", None), "x=x; while :; do x=$x$x; done": ("TASK_FAILED", "REASON_CONTAINER_LIMITATION_MEMORY")}
+        expected = {}
+        for executor, container, _ in (KINDS[kind] for kind in ("command", "image", "pod", "pod with an image")):
+            for last, end in ends.items():
+                name = site.start(executor, f"until test -e $MESOS_SANDBOX/go; do sleep 1; done; {last}", container=container, user="root")
+                site.scheduler.update_to(name, "TASK_RUNNING", seconds=60)
+                expected[name] = end
+        site.agent.program = BIN_DIR / "mesos-agent"
+        site.restart(launcher_dir=helpers)
+        for name, end in expected.items():
+            nested = site.sandbox(name) / "tasks" / name
+            ((nested if nested.exists() else site.sandbox(name)) / "go").touch()
+            status = site.end(name)
+            assert (status["state"], status.get("reason")) == end, status
+        eventually(lambda: not cgroups.matching(f"{site.directory.name}/*-*/"), 60, "their cgroups are removed")
 
 
 def survives_a_restart_with(mount, directory):

@@ -358,13 +358,13 @@ def test_a_container_that_makes_no_sense_is_refused_in_upstreams_words(cluster, 
 
 
 def shown(line):
-    """Without values that differ from run to run, and without the environment that agents pass on."""
+    """Without values that differ from run to run, without the environment that agents pass on, and without the path of an installed libmesos."""
     words, position = [], 0
     line = [word for word in line if word != "--env-file=/dev/stdin"]
     while position < len(line):
         if line[position] == "-e":
             name = line[position + 1].partition("=")[0]
-            words += [f"-e {name}"] if name.startswith("MESOS_") else []
+            words += [f"-e {name}"] if name.startswith("MESOS_") and not name.startswith("MESOS_NATIVE_") else []
             position += 2
             continue
         words.append(re.sub("[^ ]*/runs/<uuid>", "<sandbox>", steady(line[position], socket=str(dockerd.SOCKET))))

@@ -181,7 +181,6 @@ def in_docker(image=dockerd.IMAGE, volumes=(), **more):
 
 
 @long
-@v1_only
 @pytest.mark.ours_only("1.11.0 passes no GPU to Docker")
 def test_docker_tasks_share_the_allocator_and_keep_their_gpus(programs, docker_flags):
     dockerd.make_image("compat/cuda:1", changes=[f"ENV {entry}" for entry in IMAGES["variable"]["Env"]])
@@ -206,7 +205,6 @@ def test_docker_tasks_share_the_allocator_and_keep_their_gpus(programs, docker_f
 
 
 @long
-@v1_only
 @pytest.mark.ours_only("1.11.0 passes no GPU to Docker")
 def test_an_executor_in_docker_loses_the_gpu_of_a_task_that_ended_but_not_a_device_that_it_named(programs, docker_flags):
     def start(name, gpus, **more):
@@ -230,7 +228,6 @@ def test_an_executor_in_docker_loses_the_gpu_of_a_task_that_ended_but_not_a_devi
 
 
 @long
-@v1_only
 @pytest.mark.ours_only("1.11.0 counts GPUs for Docker without the isolator")
 def test_without_the_isolator_gpus_are_only_a_number(programs, docker_flags):
     with gpu_agent("ours", programs, isolation="filesystem/linux", resources=f"{RESOURCES};gpus:8", **docker_flags) as node:

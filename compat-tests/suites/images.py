@@ -17,7 +17,7 @@ from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.v1_tasks import dev
 from harness.waiting import eventually
-from suites.cgroups import matching, why_not
+from suites.cgroups import V2, matching, why_not
 from suites.running_tasks import acknowledge_all
 from suites.task_groups import launch, task
 
@@ -91,6 +91,9 @@ def test_a_task_sees_its_image_and_what_every_container_has(cluster, v1, golden)
                             "/data/all/new", "/data/kept", "old", "new"]
     seen = run(v1, cluster, "find /dev | sort; cut -d' ' -f2 /proc/mounts | grep -v ^/proc/; ls -ld /dev/null /dev/ptmx | cut -c1-10; "
                "echo x > /proc/sys/kernel/hostname; echo x > /dev/null && head -c4 /dev/urandom | wc -c")
+    if V2:  # Apache Mesos mounts each v1 hierarchy instead.
+        v1_mounts = "".join(f"/sys/fs/cgroup/{name}\n" for name in ("cpu", "cpuacct", "memory", "freezer"))
+        seen = seen.replace("/mnt/mesos/sandbox\n/sys/fs/cgroup\n", f"/mnt/mesos/sandbox\n{v1_mounts}")
     golden.check("what every container has", seen.splitlines())
     eventually(lambda: not rootfses(cluster), 10, "the root file systems are removed")
     assert f"{cluster.agent_work_dir}/provisioner" not in pathlib.Path("/proc/self/mountinfo").read_text()

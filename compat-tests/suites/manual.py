@@ -18,7 +18,7 @@ from harness.cluster import BIN_DIR, REPOSITORY
 from harness.hosts import NAMES, Host
 from harness.waiting import eventually
 from harness.zookeeper import ZooKeeper
-from harness.cgroups import why_not_v1 as why_not
+from harness.cgroups import why_not
 from suites.package import PROGRAMS, make
 
 pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs(*PROGRAMS)]

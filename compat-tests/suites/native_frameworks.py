@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import os
 import pathlib
 import re
 import shlex
@@ -10,7 +9,7 @@ import ssl
 
 import pytest
 from formats.machine import GATEWAY, own_network
-from harness import bindings, hosts, http, packages, zookeeper
+from harness import bindings, cgroups, hosts, http, packages, zookeeper
 from harness.cluster import BIN_DIR, REPOSITORY, OurAgent, OurMaster, plain_environment
 from harness.driver import LineProcess
 from harness.frameworks import PROGRAMS, framework, output_of
@@ -129,8 +128,8 @@ def test_an_executor_on_the_library_uses_tls(daemons, authentication, launch, tm
 @pytest.fixture
 def new_machines(tmp_path):
     """Two masters and an agent: minimal Debian systems with our package, a compiler and Python."""
-    if not os.access("/sys/fs/cgroup/cpu", os.W_OK):
-        pytest.skip("no writable cgroups (version 1)")
+    if reason := cgroups.why_not():
+        pytest.skip(reason)
     system = output_of(REPOSITORY / "scripts/packaging/base-system", "development",
                        "python3-protobuf,g++,libprotobuf-dev,protobuf-compiler,pkg-config").strip()
     assert not list(pathlib.Path(system, "usr").rglob("*mesos*"))
