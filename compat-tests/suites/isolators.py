@@ -216,6 +216,7 @@ def test_a_shared_volume_works_below_a_mount_that_covers_another(tmp_path):
     volume["source"]["host_path"]["mount_propagation"] = {"mode": "BIDIRECTIONAL"}
     mounts = f"cd {tmp_path}; mkdir covered; mount -t tmpfs none covered; mount -t tmpfs --make-shared none .; mkdir -p {tmp_path}/covered/inner"
     with linux_agent() as node:
+        node.run("true")  # The agent has now stored its ID.
         node.agent.enter = ["unshare", "--mount", "sh", "-ec", f'({mounts}); exec "$@"', "sh"]
         node.restart()
         node.run("mount -t tmpfs none shared/inner && touch shared/inner/file", {"type": "MESOS", "volumes": [volume]})
