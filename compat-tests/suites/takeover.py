@@ -140,7 +140,9 @@ class Node:
 
     def tear_down(self):
         self.scheduler.call("TEARDOWN")
-        eventually(lambda: not http.get_json(self.agent_address, "/containers"), 20, "no container is left")
+        # An agent of 1.11.0 may never answer /containers if it destroys a container meanwhile.
+        eventually(lambda: not self.agent.state()["frameworks"], 30, "all executors have ended")
+        assert not http.get_json(self.agent_address, "/containers")
         self.wait_nothing_left()
 
     def wait_acknowledged(self, status):
