@@ -36,6 +36,7 @@ def run(v1, cluster, command, volumes=(), state="TASK_FINISHED", user="root", **
     """What a task wrote to the file `out`, and its last status."""
     scheduler = v1(name="namespaces", roles=["compat"], capabilities=MULTI).subscribe()
     offers = scheduler.offers()
+    scheduler.call("SUPPRESS")  # or it would hold the offers that the next framework waits for
     container = {"type": "MESOS", "volumes": list(volumes), **more}
     command = {"value": f"({command}) > out 2>&1", "user": user}
     scheduler.launch(offers, [command_task("t", offers[0], command, container=container)])
