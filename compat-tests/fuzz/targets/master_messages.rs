@@ -9,7 +9,7 @@ use libfuzzer_sys::fuzz_target;
 use master_core::ids::Ticket;
 use master_core::message::IncomingMessage;
 use master_core::registry::{Contents, RegistryOperation};
-use master_core::{Config, Effect, Event, Instant, Master, Now, Recipient, WallTime};
+use master_core::{Config, Effect, Event, Instant, Master, Now, WallTime};
 use proto::mesos::{self, internal as m, scheduler};
 
 const MASTER_ID: &str = "2a9d1093-e032-4850-beac-9166cd9884e9";
@@ -91,7 +91,9 @@ impl World {
             return;
         }
         let now = i64::try_from(self.now).unwrap_or(i64::MAX);
-        for effect in self.master.handle(Now { instant: Instant(self.now), wall: WallTime(now) }, event) {
+        let now = Now { instant: Instant(self.now), wall: WallTime(now) };
+        self.master.take(now, event);
+        for effect in self.master.settle(now) {
             match effect {
                 Effect::ApplyRegistry { ticket, operation } => self.waiting.push_back((ticket, operation)),
                 // What is sent must be what a peer accepts.
@@ -109,7 +111,7 @@ impl World {
 
     fn message(&mut self, from: &str, message: IncomingMessage) {
         let Ok(from) = from.parse() else { return };
-        self.handle(Event::Message { from, to: Recipient::Master, message, principal: None });
+        self.handle(Event::Message { from, message, principal: None });
     }
 
     fn done(&mut self) {

@@ -17,7 +17,7 @@ fn decode<'a>(pieces: impl Iterator<Item = &'a [u8]>) -> (Vec<Incoming>, Result<
         buffer.extend_from_slice(piece);
         loop {
             match decoder.decode(&mut buffer) {
-                Ok(Decoded::Message(message)) => messages.push(message),
+                Ok(Decoded::Message(message) | Decoded::Compressed(message)) => messages.push(message),
                 Ok(Decoded::Partial) => break,
                 Ok(Decoded::Http) => return (messages, Ok(true)),
                 Err(error) => return (messages, Err(error)),

@@ -16,6 +16,7 @@ pub const OWN_FLAGS: &[&str] = &[
     "max_concurrent_layer_downloads",
     "max_concurrent_pulls",
     "max_concurrent_unpacks",
+    "max_stall_time",
     "on_lost_leadership",
     "require_verified_master",
 ];

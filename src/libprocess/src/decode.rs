@@ -14,6 +14,7 @@ use std::mem::MaybeUninit;
 
 use bytes::{Buf, Bytes, BytesMut};
 
+use crate::budget::SMALL;
 use crate::upid::Upid;
 use head::Head;
 
@@ -96,6 +97,8 @@ pub enum Decoded {
     /// Not enough of anything.
     Partial,
     Message(Incoming),
+    /// A message whose body is still in gzip, because it expands to more than 64 KiB.
+    Compressed(Incoming),
     /// A request that is not a message, of which nothing was consumed.
     Http,
 }
@@ -141,6 +144,11 @@ impl Decoder {
     /// Whether the connection is between two requests.
     pub fn is_idle(&self) -> bool {
         self.state == State::Head && self.scanned == 0
+    }
+
+    /// The message whose body is incomplete, and how much of that has arrived.
+    pub(crate) fn partial(&self) -> Option<(&Incoming, usize)> {
+        Some((self.message.as_ref()?, self.body.len()))
     }
 
     /// Takes the next message off the front of `buffer`.
@@ -223,7 +231,13 @@ impl Decoder {
         self.state = State::Head;
         let body = std::mem::take(&mut self.body).freeze();
         let Some(mut message) = self.message.take() else { return Ok(Decoded::Partial) };
-        message.body = if self.gzip { gunzip(&body, self.limits.max_body)? } else { body };
+        message.body = body;
+        if self.gzip {
+            match gunzip(&message.body, self.limits.max_body.min(SMALL)) {
+                Err(DecodeError::BodyTooLarge(limit)) if limit < self.limits.max_body => return Ok(Decoded::Compressed(message)),
+                body => message.body = body?,
+            }
+        }
         Ok(Decoded::Message(message))
     }
 

@@ -23,7 +23,9 @@ use bytes::BytesMut;
 use tokio::io::{AsyncRead as _, AsyncReadExt as _, Interest, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 
+use crate::account::Account;
 use crate::answers::{Answer, Answers};
+use crate::budget::{Charge, SMALL};
 use crate::decode::{self, DecodeError, Decoded, Decoder, Incoming, Limits, Sender};
 use crate::descriptors::{self, Refusals};
 use crate::http::serve::serve;
@@ -109,6 +111,7 @@ struct Connection {
     buffer: BytesMut,
     decoder: Decoder,
     answers: Answers,
+    account: Account,
     /// The last sender whose host name was resolved.
     resolved: Option<(String, Upid)>,
 }
@@ -125,7 +128,7 @@ impl Connection {
         let limits = Limits { max_header: node.config.max_header, max_body: node.config.max_body };
         let decoder = Decoder::new(limits);
         let (buffer, answers) = (BytesMut::new(), Answers::default());
-        Connection { node, stream, peer, buffer, decoder, answers, resolved: None }
+        Connection { node, stream, peer, buffer, decoder, answers, account: Account::new(), resolved: None }
     }
 
     async fn run(mut self) {
@@ -162,7 +165,14 @@ impl Connection {
                     self.try_flush()?;
                     let interest =
                         if self.answers.is_empty() { Interest::READABLE } else { Interest::READABLE | Interest::WRITABLE };
-                    self.stream.ready(interest).await?;
+                    tokio::select! {
+                        biased;
+                        ready = self.stream.ready(interest) => { ready?; }
+                        error = self.account.stalled() => {
+                            tracing::warn!("closing the connection of {}: {error}", self.peer);
+                            return Ok(false);
+                        }
+                    }
                 }
                 Err(error) => return Err(error),
             }
@@ -210,27 +220,22 @@ impl Connection {
                     break None;
                 }
             };
-            let mut together = Together::default();
-            for message in messages {
-                spare::keep();
-                let close = message.close;
-                let answer = self.deliver(message, &mut together).await;
-                self.answers.push(answer);
-                if close {
-                    together.deliver();
-                    return Ok(Next::Close);
-                }
-                while self.answers.is_full() {
-                    together.deliver();
-                    self.stream.writable().await?;
-                    self.try_flush()?;
-                }
+            if !self.deliver_all(messages).await? {
+                return Ok(Next::Close);
             }
-            together.deliver();
             // Others have their turn.
             tokio::task::consume_budget().await;
+            let next = match next {
+                Some(Ok(Decoded::Compressed(message))) => Some(self.expand(message).await.map(Decoded::Message)),
+                next => next,
+            };
             match next {
-                None | Some(Ok(Decoded::Message(_))) => {}
+                None | Some(Ok(Decoded::Compressed(_))) => {}
+                Some(Ok(Decoded::Message(message))) => {
+                    if !self.deliver_all(vec![message]).await? {
+                        return Ok(Next::Close);
+                    }
+                }
                 Some(Ok(Decoded::Partial)) => break,
                 Some(Ok(Decoded::Http)) => return Ok(Next::Http),
                 Some(Err(error)) => {
@@ -250,10 +255,44 @@ impl Connection {
             }
         }
         self.try_flush()?;
+        if let Some((message, length)) = self.decoder.partial().filter(|(_, length)| *length > SMALL) {
+            self.account.cover(&self.node, message, length).await;
+        }
         Ok(Next::Read)
     }
 
+    /// Returns false if one of the messages closes the connection.
+    async fn deliver_all(&mut self, messages: Vec<Incoming>) -> io::Result<bool> {
+        let mut together = Together::default();
+        for message in messages {
+            spare::keep();
+            let close = message.close;
+            let answer = self.deliver(message, &mut together).await;
+            self.answers.push(answer);
+            if close {
+                together.deliver();
+                return Ok(false);
+            }
+            while self.answers.is_full() {
+                together.deliver();
+                self.stream.writable().await?;
+                self.try_flush()?;
+            }
+        }
+        together.deliver();
+        Ok(true)
+    }
+
+    /// Decompresses a large body on another thread.
+    async fn expand(&mut self, mut message: Incoming) -> Result<Incoming, DecodeError> {
+        self.account.cover_any_length(&self.node, &message).await;
+        let (body, limit) = (std::mem::take(&mut message.body), self.node.config.max_body);
+        message.body = self.node.handle.spawn_blocking(move || decode::gunzip(&body, limit)).await.map_err(|_| DecodeError::Gzip)??;
+        Ok(message)
+    }
+
     async fn deliver(&mut self, mut incoming: Incoming, together: &mut Together) -> Answer {
+        let mut received = self.account.complete();
         if let Sender::Named(text) = &incoming.from {
             let upid = match &self.resolved {
                 Some((known, upid)) if known == text => upid.clone(),
@@ -269,13 +308,25 @@ impl Connection {
             Ok(message) => message,
             Err(answer) => return answer,
         };
-        match self.node.deliver_together(message, together) {
+        // Without a budget of its own, the process's mailbox accounts for the message from now on.
+        let (mut charge, budget) = (Charge::default(), self.node.own_budget(&message.to).cloned());
+        if let Some(budget) = &budget {
+            std::mem::swap(&mut charge, &mut received);
+            if !self.account.try_allow(&message, &mut charge) {
+                together.deliver();
+                let _ = self.try_flush();
+                let _paused = budget.pause(message.from.address);
+                self.account.allow(&message, &mut charge).await;
+            }
+        }
+        match self.node.deliver_together(message, &mut charge, together) {
             Delivery::Done => Answer::Accepted,
             Delivery::NoProcess => Answer::NotFound,
             Delivery::Full(mailbox, message) => {
                 // The process is behind: read no more from this peer until it has caught up.
                 let _ = self.try_flush();
-                mailbox.deliver(message).await;
+                let _paused = budget.as_ref().map(|budget| budget.pause(message.from.address));
+                mailbox.deliver(message, charge).await;
                 Answer::Accepted
             }
         }
@@ -304,6 +355,16 @@ impl Connection {
     }
 }
 
+/// Weighs a large message on another thread, so that other connections do not wait.
+async fn is_too_heavy(node: &NodeInner, name: &str, body: &bytes::Bytes) -> bool {
+    const LARGE: usize = 4 << 20;
+    if body.len() < LARGE {
+        return crate::message::is_too_heavy(name, body);
+    }
+    let (name, body) = (name.to_owned(), body.clone());
+    node.handle.spawn_blocking(move || crate::message::is_too_heavy(&name, &body)).await.unwrap_or(true)
+}
+
 /// Turns what was received into a message for a process, or into the answer that refuses it.
 pub(crate) async fn prepare(
     incoming: Incoming,
@@ -324,7 +385,7 @@ pub(crate) async fn prepare(
         node.warn_of_refusal(from.address, peer.ip(), format_args!("{text} (LIBPROCESS_REQUIRE_PEER_ADDRESS_IP_MATCH is set)"));
         return Err(Answer::Text("400 Bad Request", text.into()));
     }
-    if node.config.delegate.is_some() && crate::message::is_too_heavy(&incoming.name, &incoming.body) {
+    if node.config.delegate.is_some() && is_too_heavy(node, &incoming.name, &incoming.body).await {
         let text = format!("Dropping '{}' from {peer}: it has too many values to be decoded", incoming.name);
         tracing::warn!("{text}");
         return Err(Answer::Text("413 Payload Too Large", text.into()));

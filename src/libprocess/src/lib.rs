@@ -72,15 +72,17 @@
 //!
 //! # Invariants
 //!
-//! - Input from the network never panics, and memory is bounded: heads and bodies have limits, mailboxes
-//!   count bytes and hold their connections back, owed answers are counts, queues to peers have a limit.
+//! - Input from the network never panics, and memory is bounded: heads and bodies have limits, mailboxes and
+//!   the [`Budget`] count bytes and hold their connections back, owed answers are counts, queues to peers have a limit.
 //! - An inbound connection is never closed for being idle, and never used to send a message.
 //! - Sending never blocks and never fails visibly: delivery is at most once.
 //! - What a program does not name is not linked into it: small programs use [`http::client`] or a
 //!   [`Node`] without `processes`. Everything works on a current-thread runtime.
 
+mod account;
 mod answers;
 mod bind;
+mod budget;
 mod config;
 mod date;
 pub mod decode;
@@ -100,6 +102,7 @@ pub mod tls;
 mod upid;
 
 pub use bind::BindError;
+pub use budget::{Budget, Charge, Pause};
 pub use config::{Config, ConfigError};
 pub use mailbox::{DEFAULT_CAPACITY, Event, Mailbox, SharedMailbox};
 pub use message::{BODY_END, Message, encode, encode_head};

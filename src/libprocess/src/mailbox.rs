@@ -8,8 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, mpsc};
+use tokio::sync::{Semaphore, TryAcquireError, mpsc};
 
+use crate::budget::Charge;
 use crate::message::Message;
 use crate::upid::Upid;
 
@@ -30,7 +31,7 @@ pub const DEFAULT_CAPACITY: usize = 128 * 1024 * 1024;
 struct Entry {
     event: Event,
     /// Given back when the process takes the event.
-    permit: Option<OwnedSemaphorePermit>,
+    charge: Charge,
 }
 
 /// Events that were put into the mailbox together.
@@ -62,6 +63,11 @@ impl Mailbox {
         std::future::poll_fn(|cx| self.poll_recv(cx)).await
     }
 
+    /// Like [`Mailbox::recv`], but the event counts against the limits until the charge is dropped.
+    pub async fn recv_charged(&mut self) -> Option<(Event, Charge)> {
+        std::future::poll_fn(|cx| self.poll_charged(cx)).await
+    }
+
     /// The first of these; the others come next.
     fn first(&mut self, entries: Entries) -> Option<Entry> {
         match entries {
@@ -73,10 +79,9 @@ impl Mailbox {
         }
     }
 
-    fn take(&self, entry: Entry) -> Event {
+    fn take(&self, entry: Entry) -> (Event, Charge) {
         self.waiting.fetch_sub(1, Ordering::Relaxed);
-        drop(entry.permit);
-        entry.event
+        (entry.event, entry.charge)
     }
 
     /// An event that is already there.
@@ -88,11 +93,15 @@ impl Mailbox {
                 self.first(entries)?
             }
         };
-        Some(self.take(entry))
+        Some(self.take(entry).0)
     }
 
     /// Like [`Mailbox::recv`], for use in `poll` functions.
     pub fn poll_recv(&mut self, cx: &mut Context<'_>) -> Poll<Option<Event>> {
+        self.poll_charged(cx).map(|taken| taken.map(|(event, _)| event))
+    }
+
+    fn poll_charged(&mut self, cx: &mut Context<'_>) -> Poll<Option<(Event, Charge)>> {
         if let Some(entry) = self.next.next() {
             return Poll::Ready(Some(self.take(entry)));
         }
@@ -143,25 +152,25 @@ pub(crate) fn mailbox(capacity: usize) -> (MailboxSender, Mailbox) {
 impl MailboxSender {
     /// Room for a message from the network, if there is any now. A message larger than the whole
     /// mailbox needs an empty one.
-    fn cost(&self, message: &Message) -> u32 {
-        let cost = message.body.len().saturating_add(message.name.len()).saturating_add(OVERHEAD);
+    fn cost(&self, message: &Message, charge: &Charge) -> u32 {
+        let cost = charge.uncovered(message.body.len()).saturating_add(message.name.len()).saturating_add(OVERHEAD);
         u32::try_from(cost.min(self.capacity)).unwrap_or(u32::MAX)
     }
 
     /// Delivers as soon as there is room.
-    pub(crate) async fn deliver(&self, message: Message) {
-        let permit = Arc::clone(&self.room).acquire_many_owned(self.cost(&message)).await;
-        self.push(Event::Message(message), permit.ok());
+    pub(crate) async fn deliver(&self, message: Message, mut charge: Charge) {
+        charge.room = Arc::clone(&self.room).acquire_many_owned(self.cost(&message, &charge)).await.ok();
+        self.push(Event::Message(message), charge);
     }
 
     /// Delivers without asking for room.
     pub(crate) fn push_local(&self, event: Event) {
-        self.push(event, None);
+        self.push(event, Charge::default());
     }
 
-    fn push(&self, event: Event, permit: Option<OwnedSemaphorePermit>) {
+    fn push(&self, event: Event, charge: Charge) {
         self.waiting.fetch_add(1, Ordering::Relaxed);
-        if self.entries.send(Entries::One(Entry { event, permit })).is_err() {
+        if self.entries.send(Entries::One(Entry { event, charge })).is_err() {
             // The process has dropped its mailbox: nobody will read the event.
             self.waiting.fetch_sub(1, Ordering::Relaxed);
         }
@@ -183,13 +192,16 @@ pub(crate) struct Together {
 
 impl Together {
     /// Takes a message along if there is room for it, else gives it back, after what came before was delivered.
-    pub(crate) fn add(&mut self, to: &MailboxSender, message: Message) -> Result<(), Message> {
+    pub(crate) fn add(&mut self, to: &MailboxSender, message: Message, charge: &mut Charge) -> Result<(), Message> {
         if !self.to.as_ref().is_some_and(|current| Arc::ptr_eq(&current.room, &to.room)) {
             self.deliver();
             self.to = Some(to.clone());
         }
-        match Arc::clone(&to.room).try_acquire_many_owned(to.cost(&message)) {
-            Ok(permit) => self.entries.push(Entry { event: Event::Message(message), permit: Some(permit) }),
+        match Arc::clone(&to.room).try_acquire_many_owned(to.cost(&message, charge)) {
+            Ok(permit) => {
+                charge.room = Some(permit);
+                self.entries.push(Entry { event: Event::Message(message), charge: std::mem::take(charge) });
+            }
             Err(TryAcquireError::Closed) => {}
             Err(TryAcquireError::NoPermits) => {
                 self.deliver();
@@ -221,7 +233,7 @@ mod tests {
 
     fn deliver(to: &MailboxSender, message: Message) -> Result<(), Message> {
         let mut together = Together::default();
-        let added = together.add(to, message);
+        let added = together.add(to, message, &mut Charge::default());
         together.deliver();
         added
     }
@@ -238,7 +250,7 @@ mod tests {
     #[tokio::test]
     async fn a_message_larger_than_the_mailbox_is_taken_by_an_empty_one() {
         let (sender, mut mailbox) = mailbox(1000);
-        sender.deliver(message(100_000)).await;
+        sender.deliver(message(100_000), Charge::default()).await;
         assert!(deliver(&sender, message(1)).is_err());
         assert!(matches!(mailbox.recv().await, Some(Event::Message(m)) if m.body.len() == 100_000));
     }
@@ -247,10 +259,10 @@ mod tests {
     async fn messages_that_come_together_are_there_in_their_order() {
         let ((sender, mut mailbox), mut together) = (mailbox(1000), Together::default());
         for size in [1, 2, 3] {
-            assert!(together.add(&sender, message(size)).is_ok());
+            assert!(together.add(&sender, message(size), &mut Charge::default()).is_ok());
         }
         assert!(mailbox.is_empty() && mailbox.try_recv().is_none());
-        assert!(together.add(&sender, message(4)).is_err());
+        assert!(together.add(&sender, message(4), &mut Charge::default()).is_err());
         assert_eq!(mailbox.len(), 3);
         sender.push_local(Event::Exited(Upid::default()));
         for size in [1, 2, 3] {

@@ -4,6 +4,7 @@
 
 mod aliases;
 mod challenges;
+mod flow;
 mod senders;
 mod sending;
 
@@ -20,6 +21,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use crate::bind::{BindError, bind};
+use crate::budget::Charge;
 use crate::config::Config;
 use crate::http::{EndpointHelp, HttpHandler};
 use crate::http::authentication::{Admission, AuthorizationCallback, Authenticator};
@@ -59,6 +61,7 @@ pub(crate) struct NodeInner {
     authorization: RwLock<HashMap<String, AuthorizationCallback>>,
     pub(crate) observer: std::sync::OnceLock<Arc<dyn Observer>>,
     counters: Counters,
+    budgets: flow::Budgets,
     senders: Mutex<senders::Senders>,
     challenges: Mutex<challenges::Challenges>,
     verification: std::sync::OnceLock<challenges::Rule>,
@@ -140,6 +143,7 @@ impl Node {
             authorization: RwLock::default(),
             observer: std::sync::OnceLock::new(),
             counters: Counters::default(),
+            budgets: flow::Budgets::default(),
             senders: Mutex::default(),
             challenges: Mutex::default(),
             verification: std::sync::OnceLock::new(),
@@ -325,17 +329,17 @@ impl NodeInner {
     /// Delivers a message of the network.
     pub(crate) fn try_deliver(&self, message: Message) -> Delivery {
         let mut together = Together::default();
-        let delivery = self.deliver_together(message, &mut together);
+        let delivery = self.deliver_together(message, &mut Charge::default(), &mut together);
         together.deliver();
         delivery
     }
 
-    /// The same for one of several: it is delivered with those.
-    pub(crate) fn deliver_together(&self, message: Message, together: &mut Together) -> Delivery {
+    /// The same for one of several: it is delivered with those, and takes `charge` along.
+    pub(crate) fn deliver_together(&self, message: Message, charge: &mut Charge, together: &mut Together) -> Delivery {
         let processes = read(&self.processes);
         let Some(process) = processes.get(&message.to) else { return Delivery::NoProcess };
         let Some(mailbox) = &process.mailbox else { return Delivery::Done };
-        match together.add(mailbox, message) {
+        match together.add(mailbox, message, charge) {
             Ok(()) => Delivery::Done,
             Err(message) => Delivery::Full(mailbox.clone(), message),
         }

@@ -213,6 +213,25 @@ impl Outbound {
         }
     }
 
+    /// The bytes that wait for this address.
+    pub(crate) fn unwritten(&self, address: Address) -> usize {
+        let peers = lock(&self.peers);
+        let sockets = peers.get(&address).into_iter().flat_map(|peer| [&peer.persistent, &peer.temporary]).flatten();
+        sockets.map(|socket| lock(&socket.queue).bytes).sum()
+    }
+
+    /// Waits until fewer than this many bytes wait for this address.
+    pub(crate) async fn drained(&self, address: Address, below: usize) {
+        loop {
+            let idle = self.idle.notified();
+            if self.unwritten(address) < below {
+                return;
+            }
+            // Only an empty queue is announced.
+            let _ = tokio::time::timeout(Duration::from_millis(50), idle).await;
+        }
+    }
+
     /// Gives up a temporary socket on which nothing waits.
     fn release(&self, address: Address, socket: &Arc<Socket>) -> bool {
         let mut peers = lock(&self.peers);

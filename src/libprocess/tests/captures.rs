@@ -26,7 +26,7 @@ fn messages(bytes: &[u8], piece: usize) -> (Vec<Incoming>, BytesMut) {
         buffer.extend_from_slice(piece);
         loop {
             match decoder.decode(&mut buffer).unwrap() {
-                Decoded::Message(message) => found.push(message),
+                Decoded::Message(message) | Decoded::Compressed(message) => found.push(message),
                 Decoded::Partial => break,
                 Decoded::Http => return (found, buffer),
             }
@@ -97,7 +97,7 @@ fn outcome(bytes: &[u8], mut piece: impl FnMut() -> usize) -> (Vec<Incoming>, Re
         rest = later;
         loop {
             match decoder.decode(&mut buffer) {
-                Ok(Decoded::Message(message)) => found.push(message),
+                Ok(Decoded::Message(message) | Decoded::Compressed(message)) => found.push(message),
                 Ok(Decoded::Partial) => break,
                 Ok(Decoded::Http) => return (found, Ok(true)),
                 Err(error) => return (found, Err(error.to_string())),

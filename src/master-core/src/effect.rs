@@ -7,6 +7,7 @@ use proto::mesos::FrameworkInfo;
 use crate::event::NewStream;
 use crate::ids::{AgentId, ConnectionId, FrameworkId, ObserverId, Pid, RequestId, Ticket};
 use crate::message::OutgoingMessage;
+use crate::reconciliation::{Destination, Reconciliation};
 use crate::registry::RegistryOperation;
 use crate::state::{Agent, Framework, Task};
 
@@ -15,7 +16,7 @@ use crate::state::{Agent, Framework, Task};
 pub enum Sender {
     /// `master`.
     Master,
-    /// `slave-observer(N)`: the shell makes such a process exist from the first message on.
+    /// `slave-observer(N)`: it exists from [`Effect::Observe`] on.
     Observer(ObserverId),
 }
 
@@ -49,11 +50,19 @@ pub enum OperatorEvent {
     FrameworkRemoved(Arc<Framework>),
 }
 
-/// An output of [`Master::handle`](crate::Master::handle).
+/// An output of [`Master::settle`](crate::Master::settle).
 #[derive(Clone, Debug)]
 pub enum Effect {
     /// Send a message; delivery is best effort.
     Send { from: Sender, to: Pid, message: OutgoingMessage },
+    /// Send the updates of a reconciliation, before anything that follows for the same destination.
+    Reconcile { to: Destination, updates: Box<Reconciliation> },
+    /// Ping an agent at every interval from now on. A repeated effect changes the content of the pings.
+    Observe { observer: ObserverId, pid: Pid, connected: bool },
+    /// Stop pinging an agent.
+    StopObserving(ObserverId),
+    /// Send a HEARTBEAT at every interval from now on, until the stream is closed.
+    StartHeartbeats(ConnectionId),
     /// Find out who speaks for the process `pid`; its later messages come with the principal.
     Authenticate { client: Pid, pid: String },
     /// Hold a connection to the process and report `Event::Exited` when it breaks. `reconnect`: open

@@ -100,8 +100,11 @@ impl Master {
             config.authorizer = self.authorizer().clone();
         }
         let mut successor = Master::new(config, now.wall);
+        // Reports of this master's pings may still be queued.
+        successor.next_observer = self.next_observer;
         successor.waiting = self.waiting.successor();
-        successor.handle(now, Event::Whitelist(self.whitelist().cloned()));
+        successor.take(now, Event::Whitelist(self.whitelist().cloned()));
+        successor.settle(now);
         successor
     }
 }

@@ -10,15 +10,6 @@ use crate::message::IncomingMessage;
 use crate::operator::OperatorCall;
 use crate::registry::OperationError;
 
-/// The process of this master that a message was addressed to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Recipient {
-    /// `master`.
-    Master,
-    /// `slave-observer(N)`.
-    Observer(ObserverId),
-}
-
 /// Form of the records on an event stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ContentType {
@@ -39,7 +30,7 @@ pub struct NewStream {
     pub content_type: ContentType,
 }
 
-/// An input of [`Master::handle`](crate::Master::handle).
+/// An input of [`Master::take`](crate::Master::take).
 #[derive(Clone, Debug)]
 pub enum Event {
     /// The detector says that this master leads. The shell now recovers the registry.
@@ -58,13 +49,22 @@ pub enum Event {
     Message {
         /// The sender as it names itself.
         from: Pid,
-        /// Which of this master's processes it is for.
-        to: Recipient,
         /// The message.
         message: IncomingMessage,
         /// The principal that authenticated as `from`, if any.
         principal: Option<Principal>,
     },
+    /// The time for an agent's response to a ping is over, and the next ping was sent.
+    PingRound {
+        /// As in [`Effect::Observe`](crate::Effect::Observe).
+        observer: ObserverId,
+        /// Whether a pong arrived in time.
+        answered: bool,
+    },
+    /// An agent that has missed a ping responds again.
+    Pong(ObserverId),
+    /// A HEARTBEAT was sent on this stream.
+    HeartbeatSent(ConnectionId),
     /// A link (see [`Effect::Link`](crate::Effect::Link)) broke.
     Exited {
         /// The linked process.
@@ -124,6 +124,6 @@ pub enum Event {
     Decorated(Box<crate::hooks::LaunchHooks>),
     /// The allocation policy's latest order. It replaces the previous one; an empty order leaves everything to the sorters.
     AllocationOrder(Box<crate::Order>),
-    /// `Master::next_timeout` is reached (or not: an early one is harmless).
+    /// Only advances the clock.
     Timeout,
 }

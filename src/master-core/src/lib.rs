@@ -2,19 +2,21 @@
 //!
 //! ```text
 //! Master::new(config: Config, start: WallTime) -> Master
-//! Master::handle(&mut self, now: Now, event: Event) -> Vec<Effect>
+//! Master::take(&mut self, now: Now, event: Event)
+//! Master::settle(&mut self, now: Now) -> Vec<Effect>
 //! Master::next_timeout(&self) -> Option<Instant>
 //! Master::snapshot(&self) -> State
 //! ```
 //!
-//! [`Master::handle`] takes an [`Event`] and returns the [`Effect`]s that a shell must carry out in
-//! order (events that come together may share one [`Master::settle`]); [`Master::next_timeout`] says when the shell must call again at the latest, and
+//! [`Master::take`] applies an [`Event`], and [`Master::settle`] returns the [`Effect`]s that a shell must carry out in
+//! order. Shells call both through [`Master::run_batch`] (see [`dispatch`]). [`Master::next_timeout`] says when the shell must call again at the latest, and
 //! [`Master::snapshot`] is what views on other threads read. Same state, same event, same time: same
 //! effects.
 //!
 //! Not here: sockets, HTTP parsing, JSON views, storage of the registry, operators' event streams.
 
 pub mod config;
+pub mod dispatch;
 pub mod effect;
 pub mod election;
 pub mod event;
@@ -23,6 +25,7 @@ pub mod hooks;
 pub mod ids;
 pub mod invariants;
 pub mod message;
+pub mod reconciliation;
 pub mod registrar;
 pub mod registry;
 pub mod state;
@@ -32,6 +35,7 @@ pub mod validation;
 mod agents;
 mod authorization;
 mod calls;
+mod delays;
 mod frameworks;
 mod hints;
 mod limiter;
@@ -49,7 +53,7 @@ mod waiting;
 pub use allocator::{Order, PatternLimits};
 pub use config::{Config, RateLimit};
 pub use effect::{Effect, OperatorEvent, Response, Sender};
-pub use event::{ContentType, Event, NewStream, Recipient};
+pub use event::{ContentType, Event, NewStream};
 pub use hints::Allowance;
 pub use master::Master;
 pub use operator::{KillTask, OperatorCall};

@@ -11,8 +11,9 @@ use record::{debug, error, info, warning};
 use crate::agents::observer::Observer;
 use crate::agents::{PendingAgents, RemovalRequest};
 use crate::config::Config;
+use crate::delays::Delays;
 use crate::effect::{Effect, OperatorEvent, Response, Sender};
-use crate::event::{Event, Recipient};
+use crate::event::Event;
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, ConnectionId, FrameworkId, ObserverId, OfferId, Pid, Principal, RequestId, TaskId, Ticket};
 use crate::limiter::Limiter;
@@ -34,8 +35,11 @@ pub struct Master {
     pub(crate) allocator: Allocator,
     pub(crate) pool: resources::Pool,
     pub(crate) timers: Timers,
+    pub(crate) delays: Delays,
     pub(crate) now: Now,
     effects: Vec<Effect>,
+    /// The number of `effects`, where a reconciliation counts as its updates.
+    pub(crate) output: usize,
     pub(crate) detail: record::Detail,
     /// Principal and address of the call or message that is being handled.
     pub(crate) caller: Option<(Option<Principal>, std::net::SocketAddr)>,
@@ -87,8 +91,10 @@ impl Master {
             state,
             pool: resources::Pool::default(),
             timers: Timers::default(),
+            delays: Delays::default(),
             now: Now::default(),
             effects: Vec::new(),
+            output: 0,
             detail: record::Detail::default(),
             caller: None,
             tickets: BTreeMap::new(),
@@ -114,26 +120,22 @@ impl Master {
         }
     }
 
-    /// Applies one event and returns what the outside world must now do, in order.
-    pub fn handle(&mut self, now: Now, event: Event) -> Vec<Effect> {
-        self.take(now, event);
-        self.settle(now)
-    }
-
     /// The ACLs in force, which a reload may have changed since the start.
     pub fn authorizer(&self) -> &authorizer::Authorizer {
         &self.config.authorizer
     }
 
-    /// The first half of [`Master::handle`], for events that come together: nothing happens outside before
-    /// [`Master::settle`].
+    /// Applies one event. Nothing happens outside before [`Master::settle`].
     pub fn take(&mut self, now: Now, event: Event) {
         self.now = now;
         match event {
             Event::Elected => self.elected(),
             Event::RegistryRecovered(registry) => self.recover(*registry),
             Event::RegistryApplied { ticket, result } => self.applied(ticket, result),
-            Event::Message { from, to, message, principal } => self.receive(from, to, message, principal.as_ref()),
+            Event::Message { from, message, principal } => self.receive(from, message, principal.as_ref()),
+            Event::PingRound { observer, answered } => self.ping_round(observer, answered),
+            Event::Pong(observer) => self.pong(observer),
+            Event::HeartbeatSent(connection) => self.count_heartbeat(connection),
             Event::Exited { pid } => self.exited(&pid),
             Event::SchedulerCall { client, request, call, stream_id, stream, principal } => {
                 let http = HttpCall { client, request, call, stream_id, stream, principal };
@@ -160,11 +162,12 @@ impl Master {
         self.run_timers();
         self.run_allocation();
         self.state.offer_filters = self.allocator.active_filters().clone();
+        self.output = 0;
         let next = Vec::with_capacity(self.effects.len());
         std::mem::replace(&mut self.effects, next)
     }
 
-    /// The next time at which [`Event::Timeout`] is due.
+    /// The next time at which [`Master::settle`] is due.
     pub fn next_timeout(&self) -> Option<Instant> {
         let times = [self.timers.next(), self.removals.next(), self.throttle.next()];
         times.into_iter().flatten().min()
@@ -196,16 +199,10 @@ impl Master {
         &self.state
     }
 
-    fn receive(&mut self, from: Pid, to: Recipient, message: IncomingMessage, principal: Option<&Principal>) {
+    fn receive(&mut self, from: Pid, message: IncomingMessage, principal: Option<&Principal>) {
         if !self.state.is_leading() {
             debug!(self, [from], "Dropping a message from {from} since not elected or not recovered yet");
             self.state.counters.dropped_messages += 1;
-            return;
-        }
-        if let Recipient::Observer(observer) = to {
-            if matches!(message, IncomingMessage::PongSlave(_)) {
-                self.pong(observer);
-            }
             return;
         }
         match self.framework_pids.get(&from).and_then(|id| self.state.frameworks.get(id)) {
@@ -297,34 +294,38 @@ impl Master {
     fn run_timers(&mut self) {
         for _ in 0..self.timers.len() {
             let Some(timer) = self.timers.pop(self.now.instant) else { break };
-            if let Some(later) = self.postponed(&timer) {
+            if let Some(later) = self.postponed(&timer).or_else(|| self.extended(&timer)) {
                 self.timers.set(later, timer);
                 continue;
             }
             match timer {
                 Timer::Permissions(principal) => self.renew_permissions(principal),
                 Timer::Allocation => self.allocate_all(),
-                Timer::Ping(observer) => self.ping_timeout(observer),
-                Timer::Heartbeat(framework, connection) => self.heartbeat(&framework, connection),
                 Timer::Failover(framework) => self.failover_timeout(&framework),
                 Timer::AgentReregister(agent) => self.agent_reregister_timeout(&agent),
-                Timer::RecoveredAgents => self.recovered_agents_timeout(),
+                Timer::RecoveredAgents(_) => self.recovered_agents_timeout(),
                 Timer::Offer(offer) => self.offer_timeout(offer),
                 Timer::InverseOffer(offer) => self.rescind_inverse_offer(&offer),
                 Timer::RegistryGc => self.collect_registry_garbage(),
             }
         }
-        while let Some(arrival) = self.throttle.grant(self.now.instant) {
-            self.arrived(arrival);
-        }
+        self.run_throttle();
         while let Some(request) = self.removals.grant(self.now.instant) {
             self.removal_permitted(request);
+        }
+    }
+
+    /// Handles the messages that `--rate_limits` lets through now.
+    pub(crate) fn run_throttle(&mut self) {
+        while let Some(arrival) = self.throttle.grant(self.now.instant) {
+            self.arrived(arrival);
         }
     }
 
     // The steps that handlers share.
 
     pub(crate) fn emit(&mut self, effect: Effect) {
+        self.output += if let Effect::Reconcile { updates, .. } = &effect { updates.remaining() } else { 1 };
         self.effects.push(effect);
     }
 

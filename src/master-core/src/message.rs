@@ -4,7 +4,7 @@
 use proto::mesos::{internal as m, scheduler};
 
 proto::message_set! {
-    /// A message that arrived. `PongSlave` is for an observer, all others are for `master`.
+    /// A message that arrived. `PongSlave` is for an observer, and is ignored by `master`.
     IncomingMessage {
         RegisterSlave(m::RegisterSlaveMessage),
         ReregisterSlave(crate::agents::Reregistration),

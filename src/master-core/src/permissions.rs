@@ -272,7 +272,7 @@ impl Master {
                 .is_some_and(|framework| framework.info.failover_timeout() > 0.0)
         };
         let peer = match timer {
-            Timer::AgentReregister(_) | Timer::RecoveredAgents => Peer::Agent,
+            Timer::AgentReregister(_) | Timer::RecoveredAgents(_) => Peer::Agent,
             Timer::Failover(id) if may_return(id) => Peer::Framework,
             _ => return None,
         };

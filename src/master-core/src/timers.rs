@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::ids::{AgentId, ConnectionId, FrameworkId, ObserverId, OfferId};
+use crate::ids::{AgentId, FrameworkId, OfferId};
 use crate::time::Instant;
 
 /// What a timer is for.
@@ -11,16 +11,12 @@ use crate::time::Instant;
 pub(crate) enum Timer {
     /// Look at all agents for something to offer.
     Allocation,
-    /// Ping an agent, and count if it did not answer the last one.
-    Ping(ObserverId),
-    /// HEARTBEAT on a framework's stream.
-    Heartbeat(FrameworkId, ConnectionId),
     /// `failover_timeout` of a disconnected framework.
     Failover(FrameworkId),
     /// `--agent_reregister_timeout` of a disconnected agent.
     AgentReregister(AgentId),
-    /// The same for the agents of the registry, after master failover.
-    RecoveredAgents,
+    /// The same for the agents of the registry, after master failover, with its unextended deadline.
+    RecoveredAgents(Instant),
     /// `--offer_timeout`.
     Offer(OfferId),
     /// The same for an inverse offer.

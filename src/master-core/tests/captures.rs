@@ -6,7 +6,7 @@ mod support;
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use master_core::{Event, IncomingMessage, Recipient};
+use master_core::{Event, IncomingMessage};
 use support::harness::{Harness, pid};
 
 /// One libprocess message of a flow.
@@ -69,7 +69,7 @@ fn a_master_takes_every_message_that_genuine_peers_sent_to_theirs() {
             let decoded = IncomingMessage::decode(&message.name, &message.body);
             let incoming = decoded.unwrap_or_else(|| panic!("{} has no handler", message.name)).unwrap();
             let from = pid(&message.from);
-            harness.handle(Event::Message { from, to: Recipient::Master, message: incoming, principal: None });
+            harness.handle(Event::Message { from, message: incoming, principal: None });
             harness.store();
             taken += 1;
         }

@@ -1,26 +1,26 @@
-//! How much may wait for a client that reads an event stream: a limit in bytes, so that a burst of small events (the
-//! answers to a reconciliation of all tasks) passes and a client that never reads is let go.
+//! The records of an event stream that were handed to the HTTP server and are not written yet.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
+use master_core::dispatch::WINDOW;
+use tokio::sync::Notify;
 
-/// Records that may wait, whatever their size.
-pub const MAX_RECORDS: usize = 1 << 20;
-
-/// Bytes that may wait.
-const MAX_BYTES: usize = 256 << 20;
+#[derive(Debug, Default)]
+struct Total {
+    bytes: AtomicUsize,
+    has_room: Notify,
+}
 
 /// What waits for one client.
 #[derive(Clone, Debug, Default)]
-pub struct Backlog(Arc<AtomicUsize>);
+pub struct Backlog(Arc<Total>);
 
 /// A record that is counted for as long as somebody has it.
 struct Counted {
     record: Bytes,
-    cost: usize,
-    total: Arc<AtomicUsize>,
+    total: Arc<Total>,
 }
 
 impl AsRef<[u8]> for Counted {
@@ -31,24 +31,30 @@ impl AsRef<[u8]> for Counted {
 
 impl Drop for Counted {
     fn drop(&mut self) {
-        self.total.fetch_sub(self.cost, Ordering::Relaxed);
+        let before = self.total.bytes.fetch_sub(self.record.len(), Ordering::Relaxed);
+        if before >= WINDOW && before - self.record.len() < WINDOW {
+            self.total.has_room.notify_one();
+        }
     }
 }
 
 impl Backlog {
-    /// The record, counted until it is dropped; `None` if too much waits already.
-    pub fn count(&self, record: Bytes) -> Option<Bytes> {
-        self.count_up_to(record, MAX_BYTES)
+    /// The record, counted until it is dropped.
+    pub fn count(&self, record: Bytes) -> Bytes {
+        self.0.bytes.fetch_add(record.len(), Ordering::Relaxed);
+        Bytes::from_owner(Counted { record, total: self.0.clone() })
     }
 
-    fn count_up_to(&self, record: Bytes, most: usize) -> Option<Bytes> {
-        // One record may exceed the limit, as the snapshot of a large cluster does, and leaves room for the events behind it.
-        let cost = record.len().min(most / 2);
-        let before = self.0.fetch_add(cost, Ordering::Relaxed);
-        let fits = before.saturating_add(cost) <= most;
-        // Dropped at once if it does not fit.
-        let counted = Bytes::from_owner(Counted { record, cost, total: self.0.clone() });
-        fits.then_some(counted)
+    /// Whether further records should wait.
+    pub fn is_full(&self) -> bool {
+        self.0.bytes.load(Ordering::Relaxed) >= WINDOW
+    }
+
+    /// Completes when it is not full. For one task at a time.
+    pub async fn has_room(&self) {
+        while self.is_full() {
+            self.0.has_room.notified().await;
+        }
     }
 }
 
@@ -56,25 +62,12 @@ impl Backlog {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_snapshot_above_the_limit_passes_with_the_events_behind_it() {
+    #[tokio::test]
+    async fn what_was_written_makes_room_for_more() {
         let backlog = Backlog::default();
-        let waiting = [100, 1, 100].map(|size| backlog.count_up_to(vec![0; size].into(), 10));
-        assert_eq!(waiting.map(|record| record.is_some()), [true, true, false]);
-    }
-
-    #[test]
-    fn what_was_written_makes_room_for_more() {
-        let backlog = Backlog::default();
-        let record = || Bytes::from_static(b"12345");
-        let first = backlog.count_up_to(record(), 10);
-        let second = backlog.count_up_to(record(), 10);
-        assert_eq!(first.as_deref(), Some(&b"12345"[..]));
-        assert!(second.is_some() && backlog.count_up_to(record(), 10).is_none());
-        drop(first);
-        let third = backlog.count_up_to(record(), 10);
-        assert!(third.is_some() && backlog.count_up_to(record(), 10).is_none());
-        drop((second, third));
-        assert_eq!(backlog.0.load(Ordering::Relaxed), 0);
+        let [first, _second] = [0; 2].map(|_| backlog.count(vec![0; WINDOW / 2].into()));
+        assert!(backlog.is_full());
+        tokio::join!(biased; backlog.has_room(), async move { drop(first) });
+        assert!(!backlog.is_full());
     }
 }

@@ -5,6 +5,7 @@ mod agent_proxy;
 mod calls;
 mod changes;
 mod check;
+mod decoding;
 mod diagnosis;
 mod explain;
 mod kill_task;
@@ -60,6 +61,7 @@ pub struct Context {
     pub proxy_credentials: crate::flags::ProxyCredentials,
     /// Of schedulers' calls, by stream.
     pub turns: Turns,
+    pub decoding: decoding::Decoding,
     pub spelling: spelling::Spelling,
 }
 

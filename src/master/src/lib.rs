@@ -2,9 +2,10 @@
 //!
 //! * [`flags`]: what the program is told; [`settings`]: what that means for the core.
 //! * [`program`]: start-up, signals, exit.
-//! * [`shell`]: the loop that feeds the core and carries out its effects; [`intake`] decodes messages before they
-//!   reach it, [`registrar`] is where the registry is kept, [`streams`] are the schedulers' event streams,
-//!   [`subscribers`] the operators', [`backlog`] says how much may wait on them.
+//! * [`shell`]: the loop that feeds the core and carries out its effects; [`intake`] brings messages
+//!   to it, [`registrar`] is where the registry is kept, [`streams`] are the schedulers' event streams,
+//!   [`subscribers`] the operators', and an [`outlet`] writes to one of them through its [`transport`]. [`delays`] are what
+//!   the master must not count against its peers.
 //! * [`election`]: who leads, and what that means for this master; [`membership`]: the other masters; [`doctor`]: what is wrong.
 //! * `explain`: why a framework gets no offers.
 //! * `hooks` and `allocation_policy`: the calls to these kinds of plug-ins.
@@ -15,6 +16,8 @@
 
 mod allocation_policy;
 pub mod backlog;
+pub mod clock;
+pub mod delays;
 pub mod doctor;
 pub mod election;
 mod explain;
@@ -26,6 +29,7 @@ pub mod membership;
 pub mod memory;
 pub mod metrics;
 pub mod obstacles;
+pub mod outlet;
 mod permissions;
 pub mod program;
 mod realms;
@@ -36,6 +40,7 @@ pub mod settings;
 pub mod shell;
 pub mod streams;
 pub mod subscribers;
+pub mod transport;
 pub mod views;
 pub mod webui;
 pub mod whitelist;

@@ -218,10 +218,11 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
         registrar: registrar.clone(),
         authorizer,
         turns: Turns::default(),
+        decoding: Default::default(),
         spelling: Default::default(),
     };
     http::install(&node, Arc::new(context), flags.operation.webui_dir.as_ref());
-    let shell = node.network_thread().spawn(shell.run());
+    let mut shell = Box::pin(shell.start(flags.election.max_stall_time)?);
     if let Some(path) = &flags.allocation.whitelist {
         whitelist::follow(path.0.clone(), handle.inputs().clone()).await;
     }
@@ -246,13 +247,17 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
     };
     let resign = election.as_ref().map(|election| election.resign.clone());
     let ended = tokio::spawn(async move {
-        match election {
-            None => shell.await.unwrap_or(Ended::Stopped),
-            Some(election) => tokio::select! {
-                ended = shell => ended.unwrap_or(Ended::Stopped),
-                reason = election.run() => Ended::Aborted(reason),
-            },
+        let Some(election) = election else { return shell.await };
+        let (resign, mut election) = (election.resign.clone(), Box::pin(election.run()));
+        let ended = tokio::select! {
+            ended = &mut shell => ended,
+            reason = &mut election => return Ended::Aborted(reason),
+        };
+        if matches!(ended, Ended::Stalled(_) | Ended::Panicked(_)) {
+            resign.notify_one();
+            let _ = tokio::time::timeout(RESIGN_TIMEOUT, election).await;
         }
+        ended
     });
     Ok(Running { node, handle, reload, resign, ended })
 }

@@ -1,23 +1,24 @@
-//! The schedulers' event streams over HTTP: records encoded once, sent without waiting (upstream:
+//! The ways to schedulers: event streams over HTTP, and the queues of drivers that have reconciled (upstream:
 //! src/common/http.hpp `StreamingHttpConnection`).
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use http_api::recordio;
-use libprocess::http::{BodySender, Response};
-use master_core::ids::ConnectionId;
-use master_core::{ContentType, Event, NewStream};
-use proto::descriptor::MessageDescriptor;
-use proto::json;
+use libprocess::Node;
+use libprocess::http::Response;
+use master_core::dispatch::Source;
+use master_core::ids::{ConnectionId, Pid};
+use master_core::reconciliation::{Destination, Reconciliation};
+use master_core::{ContentType, Effect, Event, NewStream};
 use tokio::sync::oneshot;
 
-use crate::backlog::{Backlog, MAX_RECORDS};
-use crate::shell::{Input, Inputs};
+use crate::intake;
+use crate::outlet::Outlet;
+use crate::shell::{Handle, PeerInput};
+use crate::transport::Transport;
 
 struct Stream {
-    sender: BodySender,
-    backlog: Backlog,
-    content_type: ContentType,
+    outlet: Outlet,
+    source: Source,
     /// Dropped with the stream, which ends the task that watches the client.
     _watched: oneshot::Sender<()>,
 }
@@ -26,77 +27,98 @@ struct Stream {
 #[derive(Default)]
 pub struct Streams {
     open: HashMap<ConnectionId, Stream>,
-}
-
-/// The media type of a stream's records.
-pub fn media_type(content_type: ContentType) -> &'static str {
-    match content_type {
-        ContentType::Json => "application/json",
-        ContentType::Protobuf => "application/x-protobuf",
-    }
-}
-
-/// One event as a record. v0 and v1 events have the same bytes; JSON needs the v1 names.
-fn record(event: &[u8], content_type: ContentType) -> bytes::Bytes {
-    match content_type {
-        ContentType::Protobuf => recordio::encode(event),
-        ContentType::Json => {
-            let mut text = String::new();
-            if let Some(descriptor) = MessageDescriptor::find("mesos.v1.scheduler.Event") {
-                json::print_wire(&mut text, descriptor, event, false);
-            }
-            recordio::encode(text.as_bytes())
-        }
-    }
+    /// The outlets that may have a queue. A driver has an outlet only while it is in here.
+    busy: BTreeMap<Source, Outlet>,
 }
 
 impl Streams {
-    /// Opens a stream and gives the answer that carries it. When the scheduler goes, `inputs` is told.
-    pub fn open(&mut self, stream: NewStream, inputs: &Inputs) -> Response {
-        let (sender, response) = Response::stream(media_type(stream.content_type), MAX_RECORDS);
+    /// Opens a stream and gives the answer that carries it. When the scheduler goes or does not read, `shell` is told.
+    pub fn open(&mut self, stream: NewStream, shell: &Handle) -> Response {
+        let (transport, response) = Transport::stream(match stream.content_type {
+            ContentType::Json => http_api::ContentType::Json,
+            ContentType::Protobuf => http_api::ContentType::Protobuf,
+        });
         let response = response.with_header(libprocess::http::HeaderName::from_static("mesos-stream-id"), &stream.stream_id);
-        let (watch, inputs, connection) = (sender.clone(), inputs.clone(), stream.connection);
+        let outlet = Outlet::new("an HTTP scheduler".to_owned(), transport, shell.delays().clone());
+        let (source, connection) = (Source::Stream(stream.stream_id.into()), stream.connection);
         let (watched, ended) = oneshot::channel();
+        self.open.insert(connection, Stream { outlet: outlet.clone(), source: source.clone(), _watched: watched });
+        let shell = shell.clone();
         tokio::spawn(async move {
             tokio::select! {
-                () = watch.closed() => {
-                    let _ = inputs.send(Input::Event(Event::StreamClosed { connection })).await;
-                }
+                () = outlet.ended() => { shell.deliver(source, PeerInput::Event(Event::StreamClosed { connection })); }
                 _ = ended => {}
             }
         });
-        self.open.insert(stream.connection, Stream { sender, backlog: Backlog::default(), content_type: stream.content_type, _watched: watched });
         response
     }
 
-    /// Queues an event. `false`: the scheduler is gone or too slow, and the stream is closed.
-    pub fn send(&mut self, connection: ConnectionId, event: &[u8]) -> bool {
-        let Some(stream) = self.open.get(&connection) else { return true };
-        let record = stream.backlog.count(record(event, stream.content_type));
-        let sent = record.is_some_and(|record| stream.sender.try_send(record).is_ok());
-        if !sent {
-            self.open.remove(&connection);
+    /// The outlet of an open stream.
+    pub fn outlet(&self, connection: ConnectionId) -> Option<&Outlet> {
+        self.open.get(&connection).map(|stream| &stream.outlet)
+    }
+
+    /// Executes an [`Effect::StreamEvent`].
+    pub fn send(&mut self, connection: ConnectionId, event: &Effect) {
+        if let Some(stream) = self.open.get(&connection)
+            && stream.outlet.send_effect(event)
+        {
+            self.busy.insert(stream.source.clone(), stream.outlet.clone());
         }
-        sent
+    }
+
+    /// The outlet that messages to a driver must pass, because they would otherwise overtake a reconciliation.
+    pub fn queue_of(&self, driver: &Pid) -> Option<&Outlet> {
+        if self.busy.is_empty() {
+            return None;
+        }
+        self.busy.get(&Source::Process(driver.clone()))
+    }
+
+    /// Executes an [`Effect::Reconcile`].
+    pub fn reconcile(&mut self, to: Destination, updates: Box<Reconciliation>, node: &Node, shell: &Handle) {
+        let outlet = match &to {
+            Destination::Stream(connection) => {
+                let Some(stream) = self.open.get(connection) else { return };
+                self.busy.entry(stream.source.clone()).or_insert_with(|| stream.outlet.clone())
+            }
+            Destination::Driver(pid) => {
+                let Some(upid) = intake::upid_of(pid) else { return };
+                let transport = Transport::Driver { node: node.clone(), to: upid };
+                let new = || Outlet::new(format!("the scheduler at {pid}"), transport, shell.delays().clone());
+                self.busy.entry(Source::Process(pid.clone())).or_insert_with(new)
+            }
+        };
+        outlet.reconcile(to, updates);
+    }
+
+    /// The link to a process broke. What is queued for it is lost, like the messages that wait for its socket.
+    pub fn exited(&mut self, pid: &Pid) {
+        self.busy.remove(&Source::Process(pid.clone())).inspect(|outlet| outlet.end());
     }
 
     /// Ends a stream after what is queued.
     pub fn close(&mut self, connection: ConnectionId) {
-        self.open.remove(&connection);
+        if let Some(stream) = self.open.remove(&connection) {
+            self.busy.remove(&stream.source);
+        }
+    }
+
+    /// The schedulers whose calls must wait until more of their events are written.
+    pub fn held(&mut self) -> BTreeSet<Source> {
+        let mut held = BTreeSet::new();
+        self.busy.retain(|source, outlet| {
+            let holds = outlet.holds_calls();
+            held.extend((holds == Some(true)).then(|| source.clone()));
+            holds.is_some()
+        });
+        held
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_burst_as_long_as_a_reconciliation_of_many_tasks_waits_for_the_scheduler() {
-        let (inputs, _inbox) = tokio::sync::mpsc::channel(1);
-        let mut streams = Streams::default();
-        let connection = ConnectionId(1);
-        let new = NewStream { connection, stream_id: "s".to_owned(), content_type: ContentType::Json };
-        let _response = streams.open(new, &inputs);
-        assert!((0..100_000).all(|_| streams.send(connection, &[])));
+/// A master that has lost leadership sends no more updates.
+impl Drop for Streams {
+    fn drop(&mut self) {
+        self.busy.values().for_each(Outlet::end);
     }
 }

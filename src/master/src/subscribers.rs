@@ -2,12 +2,11 @@
 //! subscriber that does not read is disconnected (upstream: src/master/master.cpp `Master::Subscribers`).
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use http_api::{ContentType, recordio};
-use libprocess::http::BodySender;
 use master_core::state::Framework;
 use master_core::{OperatorEvent, State};
 use proto::descriptor::MessageDescriptor;
@@ -18,7 +17,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Interval, interval};
 
-use crate::backlog::Backlog;
+use crate::outlet::Outlet;
 use crate::views::answer::Answer;
 use crate::views::viewer::Viewer;
 use crate::views::{building, model, operator};
@@ -28,7 +27,8 @@ const HEARTBEAT: Duration = Duration::from_secs(15);
 
 /// A stream that was opened for an operator.
 pub struct NewSubscriber {
-    pub sender: BodySender,
+    /// From [`Outlet::waiting`].
+    pub outlet: Outlet,
     pub content_type: ContentType,
     /// What is shown to it.
     pub viewer: Viewer,
@@ -83,37 +83,11 @@ impl Subscribers {
     }
 }
 
-/// The hub's way to a connection, without a task in between.
-struct Outlet {
-    sender: BodySender,
-    /// What is published while the first record is being built.
-    held: Mutex<Option<Vec<Bytes>>>,
-}
-
-impl Outlet {
-    fn send(&self, record: Bytes) -> bool {
-        match &mut *self.held.lock().unwrap_or_else(PoisonError::into_inner) {
-            Some(held) => held.push(record),
-            None => return self.sender.try_send(record).is_ok(),
-        }
-        true
-    }
-
-    /// Sends `first`, then what was held. If that fails nothing more is sent: a stream has no gaps.
-    fn open(&self, first: [Bytes; 2]) -> bool {
-        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
-        let sent = first.into_iter().chain(held.take().unwrap_or_default()).all(|record| self.sender.try_send(record).is_ok());
-        *held = (!sent).then(Vec::new);
-        sent
-    }
-}
-
 struct Subscriber {
-    outlet: Arc<Outlet>,
+    outlet: Outlet,
     /// Closed when [`serve`] has ended, which it does when this is dropped.
     served: oneshot::Sender<()>,
     _counted: Weak<()>,
-    backlog: Backlog,
     content_type: ContentType,
     viewer: Viewer,
 }
@@ -144,10 +118,9 @@ impl Hub {
 
     fn add(&mut self, new: NewSubscriber, state: Arc<State>, counted: Weak<()>) {
         let (served, dropped) = oneshot::channel();
-        let outlet = Arc::new(Outlet { sender: new.sender.clone(), held: Mutex::new(Some(Vec::new())) });
-        let (content_type, viewer) = (new.content_type, new.viewer.clone());
-        self.streams.spawn(serve(new, state, outlet.clone(), dropped));
-        self.subscribers.push_back(Subscriber { outlet, served, _counted: counted, backlog: Backlog::default(), content_type, viewer });
+        let (outlet, content_type, viewer) = (new.outlet.clone(), new.content_type, new.viewer.clone());
+        self.streams.spawn(serve(new, state, dropped));
+        self.subscribers.push_back(Subscriber { outlet, served, _counted: counted, content_type, viewer });
         while self.subscribers.len() > self.most {
             self.subscribers.pop_front();
         }
@@ -159,10 +132,9 @@ impl Hub {
         }
         let message = encoded(event);
         let mut records: HashMap<ContentType, Bytes> = HashMap::new();
-        self.subscribers.retain(|subscriber| {
-            let Subscriber { content_type, viewer, .. } = subscriber;
+        for Subscriber { outlet, content_type, viewer, .. } in &self.subscribers {
             if !viewer.sees_event(event) {
-                return true;
+                continue;
             }
             let record = match event {
                 OperatorEvent::AgentAdded(agent) if !viewer.sees_all_roles() => {
@@ -170,15 +142,14 @@ impl Hub {
                 }
                 _ => records.entry(*content_type).or_insert_with(|| record(&message, *content_type)),
             };
-            // Full: it does not read, and is let go.
-            subscriber.backlog.count(record.clone()).is_some_and(|record| subscriber.outlet.send(record))
-        });
+            outlet.send(record.clone().into());
+        }
     }
 }
 
 /// Writes the state that one subscriber's stream begins with, and its heartbeats.
-async fn serve(subscriber: NewSubscriber, state: Arc<State>, outlet: Arc<Outlet>, mut dropped: oneshot::Receiver<()>) {
-    let NewSubscriber { sender, content_type, viewer, mut outdated } = subscriber;
+async fn serve(subscriber: NewSubscriber, state: Arc<State>, mut dropped: oneshot::Receiver<()>) {
+    let NewSubscriber { outlet, content_type, viewer, mut outdated } = subscriber;
     let first = building::build(move || subscribed(&viewer.agents(viewer.frameworks(&state)), content_type)).await;
     let Ok(first) = first else { return };
     let mut heartbeat = Writer::default();
@@ -186,15 +157,15 @@ async fn serve(subscriber: NewSubscriber, state: Arc<State>, outlet: Arc<Outlet>
     let heartbeat = record(heartbeat.as_slice(), content_type);
     let mut ticks = ticks();
     ticks.tick().await;
-    let mut open = outlet.open([first, heartbeat.clone()]);
-    while open {
-        open = tokio::select! {
+    outlet.begin_with([first.into(), heartbeat.clone().into()]);
+    loop {
+        tokio::select! {
             biased;
-            _ = &mut dropped => false,
-            () = sender.closed() => false,
-            () = &mut outdated => false,
-            _ = ticks.tick() => outlet.send(heartbeat.clone()),
-        };
+            _ = &mut dropped => return,
+            () = outlet.ended() => return,
+            () = &mut outdated => return,
+            _ = ticks.tick() => { outlet.send(heartbeat.clone().into()); }
+        }
     }
 }
 

@@ -175,7 +175,8 @@ async fn message(node: &Arc<NodeInner>, peer: SocketAddr, from: &[u8], parts: &P
         Delivery::Done => Response::accepted(),
         Delivery::NoProcess => Response::not_found(),
         Delivery::Full(mailbox, message) => {
-            mailbox.deliver(message).await;
+            let _paused = node.own_budget(&message.to).map(|budget| budget.pause(message.from.address));
+            mailbox.deliver(message, crate::Charge::default()).await;
             Response::accepted()
         }
     }

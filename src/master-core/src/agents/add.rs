@@ -91,7 +91,7 @@ impl Master {
         let agent = Arc::new(agent);
         self.state.agents.insert(id.clone(), agent.clone());
         self.observers.insert(observer, Observer::new(id.clone()));
-        self.ping(observer);
+        self.start_pings(&id);
         // As upstream, operators are told of it as active, and that it was deactivated.
         self.publish(OperatorEvent::AgentAdded(agent.clone()));
         if agent.deactivated {

@@ -26,6 +26,7 @@ impl Master {
             agent.connected = false;
             agent.reregistration_deadline = Some(deadline);
         }
+        self.update_pings(id);
         self.deactivate_agent(id);
         for framework in agent.framework_ids() {
             if self.framework(&framework).is_some_and(|framework| !framework.info.checkpoint()) {

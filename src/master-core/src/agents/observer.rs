@@ -10,7 +10,6 @@ use super::RemovalRequest;
 use crate::effect::{Effect, Sender};
 use crate::ids::{AgentId, ObserverId, OfferId};
 use crate::master::Master;
-use crate::timers::Timer;
 
 /// What an observer remembers.
 #[derive(Clone, Debug)]
@@ -26,27 +25,33 @@ pub(crate) struct Observer {
 
 impl Observer {
     pub(crate) fn new(agent: AgentId) -> Self {
-        Self { agent, timeouts: 0, pinged: false, offers: BTreeMap::new() }
+        Self { agent, timeouts: 0, pinged: true, offers: BTreeMap::new() }
     }
 }
 
 impl Master {
-    /// Pings at once, and sets the time for the next.
-    pub(super) fn ping(&mut self, id: ObserverId) {
-        let Some(observer) = self.observers.get_mut(&id) else { return };
-        observer.pinged = true;
-        let Some(agent) = self.state.agents.get(&observer.agent) else { return };
+    /// Sends the first ping. [`Keepalive`](crate::dispatch::Keepalive) sends the others.
+    pub(super) fn start_pings(&mut self, agent: &AgentId) {
+        self.update_pings(agent);
+        let Some(agent) = self.agent(agent) else { return };
         let message = m::PingSlaveMessage { connected: agent.connected };
-        let to = agent.pid.clone();
-        self.emit(Effect::Send { from: Sender::Observer(id), to, message: message.into() });
-        self.timers.set(self.now.instant + self.config.agent_ping_timeout, Timer::Ping(id));
+        self.emit(Effect::Send { from: Sender::Observer(agent.observer), to: agent.pid.clone(), message: message.into() });
     }
 
-    /// A timer: the time for an answer is over.
-    pub(crate) fn ping_timeout(&mut self, id: ObserverId) {
+    /// Must follow a change of the agent's address or connection state.
+    pub(super) fn update_pings(&mut self, agent: &AgentId) {
+        let Some(agent) = self.agent(agent) else { return };
+        self.emit(Effect::Observe { observer: agent.observer, pid: agent.pid.clone(), connected: agent.connected });
+    }
+
+    /// The time for an answer is over.
+    pub(crate) fn ping_round(&mut self, id: ObserverId, answered: bool) {
+        if answered {
+            self.pong(id);
+        }
         let limit = self.config.max_agent_ping_timeouts;
         let Some(observer) = self.observers.get_mut(&id) else { return };
-        if observer.pinged {
+        if std::mem::replace(&mut observer.pinged, true) {
             observer.timeouts += 1;
             let request = RemovalRequest::Unhealthy(observer.agent.clone());
             let enough = observer.timeouts >= limit;
@@ -58,7 +63,6 @@ impl Master {
             }
         }
         self.record_held_offers(id);
-        self.ping(id);
     }
 
     /// Says once of each offer that it has been out from one ping to the next: nobody else gets its resources meanwhile.

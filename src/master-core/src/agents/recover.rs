@@ -37,7 +37,8 @@ impl Master {
         self.state.leadership = Leadership::Leading;
         let now = self.now.instant;
         self.timers.set(now + self.config.registry_gc_interval, Timer::RegistryGc);
-        self.timers.set(now + self.config.agent_reregister_timeout, Timer::RecoveredAgents);
+        let deadline = now + self.config.agent_reregister_timeout;
+        self.timers.set(deadline, Timer::RecoveredAgents(deadline));
         self.timers.set(now + self.config.allocation_interval, Timer::Allocation);
         info!(
             self,

@@ -93,6 +93,7 @@ impl Master {
         self.state.removed_agents.set(id.clone(), ());
         self.pending.unconfirmed_executors.remove(id);
         self.observers.remove(&agent.observer);
+        self.emit(crate::effect::Effect::StopObserving(agent.observer));
         self.remove_agent_pid(&agent.pid, id);
     }
 

@@ -275,6 +275,7 @@ impl Master {
             agent.pid = new.clone();
         }
         self.emit(Effect::Link { pid: new.clone(), reconnect: false });
+        self.update_pings(id);
     }
 
     fn reconnect_agent(&mut self, id: &AgentId) {
@@ -290,6 +291,7 @@ impl Master {
         if let Some(deadline) = deadline {
             self.timers.clear(deadline, Timer::AgentReregister(id.clone()));
         }
+        self.update_pings(id);
     }
 
     /// Agents that know no operations are told what they have to write down; the others know.

@@ -13,5 +13,6 @@ mod subscribe_http;
 mod subscribe_pid;
 mod update;
 
+pub(crate) use heartbeat::heartbeat;
 pub(crate) use message::FrameworkMessage;
 pub(crate) use subscribe::{Subscription, pid_text, update_message};

@@ -153,7 +153,6 @@ impl Master {
             }
             Connection::Http(http) => {
                 self.connections.insert(http.connection, id.clone());
-                self.timers.set(http.next_heartbeat, Timer::Heartbeat(id.clone(), http.connection));
             }
             Connection::None | Connection::HttpClosed => {}
         }
@@ -178,7 +177,6 @@ impl Master {
             Connection::Http(http) => {
                 framework.connection = Connection::HttpClosed;
                 self.connections.remove(&http.connection);
-                self.timers.clear(http.next_heartbeat, Timer::Heartbeat(id.clone(), http.connection));
                 self.emit(Effect::StreamClose { connection: http.connection });
             }
             Connection::None | Connection::HttpClosed => {}
@@ -234,7 +232,6 @@ impl Master {
             connection: stream.connection,
             stream_id: stream.stream_id.clone(),
             content_type: stream.content_type,
-            next_heartbeat: self.now.instant + self.config.heartbeat_interval,
         })
     }
 }

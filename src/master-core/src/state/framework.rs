@@ -64,8 +64,6 @@ pub struct HttpConnection {
     /// What the `Mesos-Stream-Id` header of its calls must be.
     pub stream_id: String,
     pub content_type: ContentType,
-    /// When the next HEARTBEAT is due.
-    pub next_heartbeat: Instant,
 }
 
 /// How a framework is, or was last, reached.

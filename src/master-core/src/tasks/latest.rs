@@ -1,7 +1,6 @@
 //! What the master repeats of a task in its own updates, read from the encoded task in one pass.
 
-use std::sync::Arc;
-
+use proto::mesos::internal::StatusUpdate;
 use proto::mesos::scheduler::event::Type;
 use proto::mesos::task_status::{Reason, Source};
 use proto::mesos::{TaskState, TaskStatus};
@@ -9,11 +8,12 @@ use proto::numbers::mesos::scheduler::event;
 use proto::numbers::mesos::{task as number, task_status as status};
 use proto::{Fields, Writer};
 
+use super::MasterUpdate;
 use crate::state::Task;
 use crate::time::WallTime;
 
 /// The message of the update that reconciles a known task.
-pub(crate) const LATEST_STATE: &str = "Reconciliation: Latest task state";
+const LATEST_STATE: &str = "Reconciliation: Latest task state";
 
 /// Health and check are those of the last status; the container is that of the last status that has one.
 #[derive(Default)]
@@ -46,18 +46,10 @@ impl<'a> Latest<'a> {
     }
 }
 
-/// Loads the start of each task into the processor's cache. These loads overlap; a parser would wait for one after the other.
-pub(crate) fn preload(tasks: &[&Arc<Task>]) {
-    const CACHE_LINE: usize = 64;
-    const UP_TO_THE_STATUSES: usize = 1024;
-    let lines = tasks.iter().flat_map(|task| {
-        task.fields()
-            .rest()
-            .iter()
-            .take(UP_TO_THE_STATUSES)
-            .step_by(CACHE_LINE)
-    });
-    std::hint::black_box(lines.fold(0, |all, byte| all | byte));
+/// The update that reconciles a known task.
+pub(crate) fn latest_state(task: &Task, now: WallTime) -> StatusUpdate {
+    let state = task.status_update_state().unwrap_or(task.state);
+    MasterUpdate::new(state, Reason::Reconciliation, LATEST_STATE).with_latest(task, now)
 }
 
 /// The encoded `scheduler.Event` that reconciles a known task. One call asks for all tasks of a framework, so no message is built.
@@ -111,15 +103,11 @@ mod tests {
 
     use super::*;
     use crate::frameworks::FrameworkMessage;
-    use crate::{Config, Master};
 
     #[test]
     fn the_event_is_the_one_that_is_made_of_the_update() {
-        let mut master = Master::new(
-            Config::new(mesos::MasterInfo::default()),
-            WallTime::default(),
-        );
-        master.now.wall = WallTime(1_700_000_000_123_456_789);
+        let mut pool = resources::Pool::default();
+        let now = WallTime(1_700_000_000_123_456_789);
         let status = |choice: u32| TaskStatus {
             healthy: (choice & 1 == 1).then_some(choice & 8 == 0),
             container_status: (choice & 2 == 2).then(|| mesos::ContainerStatus {
@@ -153,13 +141,13 @@ mod tests {
             };
             let task = Task::read(
                 Fields::new(&told.encode_to_vec()),
-                &mut master.pool,
+                &mut pool,
                 None,
                 &"a".into(),
                 Secrets::Hidden,
             )
             .unwrap();
-            let update = master.latest_state(&task);
+            let update = latest_state(&task, now);
             let container = told
                 .statuses
                 .iter()
@@ -173,10 +161,7 @@ mod tests {
             );
             let message =
                 FrameworkMessage::Update(Box::new(m::StatusUpdateMessage { update, pid: None }));
-            assert_eq!(
-                reconciliation_event(&task, master.now.wall),
-                message.into_event(0.0)
-            );
+            assert_eq!(reconciliation_event(&task, now), message.into_event(0.0));
         }
     }
 }

@@ -6,6 +6,6 @@ mod remove;
 mod status;
 mod update;
 
-pub(crate) use latest::{LATEST_STATE, preload, reconciliation_event};
+pub(crate) use latest::{latest_state, reconciliation_event};
 pub(crate) use status::MasterUpdate;
 pub(crate) use update::is_over;

@@ -10,6 +10,7 @@ use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid, TaskId};
 use crate::master::Master;
 use crate::state::Task;
+use crate::time::WallTime;
 
 /// What the master has to say about a task.
 #[derive(Clone, Debug)]
@@ -24,6 +25,40 @@ impl MasterUpdate {
     pub(crate) fn new(state: TaskState, reason: task_status::Reason, message: impl Into<String>) -> Self {
         Self { state, reason, message: message.into(), unreachable_time: None }
     }
+
+    pub(crate) fn about(&self, framework: &FrameworkId, agent: Option<&AgentId>, task: &TaskId, executor: Option<&ExecutorId>, now: WallTime) -> m::StatusUpdate {
+        let timestamp = now.as_secs_f64();
+        m::StatusUpdate {
+            framework_id: framework.to_proto(),
+            executor_id: executor.map(ExecutorId::to_proto),
+            slave_id: agent.map(AgentId::to_proto),
+            status: TaskStatus {
+                task_id: task.to_proto(),
+                state: self.state as i32,
+                message: Some(self.message.clone()),
+                source: Some(task_status::Source::Master as i32),
+                reason: Some(self.reason as i32),
+                slave_id: agent.map(AgentId::to_proto),
+                timestamp: Some(timestamp),
+                unreachable_time: self.unreachable_time,
+                ..TaskStatus::default()
+            },
+            timestamp,
+            uuid: None,
+            latest_state: None,
+        }
+    }
+
+    fn about_task(&self, task: &Task, now: WallTime) -> m::StatusUpdate {
+        self.about(&task.framework_id, Some(&task.agent_id), &task.id, task.executor_id().map(ExecutorId::from).as_ref(), now)
+    }
+
+    /// With the task's latest health, check and container.
+    pub(super) fn with_latest(&self, task: &Task, now: WallTime) -> m::StatusUpdate {
+        let mut result = self.about_task(task, now);
+        Latest::read(&mut task.fields()).fill(&mut result.status);
+        result
+    }
 }
 
 impl Master {
@@ -36,38 +71,17 @@ impl Master {
         executor: Option<&ExecutorId>,
         update: &MasterUpdate,
     ) -> m::StatusUpdate {
-        let timestamp = self.now.wall.as_secs_f64();
-        m::StatusUpdate {
-            framework_id: framework.to_proto(),
-            executor_id: executor.map(ExecutorId::to_proto),
-            slave_id: agent.map(AgentId::to_proto),
-            status: TaskStatus {
-                task_id: task.to_proto(),
-                state: update.state as i32,
-                message: Some(update.message.clone()),
-                source: Some(task_status::Source::Master as i32),
-                reason: Some(update.reason as i32),
-                slave_id: agent.map(AgentId::to_proto),
-                timestamp: Some(timestamp),
-                unreachable_time: update.unreachable_time,
-                ..TaskStatus::default()
-            },
-            timestamp,
-            uuid: None,
-            latest_state: None,
-        }
+        update.about(framework, agent, task, executor, self.now.wall)
     }
 
     /// An update about a known task.
     pub(crate) fn update_for_task(&self, task: &Task, update: &MasterUpdate) -> m::StatusUpdate {
-        self.make_update(&task.framework_id, Some(&task.agent_id), &task.id, task.executor_id().map(ExecutorId::from).as_ref(), update)
+        update.about_task(task, self.now.wall)
     }
 
     /// An update that repeats what is known of a task: state, health, check and container.
     pub(crate) fn latest_update(&self, task: &Task, update: &MasterUpdate) -> m::StatusUpdate {
-        let mut result = self.update_for_task(task, update);
-        Latest::read(&mut task.fields()).fill(&mut result.status);
-        result
+        update.with_latest(task, self.now.wall)
     }
 
     /// Sends an update that the master made.

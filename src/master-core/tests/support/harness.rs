@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use master_core::dispatch::Keepalive;
 use master_core::ids::{ConnectionId, ObserverId, Pid, Principal, RequestId, Ticket};
 use master_core::registry::{Contents, RegistryOperation};
 use master_core::{
-    Config, ContentType, Effect, Event, IncomingMessage, Instant, Master, NewStream, Now, Recipient, Sender, WallTime,
+    Config, ContentType, Effect, Event, IncomingMessage, Instant, Master, NewStream, Now, Sender, WallTime,
 };
 use proto::mesos::master_info::{Capability, capability::Type};
 use proto::mesos::internal as m;
@@ -19,6 +20,7 @@ pub const EPOCH: i64 = 1_600_000_000_000_000_000;
 
 pub struct Harness {
     pub master: Master,
+    keepalive: Keepalive,
     pub config: Config,
     pub now: u64,
     pub registry: Contents,
@@ -64,6 +66,7 @@ impl Harness {
         let config = config("M");
         Self {
             master: Master::new(config.clone(), WallTime(EPOCH)),
+            keepalive: Keepalive::new(&config),
             config,
             now: 0,
             registry: Contents::default(),
@@ -86,8 +89,13 @@ impl Harness {
             return Vec::new();
         }
         self.unsettled = 0;
-        let effects = self.master.settle(now);
+        let expand = |effect| match effect {
+            Effect::Reconcile { to, updates } => updates.map(|update| update.encode(&to)).collect(),
+            other => vec![other],
+        };
+        let effects: Vec<Effect> = self.master.settle(now).into_iter().flat_map(expand).collect();
         for effect in &effects {
+            self.keepalive.follow(now.instant, effect);
             match effect {
                 Effect::ApplyRegistry { ticket, operation } => self.pending.push_back((*ticket, operation.clone())),
                 Effect::OpenStream { stream, .. } => {
@@ -98,6 +106,10 @@ impl Harness {
                 }
                 Effect::Decorate(hooks) => self.decorating.push_back((**hooks).clone()),
                 Effect::Send { .. }
+                | Effect::Reconcile { .. }
+                | Effect::Observe { .. }
+                | Effect::StopObserving(_)
+                | Effect::StartHeartbeats(_)
                 | Effect::AgentLost(_)
                 | Effect::Authenticate { .. }
                 | Effect::Link { .. }
@@ -117,17 +129,13 @@ impl Harness {
     }
 
     pub fn pong(&mut self, observer: ObserverId) -> Vec<Effect> {
-        self.handle(Event::Message {
-            from: pid("slave(1)@10.0.0.1:5051"),
-            to: Recipient::Observer(observer),
-            message: m::PongSlaveMessage {}.into(),
-            principal: None,
-        })
+        let event = self.keepalive.pong(observer).unwrap_or(Event::Timeout);
+        self.handle(event)
     }
 
     pub fn message(&mut self, from: &str, message: impl Into<IncomingMessage>) -> Vec<Effect> {
         let (message, principal) = (message.into(), self.principal.clone());
-        self.handle(Event::Message { from: pid(from), to: Recipient::Master, message, principal })
+        self.handle(Event::Message { from: pid(from), message, principal })
     }
 
     /// Lets the registrar answer everything that waits.
@@ -146,6 +154,7 @@ impl Harness {
         config.info.id = format!("M{}", self.lives);
         self.pending.clear();
         self.streams.clear();
+        self.keepalive = Keepalive::new(&config);
         self.master = Master::new(config, WallTime(EPOCH + self.now as i64));
     }
 
@@ -154,9 +163,13 @@ impl Harness {
     pub fn advance(&mut self, duration: Duration, answering: &[&str]) -> Vec<(u64, Vec<Effect>)> {
         let end = self.now + duration.as_nanos() as u64;
         let mut trace = Vec::new();
-        while let Some(at) = self.master.next_timeout().filter(|at| at.0 <= end) {
+        while let Some(at) = self.master.next_timeout().into_iter().chain(self.keepalive.next_timeout()).min().filter(|at| at.0 <= end) {
             self.now = self.now.max(at.0);
-            let effects = self.handle(Event::Timeout);
+            let (mut effects, reports) = self.keepalive.run(Instant(self.now));
+            for report in reports {
+                self.master.take(Now { instant: Instant(self.now), wall: WallTime(EPOCH + self.now as i64) }, report);
+            }
+            effects.extend(self.handle(Event::Timeout));
             let pinged = effects.iter().filter_map(|effect| match effect {
                 Effect::Send { from: Sender::Observer(n), .. } => Some(*n),
                 _ => None,
@@ -198,7 +211,12 @@ impl Harness {
             "advance" => return self.run_advance(&words),
             "metrics" => return self.metrics(&words),
             "hooks" => return self.run_hooks(&words),
+            "delay" => {
+                self.master.record_delay(Instant(self.now), Duration::from_secs(words.at(1).trim_end_matches('s').parse().unwrap()));
+                return String::new();
+            }
             "demote" => {
+                self.keepalive = Keepalive::new(&self.config);
                 self.master = self.master.successor(self.config.clone(), Now { instant: Instant(self.now), wall: WallTime(EPOCH) });
                 return String::new();
             }

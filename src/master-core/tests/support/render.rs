@@ -27,6 +27,8 @@ fn effect(effect: &Effect) -> String {
         Effect::Send { from: Sender::Observer(n), to, message } => {
             format!("-> {to} {} from observer {}", self::message(message), n.0)
         }
+        Effect::Reconcile { .. } => unreachable!("the harness expands it"),
+        Effect::Observe { .. } | Effect::StopObserving(_) | Effect::StartHeartbeats(_) => String::new(),
         Effect::Authenticate { client, pid } => format!("authenticate {pid} through {client}"),
         Effect::FetchPermissions { principal } => format!("fetch permissions of {}", principal.as_deref().unwrap_or("ANY")),
         Effect::Link { pid, reconnect } => format!("link {pid}{}", if *reconnect { " again" } else { "" }),

@@ -19,6 +19,9 @@ stout::flags! {
         /// restarts it, or `recontend`, which stops serving, discards its in-memory state
         /// and rejoins the election in the same process.
         on_lost_leadership: OnLostLeadership = OnLostLeadership::Exit, Implemented, shown_when_given true;
+        /// Time that the master's core may spend on one call. After it, `/health` fails,
+        /// and the master gives up leadership and exits. At least 1secs.
+        max_stall_time: Duration = Duration::from_mins(5), Implemented, check at_least_one_second, shown_when_given true;
         /// Module to use for leader election instead of ZooKeeper. Requires
         /// `--master_detector`.
         master_contender: Option<String>, DefaultOnly;
@@ -26,6 +29,13 @@ stout::flags! {
         /// `--master_contender`.
         master_detector: Option<String>, DefaultOnly;
     }
+}
+
+fn at_least_one_second(time: &Duration) -> Result<(), String> {
+    if *time < Duration::from_secs(1) {
+        return Err("Expected `--max_stall_time` to be at least 1secs".to_owned());
+    }
+    Ok(())
 }
 
 /// What a leader does that leads no longer; a flag that upstream does not have.

@@ -43,7 +43,8 @@ pub async fn perform(context: &Context, request: &Request, call: OperatorCall) -
     request.describe(Purpose::Change, &[&call]);
     let asker = context.asker(request);
     let (principal, permissions) = (asker.principal(), asker.permissions());
-    context.handle.request(move |request| Event::OperatorCall { request, call: Box::new(call), principal, permissions }).await
+    let size = request.body.len().saturating_mul(super::decoding::EXPANSION);
+    context.handle.request(master_core::dispatch::Source::Client(request.client), size, (), move |request| Event::OperatorCall { request, call: Box::new(call), principal, permissions }).await
 }
 
 const NO_SUCH_JSON: &str = "Unexpected JSON type parsed";

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use authorizer::Action;
 use libprocess::http::{Endpoint, Request, Response, Router, StatusCode};
 use libprocess::processes::HelpText;
+use master_core::dispatch::Source;
 use resources::{Resource, Resources};
 use tokio::sync::{Semaphore, oneshot};
 
 use super::{Context, READONLY, recovered};
 use crate::explain::{self, Query, Rights};
-use crate::shell::Input;
+use crate::shell::PeerInput;
 use crate::views::building;
 
 const HELP: &str = "Why a framework gets no offers. Parameters: framework, and optionally agent, role and resources.";
@@ -81,7 +82,14 @@ async fn offers(
     let turn = turns.acquire_owned().await;
     let (sender, extract) = oneshot::channel();
     // A loop that has ended drops the sender.
-    let _ = context.handle.inputs().send(Input::Explain(sender)).await;
+    context
+        .handle
+        .submit(
+            Source::Client(request.client),
+            0,
+            PeerInput::Explain(sender),
+        )
+        .await;
     let extract = extract
         .await
         .ok()

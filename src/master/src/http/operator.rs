@@ -9,6 +9,7 @@ use libprocess::http::observe::Purpose;
 use libprocess::http::{Request, Response, header};
 use logging::Log;
 use master_core::State;
+use master_core::dispatch::Source;
 use proto::evolve::{devolve_master_call, reinterpret};
 use proto::mesos::master::response::{self, Type as Answered};
 use proto::mesos::master::{Response as Answer, call};
@@ -16,9 +17,11 @@ use proto::mesos::{self, v1};
 use record::{Field, info};
 
 use super::check::{MasterCall, check};
-use super::{Asker, Context, changes, posted, recovered, refused};
-use crate::shell::Handle;
+use super::{Asker, Context, changes, decoding, posted, recovered, refused};
+use crate::outlet::Outlet;
+use crate::shell::{Handle, PeerInput};
 use crate::subscribers::NewSubscriber;
+use crate::transport::Transport;
 use crate::views::operator::{self, Read};
 use crate::views::viewer::Viewer;
 use crate::views::maintenance;
@@ -32,7 +35,9 @@ pub async fn api(context: Arc<Context>, request: Request) -> Response {
         Ok(content_type) => content_type,
         Err(rejection) => return refused(rejection),
     };
-    let call: v1::master::Call = match parse_call(content_type, &request.body) {
+    // Held until the response, because the call stays decoded.
+    let _turn = context.decoding.operator_turn(&request.body).await;
+    let call: v1::master::Call = match decoding::run(&request.body, move |body| parse_call(content_type, body)).await {
         Ok(call) => call,
         Err(rejection) => return refused(rejection),
     };
@@ -70,7 +75,7 @@ async fn answer(context: &Arc<Context>, call: MasterCall, accepted: ContentType,
         MasterCall::Unknown => Response::not_implemented(),
         MasterCall::GetHealth => message(accepted, Answer {
             r#type: Some(Answered::GetHealth as i32),
-            get_health: Some(response::GetHealth { healthy: true }),
+            get_health: Some(response::GetHealth { healthy: context.handle.is_healthy() }),
             ..Answer::default()
         }),
         MasterCall::GetFlags if !asker.may(Action::ViewFlags) => Response::forbidden(),
@@ -106,7 +111,7 @@ async fn answer(context: &Arc<Context>, call: MasterCall, accepted: ContentType,
         MasterCall::Read(part) => read(context, state, part, accepted, &asker).await,
         MasterCall::GetWeights => message(accepted, weights(&state, &asker.viewer())),
         MasterCall::GetMaster => message(accepted, master(&state)),
-        MasterCall::Subscribe => subscribe(&context.handle, accepted, &asker).await,
+        MasterCall::Subscribe => subscribe(&context.handle, request.client, accepted, &asker).await,
         MasterCall::GetMaintenanceStatus => message(accepted, Answer {
             r#type: Some(Answered::GetMaintenanceStatus as i32),
             get_maintenance_status: Some(response::GetMaintenanceStatus { status: asker.shown(Action::GetMaintenanceStatus, || maintenance::status(&state)) }),
@@ -198,10 +203,11 @@ fn master(state: &State) -> Answer {
     }
 }
 
-async fn subscribe(handle: &Handle, accepted: ContentType, asker: &super::Asker) -> Response {
+async fn subscribe(handle: &Handle, client: std::net::SocketAddr, accepted: ContentType, asker: &super::Asker) -> Response {
     let (outdated, viewer) = (Box::pin(asker.permissions_withdrawn()), asker.viewer());
-    let (sender, response) = Response::stream(accepted.as_str(), crate::backlog::MAX_RECORDS);
-    if handle.subscribe(NewSubscriber { sender, content_type: accepted, viewer, outdated }).await {
+    let (transport, response) = Transport::stream(accepted);
+    let outlet = Outlet::waiting(format!("the operator at {client}"), transport);
+    if handle.submit(Source::Client(client), 0, PeerInput::Subscribe(NewSubscriber { outlet, content_type: accepted, viewer, outdated })).await {
         response
     } else {
         Response::service_unavailable("The master is shutting down")

@@ -40,7 +40,9 @@ pub fn routes(mut router: Router, context: &Arc<Context>) -> Router {
         let endpoint = Endpoint::new(move |request| show(context.clone(), request, view));
         router = router.route(path, endpoint.realm(READONLY).help(HelpText::new(help).authenticated()));
     }
-    let health = Endpoint::new(|_| async { Response::ok() }).help(HelpText::new("200 while the master runs."));
+    let handle = context.handle.clone();
+    let health = move |_| std::future::ready(if handle.is_healthy() { Response::ok() } else { Response::service_unavailable("The master's core makes no progress") });
+    let health = Endpoint::new(health).help(HelpText::new("200 while the master runs, or 503 if its core makes no progress."));
     let c = context.clone();
     let flags = Endpoint::new(move |request| {
         let response = flags(&c, &request);

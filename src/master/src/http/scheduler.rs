@@ -6,13 +6,16 @@ use std::sync::Arc;
 use http_api::{ContentType, negotiate, parse_call};
 use libprocess::http::observe::Purpose;
 use libprocess::http::{Request, Response, header};
+use master_core::dispatch::Source;
 use master_core::ids::Principal;
 use master_core::{Event, NewStream};
+use prost::Message as _;
 use proto::evolve::devolve_scheduler_call;
-use proto::mesos::v1::scheduler::{Call, call};
+use proto::mesos::scheduler::{Call, call};
+use proto::mesos::{FrameworkId, FrameworkInfo, v1};
 use record::Field;
 
-use super::{Context, posted, recovered, refused};
+use super::{Context, decoding, posted, recovered, refused};
 
 /// Answers one call.
 pub async fn api(context: Arc<Context>, request: Request) -> Response {
@@ -25,10 +28,14 @@ pub async fn api(context: Arc<Context>, request: Request) -> Response {
     };
     // A scheduler's calls stay in the order in which they came, on however many connections.
     let turn = context.turns.next(request.header("Mesos-Stream-Id").unwrap_or_default()).await;
-    let call: Call = match turn.read(&request.body, move |body| parse_call(content_type, body)).await {
-        Some(Ok(call)) => call,
-        Some(Err(rejection)) => return refused(rejection),
-        None => return Response::internal_server_error("Failed to read the call"),
+    let parsing = context.decoding.scheduler_turn(&request.body, context.handle.delays()).await;
+    let parsed = decoding::run(&request.body, move |body| {
+        let _parsing = parsing;
+        parse_call(content_type, body).map(summarized)
+    });
+    let (call, wire) = match parsed.await {
+        Ok(parsed) => parsed,
+        Err(rejection) => return refused(rejection),
     };
     let subscribes = call.r#type() == call::Type::Subscribe && call.subscribe.is_some();
     let needs_accept = subscribes || call.r#type() == call::Type::ReconcileOperations;
@@ -49,11 +56,29 @@ pub async fn api(context: Arc<Context>, request: Request) -> Response {
     });
     let stream_id = request.header("Mesos-Stream-Id").map(str::to_owned);
     let principal = request.principal.as_ref().map(|principal| Principal { value: principal.value.clone() });
-    let call = Box::new(devolve_scheduler_call(&call));
     request.describe(Purpose::HandedOn, &[&(Field::Call, call.r#type().as_str_name()), &call.framework_id]);
     if content_type == ContentType::Json {
         context.spelling.check(&request, &call, stream.as_ref().map(|stream| &stream.stream_id).or(stream_id.as_ref()));
     }
     let client = request.client;
-    context.handle.request_in_turn(turn, move |request| Event::SchedulerCall { client, request, call, stream_id, stream, principal }).await
+    let source = stream_id.as_deref().map_or(Source::Client(client), |id| Source::Stream(id.into()));
+    let size = wire.len() + 2 * stream_id.as_ref().map_or(0, String::len);
+    let event = move |request| {
+        // These bytes were encoded from a valid call.
+        let call = Box::new(Call::decode(wire.as_slice()).unwrap_or_default());
+        Event::SchedulerCall { client, request, call, stream_id, stream, principal }
+    };
+    context.handle.request(source, size, turn, event).await
+}
+
+/// The fields of a call that are needed before its turn, and the whole call in v0's encoding.
+fn summarized(call: v1::scheduler::Call) -> (Call, Vec<u8>) {
+    let subscribe = call.subscribe.as_ref().map(|subscribe| call::Subscribe {
+        framework_info: FrameworkInfo { name: subscribe.framework_info.name.clone(), ..FrameworkInfo::default() },
+        ..call::Subscribe::default()
+    });
+    // Only a subscription is encoded differently in the two versions.
+    let wire = if subscribe.is_some() { devolve_scheduler_call(&call).encode_to_vec() } else { call.encode_to_vec() };
+    let framework_id = call.framework_id.map(|id| FrameworkId { value: id.value });
+    (Call { r#type: call.r#type, framework_id, subscribe, ..Call::default() }, wire)
 }

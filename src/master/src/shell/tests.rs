@@ -4,10 +4,10 @@ use http_api::ContentType;
 use libprocess::Config;
 use libprocess::http::Body;
 use master_core::NewStream;
+use master_core::ids::ConnectionId;
 use proto::mesos::{FrameworkInfo, MasterInfo, scheduler};
 
 use super::*;
-use crate::subscribers::NewSubscriber;
 use crate::views::viewer::Viewer;
 
 /// A framework of that name subscribes.
@@ -20,9 +20,43 @@ fn subscription(number: u64, name: &str) -> Input {
     };
     let content_type = master_core::ContentType::Json;
     let stream = Some(NewStream { connection: ConnectionId(number), stream_id: String::new(), content_type });
-    let request = RequestId(number);
-    let event = Event::SchedulerCall { client: ([10, 0, 0, 9], 40000).into(), request, call: Box::new(call), stream_id: None, stream, principal: None };
-    Input::Request { request, event, answer: oneshot::channel().0 }
+    let client = ([10, 0, 0, 9], 40000).into();
+    let event = move |request| Event::SchedulerCall { client, request, call: Box::new(call), stream_id: None, stream, principal: None };
+    of_client(PeerInput::Request(Box::new(event), oneshot::channel().0))
+}
+
+fn of_client(input: PeerInput) -> Input {
+    Input::Peer(Source::Client(([10, 0, 0, 9], 40000).into()), master_core::Instant(0), Box::new(input), None)
+}
+
+const LONG: stout::Duration = stout::Duration::from_mins(5);
+
+#[tokio::test]
+async fn a_panic_of_the_core_is_reported_with_its_message_and_place() {
+    let node = Node::bind(Config::loopback()).await.unwrap();
+    let (shell, handle) = Shell::new(master_core::Config::new(MasterInfo::default()), node, Subscribers::start(1));
+    let failing = PeerInput::Request(Box::new(|_| panic!("a bug")), oneshot::channel().0);
+    for input in [Input::Event(Event::Elected), of_client(failing)] {
+        assert!(handle.inputs().try_send(input).is_ok());
+    }
+    let text = shell.start(LONG).unwrap().await.to_string();
+    assert!(text.starts_with("The master's core panicked at ") && text.contains("shell/tests.rs:") && text.ends_with("a bug"), "{text}");
+}
+
+#[tokio::test]
+async fn a_call_that_never_returns_leaves_the_state_readable_and_ends_the_master() {
+    let node = Node::bind(Config::loopback()).await.unwrap();
+    let (shell, handle) = Shell::new(master_core::Config::new(MasterInfo::default()), node, Subscribers::start(1));
+    let (release, released) = std::sync::mpsc::channel::<Event>();
+    let stuck = PeerInput::Request(Box::new(move |_| released.recv().unwrap()), oneshot::channel().0);
+    for input in [Input::Event(Event::Elected), of_client(stuck)] {
+        assert!(handle.inputs().try_send(input).is_ok());
+    }
+    assert!(handle.is_healthy());
+    let ended = shell.start(stout::Duration::from_secs(1)).unwrap().await;
+    assert_eq!(ended.to_string(), "The master's core has made no progress for 1secs (see --max_stall_time)");
+    assert!(!handle.is_healthy() && !handle.state().is_leading());
+    let _ = release.send(Event::Timeout);
 }
 
 #[tokio::test]
@@ -31,20 +65,21 @@ async fn an_operator_is_not_told_again_what_his_first_record_shows() {
     let config = master_core::Config::new(MasterInfo { id: "M".to_owned(), ..MasterInfo::default() });
     let viewer = Viewer::new(&config.authorizer, authorizer::Subject::new(None));
     let (shell, handle) = Shell::new(config, node, Subscribers::start(1));
-    let (sender, response) = Response::stream("application/json", 10);
-    let subscriber = NewSubscriber { sender, content_type: ContentType::Json, viewer, outdated: Box::pin(std::future::pending()) };
+    let (transport, response) = crate::transport::Transport::stream(ContentType::Json);
+    let outlet = crate::outlet::Outlet::waiting(String::new(), transport);
+    let subscriber = NewSubscriber { outlet, content_type: ContentType::Json, viewer, outdated: Box::pin(std::future::pending()) };
     let inputs = [
         Input::Event(Event::Elected),
         Input::Event(Event::RegistryRecovered(Box::default())),
         subscription(1, "earlier"),
-        Input::Subscribe(subscriber),
+        of_client(PeerInput::Subscribe(subscriber)),
         subscription(2, "later"),
     ];
     // They wait when the loop begins, which handles them together.
     for input in inputs {
         assert!(handle.inputs().try_send(input).is_ok());
     }
-    tokio::spawn(shell.run());
+    tokio::spawn(shell.start(LONG).unwrap());
     let Body::Stream(mut records) = response.body else { panic!("no stream") };
     let mut told = String::new();
     while !told.contains("later") {
@@ -65,7 +100,7 @@ async fn events_that_come_together_share_one_allocation() {
         assert!(handle.inputs().try_send(input).is_ok());
     }
     let mut state = handle.watch();
-    tokio::spawn(shell.run());
+    tokio::spawn(shell.start(LONG).unwrap());
     let all = state.wait_for(|state| state.frameworks.len() as u64 == FRAMEWORKS);
     let runs = tokio::time::timeout(Duration::from_secs(60), all).await.unwrap().unwrap().counters.allocation_runs;
     // One more for each second that this took.

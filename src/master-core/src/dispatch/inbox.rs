@@ -1,0 +1,240 @@
+//! The inputs that wait for the core.
+//!
+//! They are handled in order of arrival, with three exceptions. The master's own inputs come first. A source that has used its time
+//! slice moves behind everything that is waiting, so that a flood delays only its sender. A source that is held is passed over.
+//! The inputs of one source always stay in order.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::ids::Pid;
+use crate::time::Instant;
+
+/// The core's time that a source may use while others wait.
+const TIME_SLICE: Duration = Duration::from_millis(10);
+
+/// Whose inputs stay in order.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Source {
+    /// The election, the registrar, plug-ins, pings and reloads.
+    Master,
+    /// An agent or a scheduler driver.
+    Process(Pid),
+    /// An HTTP scheduler, by `Mesos-Stream-Id`.
+    Stream(Arc<str>),
+    /// An HTTP connection without a stream.
+    Client(SocketAddr),
+}
+
+#[derive(Debug)]
+struct Queue<T> {
+    /// Each with its number in the order of arrival, and its time of arrival.
+    inputs: VecDeque<(u64, Instant, T)>,
+    /// Its inputs are treated as if they had at least this number.
+    place: u64,
+    /// Earlier waiting is not the master's delay, because the source was held.
+    released: Instant,
+    used: Duration,
+}
+
+impl<T> Queue<T> {
+    /// The place in line of the first input, and since when it has been waiting for the master.
+    fn head(&self) -> Option<(u64, Instant)> {
+        let (number, arrived, _) = self.inputs.front()?;
+        Some((self.place.max(*number), self.released.max(*arrived)))
+    }
+}
+
+/// See the module's documentation.
+#[derive(Debug)]
+pub struct Inbox<T> {
+    own: VecDeque<(Instant, T)>,
+    queues: BTreeMap<Source, Queue<T>>,
+    /// The sources that have inputs and are not held, by place.
+    line: BTreeMap<u64, Source>,
+    /// The heads of the same sources, by age.
+    ages: BTreeSet<(Instant, u64)>,
+    held: BTreeSet<Source>,
+    next_number: u64,
+    len: usize,
+    /// How long the last batch took after its last input.
+    pub(super) last_settle: Duration,
+}
+
+impl<T> Default for Inbox<T> {
+    fn default() -> Self {
+        Self {
+            own: VecDeque::new(),
+            queues: BTreeMap::new(),
+            line: BTreeMap::new(),
+            ages: BTreeSet::new(),
+            held: BTreeSet::new(),
+            next_number: 0,
+            len: 0,
+            last_settle: Duration::ZERO,
+        }
+    }
+}
+
+impl<T> Inbox<T> {
+    /// Adds an input that arrived at this time.
+    pub fn push(&mut self, source: Source, arrived: Instant, input: T) {
+        self.len += 1;
+        if source == Source::Master {
+            return self.own.push_back((arrived, input));
+        }
+        self.next_number += 1;
+        let entry = (self.next_number, arrived, input);
+        if let Some(queue) = self.queues.get_mut(&source) {
+            return queue.inputs.push_back(entry);
+        }
+        let queue = Queue {
+            inputs: VecDeque::from([entry]),
+            place: 0,
+            released: Instant(0),
+            used: Duration::ZERO,
+        };
+        self.line_up(source, queue);
+    }
+
+    /// Holds exactly these sources from now on.
+    pub fn hold(&mut self, now: Instant, sources: BTreeSet<Source>) {
+        let before = std::mem::replace(&mut self.held, sources);
+        let changed: Vec<Source> = before.symmetric_difference(&self.held).cloned().collect();
+        for source in changed {
+            let Some(mut queue) = self.queues.remove(&source) else {
+                continue;
+            };
+            match queue.head() {
+                Some(head) if self.held.contains(&source) => self.leave_line(head),
+                _ => queue.released = now,
+            }
+            self.line_up(source, queue);
+        }
+    }
+
+    /// How many inputs wait, including those of held sources.
+    pub fn waiting(&self) -> usize {
+        self.len
+    }
+
+    /// Whether an input can be handled now.
+    pub fn is_ready(&self) -> bool {
+        !self.own.is_empty() || !self.line.is_empty()
+    }
+
+    /// When the oldest input that waits for the master arrived.
+    pub(super) fn oldest(&self) -> Option<Instant> {
+        let own = self.own.front().map(|(arrived, _)| *arrived);
+        let other = self.ages.first().map(|(arrived, _)| *arrived);
+        own.into_iter().chain(other).min()
+    }
+
+    /// Passes the next input to `handle`, which returns how long it took. Returns false if there is none.
+    pub(super) fn handle_next(&mut self, handle: impl FnOnce(T) -> Duration) -> bool {
+        if let Some((_, input)) = self.own.pop_front() {
+            self.len -= 1;
+            handle(input);
+            return true;
+        }
+        let first = self.line.first_key_value();
+        let Some((source, mut queue)) =
+            first.and_then(|(_, source)| self.queues.remove_entry(source))
+        else {
+            return false;
+        };
+        if let Some((head, (_, _, input))) = queue.head().zip(queue.inputs.pop_front()) {
+            self.leave_line(head);
+            self.len -= 1;
+            queue.used += handle(input);
+        }
+        if queue.used >= TIME_SLICE {
+            self.next_number += 1;
+            (queue.place, queue.used) = (self.next_number, Duration::ZERO);
+        }
+        self.line_up(source, queue);
+        true
+    }
+
+    fn line_up(&mut self, source: Source, queue: Queue<T>) {
+        let Some((place, since)) = queue.head() else {
+            return;
+        };
+        if !self.held.contains(&source) {
+            self.line.insert(place, source.clone());
+            self.ages.insert((since, place));
+        }
+        self.queues.insert(source, queue);
+    }
+
+    fn leave_line(&mut self, (place, since): (u64, Instant)) {
+        self.line.remove(&place);
+        self.ages.remove(&(since, place));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each letter is an input, and names its source. `m` is the master's own.
+    fn inbox(inputs: &str) -> Inbox<char> {
+        let mut inbox = Inbox::default();
+        for (at, input) in (1..).zip(inputs.chars()) {
+            inbox.push(source(input), Instant(at), input);
+        }
+        inbox
+    }
+
+    fn source(name: char) -> Source {
+        match name {
+            'm' => Source::Master,
+            _ => Source::Stream(name.to_string().into()),
+        }
+    }
+
+    fn handled(inbox: &mut Inbox<char>, each: Duration) -> String {
+        let mut order = String::new();
+        while inbox.handle_next(|input| {
+            order.push(input);
+            each
+        }) {}
+        order
+    }
+
+    #[test]
+    fn cheap_inputs_keep_their_order_behind_the_masters_own() {
+        assert_eq!(handled(&mut inbox("abamcab"), Duration::ZERO), "mabacab");
+    }
+
+    #[test]
+    fn a_flood_yields_after_each_time_slice() {
+        assert_eq!(
+            handled(&mut inbox("aaaaaabcbb"), TIME_SLICE / 2),
+            "aabcbaabaa"
+        );
+    }
+
+    #[test]
+    fn new_sources_do_not_starve_one_that_has_yielded() {
+        let mut inbox = inbox("aab");
+        inbox.handle_next(|_| TIME_SLICE);
+        inbox.push(source('c'), Instant(9), 'c');
+        assert_eq!(handled(&mut inbox, Duration::ZERO), "bac");
+    }
+
+    #[test]
+    fn the_wait_of_a_held_source_is_not_the_masters_delay() {
+        let mut inbox = inbox("aba");
+        inbox.hold(Instant(5), [source('a')].into());
+        assert_eq!(inbox.oldest(), Some(Instant(2)));
+        assert_eq!(handled(&mut inbox, Duration::ZERO), "b");
+        assert_eq!((inbox.is_ready(), inbox.waiting()), (false, 2));
+        inbox.hold(Instant(9), BTreeSet::new());
+        assert_eq!(inbox.oldest(), Some(Instant(9)));
+        assert_eq!(handled(&mut inbox, Duration::ZERO), "aa");
+        assert_eq!((inbox.oldest(), inbox.waiting()), (None, 0));
+    }
+}

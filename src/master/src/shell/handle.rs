@@ -1,0 +1,207 @@
+//! The ways into the loop.
+//!
+//! No sender waits for the loop's channel. The master's own inputs are few, and those of peers are charged to a budget until
+//! they are handled: messages by libprocess, and HTTP requests here.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+
+use libprocess::http::Response;
+use master_core::dispatch::Source;
+use master_core::explain::Extract;
+use master_core::ids::{ConnectionId, RequestId};
+use master_core::{Event, Instant, State};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
+
+use crate::delays::Delays;
+use crate::intake::Received;
+use crate::subscribers::NewSubscriber;
+use crate::views::building::Bodies;
+
+/// The memory for requests that wait for the loop: for those up to [`SMALL`], and for larger ones.
+const BUDGETS: [usize; 2] = [64 << 20, 256 << 20];
+const SMALL: usize = 256 << 10;
+
+/// The memory that a request takes besides its content.
+const OVERHEAD: usize = 2048;
+
+/// What the loop takes.
+pub enum Input {
+    /// An event that the master itself has caused.
+    Event(Event),
+    /// The input of a peer, and when it arrived.
+    Peer(
+        Source,
+        Instant,
+        Box<PeerInput>,
+        Option<OwnedSemaphorePermit>,
+    ),
+    /// Is confirmed as soon as the loop runs.
+    Probe(oneshot::Sender<()>),
+    /// The registry cannot be read or written: the master ends.
+    Failed(String),
+    /// This master leads no longer and begins anew, under the id in `config`, as a follower.
+    Demoted {
+        config: Box<master_core::Config>,
+        forgotten: oneshot::Sender<()>,
+    },
+}
+
+/// What a peer has sent or caused. Calls stay encoded until their turn, because they can take a thousand times as much memory
+/// once they are decoded.
+pub enum PeerInput {
+    Event(Event),
+    Message(Received),
+    /// An HTTP request for the core, and where its response goes.
+    Request(
+        Box<dyn FnOnce(RequestId) -> Event + Send>,
+        oneshot::Sender<Response>,
+    ),
+    /// An operator's event stream begins; its first record shows the state at this moment.
+    Subscribe(NewSubscriber),
+    /// Asks for what is needed to explain offers on another thread.
+    Explain(oneshot::Sender<Extract>),
+}
+
+/// The way into the loop.
+pub type Inputs = mpsc::Sender<Input>;
+
+/// What the loop shares with its handles.
+#[derive(Default)]
+pub(super) struct Shared {
+    ids: AtomicU64,
+    /// Inputs that the loop has taken from the channel and not handled.
+    pub(super) waiting: AtomicUsize,
+    pub(super) stalled: AtomicBool,
+}
+
+/// What HTTP handlers need: the way into the loop, the latest snapshot, and fresh ids.
+#[derive(Clone)]
+pub struct Handle {
+    inputs: Inputs,
+    state: watch::Receiver<Arc<State>>,
+    pub(super) shared: Arc<Shared>,
+    budgets: [Arc<Semaphore>; 2],
+    delays: Delays,
+    /// What is built of the snapshots.
+    pub bodies: Bodies,
+}
+
+impl Handle {
+    /// A handle, and the loop's end of its channel.
+    pub(super) fn new(
+        state: watch::Receiver<Arc<State>>,
+        delays: Delays,
+    ) -> (Self, mpsc::Receiver<Input>) {
+        let (inputs, receiver) = mpsc::channel(Semaphore::MAX_PERMITS);
+        let budgets = BUDGETS.map(|bytes| Arc::new(Semaphore::new(bytes)));
+        (
+            Self {
+                inputs,
+                state,
+                shared: Arc::default(),
+                budgets,
+                delays,
+                bodies: Bodies::default(),
+            },
+            receiver,
+        )
+    }
+
+    /// The latest snapshot. Whoever had an answer from the loop sees at least that.
+    pub fn state(&self) -> Arc<State> {
+        self.state.borrow().clone()
+    }
+
+    /// The latest snapshot, unless this master leads no longer: then `before`, from when it did.
+    pub fn state_of_leader(&self, before: Arc<State>) -> Arc<State> {
+        let latest = self.state();
+        if latest.is_leading() { latest } else { before }
+    }
+
+    /// Follows the snapshots.
+    pub fn watch(&self) -> watch::Receiver<Arc<State>> {
+        self.state.clone()
+    }
+
+    pub(super) fn next_id(&self) -> u64 {
+        self.shared.ids.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
+    /// A fresh id for a scheduler's stream.
+    pub fn connection_id(&self) -> ConnectionId {
+        ConnectionId(self.next_id())
+    }
+
+    /// Where the master's own delays are reported.
+    pub fn delays(&self) -> &Delays {
+        &self.delays
+    }
+
+    /// False once the core has made no progress for `--max_stall_time`.
+    pub fn is_healthy(&self) -> bool {
+        !self.shared.stalled.load(Ordering::Relaxed)
+    }
+
+    /// Queues an input that is charged already, or of which there are few. Returns false if the loop has ended.
+    pub fn deliver(&self, source: Source, input: PeerInput) -> bool {
+        self.queue(source, input, None)
+    }
+
+    /// Queues an input that takes `size` bytes, as soon as the budget allows it. Returns false if the loop has ended.
+    pub async fn submit(&self, source: Source, size: usize, input: PeerInput) -> bool {
+        let class = usize::from(size > SMALL);
+        let bytes =
+            u32::try_from(size.saturating_add(OVERHEAD).min(BUDGETS[class])).unwrap_or(u32::MAX);
+        let budget = &self.budgets[class];
+        let charge = match budget.clone().try_acquire_many_owned(bytes) {
+            Ok(charge) => Some(charge),
+            Err(_) => {
+                let _delay = self.delays.begin();
+                budget.clone().acquire_many_owned(bytes).await.ok()
+            }
+        };
+        self.queue(source, input, charge)
+    }
+
+    fn queue(
+        &self,
+        source: Source,
+        input: PeerInput,
+        charge: Option<OwnedSemaphorePermit>,
+    ) -> bool {
+        let now = self.delays.clock().instant();
+        self.inputs
+            .try_send(Input::Peer(source, now, Box::new(input), charge))
+            .is_ok()
+    }
+
+    /// Hands a request of `size` bytes to the core and waits for the response. `event` runs on the core's thread. `turn` is dropped
+    /// once the request is queued.
+    pub async fn request<T>(
+        &self,
+        source: Source,
+        size: usize,
+        turn: T,
+        event: impl FnOnce(RequestId) -> Event + Send + 'static,
+    ) -> Response {
+        let (respond, response) = oneshot::channel();
+        self.submit(source, size, PeerInput::Request(Box::new(event), respond))
+            .await;
+        drop(turn);
+        response
+            .await
+            .unwrap_or_else(|_| Response::service_unavailable("The master is shutting down"))
+    }
+
+    /// How many inputs wait for the loop.
+    pub fn waiting(&self) -> usize {
+        self.inputs.max_capacity() - self.inputs.capacity()
+            + self.shared.waiting.load(Ordering::Relaxed)
+    }
+
+    /// The way into the loop.
+    pub fn inputs(&self) -> &Inputs {
+        &self.inputs
+    }
+}
