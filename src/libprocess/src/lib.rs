@@ -106,5 +106,5 @@ pub use budget::{Budget, Charge, Pause};
 pub use config::{Config, ConfigError};
 pub use mailbox::{DEFAULT_CAPACITY, Event, Mailbox, SharedMailbox};
 pub use message::{BODY_END, Message, encode, encode_head};
-pub use node::{Challenge, LinkMode, Node, Sending, SpawnError, Verification};
+pub use node::{Challenge, HeldLink, LinkMode, Node, Sending, SpawnError, Verification};
 pub use upid::{Address, ParseAddressError, ParseUpidError, Upid};

@@ -5,10 +5,12 @@
 mod aliases;
 mod challenges;
 mod flow;
+mod held_link;
 mod senders;
 mod sending;
 
 pub use challenges::{Challenge, Verification};
+pub use held_link::HeldLink;
 pub use sending::Sending;
 
 use std::collections::{BTreeSet, HashMap};

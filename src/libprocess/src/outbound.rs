@@ -59,6 +59,8 @@ struct Socket {
     persistent: bool,
     queue: Mutex<Queue>,
     wake: Notify,
+    /// Closes the socket at once, whatever it is doing.
+    abort: Notify,
 }
 
 /// Tells a socket that there is something to write, when it is dropped.
@@ -118,7 +120,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Socket {
     fn new(persistent: bool) -> Arc<Socket> {
-        Arc::new(Socket { persistent, queue: Mutex::default(), wake: Notify::new() })
+        Arc::new(Socket { persistent, queue: Mutex::default(), wake: Notify::new(), abort: Notify::new() })
     }
 }
 
@@ -175,6 +177,25 @@ impl Outbound {
             let mut queue = lock(&fresh.queue);
             queue.bytes += bytes;
             queue.pieces = pieces;
+        }
+    }
+
+    /// Lets the links of a process outlast it, until [`Outbound::unlink`].
+    pub(crate) fn keep_links(&self, linker: &str) {
+        lock(&self.linkers).remove(linker);
+    }
+
+    /// Ends one link, and with the last one at its address the persistent socket.
+    pub(crate) fn unlink(&self, linker: &str, to: &Upid) {
+        let mut peers = lock(&self.peers);
+        let Some(peer) = peers.get_mut(&to.address) else { return };
+        let Some(linkers) = peer.links.get_mut(to) else { return };
+        linkers.retain(|known| known != linker);
+        if linkers.is_empty() {
+            peer.links.remove(to);
+        }
+        if let Some(socket) = peer.persistent.take_if(|_| peer.links.is_empty()) {
+            socket.abort.notify_one();
         }
     }
 
@@ -288,6 +309,7 @@ fn start(node: &Arc<NodeInner>, address: Address, persistent: bool) -> Arc<Socke
         let result = tokio::select! {
             result = run(&node, address, &task) => result,
             _ = stop.wait_for(|stop| *stop) => Ok(()),
+            () = task.abort.notified() => Ok(()),
         };
         match result {
             Ok(()) => {}
