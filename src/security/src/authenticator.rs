@@ -5,14 +5,21 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use libprocess::{Event, Node, Upid};
+use libprocess::{Event, Mailbox, Node, Upid};
 use prost::{Message, Name};
 use proto::mesos::internal as m;
 
-use crate::{MECHANISM, digest};
+use crate::sessions::{self, Closed, SessionId, Sessions};
+use crate::{MECHANISM, digest, timeout};
 
 /// Peers that may be authenticating or authenticated at once; more are turned away.
 const MOST: usize = 200_000;
+
+/// How long the connection to an authenticated peer stays open for its registration, which links to it.
+const REGISTRATION: Duration = Duration::from_secs(60);
+
+/// How long the connection to a refused peer stays open, so that the refusal is delivered.
+const REFUSAL: Duration = Duration::from_secs(5);
 
 /// What is known of the peers. Clones share it.
 #[derive(Clone)]
@@ -24,18 +31,48 @@ struct Inner {
     /// How long a session may take.
     timeout: Duration,
     peers: Mutex<HashMap<Upid, Peer>>,
+    /// Locked after `peers`.
+    sessions: Mutex<Sessions>,
 }
 
 enum Peer {
     /// The number of its latest session.
-    Authenticating(uuid::Uuid),
+    Authenticating(SessionId),
     Authenticated(String),
+}
+
+/// One exchange with a peer.
+struct Session {
+    node: Node,
+    number: SessionId,
+    /// The ID of its process.
+    id: String,
+    client: Upid,
+    peer: Upid,
+}
+
+/// Why a session did not authenticate its peer.
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error("invalid credentials")]
+    Credentials,
+    /// With the text that the peer gets.
+    #[error("{0}")]
+    Protocol(&'static str),
+    #[error("authentication timed out")]
+    Timeout,
+    #[error("the connection to it failed or was closed")]
+    Disconnected,
+    /// The same happens to a session that a later one replaces, which is not logged.
+    #[error("too many other authentications are in progress")]
+    Evicted,
 }
 
 impl Authenticator {
     /// Knows these secrets by principal.
     pub fn new(credentials: BTreeMap<String, String>, timeout: Duration) -> Self {
-        Self(Arc::new(Inner { credentials: Mutex::new(credentials), timeout, peers: Mutex::default() }))
+        let sessions = Mutex::new(Sessions::new(sessions::default_limit()));
+        Self(Arc::new(Inner { credentials: Mutex::new(credentials), timeout, peers: Mutex::default(), sessions }))
     }
 
     /// Knows these secrets from now on. Who has authenticated stays so while connected.
@@ -47,6 +84,10 @@ impl Authenticator {
         self.0.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn sessions(&self) -> MutexGuard<'_, Sessions> {
+        self.0.sessions.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// As whom the peer has authenticated.
     pub fn principal(&self, peer: &Upid) -> Option<String> {
         match self.peers().get(peer) {
@@ -55,81 +96,106 @@ impl Authenticator {
         }
     }
 
-    /// The peer is gone: it has to authenticate again.
+    /// The peer is gone: it has to authenticate again. A session in progress continues, because it watches its own connection and
+    /// the caller may be reporting an earlier one.
     pub fn forget(&self, peer: &Upid) {
-        self.peers().remove(peer);
+        let mut peers = self.peers();
+        if matches!(peers.get(peer), Some(Peer::Authenticated(_))) {
+            peers.remove(peer);
+        }
     }
 
     /// Begins a session with the process `client`, which speaks for `peer`. One that is under way for the same peer
-    /// does not count any more. Must be called in a runtime.
+    /// does not count any more. The session runs on the node's network thread and does not depend on the caller's.
     pub fn begin(&self, node: &Node, client: Upid, peer: Upid) {
-        let session = uuid::Uuid::new_v4();
-        {
-            let mut peers = self.peers();
-            if peers.len() >= MOST && !peers.contains_key(&peer) {
-                tracing::warn!("Not authenticating {peer}: there are too many others");
-                return;
-            }
-            peers.insert(peer.clone(), Peer::Authenticating(session));
+        let mut peers = self.peers();
+        if peers.len() >= MOST && !peers.contains_key(&peer) {
+            tracing::warn!("Not authenticating {peer}: there are too many others");
+            return;
         }
-        let (this, node) = (self.clone(), node.clone());
-        tokio::spawn(async move {
-            let id = node.generate_id("crammd5-authenticator-session");
-            let timeout = this.0.timeout;
-            let ended = tokio::time::timeout(timeout, this.session(&node, &id, &client, &peer, session)).await;
-            let mut peers = this.peers();
-            let current = matches!(peers.get(&peer), Some(Peer::Authenticating(latest)) if *latest == session);
-            if current {
-                let why = if ended.is_err() { "it took too long" } else { "it did not prove who it is" };
-                tracing::warn!(call = "AUTHENTICATE", address = %peer.address, outcome = "refused", reason = why, "Failed to authenticate {peer}: {why}");
-                peers.remove(&peer);
-            }
-            drop(peers);
-            node.terminate(&id);
-        });
+        let id = node.generate_id("crammd5-authenticator-session");
+        let Ok(mailbox) = node.spawn_process(&id) else { return };
+        // Before the earlier session is closed, so that its connection is reused.
+        let link = node.hold_link(&id, &client);
+        send(node, &id, &client, &m::AuthenticationMechanismsMessage { mechanisms: vec![MECHANISM.to_owned()] });
+        if let Some(Peer::Authenticating(earlier)) = peers.get(&peer) {
+            self.sessions().close(*earlier);
+        }
+        let (number, closed) = self.sessions().open(link);
+        peers.insert(peer.clone(), Peer::Authenticating(number));
+        drop(peers);
+        node.network_thread().spawn(self.clone().run(Session { node: node.clone(), number, id, client, peer }, mailbox, closed));
     }
 
-    async fn session(&self, node: &Node, id: &str, client: &Upid, peer: &Upid, session: uuid::Uuid) {
-        let Ok(mut mailbox) = node.spawn_process(id) else { return };
-        send(node, id, client, &m::AuthenticationMechanismsMessage { mechanisms: vec![MECHANISM.to_owned()] });
+    async fn run(self, session: Session, mailbox: Mailbox, mut closed: Closed) {
+        let Session { node, number, id, client, peer } = &session;
+        let result = tokio::select! {
+            // An answer that has arrived counts, even if the timeout is over too.
+            biased;
+            _ = &mut closed => Err(Failure::Evicted),
+            result = self.session(node, id, client, mailbox) => result,
+            () = timeout::excluding_stalls(self.0.timeout) => Err(Failure::Timeout),
+        };
+        node.terminate(id);
+        // Known before it is told: the peer registers at once.
+        let current = self.record(peer, *number, &result);
+        match result {
+            Ok(_) if current => {
+                send(node, id, client, &m::AuthenticationCompletedMessage {});
+                let _link = self.sessions().close(*number);
+                return tokio::time::sleep(REGISTRATION).await;
+            }
+            Err(Failure::Credentials) => send(node, id, client, &m::AuthenticationFailedMessage {}),
+            Err(Failure::Protocol(error)) => send(node, id, client, &m::AuthenticationErrorMessage { error: Some(error.to_owned()) }),
+            Ok(_) | Err(Failure::Timeout | Failure::Disconnected | Failure::Evicted) => return drop(self.sessions().close(*number)),
+        }
+        let _ = tokio::time::timeout(REFUSAL, closed).await;
+        self.sessions().close(*number);
+    }
+
+    /// Stores and logs the result of a session. Returns false, and does neither, if a later session has replaced it.
+    fn record(&self, peer: &Upid, session: SessionId, result: &Result<String, Failure>) -> bool {
+        let mut peers = self.peers();
+        if !matches!(peers.get(peer), Some(Peer::Authenticating(latest)) if *latest == session) {
+            return false;
+        }
+        match result {
+            Ok(principal) => {
+                tracing::info!(%principal, address = %peer.address, "Successfully authenticated principal '{principal}' at {peer}");
+                peers.insert(peer.clone(), Peer::Authenticated(principal.clone()));
+            }
+            Err(why) => {
+                tracing::warn!(call = "AUTHENTICATE", address = %peer.address, outcome = "refused", reason = %why, "Failed to authenticate {peer}: {why}");
+                peers.remove(peer);
+            }
+        }
+        true
+    }
+
+    /// Returns the principal whose secret the client knows.
+    async fn session(&self, node: &Node, id: &str, client: &Upid, mut mailbox: Mailbox) -> Result<String, Failure> {
         let mut challenge = None;
-        while let Some(event) = mailbox.recv().await {
-            let Event::Message(message) = event else { continue };
-            let refuse = |error: &str| {
-                send(node, id, client, &m::AuthenticationErrorMessage { error: Some(error.to_owned()) });
-            };
+        while let Some(Event::Message(message)) = mailbox.recv().await {
             if message.name == m::AuthenticationStartMessage::full_name() {
                 if challenge.is_some() {
-                    return refuse("Unexpected authentication 'start' received");
+                    return Err(Failure::Protocol("Unexpected authentication 'start' received"));
                 }
                 let start: Result<m::AuthenticationStartMessage, _> = proto::decode(message.body);
                 if start.is_ok_and(|start| start.mechanism != MECHANISM) {
-                    return refuse("SASL(-4): no mechanism available: No worthy mechs found");
+                    return Err(Failure::Protocol("SASL(-4): no mechanism available: No worthy mechs found"));
                 }
                 let text = new_challenge();
                 send(node, id, client, &m::AuthenticationStepMessage { data: text.clone().into_bytes().into() });
                 challenge = Some(text);
             } else if message.name == m::AuthenticationStepMessage::full_name() {
                 let Some(challenge) = challenge else {
-                    return refuse("Unexpected authentication 'step' received");
+                    return Err(Failure::Protocol("Unexpected authentication 'step' received"));
                 };
                 let step: Result<m::AuthenticationStepMessage, _> = proto::decode(message.body);
-                let principal = step.ok().and_then(|step| self.check(&step.data, challenge.as_bytes()));
-                let Some(principal) = principal else {
-                    send(node, id, client, &m::AuthenticationFailedMessage {});
-                    return;
-                };
-                // Known before it is told: the peer registers at once.
-                let mut peers = self.peers();
-                if matches!(peers.get(peer), Some(Peer::Authenticating(latest)) if *latest == session) {
-                    tracing::info!(%principal, address = %peer.address, "Successfully authenticated principal '{principal}' at {peer}");
-                    peers.insert(peer.clone(), Peer::Authenticated(principal));
-                }
-                drop(peers);
-                send(node, id, client, &m::AuthenticationCompletedMessage {});
-                return;
+                return step.ok().and_then(|step| self.check(&step.data, challenge.as_bytes())).ok_or(Failure::Credentials);
             }
         }
+        Err(Failure::Disconnected)
     }
 
     /// Who answered the challenge, if the answer is right.
@@ -159,6 +225,8 @@ fn new_challenge() -> String {
 mod tests {
     use libprocess::Config;
     use proto::mesos::Credential;
+    use tokio::io::AsyncReadExt as _;
+    use tokio::net::{TcpListener, TcpStream};
 
     use super::*;
 
@@ -172,7 +240,10 @@ mod tests {
             while let Some(event) = mailbox.recv().await {
                 let Event::Message(message) = event else { continue };
                 let asked: m::AuthenticateMessage = proto::decode(message.body).unwrap();
-                of_master.begin(&node, message.from, asked.pid.parse().unwrap());
+                // From a thread without a runtime, which ends before the exchange does.
+                std::thread::scope(|scope| drop(scope.spawn(|| of_master.begin(&node, message.from, asked.pid.parse().unwrap()))));
+                // The end of an earlier link, reported late.
+                of_master.forget(&asked.pid.parse().unwrap());
             }
         });
         let peer = client.upid("agent");
@@ -183,9 +254,52 @@ mod tests {
 
     // upstream: CRAMMD5AuthenticationTest.Success
     // upstream: CRAMMD5AuthenticationTest.Failed1
-    #[tokio::test(flavor = "multi_thread")]
+    #[tokio::test]
     async fn who_knows_the_secret_is_known_by_its_principal() {
         assert_eq!(attempt("s").await, (Ok(true), Some("p".to_owned())));
         assert_eq!(attempt("other").await, (Ok(false), None));
+    }
+
+    /// Begins a session with a peer that never answers. Returns the peer and the master's connection to it.
+    async fn silent_peer(authenticator: &Authenticator, master: &Node) -> (Upid, TcpStream) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let peer = Upid::new("agent", listener.local_addr().unwrap().to_string().parse().unwrap());
+        authenticator.begin(master, peer.clone(), peer.clone());
+        (peer, listener.accept().await.unwrap().0)
+    }
+
+    async fn until_closed(mut connection: TcpStream) {
+        let _ = connection.read_to_end(&mut Vec::new()).await;
+    }
+
+    #[tokio::test]
+    async fn at_the_limit_the_oldest_session_loses_its_connection() {
+        let master = Node::bind(Config::loopback()).await.unwrap();
+        let authenticator = Authenticator::new(BTreeMap::new(), Duration::from_secs(3600));
+        *authenticator.sessions() = Sessions::new(2);
+        let (_, oldest) = silent_peer(&authenticator, &master).await;
+        let later = [silent_peer(&authenticator, &master).await, silent_peer(&authenticator, &master).await];
+        until_closed(oldest).await;
+        assert!(later.iter().all(|(peer, _)| authenticator.peers().contains_key(peer)));
+        assert_eq!((authenticator.peers().len(), master.processes().len()), (2, 2));
+    }
+
+    #[tokio::test]
+    async fn the_timeout_closes_the_connection_unless_the_master_has_linked_to_the_peer() {
+        let master = Node::bind(Config::loopback()).await.unwrap();
+        let authenticator = Authenticator::new(BTreeMap::new(), Duration::from_millis(16));
+        let linked = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let agent = Upid::new("agent", linked.local_addr().unwrap().to_string().parse().unwrap());
+        authenticator.begin(&master, Upid::new("authenticatee", agent.address), agent.clone());
+        master.link("master", &agent, libprocess::LinkMode::Reuse);
+        until_closed(silent_peer(&authenticator, &master).await.1).await;
+        while !authenticator.peers().is_empty() {
+            tokio::task::yield_now().await;
+        }
+        master.send("master", &agent, "Later", Vec::new());
+        let (mut connection, mut read) = (linked.accept().await.unwrap().0, Vec::new());
+        while !String::from_utf8_lossy(&read).contains("Later") {
+            assert!(connection.read_buf(&mut read).await.unwrap() > 0);
+        }
     }
 }

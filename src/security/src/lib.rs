@@ -11,6 +11,9 @@
 //!                     <-- Completed | Failed | Error
 //! ```
 //!
+//! Each side links to the other before its first message, so the exchange and the registration that follows use one connection in
+//! each direction.
+//!
 //! Does not answer for HTTP basic (`libprocess::http::authentication`) or for what a principal may do.
 //!
 //! Upstream: `src/authentication`, `src/credentials/credentials.hpp`, 3rdparty/libprocess/src/jwt.cpp.
@@ -22,6 +25,8 @@ mod combined;
 mod credentials;
 mod digest;
 pub mod jwt;
+mod sessions;
+mod timeout;
 
 pub use authenticatee::{AuthenticationError, authenticate};
 pub use authenticator::Authenticator;
