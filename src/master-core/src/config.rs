@@ -65,8 +65,6 @@ pub struct Config {
     pub roles: Option<BTreeSet<String>>,
     /// `--weights`, used when the registry holds none.
     pub weights: BTreeMap<String, f64>,
-    /// Whether there are credentials to authenticate peers with.
-    pub has_authenticator: bool,
     pub authenticate_frameworks: bool,
     pub authenticate_agents: bool,
     /// Principals by framework ID.
@@ -121,7 +119,6 @@ impl Config {
             maintenance_guard: None,
             roles: None,
             weights: BTreeMap::new(),
-            has_authenticator: false,
             authenticate_frameworks: false,
             authenticate_agents: false,
             framework_principals: BTreeMap::new(),

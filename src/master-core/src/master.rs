@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use allocator::Allocator;
 use proto::mesos::internal as m;
-use record::{debug, error, info, warning};
+use record::{debug, info, warning};
 
 use crate::agents::observer::Observer;
 use crate::agents::{PendingAgents, RemovalRequest};
@@ -253,13 +253,8 @@ impl Master {
 
     fn authenticate(&mut self, from: &Pid, message: &m::AuthenticateMessage) {
         self.state.counters.messages_authenticate += 1;
-        if self.config.has_authenticator {
-            info!(self, [from], "Authenticating {}", message.pid);
-            self.emit(Effect::Authenticate { client: from.clone(), pid: message.pid.clone() });
-            return;
-        }
-        error!(self, [from], "Received authentication request from {} but authenticator is not loaded", message.pid);
-        self.send(from, m::AuthenticationErrorMessage { error: Some("No authenticator loaded".into()) });
+        info!(self, [from], "Authenticating {}", message.pid);
+        self.emit(Effect::Authenticate { client: from.clone(), pid: message.pid.clone() });
     }
 
     fn elected(&mut self) {

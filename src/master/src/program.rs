@@ -279,7 +279,7 @@ async fn bind(flags: &MasterFlags) -> Result<Node, StartError> {
 pub(crate) const NO_CREDENTIALS: &str = "Failed to start master with authentication enabled: Failed to initialize authenticator \
                                          'crammd5': Authentication requires credentials";
 
-/// What agents, drivers and HTTP requests authenticate with; `None` without `--credentials`.
+/// What agents, drivers and HTTP requests authenticate with. Without `--credentials` it refuses every agent and driver that tries.
 fn authenticator(flags: &MasterFlags, node: &Node, reload: &mut Reload, plugins: &plugins::Host, inputs: &Inputs) -> Result<Option<Authenticator>, StartError> {
     let security = &flags.security;
     let credentials = match &security.credentials {
@@ -294,7 +294,7 @@ fn authenticator(flags: &MasterFlags, node: &Node, reload: &mut Reload, plugins:
     }
     let realms = Realms::new(security, plugins);
     realms.protect(node, credentials.as_ref(), inputs).map_err(StartError::Authentication)?;
-    let Some(credentials) = credentials else { return Ok(None) };
+    let credentials = credentials.unwrap_or_default();
     let authenticator = Authenticator::new(credentials.clone(), security.authentication_v0_timeout.to_std());
     reload::credentials(reload, security, credentials, authenticator.clone(), (realms, inputs.clone()));
     Ok(Some(authenticator))

@@ -78,7 +78,6 @@ pub fn config(flags: &MasterFlags, info: MasterInfo) -> Result<Config, SettingsE
     };
     let assigned = flags.security.framework_principals.as_deref().unwrap_or_default();
     config.framework_principals = crate::flags::principals::parse(assigned).map_err(refuse)?;
-    config.has_authenticator = flags.security.credentials.is_some();
     config.authenticate_frameworks = flags.security.authenticate_frameworks;
     config.authenticate_agents = flags.security.authenticate_agents;
     config.root_submissions = flags.security.root_submissions;
