@@ -387,6 +387,7 @@ impl Agent {
             let Some(timer) = self.timers.pop(self.now) else { break };
             match timer {
                 Timer::Register { backoff } => self.do_reliable_registration(backoff),
+                Timer::Authenticate { failed } => self.authenticate_again(failed),
                 Timer::PingTimeout => self.ping_timed_out(),
                 Timer::ExecutorRegistration { framework, executor, container } => {
                     self.executor_registration_timed_out(&framework, &executor, &container);

@@ -13,6 +13,8 @@ use crate::time::Time;
 pub(crate) enum Timer {
     /// Register (again), then wait for at most this long.
     Register { backoff: Duration },
+    /// Authenticate again, after this attempt has failed.
+    Authenticate { failed: u64 },
     /// The master's pings have stayed away.
     PingTimeout,
     /// An executor should have registered by now.

@@ -4,6 +4,8 @@ use stout::Duration;
 
 use super::Agent;
 use crate::effect::Effect;
+use crate::time::Time;
+use crate::timers::Timer;
 
 /// `--authentication_timeout_min`, `--authentication_timeout_max`, `--authentication_backoff_factor`.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -20,6 +22,8 @@ pub(super) struct Proof {
     attempt: u64,
     /// The longest time that it may take.
     longest: Duration,
+    /// When its timeout ends. If it fails earlier, the next attempt waits until then.
+    deadline: Time,
     succeeded: bool,
 }
 
@@ -43,6 +47,8 @@ impl Agent {
         self.proof.longest = longest;
         self.note(format!("Authenticating with master {}", master.pid));
         let (attempt, timeout) = (self.proof.attempt, Duration::from_nanos(timeout));
+        self.proof.deadline = self.now + timeout;
+        self.effects.push(Effect::Link { to: master.pid.clone(), reconnect: false });
         self.effects.push(Effect::Authenticate { master: master.pid.clone(), attempt, timeout });
     }
 
@@ -54,7 +60,7 @@ impl Agent {
 
     /// Whether the master accepts, or why that is not known.
     pub(super) fn authenticated(&mut self, attempt: u64, result: Result<bool, String>) {
-        let (Some(settings), Some(master)) = (self.config.authentication, self.master.clone()) else { return };
+        let Some(master) = self.master.clone() else { return };
         if attempt != self.proof.attempt {
             return;
         }
@@ -68,10 +74,16 @@ impl Agent {
             Ok(false) => self.exit(1, format!("Master {} refused authentication", master.pid)),
             Err(why) => {
                 self.warn(format!("Failed to authenticate with master {}: {why}", master.pid));
-                let more = (self.proof.longest.as_nanos() - settings.timeout_min.as_nanos()).max(0).saturating_mul(2);
-                let longest = settings.timeout_min.as_nanos().saturating_add(more);
-                self.authenticate(settings, Duration::from_nanos(longest));
+                self.timers.set(self.proof.deadline.max(self.now), Timer::Authenticate { failed: attempt });
             }
         }
+    }
+
+    /// Starts the attempt that follows `failed`, unless the master has changed meanwhile.
+    pub(super) fn authenticate_again(&mut self, failed: u64) {
+        let Some(settings) = self.config.authentication.filter(|_| failed == self.proof.attempt) else { return };
+        let more = (self.proof.longest.as_nanos() - settings.timeout_min.as_nanos()).max(0).saturating_mul(2);
+        let longest = settings.timeout_min.as_nanos().saturating_add(more);
+        self.authenticate(settings, Duration::from_nanos(longest));
     }
 }

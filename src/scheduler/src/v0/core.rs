@@ -141,6 +141,8 @@ struct Authentication {
     attempt: u64,
     /// The longest time that the last attempt may have taken.
     longest: Duration,
+    /// When its timeout ends. If it fails earlier, the next attempt waits until then.
+    deadline: Option<Instant>,
     succeeded: bool,
 }
 
@@ -157,7 +159,7 @@ pub struct Core {
     /// The scheduler came with an id and was not registered yet.
     failover: bool,
     update_framework_on_connect: bool,
-    /// The next registration, and the longest wait after it.
+    /// The next registration, and the longest wait after it; or the next authentication, and the range of its timeout.
     retry: Option<(Instant, Duration)>,
     offers: BTreeMap<OfferKey, BTreeMap<String, Upid>>,
     agents: BTreeMap<String, Upid>,
@@ -213,7 +215,7 @@ impl Core {
             Input::Command(command) => self.command(command),
             Input::Timeout => {
                 if let Some((_, longest)) = self.retry.take_if(|(at, _)| *at <= now.instant) {
-                    self.register(now, longest);
+                    self.try_again(now, longest);
                 }
             }
         }

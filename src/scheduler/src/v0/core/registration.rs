@@ -45,6 +45,7 @@ impl Core {
         let timeout = least.as_nanos().saturating_add(i64::try_from(range.as_nanos()).unwrap_or(i64::MAX));
         self.authentication.attempt += 1;
         self.authentication.longest = longest;
+        self.authentication.deadline = Some(now.instant + Duration::from_nanos(timeout).to_std());
         let attempt = self.authentication.attempt;
         self.effects.push(Effect::Authenticate(upid.clone(), attempt, Duration::from_nanos(timeout)));
     }
@@ -68,8 +69,20 @@ impl Core {
                 tracing::info!("Failed to authenticate with master {upid}: {why}");
                 let least = self.options.authentication_timeout_min;
                 let more = (self.authentication.longest.as_nanos() - least.as_nanos()).max(0).saturating_mul(2);
-                self.authenticate(now, least, Duration::from_nanos(more));
+                self.retry = Some((self.authentication.deadline.unwrap_or(now.instant), Duration::from_nanos(more)));
             }
+        }
+    }
+
+    /// Repeats the authentication if that has failed, or else the registration.
+    pub(super) fn try_again(&mut self, now: Now, longest: Duration) {
+        match &self.master {
+            Some(Leader { upid, .. }) if self.options.credential.is_some() && !self.authentication.succeeded => {
+                // The link may be what failed.
+                self.effects.push(Effect::Link(upid.clone()));
+                self.authenticate(now, self.options.authentication_timeout_min, longest);
+            }
+            _ => self.register(now, longest),
         }
     }
 

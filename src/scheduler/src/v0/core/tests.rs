@@ -290,11 +290,25 @@ fn an_authentication_without_result_is_tried_again_with_more_time() {
     let mut h = with_credential();
     for expected in ["#2 for 7secs", "#3 for 9secs", "#4 for 13secs", "#5 for 21secs", "#6 for 32500ms", "#7 for 32500ms"] {
         let attempt = h.core.authentication.attempt;
+        h.now += Std::from_secs(60);
         h.input(Input::Authenticated(attempt, Err("timed out".to_owned())));
-        assert_eq!(h.trace(), [format!("authenticate with master {expected}")]);
+        h.input(Input::Timeout);
+        assert_eq!(h.trace(), [format!("link {MASTER}"), format!("authenticate with master {expected}")]);
     }
     h.input(Input::Authenticated(1, Ok(true)));
     assert_eq!(h.trace(), [""; 0]);
+}
+
+#[test]
+fn an_authentication_that_fails_early_is_repeated_only_when_its_timeout_is_over() {
+    let mut h = with_credential();
+    h.input(Input::Authenticated(1, Err("error".to_owned())));
+    h.input(Input::Timeout);
+    assert_eq!(h.trace(), [""; 0]);
+    assert_eq!(h.core.next_timeout(), Some(h.now + Std::from_secs(6)));
+    h.input(Input::Detected(Some(master("master@10.0.0.2:5050"))));
+    assert_eq!(h.trace(), ["link master@10.0.0.2:5050", "authenticate with master #2 for 6secs"]);
+    assert_eq!(h.core.next_timeout(), None);
 }
 
 #[test]
