@@ -155,6 +155,8 @@ fn shape(field: &FieldDescriptorProto, messages: &BTreeMap<&str, usize>, collect
             let bits = collected.enums[type_name].value.iter().filter_map(|value| 1u64.checked_shl(value.number() as u32));
             (format!("Enum({})", bits.fold(0, |all, bit| all | bit)), 0)
         }
+        // Other values are true too, but `Fields::integer` would cut them to 32 bits.
+        Type::Bool => ("Enum(0b11)".into(), 0),
         Type::String => ("Text".into(), 2),
         Type::Bytes => ("Bytes".into(), 2),
         Type::Double | Type::Fixed64 | Type::Sfixed64 => ("Fixed(8)".into(), 1),

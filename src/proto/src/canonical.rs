@@ -24,7 +24,7 @@ pub(crate) enum Shape {
     /// The type has no field of this number.
     Unknown,
     Integer,
-    /// With a bit for each of its values below 64.
+    /// An enum or a bool, with a bit for each of its values below 64.
     Enum(u64),
     /// Of so many bytes.
     Fixed(u8),
@@ -33,7 +33,8 @@ pub(crate) enum Shape {
     Message(MessageDescriptor),
 }
 
-/// The message without unknown fields, with fields in the order of their numbers and strings in UTF-8. Refuses what [`crate::decode`] refuses.
+/// The message without unknown fields, with fields in the order of their numbers, strings in UTF-8 and bools as 0 or 1.
+/// Refuses what [`crate::decode`] refuses.
 pub fn canonical<M: Message + Name + Default>(bytes: Bytes) -> Result<Bytes, DecodeError> {
     if MessageDescriptor::of::<M>().is_some_and(|descriptor| is_canonical(descriptor, &bytes)) {
         return Ok(bytes);

@@ -4,6 +4,7 @@
 //! between processes.
 
 use crate::name_index;
+use crate::wire::Payload;
 
 /// How often a field may occur.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -209,6 +210,20 @@ impl FieldDescriptor {
 
     pub fn is_deprecated(self) -> bool {
         self.raw().deprecated
+    }
+
+    /// Whether the payload has this field's wire type, or is a packed list of it. If not, it is an unknown field.
+    #[inline]
+    pub(crate) fn accepts(self, payload: &Payload<'_>) -> bool {
+        let own = match self.kind() {
+            Kind::Message | Kind::String | Kind::Bytes => matches!(payload, Payload::Bytes(_)),
+            Kind::Double | Kind::Fixed64 | Kind::Sfixed64 => matches!(payload, Payload::Fixed64(_)),
+            Kind::Float | Kind::Fixed32 | Kind::Sfixed32 => matches!(payload, Payload::Fixed32(_)),
+            Kind::Bool | Kind::Enum | Kind::Int32 | Kind::Int64 | Kind::Uint32 | Kind::Uint64 | Kind::Sint32 | Kind::Sint64 => {
+                matches!(payload, Payload::Varint(_))
+            }
+        };
+        own || (self.label() == Label::Repeated && matches!(payload, Payload::Bytes(_)))
     }
 
     /// Appends `,"name":`, or the same without the comma for the `first` key. A v1 name has `agent` for `slave`.

@@ -6,7 +6,8 @@ use crate::Writer;
 use crate::wire::{Payload, Reader};
 
 /// A cursor over a message whose fields stand in the order of their numbers, as [`crate::canonical`] and every encoder of ours leave them.
-/// It only moves forward: ask for lower numbers first. What is malformed counts as absent.
+/// It only moves forward: ask for lower numbers first. What is malformed counts as absent, and a field with another wire type is skipped.
+/// It knows no schema, so bytes from a peer go through [`crate::canonical`] first: [`Fields::integer`] and [`Fields::decode`] rely on that.
 ///
 /// ```
 /// use proto::numbers::mesos::label::{KEY, VALUE};
@@ -44,22 +45,24 @@ impl<'a> Fields<'a> {
     }
 
     #[inline(always)]
-    fn take(&mut self, number: u32) -> Option<Payload<'a>> {
+    fn take<T>(&mut self, number: u32, read: impl Fn(Payload<'a>) -> Option<T>) -> Option<T> {
         let mut reader = Reader::new(self.0);
         loop {
             let (found, payload) = reader.field().ok()?.filter(|field| field.0 <= number)?;
             self.0 = reader.rest();
-            if found == number {
-                return Some(payload);
+            if found == number
+                && let Some(value) = read(payload)
+            {
+                return Some(value);
             }
         }
     }
 
     pub fn bytes(&mut self, number: u32) -> Option<&'a [u8]> {
-        match self.take(number)? {
+        self.take(number, |payload| match payload {
             Payload::Bytes(bytes) => Some(bytes),
             _ => None,
-        }
+        })
     }
 
     pub fn string(&mut self, number: u32) -> Option<&'a str> {
@@ -68,17 +71,17 @@ impl<'a> Fields<'a> {
 
     /// A field of type `int32` or `bool`, or of an enum type.
     pub fn integer(&mut self, number: u32) -> Option<i32> {
-        match self.take(number)? {
+        self.take(number, |payload| match payload {
             Payload::Varint(value) => Some(value as i32),
             _ => None,
-        }
+        })
     }
 
     pub fn double(&mut self, number: u32) -> Option<f64> {
-        match self.take(number)? {
+        self.take(number, |payload| match payload {
             Payload::Fixed64(bits) => Some(f64::from_bits(bits)),
             _ => None,
-        }
+        })
     }
 
     #[inline]

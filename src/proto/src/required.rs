@@ -1,9 +1,10 @@
 //! Decoding as upstream's C++ does it: a message that lacks a required field is refused, a `string` that is
 //! not UTF-8 is accepted (and repaired with U+FFFD, since Rust strings must be UTF-8). In a proto2 message, an enum
 //! number that the schema does not name is an unknown field: the field keeps its earlier value, or stays unset.
+//! So is a field with another wire type than the schema's.
 //!
 //! Differences that remain: required fields of a singular message that occurs several times on the wire are
-//! checked per occurrence, not after merging; unknown fields are not kept; a field of the wrong wire type is an error.
+//! checked per occurrence, not after merging; unknown fields are not kept.
 
 use bytes::Bytes;
 use prost::{Message, Name};
@@ -42,7 +43,7 @@ pub fn decode_as<M: Message + Default>(full_name: &str, bytes: Bytes) -> Result<
     if check.incomplete {
         return Err(DecodeError::MissingRequired(initialization_error(descriptor, &bytes)?));
     }
-    let bytes = if check.invalid_utf8 || check.unknown_enum {
+    let bytes = if check.invalid_utf8 || check.unknown_enum || check.other_wire_type {
         let mut repaired = Vec::with_capacity(bytes.len() + 16);
         repair(descriptor, &bytes, &mut repaired, 0).map_err(|_| malformed())?;
         Bytes::from(repaired)
@@ -74,6 +75,7 @@ struct Check {
     path: String,
     invalid_utf8: bool,
     unknown_enum: bool,
+    other_wire_type: bool,
 }
 
 /// A hostile message must not make us list millions of missing fields.
@@ -90,6 +92,10 @@ impl Check {
         while let Some((number, payload)) = reader.field()? {
             let Some(ordinal) = descriptor.ordinal_of(number) else { continue };
             let field = descriptor.field_at(ordinal);
+            if !field.accepts(&payload) {
+                self.other_wire_type = true;
+                continue;
+            }
             match (field.kind(), payload) {
                 (Kind::Message, Payload::Bytes(inner)) => {
                     nested = true;
@@ -190,7 +196,7 @@ fn known_packed(message: MessageDescriptor, field: FieldDescriptor, packed: &[u8
     Ok(kept)
 }
 
-/// Copies a message, replacing invalid UTF-8 in strings and dropping unknown enum numbers.
+/// Copies a message, replacing invalid UTF-8 in strings and dropping unknown enum numbers and fields with another wire type.
 fn repair(descriptor: MessageDescriptor, bytes: &[u8], out: &mut Vec<u8>, depth: u32) -> Result<(), Malformed> {
     if depth > MAX_DEPTH {
         return Err(Malformed);
@@ -199,6 +205,7 @@ fn repair(descriptor: MessageDescriptor, bytes: &[u8], out: &mut Vec<u8>, depth:
     while let Some((number, payload)) = reader.field()? {
         let field = descriptor.ordinal_of(number).map(|o| descriptor.field_at(o));
         match payload {
+            _ if field.is_some_and(|field| !field.accepts(&payload)) => {}
             Payload::Varint(value) if field.is_some_and(|field| !known(descriptor, field, value)) => {}
             Payload::Varint(value) => {
                 wire::put_key(out, number, 0);

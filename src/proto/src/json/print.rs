@@ -99,7 +99,7 @@ impl Printer {
         let mut found: SmallVec<[Occurrence<'_>; 12]> = SmallVec::new();
         let mut reader = Reader::new(bytes);
         while let Ok(Some((number, payload))) = reader.field() {
-            if let Some(ordinal) = descriptor.ordinal_of(number) {
+            if let Some(ordinal) = descriptor.ordinal_of(number).filter(|ordinal| descriptor.field_at(*ordinal).accepts(&payload)) {
                 found.push((ordinal, payload));
                 shown |= 1 << ordinal;
             }
@@ -200,8 +200,8 @@ impl Printer {
             let mut reader = Reader::new(bytes);
             while let Ok(Some((number, payload))) = reader.field() {
                 match number {
-                    1 => key = Some(payload),
-                    2 => value = Some(payload),
+                    1 if key_field.accepts(&payload) => key = Some(payload),
+                    2 if value_field.accepts(&payload) => value = Some(payload),
                     _ => {}
                 }
             }
