@@ -48,8 +48,8 @@ impl Sessions {
     }
 }
 
-/// A quarter of the file descriptors, up to [`MAX_SESSIONS`].
+/// One for every eight file descriptors, up to [`MAX_SESSIONS`]. A TLS connection uses three.
 pub(crate) fn default_limit() -> usize {
     let descriptors = getrlimit(Resource::RLIMIT_NOFILE).map_or(u64::MAX, |(soft, _)| soft);
-    usize::try_from(descriptors / 4).map_or(MAX_SESSIONS, |share| share.min(MAX_SESSIONS))
+    usize::try_from(descriptors / 8).map_or(MAX_SESSIONS, |share| share.min(MAX_SESSIONS))
 }
