@@ -18,7 +18,9 @@ mod encode;
 mod entries;
 pub mod format;
 mod id;
+mod indexed;
 pub mod json;
+mod key;
 mod limits;
 mod name;
 pub mod operation;
@@ -34,6 +36,7 @@ mod resources;
 pub mod roles;
 mod scalar;
 mod set;
+mod store;
 mod validation;
 mod value;
 

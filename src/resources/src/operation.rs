@@ -24,6 +24,10 @@ impl ResourceConversion {
 
     /// The resources after the conversion; the errors are upstream's texts.
     pub fn apply(&self, resources: &Resources) -> Result<Resources, String> {
+        self.apply_in_place(resources.clone())
+    }
+
+    fn apply_in_place(&self, resources: Resources) -> Result<Resources, String> {
         if !resources.contains(&self.consumed) {
             return Err(format!("{resources} does not contain {}", self.consumed));
         }
@@ -47,7 +51,7 @@ impl Resources {
 
     /// The resources after all conversions, in order.
     pub fn apply_conversions(&self, conversions: &[ResourceConversion]) -> Result<Self, String> {
-        conversions.iter().try_fold(self.clone(), |resources, conversion| conversion.apply(&resources))
+        conversions.iter().try_fold(self.clone(), |resources, conversion| conversion.apply_in_place(resources))
     }
 }
 

@@ -212,6 +212,11 @@ impl Resource {
         self.disk()?.persistence.as_ref().map(|persistence| persistence.id.as_str())
     }
 
+    /// The reservation role and the persistence ID, which together identify a volume on its agent.
+    pub(crate) fn volume_id(&self) -> (&str, Option<&str>) {
+        (self.reservation_role().unwrap_or_default(), self.persistence_id())
+    }
+
     pub fn is_disk(&self, kind: source::Type) -> bool {
         self.disk().and_then(|disk| disk.source.as_ref()).is_some_and(|source| source.r#type() == kind)
     }
@@ -361,7 +366,9 @@ pub(crate) fn labels_eq(left: Option<&Labels>, right: Option<&Labels>) -> bool {
 }
 
 fn disk_eq(left: &DiskInfo, right: &DiskInfo) -> bool {
-    let id = |disk: &DiskInfo| disk.persistence.as_ref().map(|persistence| persistence.id.clone());
+    fn id(disk: &DiskInfo) -> Option<&str> {
+        disk.persistence.as_ref().map(|persistence| persistence.id.as_str())
+    }
     let sources = match (&left.source, &right.source) {
         (None, None) => true,
         (Some(left), Some(right)) => source_eq(left, right),

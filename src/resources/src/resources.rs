@@ -6,7 +6,8 @@ use std::sync::Arc;
 use proto::mesos;
 use proto::mesos::resource::ReservationInfo;
 
-use crate::entries::{Entries, Entry, combine, subtractable};
+use crate::entries::{Entries, Entry};
+use crate::store::Store;
 use crate::{Name, Ranges, Resource, ResourceQuantities, Scalar, Set, Value};
 
 /// Resources of which no two can be combined and none is empty.
@@ -32,9 +33,9 @@ impl Resources {
 
     /// The same for messages that are known to be valid. See [`Resource::from_proto_with_role`] for `role`.
     pub(crate) fn from_valid<'a>(messages: impl Iterator<Item = &'a mesos::Resource>, role: &mut Option<Arc<str>>) -> Self {
-        let mut entries = Vec::with_capacity(messages.size_hint().1.unwrap_or(0));
+        let mut entries = Store::with_capacity(messages.size_hint().1.unwrap_or(0));
         for resource in messages.filter_map(|message| Resource::from_proto_with_role(message, role)) {
-            if !resource.is_empty() && !combine(&mut entries, &resource, 1) {
+            if !resource.is_empty() && !entries.combine(&resource, 1) {
                 entries.push(Entry { resource, copies: 1 });
             }
         }
@@ -60,7 +61,7 @@ impl Resources {
 
     /// How many copies of exactly this resource there are; at most 1 unless it is shared.
     pub fn count(&self, resource: &Resource) -> u32 {
-        self.entries.iter().find(|entry| entry.resource == *resource).map_or(0, |entry| entry.copies)
+        self.entries.find(resource, |entry| entry.resource == *resource).map_or(0, |entry| entry.copies)
     }
 
     pub(crate) fn add_copies(&mut self, resource: &Resource, copies: u32) {
@@ -68,7 +69,7 @@ impl Resources {
             return;
         }
         let entries = self.entries.make_mut();
-        if !combine(entries, resource, copies) {
+        if !entries.combine(resource, copies) {
             entries.push(Entry { resource: resource.clone(), copies });
         }
     }
@@ -84,7 +85,7 @@ impl Resources {
         }
         let entries = self.entries.make_mut();
         for entry in other.entries.iter() {
-            if !combine(entries, &entry.resource, entry.copies) {
+            if !entries.combine(&entry.resource, entry.copies) {
                 entries.push(entry.clone());
             }
         }
@@ -93,24 +94,13 @@ impl Resources {
     pub(crate) fn subtract_each<'a>(&mut self, resources: impl Iterator<Item = (&'a Resource, u32)>) {
         let mut resources = resources.peekable();
         // A shared list is copied only if it changes.
-        while resources.next_if(|(resource, _)| subtractable(&self.entries, resource).is_none()).is_some() {}
+        while resources.next_if(|(resource, _)| self.entries.subtractable(resource).is_none()).is_some() {}
         if resources.peek().is_none() {
             return;
         }
         let entries = self.entries.make_mut();
         for (resource, copies) in resources {
-            let Some(at) = subtractable(entries, resource) else { continue };
-            let entry = &mut entries[at];
-            let gone = if resource.is_shared() {
-                entry.copies = entry.copies.saturating_sub(copies);
-                entry.copies == 0
-            } else {
-                entry.resource.value_mut().subtract(resource.value());
-                entry.resource.is_empty() || entry.resource.as_scalar().is_some_and(|amount| amount < Scalar::ZERO)
-            };
-            if gone {
-                entries.swap_remove(at);
-            }
+            entries.subtract(resource, copies);
         }
         if entries.is_empty() {
             self.entries = Entries::default();
@@ -128,7 +118,7 @@ impl Resources {
     }
 
     fn contains_entry(&self, other: &Entry) -> bool {
-        self.entries.iter().any(|entry| entry.copies >= other.copies && entry.resource.contains(&other.resource))
+        self.entries.find(&other.resource, |entry| entry.copies >= other.copies && entry.resource.contains(&other.resource)).is_some()
     }
 
     /// Whether all of `other` is part of these.
@@ -149,7 +139,18 @@ impl Resources {
     }
 
     pub fn contains_resource(&self, resource: &Resource) -> bool {
-        self.entries.iter().any(|entry| entry.resource.contains(resource))
+        self.entries.find(resource, |entry| entry.resource.contains(resource)).is_some()
+    }
+
+    /// Whether any resource is allocated to exactly this role. Does not scan a long list.
+    pub fn has_allocation(&self, role: &str) -> bool {
+        self.entries.has_allocation(role)
+    }
+
+    /// The persistent volumes that have the reservation role and persistence ID of a volume in `others`.
+    /// Does not scan a long list.
+    pub fn volumes_with_ids_of(&self, others: &Self) -> Self {
+        Self { entries: Store::from(self.entries.volumes_with_ids_of(&others.entries)).into() }
     }
 
     /// Whether the amounts, of whatever kind, reach `quantities`.
@@ -179,7 +180,7 @@ impl Resources {
     /// The same with those of which `last` says so behind the others.
     pub fn with_last(mut self, last: impl Fn(&Resource) -> bool) -> Self {
         if !self.iter().is_sorted_by_key(&last) {
-            self.entries.make_mut().sort_by_key(|entry| last(&entry.resource));
+            self.entries.make_mut().rewrite(|entries| entries.sort_by_key(|entry| last(&entry.resource)));
         }
         self
     }
@@ -234,7 +235,7 @@ impl Resources {
         }
         // What was of one role stays as distinct as it was.
         let combine = !all_have(self.iter().next().and_then(Resource::allocation_role));
-        self.entries.make_mut().iter_mut().for_each(|entry| entry.resource.set_allocation_role(role.clone()));
+        self.entries.make_mut().rewrite(|entries| entries.iter_mut().for_each(|entry| entry.resource.set_allocation_role(role.clone())));
         if combine {
             *self = self.map(Resource::clone);
         }
