@@ -246,7 +246,6 @@ impl Agent {
 
     /// Whether the framework has anything here that is allocated to the role.
     pub(crate) fn has_allocated(&self, framework: &FrameworkId, role: &str) -> bool {
-        let to_role = |r: &resources::Resource| r.allocation_role().is_some_and(|allocated| **allocated == *role);
-        self.allocated.get(framework).is_some_and(|resources| resources.iter().any(to_role))
+        self.allocated.get(framework).is_some_and(|resources| resources.has_allocation(role))
     }
 }

@@ -58,7 +58,7 @@ impl Allocation {
         let Some(known) = self.shared.get_mut(&agent) else { return };
         for resource in charge.shared.iter() {
             let was_known = known.contains_resource(resource);
-            *known -= &charge.shared.filter(|other| other == resource);
+            (0..charge.shared.count(resource)).for_each(|_| *known -= resource);
             if let Some(amount) = resource.as_scalar().filter(|_| was_known && !known.contains_resource(resource)) {
                 self.totals.subtract_amount(resource.name(), amount);
             }

@@ -30,10 +30,7 @@ impl Master {
 
     pub(crate) fn untrack_unless_used(&mut self, id: &FrameworkId, role: &str) {
         let used = self.framework(id).is_some_and(|framework| {
-            framework.roles.contains(role)
-                || framework.total_used_resources.iter().any(|resource| {
-                    resource.allocation_role().is_some_and(|allocated| **allocated == *role)
-                })
+            framework.roles.contains(role) || framework.total_used_resources.has_allocation(role)
         });
         if !used {
             self.untrack_role(id, role);

@@ -159,7 +159,8 @@ fn validate_share_cgroups(
     };
     let mut all: Vec<bool> = of_group.collect();
     if framework.has_executor(&agent.id, &id) {
-        all.extend(framework.tasks.values().filter(running).map(of_task));
+        let on_agent = agent.tasks.get(&framework.id).into_iter().flatten().filter_map(|task| framework.tasks.get(task));
+        all.extend(on_agent.filter(running).map(of_task));
         all.extend(framework.unreachable_tasks.iter().map(|(_, task)| task).filter(running).map(of_task));
     }
     if all.windows(2).any(|pair| pair.first() != pair.last()) {

@@ -61,8 +61,14 @@ pub fn known_roles(state: &State) -> BTreeMap<String, Role> {
         add(&mut roles, &framework.total_offered_resources, |role| &mut role.offered);
     }
     for agent in reserving {
+        let mut used: BTreeMap<&str, ResourceQuantities> = BTreeMap::new();
+        for resource in agent.used_resources.values().flat_map(Resources::iter) {
+            if let Some(name) = resource.reservation_role() {
+                used.entry(name).or_default().add_amount(resource.name(), resource.value().quantity());
+            }
+        }
         for (name, reserved) in agent.total_resources.reservations() {
-            let used = agent.used_resources.values().fold(ResourceQuantities::new(), |sum, used| sum + &used.reserved(&name).quantities());
+            let used = used.remove(&*name).unwrap_or_default();
             let unused = reserved.quantities() - &used;
             for key in with_ancestors(&name) {
                 if let Some(role) = roles.get_mut(key) {
