@@ -24,6 +24,9 @@ pub fn check(master: &Master) -> Check {
     }
     check_offers(master)?;
     check_inverse_offers(master)?;
+    let mut operation_ids = crate::state::OperationIds::default();
+    state.agents.values().flat_map(|agent| agent.operations.values()).for_each(|operation| operation_ids.insert(operation));
+    ensure(operation_ids == state.operation_ids, || "the index of operation IDs differs from the agents' operations".into())?;
     check_indexes(master)
 }
 

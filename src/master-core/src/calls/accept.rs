@@ -13,29 +13,38 @@ use crate::Resources;
 use crate::ids::{AgentId, FrameworkId, OfferId, TaskId};
 use crate::master::Master;
 use crate::tasks::MasterUpdate;
-use crate::validation;
+use crate::validation::{self, Available, operation::Series};
 
 /// What the operations of one ACCEPT have used so far.
-#[derive(Clone)]
 pub(crate) struct Budget {
     /// What is left of the offers, as operations have made it.
     pub(super) remaining: Resources,
-    /// All shared resources of the offers: they are not used up.
-    pub(super) shared: Resources,
+    /// What was left after the last CREATE or DESTROY. Its shared resources are not used up.
+    shareable: Resources,
     /// Volumes of a new size: nothing else in this call may use them.
     resized: Resources,
     /// For the allocator: what operations made of the offers, and additional copies of shared resources.
-    pub(crate) conversions: Vec<ResourceConversion>,
+    conversions: Vec<ResourceConversion>,
+    pub(crate) series: Series,
+    /// Whether an operation other than a launch was applied.
+    pub(crate) has_applied: bool,
 }
 
 impl Budget {
     fn new(offered: &Resources) -> Self {
-        Self { remaining: offered.clone(), shared: offered.shared(), resized: Resources::new(), conversions: Vec::new() }
+        Self {
+            remaining: offered.clone(),
+            shareable: offered.clone(),
+            resized: Resources::new(),
+            conversions: Vec::new(),
+            series: Series::default(),
+            has_applied: false,
+        }
     }
 
     /// What a task may use.
-    pub(super) fn available(&self) -> Resources {
-        self.remaining.non_shared() + &self.shared
+    pub(super) fn available(&self) -> Available<'_> {
+        Available { exclusive_of: &self.remaining, shared_of: &self.shareable }
     }
 
     /// Takes what an operation holds until it is known what becomes of it.
@@ -48,25 +57,35 @@ impl Budget {
         Ok(())
     }
 
-    /// Makes something else of what is left; the errors are upstream's texts.
-    pub(crate) fn convert(&mut self, kind: operation::Type, conversions: &[ResourceConversion]) -> Result<(), String> {
-        if !matches!(kind, operation::Type::GrowVolume | operation::Type::ShrinkVolume) {
-            self.remaining = self.remaining.apply_conversions(conversions)?;
-            // Reservations make and end no volume: what tasks share already can be shared again.
-            if matches!(kind, operation::Type::Create | operation::Type::Destroy) {
-                self.shared = self.remaining.shared();
+    /// Makes something else of what is left, and returns the agent's new total. An error, also one of `total`,
+    /// leaves the budget unchanged; the errors are upstream's texts.
+    pub(crate) fn convert(
+        &mut self,
+        kind: operation::Type,
+        conversions: Vec<ResourceConversion>,
+        total: impl FnOnce() -> Result<Resources, String>,
+    ) -> Result<Resources, String> {
+        let (mut remaining, mut resized) = (self.remaining.clone(), self.resized.clone());
+        if matches!(kind, operation::Type::GrowVolume | operation::Type::ShrinkVolume) {
+            for conversion in &conversions {
+                if !remaining.contains(&conversion.consumed) {
+                    let kind = kind.as_str_name();
+                    return Err(format!("Invalid {kind} operation: {remaining} does not contain {}", conversion.consumed));
+                }
+                remaining -= &conversion.consumed;
+                resized += &conversion.converted;
             }
-            return Ok(());
+        } else {
+            remaining = remaining.apply_conversions(&conversions)?;
         }
-        for conversion in conversions {
-            if !self.remaining.contains(&conversion.consumed) {
-                let (kind, remaining) = (kind.as_str_name(), &self.remaining);
-                return Err(format!("Invalid {kind} operation: {remaining} does not contain {}", conversion.consumed));
-            }
-            self.remaining -= &conversion.consumed;
-            self.resized += &conversion.converted;
+        let total = total()?;
+        // Reservations make and end no volume: what tasks share already can be shared again.
+        if matches!(kind, operation::Type::Create | operation::Type::Destroy) {
+            self.shareable = remaining.clone();
         }
-        Ok(())
+        (self.remaining, self.resized) = (remaining, resized);
+        self.conversions.extend(conversions);
+        Ok(total)
     }
 
     /// What goes back to the allocator: what operations made, which the framework should see again at once, and
@@ -79,7 +98,8 @@ impl Budget {
 
     /// Takes what a task and its executor use.
     pub(super) fn take(&mut self, consumed: &Resources) {
-        let additional = &consumed.shared() - &self.remaining.shared();
+        let shared = consumed.shared();
+        let additional = &shared - &self.remaining.volumes_with_ids_of(&shared);
         if !additional.is_empty() {
             self.conversions.push(ResourceConversion::new(Resources::new(), additional));
         }
@@ -125,6 +145,9 @@ impl Master {
         let mut budget = Budget::new(&offered);
         for operation in operations {
             self.perform_operation(id, &first.agent_id, operation, &mut budget);
+        }
+        if budget.has_applied {
+            self.update_checkpointed_resources(&first.agent_id);
         }
         if !budget.conversions.is_empty()
             && let Err(text) = self.allocator.update_allocation(id, &first.agent_id, &offered, &budget.conversions)

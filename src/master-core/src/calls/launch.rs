@@ -18,7 +18,7 @@ impl Master {
     pub(super) fn launch(&mut self, id: &FrameworkId, agent: &AgentId, task: TaskInfo, budget: &mut Budget) {
         let labels = self.hooks.decorations.next_labels();
         let (Some(framework), Some(entry)) = (self.framework(id), self.agent(agent)) else { return };
-        if let Err((reason, text)) = self.may_launch(framework, entry, &task, &budget.available()) {
+        if let Err((reason, text)) = self.may_launch(framework, entry, &task, budget.available()) {
             self.refuse_tasks(id, &[task], &MasterUpdate::new(TaskState::TaskError, reason, text));
             return;
         }
@@ -70,7 +70,7 @@ impl Master {
         framework: &Framework,
         agent: &Agent,
         task: &TaskInfo,
-        available: &Resources,
+        available: validation::Available<'_>,
     ) -> Result<(), (task_status::Reason, String)> {
         authorization::task(&self.config.authorizer, &framework.info, task).map_err(|text| {
             let text = format!("Principal '{}' no authorized to {text}", framework.info.principal());

@@ -43,9 +43,6 @@ impl Master {
     /// The operation on a connected agent that the framework names by its own id.
     fn acknowledged_operation(&self, id: &FrameworkId, call: &call::AcknowledgeOperationStatus) -> Option<Arc<Operation>> {
         let agent = self.agent(&AgentId::from(call.slave_id.as_ref()?)).filter(|agent| agent.connected)?;
-        let mine = |operation: &&Arc<Operation>| {
-            operation.framework_id.as_ref() == Some(id) && operation.info.id.as_ref() == Some(&call.operation_id)
-        };
-        agent.operations.values().find(mine).cloned()
+        self.state.operation(id, &call.operation_id.value, Some(&agent.id)).cloned()
     }
 }

@@ -23,7 +23,7 @@ impl Master {
             return;
         }
         let principal = framework.info.principal.as_deref();
-        if let Err(text) = validation::validate(&operation, &entry, principal, Some(&framework.info)) {
+        if let Err(text) = validation::validate_in_series(&operation, &entry, principal, Some(&framework.info), &mut budget.series) {
             let place = format!("{agent} at {} ({})", entry.pid, entry.info.hostname());
             self.drop_operation(id, &operation, &format!("{text}; on agent {place}"));
             return;
@@ -36,19 +36,15 @@ impl Master {
         if operation.r#type() == Type::Destroy {
             self.rescind_offers_with(&entry, &operation);
         }
-        let mut changed = budget.clone();
         let converted = match consumed_resources(&operation) {
-            Some(held) => changed.hold(operation.r#type(), &held).map(|()| entry.total_resources.clone()),
-            None => resource_conversions(&operation).and_then(|conversions| {
-                changed.convert(operation.r#type(), &conversions)?;
-                changed.conversions.extend(conversions);
-                self.total_after(agent, &operation)
-            }),
+            Some(held) => budget.hold(kind, &held).map(|()| entry.total_resources.clone()),
+            None => resource_conversions(&operation)
+                .and_then(|conversions| budget.convert(kind, conversions, || self.total_after(agent, &operation))),
         };
         match converted {
             Ok(total) => {
-                *budget = changed;
-                self.apply_operation(Some(id), agent, operation, total);
+                budget.has_applied = true;
+                self.apply_in_series(Some(id), agent, operation, total);
             }
             Err(text) => self.drop_operation(id, &operation, &text),
         }

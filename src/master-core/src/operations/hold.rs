@@ -108,6 +108,7 @@ impl Master {
         for operation in agent.operations.values().filter(|operation| operation.hold == Hold::Used) {
             self.release(operation, None);
         }
+        agent.operations.values().for_each(|operation| self.state.operation_ids.remove(operation));
     }
 
     /// An operation of a former master, told by its agent. What it holds is used if its framework is there.
@@ -119,9 +120,7 @@ impl Master {
             self.add_used_resources(&framework, &operation.agent_id, &held);
             self.allocator.note_used(&framework, &operation.agent_id, &held);
         }
-        if let Some(agent) = self.agent_mut(&operation.agent_id) {
-            agent.operations.insert(operation.uuid, Arc::new(operation));
-        }
+        self.add_operation(operation);
     }
 
     /// An agent says how the operation stands, in a report whose totals have that already.

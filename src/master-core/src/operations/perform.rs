@@ -33,17 +33,31 @@ impl Master {
         info: Info,
         total: Resources,
     ) {
+        self.apply_in_series(framework, agent, info, total);
+        self.update_checkpointed_resources(agent);
+    }
+
+    /// Derives the checkpointed resources from the agent's total. Walks all resources of the agent.
+    pub(crate) fn update_checkpointed_resources(&mut self, agent: &AgentId) {
+        if let Some(entry) = self.agent_mut(agent) {
+            entry.checkpointed_resources = entry.total_resources.filter(needs_checkpointing);
+        }
+    }
+
+    /// [`Master::apply_operation`] for an ACCEPT, which updates the checkpointed resources once, after its last operation.
+    pub(super) fn apply_in_series(&mut self, framework: Option<&FrameworkId>, agent: &AgentId, info: Info, total: Resources) {
         let Some(entry) = self.agent_mut(agent) else { return };
-        entry.checkpointed_resources = total.filter(needs_checkpointing);
         entry.total_resources = total;
         if let Some(id) = framework {
             *self.state.counters.framework(id).operations.entry(info.r#type() as i32).or_insert(0) += 1;
         }
         let Some(entry) = self.agent(agent).cloned() else { return };
         self.record_operation(framework, &entry, &info);
-        match version(&entry, &info).filter(|_| entry.capabilities.has(AgentCapability::ResourceProvider)) {
-            Some(version) => self.send_operation(framework, agent, info, version),
-            None => self.send_checkpointed_resources(agent),
+        if !entry.capabilities.has(AgentCapability::ResourceProvider) {
+            self.update_checkpointed_resources(agent);
+            self.send_checkpointed_resources(agent);
+        } else if let Some(version) = version(&entry, &info) {
+            self.send_operation(framework, agent, info, version);
         }
     }
 
@@ -71,9 +85,8 @@ impl Master {
             statuses: Vec::new(),
             hold: if held.is_some() { Hold::Used } else { Hold::Nothing },
         };
-        let Some(entry) = self.agent_mut(agent) else { return };
-        entry.operations.insert(uuid, Arc::new(operation));
-        let pid = entry.pid.clone();
+        let Some(pid) = self.agent(agent).map(|entry| entry.pid.clone()) else { return };
+        self.add_operation(operation);
         if let Some((held, framework)) = held {
             self.add_used_resources(framework, agent, &held);
         }

@@ -18,19 +18,19 @@ impl Master {
     /// RECONCILE_OPERATIONS: the latest statuses of the named operations, or of all.
     pub(crate) fn reconcile_operations(&mut self, id: &FrameworkId, call: call::ReconcileOperations) {
         self.state.counters.messages_reconcile_operations += 1;
-        let agents = self.state.agents.values();
-        let known: Vec<Arc<Operation>> = agents
-            .flat_map(|agent| agent.operations.values())
-            .filter(|operation| operation.framework_id.as_ref() == Some(id))
-            .cloned()
-            .collect();
         if call.operations.is_empty() {
+            let agents = self.state.agents.values();
+            let known: Vec<Arc<Operation>> = agents
+                .flat_map(|agent| agent.operations.values())
+                .filter(|operation| operation.framework_id.as_ref() == Some(id))
+                .cloned()
+                .collect();
             known.iter().for_each(|operation| self.repeat_operation_status(id, operation));
         }
         let mut forwarded: BTreeMap<AgentId, Vec<m::reconcile_operations_message::Operation>> = BTreeMap::new();
         for operation in call.operations {
-            if let Some(known) = known.iter().find(|known| known.info.id.as_ref() == Some(&operation.operation_id)) {
-                self.repeat_operation_status(id, known);
+            if let Some(known) = self.state.operation(id, &operation.operation_id.value, None).cloned() {
+                self.repeat_operation_status(id, &known);
                 continue;
             }
             let agent = operation.slave_id.as_ref().map(AgentId::from);

@@ -132,9 +132,16 @@ impl Master {
         });
     }
 
+    pub(super) fn add_operation(&mut self, operation: Operation) {
+        let operation = Arc::new(operation);
+        let Some(agent) = self.agent_mut(&operation.agent_id) else { return };
+        agent.operations.insert(operation.uuid, operation.clone());
+        self.state.operation_ids.insert(&operation);
+    }
+
     pub(super) fn remove_operation(&mut self, agent: &AgentId, uuid: &OperationUuid) {
-        if let Some(entry) = self.agent_mut(agent) {
-            entry.operations.remove(uuid);
+        if let Some(operation) = self.agent_mut(agent).and_then(|entry| entry.operations.remove(uuid)) {
+            self.state.operation_ids.remove(&operation);
         }
         self.check_drained(agent);
     }

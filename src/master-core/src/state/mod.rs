@@ -10,6 +10,7 @@ mod counters;
 mod framework;
 mod offer;
 mod operation;
+mod operation_ids;
 mod task;
 
 use std::collections::BTreeMap;
@@ -27,6 +28,7 @@ pub use counters::{Counters, FrameworkCounters, MessageCounters, ReasonKey};
 pub use framework::{Connection, Framework, FrameworkCapabilities, FrameworkState, HttpConnection, roles_of};
 pub use offer::{InverseOffer, Offer};
 pub use operation::{Hold, Operation};
+pub(crate) use operation_ids::OperationIds;
 pub use resources::is_final;
 pub use task::{Origin, Task, is_terminal};
 
@@ -77,6 +79,8 @@ pub struct State {
 
     /// Registered agents, connected or not.
     pub agents: OrdMap<AgentId, Arc<Agent>>,
+    /// An index of the operations in `agents`.
+    pub(crate) operation_ids: OperationIds,
     /// Agents of the registry that did not come back since this master was elected.
     pub recovered_agents: OrdMap<AgentId, AgentInfo>,
     pub unreachable_agents: OrdMap<AgentId, Arc<UnreachableAgent>>,
@@ -121,6 +125,7 @@ impl State {
             start_time,
             elected_time: None,
             agents: OrdMap::new(),
+            operation_ids: OperationIds::default(),
             recovered_agents: OrdMap::new(),
             unreachable_agents: OrdMap::new(),
             gone_agents: OrdMap::new(),
@@ -139,6 +144,12 @@ impl State {
             offer_filters: Arc::default(),
             counters: Counters::default(),
         }
+    }
+
+    /// The framework's operation with this ID, on the given agent or on any.
+    pub(crate) fn operation(&self, framework: &FrameworkId, id: &str, agent: Option<&AgentId>) -> Option<&Arc<Operation>> {
+        let (agent, uuid) = self.operation_ids.find(framework, id, agent)?;
+        self.agents.get(agent)?.operations.get(uuid)
     }
 
     /// Whether this is the leading master and it knows the registry.

@@ -4,6 +4,7 @@
 pub mod call;
 
 pub(crate) mod agent;
+mod available;
 pub(crate) mod check;
 pub(crate) mod debug_string;
 pub(crate) mod executor;
@@ -14,6 +15,8 @@ pub(crate) mod operation;
 pub(crate) mod resource;
 pub(crate) mod task;
 pub(crate) mod text;
+
+pub(crate) use available::Available;
 
 #[cfg(test)]
 mod tests;

@@ -6,10 +6,17 @@ use proto::mesos::offer::Operation;
 use proto::mesos::offer::operation::{Create, CreateDisk, Destroy, GrowVolume, Reserve, ShrinkVolume, Type, Unreserve};
 use proto::mesos::resource::disk_info::source;
 use proto::mesos::{FrameworkInfo, Resource as ResourceMessage, volume};
-use resources::{Resource, Resources, Scalar};
+use resources::{Resource, Resources, Scalar, needs_checkpointing};
 
 use super::{Validation, resource};
 use crate::state::{Agent, AgentCapabilities, AgentCapability, FrameworkCapabilities, roles_of};
+
+/// What the validation of earlier operations in one ACCEPT has established.
+#[derive(Default)]
+pub(crate) struct Series {
+    /// No two volumes of the agent have the same role and persistence ID.
+    ids_are_unique: bool,
+}
 
 /// An operation that converts resources of the agent. Without `framework` an operator asks for it.
 pub(crate) fn validate(
@@ -18,13 +25,28 @@ pub(crate) fn validate(
     principal: Option<&str>,
     framework: Option<&FrameworkInfo>,
 ) -> Validation {
+    validate_in_series(operation, agent, principal, framework, &mut Series::default())
+}
+
+/// The same for one of several operations. Reads the agent's total, because its checkpointed resources are
+/// updated only after the last one.
+pub(crate) fn validate_in_series(
+    operation: &Operation,
+    agent: &Agent,
+    principal: Option<&str>,
+    framework: Option<&FrameworkInfo>,
+    series: &mut Series,
+) -> Validation {
     let missing = || "there is no volume".to_owned();
     match operation.r#type() {
         Type::Reserve => {
+            // A refined reservation moves a volume to another role, which may have its ID already.
+            let mut disks = operation.reserve.iter().flat_map(|reserve| &reserve.resources).filter_map(|message| message.disk.as_ref());
+            series.ids_are_unique &= disks.all(|disk| disk.persistence.is_none());
             reserve(&operation.reserve.clone().unwrap_or_default(), principal, &agent.capabilities, framework)
         }
         Type::Unreserve => unreserve(&operation.unreserve.clone().unwrap_or_default()),
-        Type::Create => create(&operation.create.clone().unwrap_or_default(), agent, principal, framework),
+        Type::Create => create(&operation.create.clone().unwrap_or_default(), agent, principal, framework, series),
         Type::Destroy => destroy(&operation.destroy.clone().unwrap_or_default(), agent),
         Type::GrowVolume => grow_volume(operation.grow_volume.as_ref().ok_or_else(missing)?, &agent.capabilities),
         Type::ShrinkVolume => shrink_volume(operation.shrink_volume.as_ref().ok_or_else(missing)?, &agent.capabilities),
@@ -215,12 +237,17 @@ fn create(
     agent: &Agent,
     principal: Option<&str>,
     framework: Option<&FrameworkInfo>,
+    series: &mut Series,
 ) -> Validation {
     valid(&create.volumes)?;
     persistent(&create.volumes).map_err(|text| format!("Not a persistent volume: {text}"))?;
     let volumes = Resources::from_proto(&create.volumes);
-    let all = &agent.checkpointed_resources + &volumes.unallocated();
-    resource::validate_unique_persistence_ids(&all)?;
+    if !series.ids_are_unique {
+        resource::validate_unique_persistence_ids(&agent.total_resources.filter(needs_checkpointing))?;
+        series.ids_are_unique = true;
+    }
+    let namesakes = agent.total_resources.volumes_with_ids_of(&volumes).filter(needs_checkpointing);
+    resource::validate_unique_persistence_ids(&(namesakes + volumes.unallocated()))?;
     for volume in volumes.iter() {
         if let Some(framework) = framework
             && volume.is_shared()
@@ -264,13 +291,14 @@ fn destroy(destroy: &Destroy, agent: &Agent) -> Validation {
     persistent(&destroy.volumes).map_err(|text| format!("Not a persistent volume: {text}"))?;
     let volumes = Resources::from_proto(&destroy.volumes).unallocated();
     let own = |volume: &&Resource| volume.provider_id().is_none();
-    if volumes.iter().filter(own).any(|volume| !agent.checkpointed_resources.contains_resource(volume)) {
+    if volumes.iter().filter(own).any(|volume| !agent.total_resources.contains_resource(volume)) {
         return Err("Persistent volumes not found".into());
     }
-    let used = |volume: &Resource| {
-        agent.used_resources.values().any(|used| used.unallocated().contains_resource(volume))
+    let uses_one = |used: &Resources| {
+        let used = used.volumes_with_ids_of(&volumes).unallocated();
+        volumes.iter().any(|volume| used.contains_resource(volume))
     };
-    if volumes.iter().any(used) {
+    if agent.used_resources.values().any(uses_one) {
         return Err("Persistent volumes in use".into());
     }
     Ok(())

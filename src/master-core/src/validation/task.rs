@@ -3,12 +3,12 @@
 use proto::mesos::{TaskInfo, executor_info};
 use resources::Resources;
 
-use super::{Validation, check, command, container, executor, id, is_negative, resource};
+use super::{Available, Validation, check, command, container, executor, id, is_negative, resource};
 use crate::ids::{ExecutorId, TaskId};
 use crate::state::{Agent, AgentCapability, Framework};
 
 /// Whether a task can be launched on `agent` from what is left of its offers.
-pub(crate) fn validate(task: &TaskInfo, framework: &Framework, agent: &Agent, offered: &Resources) -> Validation {
+pub(crate) fn validate(task: &TaskInfo, framework: &Framework, agent: &Agent, offered: Available<'_>) -> Validation {
     let resources = Resources::from_proto(&task.resources);
     validate_alone(task, &resources, framework, agent)?;
     validate_executor(task, &resources, framework, agent, offered)?;
@@ -102,7 +102,7 @@ fn validate_limits(task: &TaskInfo, resources: &Resources, agent: &Agent) -> Val
     Ok(())
 }
 
-fn validate_executor(task: &TaskInfo, resources: &Resources, framework: &Framework, agent: &Agent, offered: &Resources) -> Validation {
+fn validate_executor(task: &TaskInfo, resources: &Resources, framework: &Framework, agent: &Agent, offered: Available<'_>) -> Validation {
     if task.executor.is_some() == task.command.is_some() {
         return Err(
             "Task should have at least one (but not both) of CommandInfo or ExecutorInfo present".into(),

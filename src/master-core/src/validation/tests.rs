@@ -96,7 +96,7 @@ fn refusal(change: impl FnOnce(&mut TaskInfo)) -> String {
     let mut offered = Resources::from_proto(&[scalar("cpus", 4.0), scalar("mem", 1024.0)]);
     offered += &Resources::from_proto(&[revocable("cpus", 4.0)]);
     let agent = agent(&[AgentCapability::TaskResourceLimits]);
-    task::validate(&info, &framework(), &agent, &offered).err().unwrap_or_default()
+    task::validate(&info, &framework(), &agent, super::Available { exclusive_of: &offered, shared_of: &offered }).err().unwrap_or_default()
 }
 
 #[test]
@@ -414,4 +414,52 @@ fn frameworks_reserve_only_what_is_allocated_to_their_role() {
         refusal(Some("")),
         "A reserve operation was attempted for a resource with role 'r', but the resource was allocated to role ''"
     );
+}
+
+#[test]
+fn each_create_of_a_series_sees_the_volumes_of_earlier_operations() {
+    let volume = |id: &str, roles: &[&str]| {
+        let reservation = |role: &&str| resource_message::ReservationInfo {
+            r#type: Some(resource_message::reservation_info::Type::Dynamic as i32),
+            role: Some((*role).into()),
+            ..Default::default()
+        };
+        let disk = resource_message::DiskInfo {
+            persistence: Some(resource_message::disk_info::Persistence { id: id.into(), principal: None }),
+            volume: Some(proto::mesos::Volume { mode: proto::mesos::volume::Mode::Rw as i32, ..Default::default() }),
+            source: None,
+        };
+        let reservations = roles.iter().map(reservation).collect();
+        Resource { reservations, disk: Some(Box::new(disk)), allocation_info: None, ..scalar("disk", 1.0) }
+    };
+    let create = |id: &str, roles: &[&str]| offer::Operation {
+        r#type: Some(offer::operation::Type::Create as i32),
+        create: Some(offer::operation::Create { volumes: vec![volume(id, roles)] }),
+        ..Default::default()
+    };
+    let refine = offer::Operation {
+        r#type: Some(offer::operation::Type::Reserve as i32),
+        reserve: Some(offer::operation::Reserve { resources: vec![volume("v", &["r", "r/s"])], ..Default::default() }),
+        ..Default::default()
+    };
+    let mut agent = agent(&[AgentCapability::HierarchicalRole, AgentCapability::ReservationRefinement]);
+    agent.total_resources = Resources::from_proto(&[volume("a", &["r"]), volume("b", &["r", "r/s"])]);
+    agent.total_resources = agent.total_resources.map(|own| own.strip_persistent_volume().with_scalar(resources::Scalar::from_f64(200.0)));
+    let mut series = operation::Series::default();
+    let mut perform = |operation: offer::Operation| -> Result<(), String> {
+        operation::validate_in_series(&operation, &agent, None, None, &mut series)?;
+        agent.total_resources = agent.total_resources.apply_operation(&operation)?;
+        Ok(())
+    };
+    let repeated = Err("Persistence ID 'v' is not unique".to_owned());
+    assert_eq!(perform(create("v", &["r"])), Ok(()));
+    assert_eq!(perform(create("v", &["r"])), repeated);
+    for number in 0..100 {
+        assert_eq!(perform(create(&number.to_string(), &["r"])), Ok(()));
+    }
+    assert_eq!(perform(create("v", &["r"])), repeated);
+    assert_eq!(perform(create("v", &["r", "r/s"])), Ok(()));
+    // As upstream: once a refinement has put one ID twice into a role, no volume can be created.
+    assert_eq!(perform(refine), Ok(()));
+    assert_eq!(perform(create("w", &["r"])), repeated);
 }
