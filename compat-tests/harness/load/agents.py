@@ -1,0 +1,201 @@
+"""The process of the simulated agents: `python -m harness.load.agents MASTER_PORT PING_SECONDS`. It does little else, so pongs are prompt.
+
+It prints a port, and serves one command per connection there: a JSON line with a method of `Agents` and its arguments.
+It exits when its standard input closes.
+"""
+
+import asyncio
+import collections
+import json
+import os
+import resource
+import sys
+import time
+import uuid
+from collections.abc import Callable
+
+from .. import messages
+from . import PATIENCE, payloads
+from .payloads import Json
+from .stalls import Stalls
+
+
+class Inbound(asyncio.Protocol):
+    """A connection from the master. Each message has no body, or a body of one chunk."""
+
+    def __init__(self, agent: "Agent") -> None:
+        self.agent, self.unread = agent, b""
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self.agent.transports.append(transport)
+
+    def data_received(self, data: bytes) -> None:
+        data, position = self.unread + data, 0
+        while (blank := data.find(b"\r\n\r\n", position)) >= 0:
+            head = data[position:blank]
+            start = end = following = blank + 4
+            if head.endswith(b"chunked"):
+                if (size_end := data.find(b"\r\n", start)) < 0:
+                    break
+                start, end = size_end + 2, size_end + 2 + int(data[start:size_end], 16)
+                if (following := end + len(b"\r\n0\r\n\r\n")) > len(data):
+                    break
+            self.agent.receive(head[: head.find(b" HTTP/")].rpartition(b".")[2], head, data[start:end])
+            position = following
+        self.unread = data[position:]
+
+
+class Agent(asyncio.Protocol):
+    """One agent with its own port. As a protocol, it is the agent's connection to the master."""
+
+    def __init__(self, agents: "Agents", group: str, number: int, template: bytes) -> None:
+        self.agents, self.group, self.id = agents, group, payloads.agent_id(group, number)
+        self.registration = template.replace(payloads.NUMBER.encode(), self.id.rpartition("-")[2].encode())
+        self.transports: list[asyncio.BaseTransport] = []
+        self.ping_due: float | None = None
+        self.asked = self.waited = 0.0
+        self.registered = self.framework_shut_down = self.leaving = self.disconnected = False
+
+    async def connect(self) -> None:
+        loop = asyncio.get_running_loop()
+        self.server = await loop.create_server(lambda: Inbound(self), "127.0.0.1", 0)
+        self.pid = f"slave({self.id})@127.0.0.1:{self.server.sockets[0].getsockname()[1]}"
+        self.link, _ = await loop.create_connection(lambda: self, "127.0.0.1", self.agents.master_port)
+        self.transports.append(self.link)
+
+    def connection_lost(self, error: Exception | None) -> None:
+        self.disconnected = True
+        self.note_harm("a closed connection")
+
+    def note_harm(self, what: str) -> None:
+        if not self.leaving:
+            self.agents.harm[what] += 1
+
+    def send(self, name: str, body: bytes, to: str = "master") -> None:
+        if not self.disconnected:
+            self.link.write(payloads.message(self.pid, to, f"mesos.internal.{name}", body))
+
+    def register(self, name: str) -> None:
+        self.registered, self.asked = False, time.monotonic()
+        self.send(name, self.registration)
+
+    def receive(self, name: bytes, head: bytes, body: bytes) -> None:
+        if name == b"ShutdownFrameworkMessage":
+            self.framework_shut_down |= self.group.encode() in body
+            self.agents.shut_down.add(body)
+        elif name == b"PingSlaveMessage":
+            self.send("PongSlaveMessage", b"", head.partition(b"Libprocess-From: ")[2].partition(b"@")[0].decode())
+            self.measure_ping()
+            self.agents.pings += 1
+            self.ping_due = time.monotonic() + self.agents.ping_seconds
+        elif name == b"SlaveReregisteredMessage":
+            self.registered = True
+        elif name == b"SlaveRegisteredMessage":
+            self.id = messages.decode("mesos.internal.SlaveRegisteredMessage", body).slave_id.value
+            self.registered, self.waited = True, self.agents.stalls.waited_since(self.asked)
+        elif name == b"RunTaskMessage":
+            self.finish_task(body)
+        elif name in (b"ShutdownMessage", b"KillTaskMessage", b"ShutdownExecutorMessage"):
+            self.note_harm(name.decode())
+
+    def measure_ping(self) -> None:
+        if self.ping_due is not None and not self.leaving:
+            self.agents.ping_lateness = max(self.agents.ping_lateness, self.agents.stalls.waited_since(self.ping_due))
+
+    def finish_task(self, body: bytes) -> None:
+        run = messages.decode("mesos.internal.RunTaskMessage", body)
+        common = dict(slave_id={"value": self.id}, timestamp=time.time(), uuid=uuid.uuid4().bytes)
+        status = dict(common, task_id=run.task.task_id, state="TASK_FINISHED", source="SOURCE_EXECUTOR")
+        update = messages.internal("StatusUpdateMessage", pid=self.pid, update=dict(common, framework_id=run.framework.id, status=status))
+        self.send("StatusUpdateMessage", messages.encode(update))
+
+
+class Agents:
+    """Named groups of agents. `fleet.Fleet` describes the commands."""
+
+    def __init__(self, master_port: int, ping_seconds: float) -> None:
+        self.master_port, self.ping_seconds = master_port, ping_seconds
+        self.groups: dict[str, list[Agent]] = {}
+        self.harm: collections.Counter[str] = collections.Counter()
+        self.shut_down: set[bytes] = set()
+        self.stalls = Stalls()
+        self.pings, self.ping_lateness = 0, 0.0
+
+    async def join(self, group: str, count: int, owners: list[str], stateful: bool) -> None:
+        await self._connect(group, count, payloads.reregistration(group, owners, stateful))
+        await self.reregister(group, list(range(count)))
+
+    async def register(self, group: str, count: int) -> float:
+        await self._connect(group, count, payloads.registration(group))
+        await self._register(self.groups[group], "RegisterSlaveMessage")
+        return max(agent.waited for agent in self.groups[group])
+
+    async def reregister(self, group: str, numbers: list[int]) -> None:
+        await self._register([self.groups[group][number] for number in numbers], "ReregisterSlaveMessage")
+
+    async def wait_for_teardown(self, group: str) -> None:
+        await self._wait(self.groups[group], lambda agent: agent.framework_shut_down, "ShutdownFrameworkMessage")
+
+    async def unregister(self, group: str) -> int:
+        for agent in self.groups[group]:
+            agent.measure_ping()
+            agent.leaving = True
+            agent.send("UnregisterSlaveMessage", messages.encode(messages.internal("UnregisterSlaveMessage", slave_id={"value": agent.id})))
+        return len(self.groups[group])
+
+    async def close(self, group: str) -> None:
+        for agent in self.groups.pop(group):
+            agent.server.close()
+            for transport in agent.transports:
+                transport.close()
+
+    async def report(self) -> Json:
+        for group in self.groups.values():
+            for agent in group:
+                agent.measure_ping()
+        shut_down = [messages.decode("mesos.internal.ShutdownFrameworkMessage", body).framework_id.value for body in self.shut_down]
+        return dict(harm=self.harm, shut_down=shut_down, pings=self.pings, ping_lateness=self.ping_lateness, longest_stall=self.stalls.longest())
+
+    async def _connect(self, group: str, count: int, template: bytes) -> None:
+        self.groups[group] = [Agent(self, group, number, template) for number in range(count)]
+        for agent in self.groups[group]:
+            await agent.connect()
+
+    async def _register(self, agents: list[Agent], name: str) -> None:
+        for agent in agents:
+            agent.register(name)
+        await self._wait(agents, lambda agent: agent.registered, f"response to {name}")
+
+    async def _wait(self, agents: list[Agent], done: Callable[[Agent], bool], what: str) -> None:
+        deadline = time.monotonic() + PATIENCE
+        while waiting := [agent for agent in agents if not done(agent)]:
+            if len(waiting) < len(agents):
+                deadline = time.monotonic() + PATIENCE
+            if time.monotonic() > deadline or waiting[0].disconnected:
+                raise TimeoutError(f"{len(waiting)} agents got no {what}; disconnected: {waiting[0].disconnected}")
+            agents = waiting
+            await asyncio.sleep(0.05)
+
+    async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        method, *arguments = json.loads(await reader.readline())
+        try:
+            response = {"result": await getattr(self, method)(*arguments)}
+        except OSError as error:
+            response = {"error": repr(error)}
+        finally:
+            asyncio.get_running_loop().call_soon(writer.close)
+        writer.write(json.dumps(response).encode())
+
+
+async def main() -> None:
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    agents = Agents(int(sys.argv[1]), float(sys.argv[2]))
+    server = await asyncio.start_server(agents.serve, "127.0.0.1", 0, limit=1 << 24)
+    print(server.sockets[0].getsockname()[1], flush=True)
+    asyncio.get_running_loop().add_reader(sys.stdin, os._exit, 0)
+    await agents.stalls.watch()
+
+
+if __name__ == "__main__":
+    asyncio.run(main())
