@@ -1,0 +1,106 @@
+"""Three masters under a seeded mix of heavy ordinary loads (harness/load). The mix runs once, and each test checks one property of that run.
+
+COMPAT_LOAD_SECONDS=600 selects the long form: 2,000 agents of 50 tasks with default timeouts, and limits on time and memory.
+"""
+
+import resource
+
+import pytest
+
+from harness import http
+from harness.election import zookeeper  # noqa: F401
+from harness.load import PATIENCE, mix, plan
+from harness.waiting import eventually
+from harness.zookeeper import MASTERS
+
+PLAN = plan.from_environment()
+# By default, the pollers would share two snapshots a second.
+ENVIRONMENT = {"LIBPROCESS_METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT": "1000/1secs"}
+RECONCILIATIONS = ["v1 reconciliation", "v0 reconciliation", "slow reconciliation"]
+
+long_form = pytest.mark.skipif(not PLAN.long, reason="needs COMPAT_LOAD_SECONDS: scripts/soak sets it")
+
+
+def leads(master):
+    master.check_alive()
+    return http.post_json(master.address, "/api/v1", {"type": "GET_VERSION"}).status == 200
+
+
+@pytest.fixture(scope="module")
+def outcome(request, target, zookeeper):  # noqa: F811
+    flags = dict(registry="replicated_log", quorum=2, **PLAN.master_flags)
+    masters = [MASTERS[target](zookeeper.url(), flags, environment=ENVIRONMENT) for _ in range(3)]
+    failures = request.session.testsfailed
+    _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
+    try:
+        for master in masters:
+            resource.prlimit(master.launch().process.pid, resource.RLIMIT_NOFILE, (descriptors, descriptors))
+        leader = eventually(lambda: next(filter(leads, masters), None), PATIENCE, "a master leads", interval=0.2)
+        observed = mix.run(leader, masters, PLAN)
+    finally:
+        for master in masters:
+            master.kill()
+    with request.config.pluginmanager.getplugin("capturemanager").global_and_fixture_disabled():
+        print(f"\n{observed.summary()}")
+    yield observed
+    for master in masters:
+        if request.session.testsfailed > failures:
+            print(f"kept: {master.directory}")
+        else:
+            master.remove()
+
+
+def errors_of(outcome, names):
+    return {name: outcome.errors.get(name, "no round completed") for name in names if name in outcome.errors or not outcome.rounds[name]}
+
+
+def test_the_leader_stays(outcome):
+    assert outcome.exited == []
+    assert outcome.metrics["master/elected"] == 1
+
+
+def test_no_agent_becomes_unreachable(outcome):
+    assert outcome.agents["pings"] >= PLAN.agents
+    assert outcome.metrics["master/slave_unreachable_scheduled"] == 0
+    assert outcome.metrics["master/slaves_active"] == PLAN.agents + 1
+
+
+def test_nothing_is_lost_except_by_teardown(outcome):
+    assert outcome.agents["harm"] == {}
+    assert set(outcome.agents["shut_down"]) <= outcome.torn_down
+    assert outcome.metrics["master/tasks_running"] == PLAN.agents * PLAN.tasks_per_agent
+    for state in ("lost", "dropped", "gone", "unreachable", "error", "failed"):
+        assert outcome.metrics[f"master/tasks_{state}"] == 0, state
+
+
+def test_every_reconciliation_completes(outcome):
+    assert errors_of(outcome, RECONCILIATIONS) == {}
+    assert outcome.received == outcome.requested
+
+
+def test_the_quiet_framework_keeps_launching(outcome):
+    assert errors_of(outcome, ["quiet launches"]) == {}
+    assert outcome.metrics["master/tasks_finished"] == outcome.rounds["quiet launches"] + outcome.rounds["operator subscribers"]
+
+
+def test_operators_that_read_keep_their_streams(outcome):
+    assert errors_of(outcome, ["operator subscribers"]) == {}
+
+
+def test_every_registration_teardown_and_poll_completes(outcome):
+    others = (set(outcome.rounds) | set(outcome.errors)) - {*RECONCILIATIONS, "quiet launches", "operator subscribers"}
+    assert errors_of(outcome, others) == {}
+
+
+@long_form
+@pytest.mark.ours_only("Apache Mesos sets no limit on these delays")
+@pytest.mark.parametrize("delay", ["ping lateness", "registry write", "registration of a new agent"])
+def test_no_ping_or_registry_write_waits_two_seconds(outcome, delay):
+    assert outcome.longest[delay] < 2
+
+
+@long_form
+@pytest.mark.ours_only("Apache Mesos queues events without a limit")
+def test_memory_levels_off(outcome):
+    _, middle, last = outcome.median_rss_by_third()
+    assert last <= 1.1 * middle + 64
