@@ -65,6 +65,5 @@ proto::message_set! {
         StatusUpdateAcknowledgement(m::StatusUpdateAcknowledgementMessage),
         Shutdown(m::ShutdownMessage),
         DrainSlave(m::DrainSlaveMessage),
-        AuthenticationError(m::AuthenticationErrorMessage),
     }
 }

@@ -12,7 +12,8 @@
 //! Amounts are kept in thousandths, as upstream computes them: a fourth decimal that a client sends is rounded
 //! away when the message becomes [`Resources`]. Nothing here blocks, reads a clock or draws random numbers.
 
-pub mod attributes;
+pub mod abridged;
+mod attributes;
 mod display;
 mod encode;
 mod entries;
@@ -42,6 +43,7 @@ mod value;
 
 #[doc(hidden)]
 pub use arcstr::ArcStr;
+pub use abridged::Abridged;
 pub use attributes::Attributes;
 pub use encode::Form;
 pub use format::{downgrade_resources, to_endpoint_format, upgrade_resources};

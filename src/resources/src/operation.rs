@@ -29,7 +29,7 @@ impl ResourceConversion {
 
     fn apply_in_place(&self, resources: Resources) -> Result<Resources, String> {
         if !resources.contains(&self.consumed) {
-            return Err(format!("{resources} does not contain {}", self.consumed));
+            return Err(format!("{} does not contain {}", crate::Abridged(&resources), self.consumed));
         }
         let mut result = resources - &self.consumed;
         result += &self.converted;

@@ -51,7 +51,7 @@ impl Budget {
     pub(crate) fn hold(&mut self, kind: operation::Type, held: &Resources) -> Result<(), String> {
         if !self.remaining.contains(held) {
             let kind = kind.as_str_name();
-            return Err(format!("Invalid {kind} Operation: {} does not contain {held}", self.remaining));
+            return Err(format!("Invalid {kind} Operation: {} does not contain {held}", resources::Abridged(&self.remaining)));
         }
         self.remaining -= held;
         Ok(())
@@ -70,7 +70,7 @@ impl Budget {
             for conversion in &conversions {
                 if !remaining.contains(&conversion.consumed) {
                     let kind = kind.as_str_name();
-                    return Err(format!("Invalid {kind} operation: {remaining} does not contain {}", conversion.consumed));
+                    return Err(format!("Invalid {kind} operation: {} does not contain {}", resources::Abridged(&remaining), conversion.consumed));
                 }
                 remaining -= &conversion.consumed;
                 resized += &conversion.converted;

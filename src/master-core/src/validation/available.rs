@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use resources::Resources;
+use resources::{Abridged, Resource, Resources};
 
 /// The exclusive resources of one list and the shared resources of another. The union is built only
 /// for an error message, so checking a task does not depend on the size of the offers.
@@ -21,6 +21,10 @@ impl Available<'_> {
 
 impl fmt::Display for Available<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        (self.exclusive_of.non_shared() + self.shared_of.shared()).fmt(f)
+        let mut shown = self.exclusive_of.excerpt(|resource| !resource.is_shared());
+        if shown.len() <= Abridged::SHOWN {
+            shown += self.shared_of.excerpt(Resource::is_shared);
+        }
+        Abridged(&shown).fmt(f)
     }
 }

@@ -201,7 +201,6 @@ fn message(message: &OutgoingMessage) -> String {
         O::AcknowledgeOperationStatus(_) => String::new(),
         O::StatusUpdateAcknowledgement(message) => message.task_id.value.clone(),
         O::Shutdown(message) => message.message().to_owned(),
-        O::AuthenticationError(message) => message.error.clone().unwrap_or_default(),
     };
     format!("{name} {detail}").trim_end().to_owned()
 }
