@@ -26,6 +26,12 @@ def leads(master):
     return http.post_json(master.address, "/api/v1", {"type": "GET_VERSION"}).status == 200
 
 
+def show(request, text):
+    """Prints even if the tests pass."""
+    with request.config.pluginmanager.getplugin("capturemanager").global_and_fixture_disabled():
+        print(f"\n{text}")
+
+
 @pytest.fixture(scope="module")
 def outcome(request, target, zookeeper):  # noqa: F811
     flags = dict(registry="replicated_log", quorum=2, **PLAN.master_flags)
@@ -40,12 +46,11 @@ def outcome(request, target, zookeeper):  # noqa: F811
     finally:
         for master in masters:
             master.kill()
-    with request.config.pluginmanager.getplugin("capturemanager").global_and_fixture_disabled():
-        print(f"\n{observed.summary()}")
+    show(request, observed.summary())
     yield observed
     for master in masters:
         if request.session.testsfailed > failures:
-            print(f"kept: {master.directory}")
+            show(request, f"kept: {master.directory}")
         else:
             master.remove()
 

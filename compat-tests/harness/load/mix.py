@@ -20,8 +20,10 @@ class Schedule(NamedTuple):
     round: Callable[[random.Random], None]
     #: The mean pause between rounds in seconds. Without one, there is a single round.
     pause: float | None
-    #: The mix continues past its time until the workload has completed this many rounds.
+    #: The mix continues past its time until a probe has completed this many rounds. Other workloads complete at least one.
     least_rounds: int = 1
+    #: A probe measures the master, so it continues until the last round of the other workloads is complete.
+    probe: bool = False
 
 
 def schedules(loads: Workloads, pause: float) -> dict[str, Schedule]:
@@ -34,11 +36,11 @@ def schedules(loads: Workloads, pause: float) -> dict[str, Schedule]:
         "stateful teardown": Schedule(lambda chance: loads.tear_down(True, chance), 2 * pause),
         "reregistration": Schedule(loads.reregister, 2 * pause),
         "many frameworks": Schedule(loads.run_many_frameworks, 3 * pause),
-        "new agents": Schedule(loads.add_agents, 0.5, least_rounds=2),
+        "new agents": Schedule(loads.add_agents, 0.5, least_rounds=2, probe=True),
         "state": Schedule(lambda _: loads.poll_state(), pause),
-        "metrics": Schedule(lambda _: loads.poll_metrics(), 1),
-        "health": Schedule(lambda _: loads.poll_health(), 0.1),
-        "quiet launches": Schedule(lambda _: loads.launch_quietly(), 0.1, least_rounds=5),
+        "metrics": Schedule(lambda _: loads.poll_metrics(), 1, probe=True),
+        "health": Schedule(lambda _: loads.poll_health(), 0.1, probe=True),
+        "quiet launches": Schedule(lambda _: loads.launch_quietly(), 0.1, least_rounds=5, probe=True),
     }
 
 
@@ -60,29 +62,32 @@ def run(leader: Daemon, masters: list[Daemon], plan: Plan) -> Outcome:
 
 
 def _run_together(all_schedules: dict[str, Schedule], leader: Daemon, seconds: float, outcome: Outcome) -> None:
-    stop = threading.Event()
+    time_is_over, loads_are_over = threading.Event(), threading.Event()
 
     def repeat(name: str, schedule: Schedule) -> None:
-        chance = randomness(name)
+        chance, stop = randomness(name), loads_are_over if schedule.probe else time_is_over
         while _attempt(name, lambda: schedule.round(chance), outcome):
             if schedule.pause is None or stop.wait(chance.uniform(0, 2 * schedule.pause)):
                 return
 
-    def unfinished() -> bool:
-        return any(outcome.rounds[name] < schedule.least_rounds and name not in outcome.errors for name, schedule in all_schedules.items())
+    def unfinished(name: str, schedule: Schedule) -> bool:
+        return threads[name].is_alive() and (not schedule.probe or outcome.rounds[name] < schedule.least_rounds)
 
-    threads = [threading.Thread(target=repeat, args=item, daemon=True) for item in all_schedules.items()]
+    threads = {name: threading.Thread(target=repeat, args=(name, schedule), daemon=True) for name, schedule in all_schedules.items()}
     end = time.monotonic() + seconds
-    for thread in threads:
+    for thread in threads.values():
         thread.start()
     try:
-        while leader.alive() and (time.monotonic() < end or unfinished()):
+        while leader.alive() and (time.monotonic() < end or any(unfinished(*item) for item in all_schedules.items())):
             with contextlib.suppress(OSError, StopIteration):  # The leader has just exited.
                 outcome.rss.append(leader.rss_kib() >> 10)
             time.sleep(1)
+            if time.monotonic() >= end:
+                time_is_over.set()
     finally:
-        stop.set()
-    for thread in threads:
+        time_is_over.set()
+        loads_are_over.set()
+    for thread in threads.values():
         # Some workloads would wait in vain for a leader that has exited.
         while thread.is_alive() and leader.alive():
             thread.join(1)

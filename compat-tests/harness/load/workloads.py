@@ -1,6 +1,7 @@
 """The workloads of the mix. Each public method is one round, which raises if the master does not complete it."""
 
 import base64
+import concurrent.futures
 import contextlib
 import itertools
 import random
@@ -92,16 +93,18 @@ class Workloads:
 
     def run_many_frameworks(self, chance: random.Random) -> None:
         """Up to 100 frameworks at full size. They subscribe in ten roles, hold their offers for a time, and are torn down."""
-        with contextlib.ExitStack() as cleanup:
-            schedulers = []
-            for _ in range(4 + self._share(chance.uniform(0.01, 0.048))):
-                info = payloads.framework(self._new_name("many"), f"team-{chance.randrange(10)}")
-                schedulers.append(cleanup.enter_context(contextlib.closing(HttpScheduler(self.master, info, offers=True))))
-                schedulers[-1].tally()
-            time.sleep(chance.uniform(0, self.plan.pause))
-            for scheduler in schedulers:
+
+        def live(info: Json, seconds: float) -> None:
+            with contextlib.closing(HttpScheduler(self.master, info, offers=True)) as scheduler:
+                scheduler.tally()
+                time.sleep(seconds)
                 self.outcome.torn_down.add(scheduler.id)
                 scheduler.call("TEARDOWN")
+
+        count = 4 + self._share(chance.uniform(0.01, 0.048))
+        infos = [payloads.framework(self._new_name("many"), f"team-{chance.randrange(10)}") for _ in range(count)]
+        with concurrent.futures.ThreadPoolExecutor(count) as pool:
+            list(pool.map(live, infos, [chance.uniform(0, self.plan.pause) for _ in infos]))
 
     def poll_state(self) -> None:
         for path in ("/state", "/state-summary"):
