@@ -8,7 +8,7 @@ from harness import http, messages
 from harness.election import elect, enter, path, zookeeper  # noqa: F401
 from harness.frozen_thread import frozen
 from harness.load import PATIENCE, payloads
-from harness.load.clients import HttpScheduler, metrics
+from harness.load.clients import Driver, HttpScheduler, metrics
 from harness.sim_agent import SimAgent
 from harness.waiting import eventually
 
@@ -61,3 +61,15 @@ def test_a_stuck_leader_exits_and_another_takes_over(elect):  # noqa: F811
         eventually(lambda: "has made no progress for 5secs" in leader.log(), PATIENCE, "the leader gives up", interval=0.2)
     assert leader.process.wait(PATIENCE) == 1
     eventually(lambda: metrics(follower.address)["master/elected"] == 1, PATIENCE, "the follower leads", interval=0.5)
+
+
+def test_the_exit_of_a_driver_does_not_overtake_its_unread_calls(own_master):
+    master = own_master()
+    driver = Driver(master.address, payloads.framework("leaving"))
+    with contextlib.closing(driver), stuck(master):
+        # More than one connection may have waiting, and few enough for the socket buffers.
+        driver.send(driver.encode("KILL", kill={"task_id": {"value": "unknown"}}), 2000)
+        driver.call("TEARDOWN")
+        driver.stop_listening()
+        eventually(lambda: "link to" in master.log(), PATIENCE, "the link breaks")
+    eventually(lambda: http.get_json(master.address, "/frameworks")["completed_frameworks"], 60, "the framework is torn down", interval=0.5)

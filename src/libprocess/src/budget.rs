@@ -58,11 +58,13 @@ pub struct Pause {
     /// The sender, as its message names it.
     pub node: Address,
     pub length: Duration,
+    /// It waited for memory that all connections share, and not for its own earlier messages.
+    pub shared: bool,
 }
 
 #[derive(Debug, Default)]
 struct Pauses {
-    current: BTreeMap<u64, (Address, Instant)>,
+    current: BTreeMap<u64, (Address, Instant, bool)>,
     /// `None` until somebody asks for pauses.
     ended: Option<Vec<Pause>>,
     next: u64,
@@ -74,12 +76,13 @@ pub(crate) struct Paused<'a>(&'a Budget, u64);
 impl Drop for Paused<'_> {
     fn drop(&mut self) {
         let mut pauses = self.0.pauses();
-        if let (Some((node, since)), Some(ended)) =
+        if let (Some((node, since, shared)), Some(ended)) =
             (pauses.current.remove(&self.1), &mut pauses.ended)
         {
             ended.push(Pause {
                 node,
                 length: since.elapsed(),
+                shared,
             });
         }
     }
@@ -117,24 +120,37 @@ impl Budget {
         let mut pauses = self.pauses();
         let mut all = pauses.ended.replace(Vec::new()).unwrap_or_default();
         let current = pauses.current.values();
-        all.extend(current.map(|&(node, since)| Pause {
+        all.extend(current.map(|&(node, since, shared)| Pause {
             node,
+            shared,
             length: since.elapsed(),
         }));
         all
     }
 
+    /// Records a wait for shared memory.
     pub(crate) fn pause(&self, node: Address) -> Paused<'_> {
+        self.begin_pause(node, true)
+    }
+
+    /// Records a wait for the connection's own earlier messages.
+    pub(crate) fn pause_for_own(&self, node: Address) -> Paused<'_> {
+        self.begin_pause(node, false)
+    }
+
+    fn begin_pause(&self, node: Address, shared: bool) -> Paused<'_> {
         let mut pauses = self.pauses();
         pauses.next += 1;
         let number = pauses.next;
-        pauses.current.insert(number, (node, Instant::now()));
+        pauses
+            .current
+            .insert(number, (node, Instant::now(), shared));
         Paused(self, number)
     }
 
-    /// Whether a connection is paused.
+    /// Whether a connection waits for shared memory.
     pub(crate) fn is_contended(&self) -> bool {
-        !self.pauses().current.is_empty()
+        self.pauses().current.values().any(|(_, _, shared)| *shared)
     }
 
     /// Waits until `charge` covers a body of this length. Returns whether it had to wait.
@@ -155,6 +171,19 @@ impl Budget {
             permit = self.exemption.clone().acquire_owned() => charge.exemption = permit.ok(),
         }
         true
+    }
+
+    /// Frees the exemption of a complete body for the next message, if the budget has room now.
+    pub(crate) fn end_exemption(&self, charge: &mut Charge, length: usize) {
+        let Some(exemption) = charge.exemption.take() else {
+            return;
+        };
+        let missing =
+            u32::try_from(charge.uncovered(length).saturating_sub(SMALL)).unwrap_or(u32::MAX);
+        match self.bytes.clone().try_acquire_many_owned(missing) {
+            Ok(permit) => charge.add(permit),
+            Err(_) => charge.exemption = Some(exemption),
+        }
     }
 
     /// Waits until `charge` covers a body of any length.

@@ -31,7 +31,7 @@ use crate::descriptors::{self, Refusals};
 use crate::http::serve::serve;
 use crate::mailbox::Together;
 use crate::message::Message;
-use crate::node::{Delivery, NodeInner};
+use crate::node::{Behind, Delivery, NodeInner};
 use crate::reading::Elsewhere;
 use crate::spare::{self, Spares};
 use crate::tls::Greeted;
@@ -45,6 +45,9 @@ const FIRST_READ: usize = 16 * 1024;
 
 /// Messages that are delivered together.
 const TOGETHER: usize = 64;
+
+/// A connection that was paused has caught up when nothing arrives for this long.
+const CAUGHT_UP: std::time::Duration = std::time::Duration::from_millis(250);
 
 /// Accepts connections until the node shuts down.
 pub(crate) async fn accept(node: Arc<NodeInner>, listener: std::net::TcpListener) {
@@ -112,6 +115,9 @@ struct Connection {
     decoder: Decoder,
     answers: Answers,
     account: Account,
+    /// Set from a pause until all that was sent meanwhile has been read.
+    behind: Option<Behind>,
+    has_delivered: bool,
     /// The last sender whose host name was resolved.
     resolved: Option<(String, Upid)>,
 }
@@ -128,7 +134,7 @@ impl Connection {
         let limits = Limits { max_header: node.config.max_header, max_body: node.config.max_body };
         let decoder = Decoder::new(limits);
         let (buffer, answers) = (BytesMut::new(), Answers::default());
-        Connection { node, stream, peer, buffer, decoder, answers, account: Account::new(), resolved: None }
+        Connection { node, stream, peer, buffer, decoder, answers, account: Account::new(), behind: None, has_delivered: false, resolved: None }
     }
 
     async fn run(mut self) {
@@ -137,6 +143,7 @@ impl Connection {
         match self.messages().await {
             // Boxed, so that the many connections that only carry messages stay small.
             Ok(true) => {
+                self.behind = None;
                 decode::answer_in_chunks(&mut self.buffer);
                 Box::pin(serve(self.node, self.stream, self.buffer.freeze(), self.peer)).await;
             }
@@ -168,6 +175,7 @@ impl Connection {
                     tokio::select! {
                         biased;
                         ready = self.stream.ready(interest) => { ready?; }
+                        () = async { tokio::time::sleep(CAUGHT_UP).await }, if self.behind.is_some() => self.behind = None,
                         error = self.account.stalled() => {
                             tracing::warn!("closing the connection of {}: {error}", self.peer);
                             return Ok(false);
@@ -210,13 +218,17 @@ impl Connection {
     async fn decode(&mut self) -> io::Result<Next> {
         loop {
             // The messages that are there are delivered together.
-            let mut messages = Vec::new();
+            let (mut messages, mut bytes) = (Vec::new(), 0);
             let next = loop {
                 match self.decoder.decode(&mut self.buffer) {
-                    Ok(Decoded::Message(message)) => messages.push(message),
+                    Ok(Decoded::Message(message)) => {
+                        bytes += message.body.len();
+                        messages.push(message);
+                    }
                     next => break Some(next),
                 }
-                if messages.len() == TOGETHER || messages.last().is_some_and(|message| message.close) {
+                // Compressed bodies can be much larger than the buffer.
+                if messages.len() == TOGETHER || bytes > SMALL || messages.last().is_some_and(|message| message.close) {
                     break None;
                 }
             };
@@ -304,6 +316,9 @@ impl Connection {
             self.resolved = Some((text.clone(), upid.clone()));
             incoming.from = Sender::Known(upid);
         }
+        if let (false, Sender::Known(from)) = (std::mem::replace(&mut self.has_delivered, true), &incoming.from) {
+            self.node.peer_connected(from.address);
+        }
         let message = match prepare(incoming, self.peer, &self.node).await {
             Ok(message) => message,
             Err(answer) => return answer,
@@ -312,10 +327,12 @@ impl Connection {
         let (mut charge, budget) = (Charge::default(), self.node.own_budget(&message.to).cloned());
         if let Some(budget) = &budget {
             std::mem::swap(&mut charge, &mut received);
+            budget.end_exemption(&mut charge, message.body.len());
             if !self.account.try_allow(&message, &mut charge) {
                 together.deliver();
                 let _ = self.try_flush();
-                let _paused = budget.pause(message.from.address);
+                self.behind.get_or_insert_with(|| self.node.fall_behind(message.from.address));
+                let _paused = budget.pause_for_own(message.from.address);
                 self.account.allow(&message, &mut charge).await;
             }
         }
@@ -325,6 +342,7 @@ impl Connection {
             Delivery::Full(mailbox, message) => {
                 // The process is behind: read no more from this peer until it has caught up.
                 let _ = self.try_flush();
+                self.behind.get_or_insert_with(|| self.node.fall_behind(message.from.address));
                 let _paused = budget.as_ref().map(|budget| budget.pause(message.from.address));
                 mailbox.deliver(message, charge).await;
                 Answer::Accepted

@@ -8,10 +8,12 @@ mod flow;
 mod held_link;
 mod senders;
 mod sending;
+mod unread;
 
 pub use challenges::{Challenge, Verification};
 pub use held_link::HeldLink;
 pub use sending::Sending;
+pub(crate) use unread::Behind;
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::SocketAddr;
@@ -64,6 +66,7 @@ pub(crate) struct NodeInner {
     pub(crate) observer: std::sync::OnceLock<Arc<dyn Observer>>,
     counters: Counters,
     budgets: flow::Budgets,
+    unread: unread::Unread,
     senders: Mutex<senders::Senders>,
     challenges: Mutex<challenges::Challenges>,
     verification: std::sync::OnceLock<challenges::Rule>,
@@ -146,6 +149,7 @@ impl Node {
             observer: std::sync::OnceLock::new(),
             counters: Counters::default(),
             budgets: flow::Budgets::default(),
+            unread: unread::Unread::default(),
             senders: Mutex::default(),
             challenges: Mutex::default(),
             verification: std::sync::OnceLock::new(),

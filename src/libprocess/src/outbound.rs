@@ -18,7 +18,6 @@ use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
-use crate::mailbox::Event;
 use crate::message::{BODY_END, COPY_LIMIT, encode, encode_head};
 use crate::node::{LinkMode, NodeInner};
 use crate::upid::{Address, Upid};
@@ -292,7 +291,7 @@ impl Outbound {
         self.idle.notify_waiters();
         for (upid, linkers) in links {
             for linker in linkers {
-                node.push(&linker, Event::Exited(upid.clone()));
+                node.report_exit(linker, upid.clone());
             }
         }
     }

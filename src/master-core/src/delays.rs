@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use crate::dispatch::Source;
 use crate::master::Master;
 use crate::time::Instant;
 use crate::timers::Timer;
@@ -13,6 +14,9 @@ use crate::validation::framework::failover_timeout;
 
 /// Delays are rounded up to a multiple of this, which bounds the number that are stored.
 const RESOLUTION: Duration = Duration::from_millis(10);
+
+/// How often an offer is checked whose response may be among its framework's held calls.
+const RECHECK: Duration = Duration::from_secs(1);
 
 /// Each delay that is longer than all later ones, with the time of its report.
 #[derive(Debug, Default)]
@@ -49,7 +53,28 @@ impl Master {
         }
         let start = Instant(0) + (deadline - Instant(0)).saturating_sub(timeout);
         let later = deadline + 2 * self.delays.longest_since(start);
-        (later > self.now.instant).then_some(later)
+        if later > self.now.instant {
+            return Some(later);
+        }
+        let unanswered = self
+            .first_held_call(timer)
+            .is_some_and(|arrived| arrived <= later);
+        unanswered.then(|| self.now.instant + RECHECK)
+    }
+
+    /// For an offer's timer: the arrival of the oldest call of its framework that the master has held and not handled.
+    fn first_held_call(&self, timer: &Timer) -> Option<Instant> {
+        let id = match timer {
+            Timer::Offer(id) => &self.state.offers.get(id)?.framework_id,
+            Timer::InverseOffer(id) => &self.state.inverse_offers.get(id)?.framework_id,
+            _ => return None,
+        };
+        let framework = self.framework(id)?;
+        let source = match framework.http() {
+            Some(http) => Source::Stream(http.stream_id.as_str().into()),
+            None => Source::Process(framework.pid()?.clone()),
+        };
+        self.held_back.get(&source).copied()
     }
 
     /// The unextended deadline of a timer, and its length. `None` if the timer does not wait for a peer.

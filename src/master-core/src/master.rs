@@ -36,6 +36,8 @@ pub struct Master {
     pub(crate) pool: resources::Pool,
     pub(crate) timers: Timers,
     pub(crate) delays: Delays,
+    /// See `Inbox::held_back`. Only with `--offer_timeout`.
+    pub(crate) held_back: BTreeMap<crate::dispatch::Source, Instant>,
     pub(crate) now: Now,
     effects: Vec<Effect>,
     /// The number of `effects`, where a reconciliation counts as its updates.
@@ -92,6 +94,7 @@ impl Master {
             pool: resources::Pool::default(),
             timers: Timers::default(),
             delays: Delays::default(),
+            held_back: BTreeMap::new(),
             now: Now::default(),
             effects: Vec::new(),
             output: 0,

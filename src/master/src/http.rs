@@ -2,6 +2,7 @@
 //! src/master/http.cpp, the routes of `Master::initialize`).
 
 mod agent_proxy;
+mod allowances;
 mod calls;
 mod changes;
 mod check;
@@ -61,6 +62,7 @@ pub struct Context {
     pub proxy_credentials: crate::flags::ProxyCredentials,
     /// Of schedulers' calls, by stream.
     pub turns: Turns,
+    pub allowances: allowances::Allowances,
     pub decoding: decoding::Decoding,
     pub spelling: spelling::Spelling,
 }

@@ -136,6 +136,11 @@ impl Outlet {
         (state.mode == Mode::Draining).then(|| state.outbox.holds_calls(self.now()))
     }
 
+    /// Nothing more will be sent. What is queued is kept only while the client reads.
+    pub fn close(&self) {
+        self.state().outbox.close();
+    }
+
     /// Drops the queue and writes nothing more.
     pub fn end(&self) {
         let mut state = self.state();
@@ -205,6 +210,9 @@ impl Outlet {
     /// The next records, and when the first of them was queued. `None` ends the task.
     fn next_slice(&self) -> Option<(Vec<Record>, std::time::Instant)> {
         let (mut state, mut slice, mut bytes) = (self.state(), Vec::new(), 0);
+        if self.0.transport.is_broken() {
+            state.outbox.drop_reconciliations();
+        }
         let queued = self
             .0
             .delays

@@ -218,6 +218,7 @@ pub async fn start(flags: &Loaded<MasterFlags>, log: LogControl) -> Result<Runni
         registrar: registrar.clone(),
         authorizer,
         turns: Turns::default(),
+        allowances: Default::default(),
         decoding: Default::default(),
         spelling: Default::default(),
     };

@@ -190,12 +190,7 @@ impl Shell {
 
     fn enqueue(&mut self, input: Input) {
         let (source, arrived) = match &input {
-            Input::Peer(source, arrived, peer_input, _) => {
-                if let PeerInput::Event(Event::Exited { pid }) = &**peer_input {
-                    self.streams.exited(pid);
-                }
-                (source.clone(), *arrived)
-            }
+            Input::Peer(source, arrived, ..) => (source.clone(), *arrived),
             _ => (Source::Master, self.clock.instant()),
         };
         self.inbox.push(source, arrived, input);

@@ -92,15 +92,11 @@ impl Streams {
         outlet.reconcile(to, updates);
     }
 
-    /// The link to a process broke. What is queued for it is lost, like the messages that wait for its socket.
-    pub fn exited(&mut self, pid: &Pid) {
-        self.busy.remove(&Source::Process(pid.clone())).inspect(|outlet| outlet.end());
-    }
-
     /// Ends a stream after what is queued.
     pub fn close(&mut self, connection: ConnectionId) {
         if let Some(stream) = self.open.remove(&connection) {
             self.busy.remove(&stream.source);
+            stream.outlet.close();
         }
     }
 
@@ -120,5 +116,6 @@ impl Streams {
 impl Drop for Streams {
     fn drop(&mut self) {
         self.busy.values().for_each(Outlet::end);
+        self.open.values().for_each(|stream| stream.outlet.close());
     }
 }

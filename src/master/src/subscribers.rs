@@ -161,9 +161,9 @@ async fn serve(subscriber: NewSubscriber, state: Arc<State>, mut dropped: onesho
     loop {
         tokio::select! {
             biased;
-            _ = &mut dropped => return,
+            _ = &mut dropped => return outlet.close(),
             () = outlet.ended() => return,
-            () = &mut outdated => return,
+            () = &mut outdated => return outlet.close(),
             _ = ticks.tick() => { outlet.send(heartbeat.clone().into()); }
         }
     }

@@ -114,6 +114,11 @@ impl Transport {
         }
     }
 
+    /// Whether the link to a driver has broken. Messages can still be sent, on temporary connections.
+    pub fn is_broken(&self) -> bool {
+        matches!(self, Self::Driver { node, to } if !node.is_linked(to.address))
+    }
+
     /// Completes when it is not full.
     pub async fn has_room(&self) {
         match self {

@@ -24,6 +24,11 @@ impl Node {
             .clone()
     }
 
+    /// Whether a link to a peer exists and has not broken.
+    pub fn is_linked(&self, peer: Address) -> bool {
+        peer == self.address() || self.inner.outbound.is_linked(peer)
+    }
+
     /// The bytes that wait to be written to a peer.
     pub fn unwritten(&self, peer: Address) -> usize {
         self.inner.outbound.unwritten(peer)

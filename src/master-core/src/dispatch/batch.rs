@@ -61,6 +61,9 @@ impl Master {
         }
         // This also covers the inputs that are left, and those that arrived during the batch.
         self.record_delay(now.instant, now.instant - oldest);
+        if self.config.offer_timeout.is_some() {
+            self.held_back = inbox.held_back();
+        }
         let (runs, due) = (self.state.counters.allocation_runs, self.timers.next());
         let effects = self.settle(now);
         inbox.last_settle = clock().instant - now.instant;

@@ -132,6 +132,16 @@ impl<T> Inbox<T> {
         own.into_iter().chain(other).min()
     }
 
+    /// The sources that are or were held, each with the arrival of its next input.
+    pub(super) fn held_back(&self) -> BTreeMap<Source, Instant> {
+        let held_back = |(source, queue): (&Source, &Queue<T>)| {
+            let (_, arrived, _) = queue.inputs.front()?;
+            (self.held.contains(source) || *arrived < queue.released)
+                .then(|| (source.clone(), *arrived))
+        };
+        self.queues.iter().filter_map(held_back).collect()
+    }
+
     /// Passes the next input to `handle`, which returns how long it took. Returns false if there is none.
     pub(super) fn handle_next(&mut self, handle: impl FnOnce(T) -> Duration) -> bool {
         if let Some((_, input)) = self.own.pop_front() {

@@ -54,6 +54,7 @@ pub struct Outbox<T> {
     last_reconciliation: Instant,
     /// Counted by the shell, so that a time in which the master did not run adds at most one.
     seconds_full: u32,
+    closed: bool,
 }
 
 impl<T> Default for Outbox<T> {
@@ -65,6 +66,7 @@ impl<T> Default for Outbox<T> {
             updates: 0,
             last_reconciliation: Instant(0),
             seconds_full: 0,
+            closed: false,
         }
     }
 }
@@ -117,6 +119,21 @@ impl<T> Outbox<T> {
         }
     }
 
+    /// Drops the updates of all reconciliations, because the scheduler that asked for them is gone.
+    pub fn drop_reconciliations(&mut self) {
+        if self.reconciliations > 0 {
+            self.items
+                .retain(|(item, ..)| matches!(item, Item::Record(_)));
+            self.bytes = self.items.iter().map(|(_, size, _)| size).sum();
+            (self.reconciliations, self.updates) = (0, 0);
+        }
+    }
+
+    /// The stream ends after what is queued. A client that does not read loses that, whatever its size.
+    pub fn close(&mut self) {
+        self.closed = true;
+    }
+
     /// The socket has been full for another second.
     pub fn count_full_second(&mut self) {
         self.seconds_full = self.seconds_full.saturating_add(1);
@@ -134,7 +151,8 @@ impl<T> Outbox<T> {
 
     /// Whether the master gives up on a client whose socket is full.
     pub fn overflows(&self) -> bool {
-        self.bytes > HARD_LIMIT || (self.bytes > SOFT_LIMIT && self.seconds_full >= NOT_READING)
+        self.bytes > HARD_LIMIT
+            || (self.seconds_full >= NOT_READING && (self.closed || self.bytes > SOFT_LIMIT))
     }
 }
 
@@ -168,6 +186,15 @@ mod tests {
         wait(&mut outbox, NOT_READING - 1);
         assert!(!outbox.overflows());
         wait(&mut outbox, 1);
+        assert!(outbox.overflows());
+    }
+
+    #[test]
+    fn a_closed_stream_is_not_kept_for_a_client_that_does_not_read() {
+        let mut outbox = outbox_of(1);
+        outbox.close();
+        assert!(!outbox.overflows());
+        wait(&mut outbox, NOT_READING);
         assert!(outbox.overflows());
     }
 

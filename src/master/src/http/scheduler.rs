@@ -18,7 +18,7 @@ use record::Field;
 use super::{Context, decoding, posted, recovered, refused};
 
 /// Answers one call.
-pub async fn api(context: Arc<Context>, request: Request) -> Response {
+pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
     if let Err(response) = recovered(&context, &request).and_then(|_| posted(&request)) {
         return response;
     }
@@ -27,6 +27,7 @@ pub async fn api(context: Arc<Context>, request: Request) -> Response {
         Err(rejection) => return refused(rejection),
     };
     // A scheduler's calls stay in the order in which they came, on however many connections.
+    let allowance = context.allowances.take(request.header("Mesos-Stream-Id"), request.body.len()).await;
     let turn = context.turns.next(request.header("Mesos-Stream-Id").unwrap_or_default()).await;
     let parsing = context.decoding.scheduler_turn(&request.body, context.handle.delays()).await;
     let parsed = decoding::run(&request.body, move |body| {
@@ -60,10 +61,13 @@ pub async fn api(context: Arc<Context>, request: Request) -> Response {
     if content_type == ContentType::Json {
         context.spelling.check(&request, &call, stream.as_ref().map(|stream| &stream.stream_id).or(stream_id.as_ref()));
     }
+    // The body counts against the limit for all uploads.
+    request.body = bytes::Bytes::new();
     let client = request.client;
     let source = stream_id.as_deref().map_or(Source::Client(client), |id| Source::Stream(id.into()));
     let size = wire.len() + 2 * stream_id.as_ref().map_or(0, String::len);
     let event = move |request| {
+        drop(allowance);
         // These bytes were encoded from a valid call.
         let call = Box::new(Call::decode(wire.as_slice()).unwrap_or_default());
         Event::SchedulerCall { client, request, call, stream_id, stream, principal }

@@ -108,13 +108,9 @@ impl Pulse {
                 return;
             }
             let pauses = budget.take_pauses();
-            delays.record(
-                pauses
-                    .iter()
-                    .map(|pause| pause.length)
-                    .max()
-                    .unwrap_or_default(),
-            );
+            // A connection's own earlier messages are in the inbox, which knows whose fault their wait is.
+            let shared = pauses.iter().filter(|pause| pause.shared);
+            delays.record(shared.map(|pause| pause.length).max().unwrap_or_default());
             let (now, mut targets) = (clock.instant(), self.targets());
             targets
                 .keepalive
