@@ -164,6 +164,8 @@ pub struct Agent {
     storing_resources: Option<Ticket>,
 
     drain_config: Option<Arc<mesos::DrainConfig>>,
+    /// Ended tasks that a drain does not wait for, because the master may not list them.
+    possibly_forgotten: std::collections::BTreeSet<(ContainerId, TaskId)>,
     drain_start: Option<Time>,
 
     pub(crate) updates: TaskStatusUpdateManager,
@@ -233,6 +235,7 @@ impl Agent {
             resource_version,
             storing_resources: None,
             drain_config: None,
+            possibly_forgotten: Default::default(),
             drain_start: None,
             updates: TaskStatusUpdateManager::paused_from_the_start(),
             gc: GarbageCollector::default(),

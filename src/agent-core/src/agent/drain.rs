@@ -9,7 +9,7 @@ use record::info;
 use super::{Agent, Continuation};
 use crate::effect::Write;
 use crate::ids::TaskId;
-use crate::state::{AgentState, Framework};
+use crate::state::{AgentState, Executor, Framework, FrameworkState};
 
 impl Agent {
     /// During recovery, a kill cannot reach an executor that has yet to reconnect. The master repeats its request when
@@ -73,7 +73,8 @@ impl Agent {
             return;
         }
         let has_tasks = |framework: &Arc<Framework>| {
-            !framework.pending.is_empty() || framework.executors.values().any(|executor| executor.has_incomplete_tasks())
+            framework.state == FrameworkState::Running
+                && (!framework.pending.is_empty() || framework.executors.values().any(|executor| self.delays_drain(executor)))
         };
         if self.frameworks.values().any(has_tasks) || !self.operations.is_empty() || !self.providers.operations.is_empty() {
             return;
@@ -83,6 +84,25 @@ impl Agent {
         self.store(vec![Write::DrainConfig { slave, config: None }], Continuation::Written("DrainConfig"));
         self.drain_config = None;
         self.drain_start = None;
+    }
+
+    /// The agent is not told of its reactivation, so it must not wait for a task that the master no longer lists.
+    fn delays_drain(&self, executor: &Executor) -> bool {
+        let listed = |task: &TaskId| {
+            !self.updates.is_ending(&executor.framework, task)
+                && !self.possibly_forgotten.contains(&(executor.container.clone(), task.clone()))
+        };
+        !executor.queued_tasks.is_empty() || !executor.launched_tasks.is_empty() || executor.terminated_tasks.keys().any(listed)
+    }
+
+    /// A master that lost its connection to the agent has forgotten the tasks of frameworks without `checkpoint`, and
+    /// does not take back those that have ended.
+    pub(super) fn note_possibly_forgotten_tasks(&mut self) {
+        let frameworks = self.frameworks.values().filter(|framework| !framework.checkpoint());
+        self.possibly_forgotten = frameworks
+            .flat_map(|framework| framework.executors.values())
+            .flat_map(|executor| executor.terminated_tasks.keys().map(|task| (executor.container.clone(), task.clone())))
+            .collect();
     }
 }
 

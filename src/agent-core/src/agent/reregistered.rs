@@ -42,6 +42,7 @@ impl Agent {
             AgentState::Recovering => return,
         }
         self.report_answered();
+        self.note_possibly_forgotten_tasks();
         self.send_update_slave();
         for reconcile in &message.reconciliations {
             self.reconcile(reconcile);
