@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::io::Write as _;
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc;
 
-use simulator::{COUNTED, Scenario, Tracing, generate, report, run};
+use simulator::{COUNTED, Outcome, Scenario, Tracing, generate, report, run};
 
 const USAGE: &str = "\
-usage: simulate seeds FIRST COUNT    run many seeds, and print failures and counts
+usage: simulate seeds FIRST COUNT    run many seeds on all cores, and print failures and counts
        simulate shrink SEED|FILE     print the shortest failing scenario with its trace
        simulate trace SEED|FILE      print every message and log line of one run";
 
@@ -17,11 +19,39 @@ const ENOUGH_FOR_COUNTS: u64 = 1000;
 /// The number of failing seeds that are listed for each invariant.
 const LISTED: usize = 10;
 
+/// Runs the seeds on all cores, and passes on their outcomes in the order of the seeds.
+fn run_all(first: u64, count: u64, mut take: impl FnMut(u64, Outcome)) {
+    let started = &AtomicU64::new(0);
+    let (sender, receiver) = mpsc::channel();
+    std::thread::scope(|scope| {
+        for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
+            let sender = sender.clone();
+            scope.spawn(move || {
+                let indexes = std::iter::repeat_with(|| started.fetch_add(1, Ordering::Relaxed));
+                indexes
+                    .take_while(|index| *index < count)
+                    .map(|index| first + index)
+                    .try_for_each(|seed| {
+                        sender.send((seed, run(&generate(seed), Tracing::Off))).ok()
+                    })
+            });
+        }
+        drop(sender);
+        let (mut next, mut early) = (first, BTreeMap::new());
+        for (seed, outcome) in receiver {
+            early.insert(seed, outcome);
+            while let Some(outcome) = early.remove(&next) {
+                take(next, outcome);
+                next += 1;
+            }
+        }
+    });
+}
+
 fn seeds(first: u64, count: u64) -> bool {
     let mut counts: BTreeMap<_, u64> = COUNTED.iter().map(|what| (*what, 0)).collect();
     let mut failures: BTreeMap<_, Vec<u64>> = BTreeMap::new();
-    for seed in first..first + count {
-        let outcome = run(&generate(seed), Tracing::Off);
+    run_all(first, count, |seed, outcome| {
         outcome
             .counts
             .into_iter()
@@ -36,7 +66,7 @@ fn seeds(first: u64, count: u64) -> bool {
                 );
             }
         }
-    }
+    });
     counts
         .iter()
         .for_each(|(what, count)| println!("{count:10}  {what}"));
