@@ -95,6 +95,7 @@ impl World {
                 format!("{} from {}", message.name, message.from),
             );
         };
+        self.record_arrival(&decoded);
         if let IncomingMessage::Shutdown(shutdown) = &decoded {
             self.agents[agent].retired |= shutdown.message().contains("gone");
         }

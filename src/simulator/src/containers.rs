@@ -10,6 +10,7 @@ use proto::mesos::{CommandInfo, executor_info};
 use crate::Tracing;
 use crate::custom_executor::CustomExecutor;
 use crate::executors::HttpExecutor;
+use crate::harm::launch_of;
 use crate::test_worlds::Words;
 use crate::world::{MILLISECOND, Node, World};
 
@@ -29,6 +30,7 @@ pub struct TaskProcess {
     pub handle: String,
     /// It ignores SIGTERM.
     stubborn: bool,
+    launch: usize,
 }
 
 pub struct Container {
@@ -116,7 +118,7 @@ impl World {
                 Some((number, _)) => world.end_container(*number, SIGKILL),
                 None => world.answer_agent(
                     agent,
-                    2 * MILLISECOND,
+                    2 * MILLISECOND + world.cleanup,
                     Event::ContainerExited {
                         container: id,
                         termination: None,
@@ -144,14 +146,22 @@ impl World {
                 container.executor
             )
         });
+        for process in &container.tasks {
+            self.check_kill(process.launch);
+        }
         if self.agents[agent].watched.remove(&container.id) {
+            let mut delay = 2 * MILLISECOND;
+            if self.cleanup > 0 && !self.ending {
+                delay += self.chance(node, 0, self.cleanup);
+                self.calm_at = self.calm_at.max(self.now + delay);
+            }
             let termination = Some(Box::new(Termination {
                 status: Some(status),
                 ..Termination::default()
             }));
             self.answer_agent(
                 agent,
-                2 * MILLISECOND,
+                delay,
                 Event::ContainerExited {
                     container: container.id,
                     termination,
@@ -215,12 +225,14 @@ impl World {
             return;
         };
         let (words, agent) = (Words::new(command.value()), container.agent);
-        let task = words.at(0).to_owned();
+        let (task, launch) = (words.at(0).to_owned(), launch_of(command.value()));
         container.tasks.push(TaskProcess {
             task: task.clone(),
             handle: handle.clone(),
             stubborn: words.has("stubborn"),
+            launch,
         });
+        self.record_start(launch);
         self.note(Tracing::Summary, Node::Agent(agent), || {
             format!("task {task} starts in x{number}")
         });
@@ -238,9 +250,14 @@ impl World {
             .get(&number)
             .into_iter()
             .flat_map(|container| &container.tasks);
-        if processes
-            .any(|process| process.handle == handle && (signal == SIGKILL || !process.stubborn))
-        {
+        let Some(&TaskProcess {
+            stubborn, launch, ..
+        }) = processes.find(|process| process.handle == handle)
+        else {
+            return;
+        };
+        self.check_kill(launch);
+        if signal == SIGKILL || !stubborn {
             let (node, handle) = (Node::Executor(number), handle.to_owned());
             self.after(node, self.chance(node, 0, 50 * MILLISECOND), move |world| {
                 world.end_task(number, &handle, signal)

@@ -77,7 +77,8 @@ impl World {
             ensure(stable, "the cluster settles", || {
                 "it keeps changing".to_owned()
             })
-        })
+        })?;
+        self.launches_are_answered()
     }
 
     /// A v0 driver does not notice that the master has dropped it, so its supervisor has to restart it.

@@ -14,6 +14,7 @@ use prost::Message as _;
 use proto::mesos::agent::{self, response::WaitNestedContainer};
 use proto::mesos::executor::{Call, Event, call, event};
 
+use crate::causes::Subject;
 use crate::containers::{Program, SIGKILL, SIGTERM};
 use crate::world::{EPOCH, MILLISECOND, Node, SECOND, World};
 
@@ -315,7 +316,10 @@ impl World {
             match effect {
                 pod::Effect::Send(call) => self.call_agent(number, &call),
                 pod::Effect::Ask(ticket, call) => self.ask_agent(number, ticket, *call),
-                pod::Effect::Exit => self.end_container(number, 0),
+                pod::Effect::Exit => {
+                    self.record_executor_end(number, Subject::ExecutorRetired);
+                    self.end_container(number, 0);
+                }
                 _ => {}
             }
         }

@@ -84,6 +84,7 @@ impl World {
             Some((0, downtime)) => {
                 let downtime = *downtime;
                 self.count("crash between two effects");
+                self.record_fault(node, downtime);
                 self.calm_at = self.calm_at.max(self.now + downtime);
                 self.stop(node, downtime, false);
             }
@@ -96,6 +97,10 @@ impl World {
     /// `reset`, `partition` or `delay`.
     pub fn connection_fault(&mut self, step: &Words, from: Node, to: Node) {
         let lasts = self.duration_of(step);
+        if step.key("after").is_none() {
+            let delay = step.number("by").unwrap_or(0) * MILLISECOND;
+            self.record_connection_fault(from, to, lasts + delay);
+        }
         match (step.at(0), step.number("after")) {
             ("reset", Some(packets)) => self.connection(from, to).reset_after = Some(packets),
             ("reset", None) => {
@@ -137,10 +142,16 @@ impl World {
     pub fn node_fault(&mut self, step: &Words, node: Node) {
         let lasts = self.duration_of(step);
         let until = self.now + lasts;
+        if step.key("after").is_none() {
+            self.record_fault(node, lasts);
+        }
         match (step.at(0), node) {
             ("isolate", _) => {
                 self.count("isolation");
                 for peer in self.machines().into_iter().filter(|peer| *peer != node) {
+                    if matches!(node, Node::Master(_)) {
+                        self.record_fault(peer, lasts);
+                    }
                     self.block(node, peer, lasts, step.has("reset"));
                     self.block(peer, node, lasts, step.has("reset"));
                 }

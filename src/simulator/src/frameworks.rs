@@ -12,6 +12,8 @@ use proto::mesos::{
 };
 
 use crate::Tracing;
+use crate::causes::Subject;
+use crate::network::agent_number;
 use crate::schedulers::{Scheduler, of_type};
 use crate::test_worlds::{Words, build};
 use crate::world::{MILLISECOND, Node, SECOND, World};
@@ -107,7 +109,13 @@ impl Framework {
     }
 
     /// `launch FRAMEWORK AGENT TASK command|pod|custom`. A task ID is used again only when the last task seems to be over.
-    fn launch(&mut self, wish: &Words, offer: &Offer) -> Option<(&'static str, Vec<Operation>)> {
+    /// `first` is the index that the launch of its first task gets.
+    fn launch(
+        &mut self,
+        wish: &Words,
+        offer: &Offer,
+        first: usize,
+    ) -> Option<(&'static str, Vec<Operation>)> {
         let (id, executor) = (wish.at(3), wish.key("executor").unwrap_or("0"));
         let (ids, line) = match wish.at(4) {
             "pod" => (
@@ -143,7 +151,7 @@ impl Framework {
         } else {
             Vec::new()
         };
-        for task in operations.iter_mut().flat_map(tasks_of) {
+        for (launch, task) in (first..).zip(operations.iter_mut().flat_map(tasks_of)) {
             let stubborn = if wish.has("stubborn") {
                 " stubborn"
             } else {
@@ -153,7 +161,7 @@ impl Framework {
                 .key("runs")
                 .map(|runs| format!(" runs={runs}"))
                 .unwrap_or_default();
-            task.name = format!("{}{stubborn}{runs}", task.task_id.value);
+            task.name = format!("{}{stubborn}{runs} launch={launch}", task.task_id.value);
             task.command = task.command.take().map(|_| CommandInfo {
                 value: Some(task.name.clone()),
                 ..CommandInfo::default()
@@ -300,6 +308,7 @@ impl World {
 
     /// Uses an offer for the first step that waits for its agent. Without operations, this declines the offer.
     fn accept(&mut self, node: Node, offer: &Offer) -> call::Accept {
+        let first = self.launches.len();
         let framework = self.framework(node);
         let for_agent =
             |(_, wish): &(u64, Words)| [ANY_AGENT, &offer.hostname].contains(&wish.at(2));
@@ -308,15 +317,19 @@ impl World {
             .iter()
             .position(for_agent)
             .filter(|_| has_room(offer));
-        let chosen = wish.and_then(|place| match framework.wishes.remove(place) {
-            (_, wish) if wish.at(0) == "launch" => framework.launch(&wish, offer),
-            (_, wish) => Some(framework.convert(&wish, offer)),
+        let wish = wish.map(|place| framework.wishes.remove(place).1);
+        let chosen = wish.as_ref().and_then(|wish| match wish.at(0) {
+            "launch" => framework.launch(wish, offer, first),
+            _ => Some(framework.convert(wish, offer)),
         });
         let refuse_seconds = Some(if framework.wishes.iter().any(for_agent) {
             0.0
         } else {
             3600.0
         });
+        if let Some(step) = wish.filter(|wish| wish.at(0) == "launch" && chosen.is_some()) {
+            self.record_launches(node, &step, agent_number(&offer.hostname));
+        }
         let operations = chosen.map(|(what, operations)| {
             self.count(what);
             self.note(Tracing::Summary, node, || {
@@ -341,11 +354,16 @@ impl World {
                 status.message()
             )
         });
+        self.check_status(node, status);
         let Some(known) = self.framework(node).tasks.get_mut(task) else {
             return;
         };
         (known.state, known.answered) = (state, true);
         if let Some(step) = known.relaunch.take_if(|_| seems_over(state)) {
+            if step.has("prompt") {
+                self.count("prompt relaunch");
+                return self.wish(node, step);
+            }
             let longest = [MILLISECOND, SECOND, 15 * SECOND][self.chance(node, 1, 3) as usize - 1];
             self.after(node, self.chance(node, 0, longest), move |world| {
                 world.wish(node, step)
@@ -382,6 +400,8 @@ impl World {
     }
 
     pub fn kill(&mut self, node: Node, task: &str) {
+        let kill = Subject::Kill(self.framework(node).id().to_owned(), task.to_owned());
+        self.add_cause(kill, self.now);
         self.call(
             node,
             build::call("", &Words::new(&format!("kill {task}")), 0),
@@ -389,6 +409,8 @@ impl World {
     }
 
     pub fn tear_down(&mut self, node: Node) {
+        let teardown = Subject::Teardown(self.framework(node).id().to_owned());
+        self.add_cause(teardown, self.now);
         self.call(node, of_type(call::Type::Teardown));
         self.framework(node).gone = true;
         self.stop(node, 0, false);

@@ -1,4 +1,5 @@
 //! The scenario of a seed. Each seed enables its own few kinds of faults and operations, so that those meet often.
+//! A quarter of the seeds have no faults, because a fault justifies some harm and can so hide a bug.
 
 use crate::Scenario;
 use crate::random::Random;
@@ -55,8 +56,9 @@ pub fn generate(seed: u64) -> Scenario {
     let (disk, gc) = (random.pick(&[1, 10, 100]), random.maybe(2, "gc"));
     let (recontend, empty) = (random.maybe(2, "recontend"), random.maybe(10, "empty-log"));
     let hooks = ["hooks=1", "hooks=2", "agent-hooks", "", "", "", "", ""][(seed % 8) as usize];
+    let cleanup = random.pick(&["", "cleanup=300", "cleanup=3000"]);
     let cluster = tidy(&format!(
-        "cluster seed={seed} agents={agents} latency={latency} disk={disk} {gc} {recontend} {empty} {hooks}"
+        "cluster seed={seed} agents={agents} latency={latency} disk={disk} {cleanup} {gc} {recontend} {empty} {hooks}"
     ));
     let lines = (0..frameworks)
         .map(|number| framework(&mut random, number))
@@ -111,11 +113,12 @@ impl Generator {
         let operations: Vec<_> = (0..=self.random.below(4))
             .map(|_| self.random.pick(OPERATIONS))
             .collect();
+        let has_faults = !self.random.one_in(4);
         for _ in 0..6 + self.random.below(18) {
             let (fault, operation) = (self.random.pick(&faults), self.random.pick(&operations));
             let command = match self.random.below(3) {
-                0 => self.launch(),
-                1 => self.fault(fault),
+                1 if has_faults => self.fault(fault),
+                0 | 1 => self.launch(),
                 _ => self.operation(operation),
             };
             self.add(0, &command);
@@ -197,7 +200,12 @@ impl Generator {
             self.random.maybe(6, "stubborn"),
             self.random.maybe(3, "volume"),
         );
-        let runs = if self.random.one_in(3) {
+        let again = self
+            .random
+            .pick(&["", "", "again=1", "again=3 roam", "again=2 prompt"]);
+        let runs = if again.ends_with("prompt") {
+            format!("runs={}", 1 + self.random.below(1000))
+        } else if self.random.one_in(3) {
             format!("runs={}", self.duration())
         } else {
             String::new()
@@ -207,7 +215,6 @@ impl Generator {
         } else {
             format!("executor={executor}")
         };
-        let again = self.random.pick(&["", "", "again=1", "again=3 roam"]);
         format!(
             "launch {framework} {agent} t{task} {kind} {executor} {stubborn} {volume} {runs} {again}"
         )

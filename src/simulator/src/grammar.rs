@@ -7,7 +7,7 @@ const FORMS: &[(&str, &str, &str)] = &[
     (
         "cluster",
         "",
-        "seed=SEED agents=COUNT latency=POSITIVE disk=POSITIVE hooks=N agent-hooks gc recontend empty-log",
+        "seed=SEED agents=COUNT latency=POSITIVE disk=POSITIVE cleanup=N hooks=N agent-hooks gc recontend empty-log",
     ),
     (
         "framework",
@@ -17,7 +17,7 @@ const FORMS: &[(&str, &str, &str)] = &[
     (
         "launch",
         "F A NAME command|pod|custom",
-        "executor=NAME runs=N again=N roam volume stubborn",
+        "executor=NAME runs=N again=N roam prompt volume stubborn",
     ),
     ("kill", "F NAME", ""),
     ("reconcile", "F", ""),

@@ -17,10 +17,11 @@
 //! | time and transport | `world`, `network`, `zookeeper`, `faults` |
 //! | hosts of the cores | `masters`, `replicas`, `agents`, `executors`, `schedulers` |
 //! | models | `agent_hooks`, `disk`, `containers`, `custom_executor`, `frameworks`, `hooks`, `operator` |
-//! | invariants | `history` (registry writes), `checks` (the cluster's state), `ending` (after the faults) |
+//! | invariants | `history` (registry writes), `checks` (the cluster's state), `harm` and `causes` (nothing is lost without a cause), `ending` (after the faults) |
 
 mod agent_hooks;
 mod agents;
+mod causes;
 mod checks;
 mod containers;
 mod custom_executor;
@@ -31,6 +32,7 @@ mod faults;
 mod frameworks;
 mod generate;
 mod grammar;
+mod harm;
 mod history;
 mod hooks;
 mod masters;

@@ -55,6 +55,11 @@ pub fn address(node: Node) -> SocketAddr {
     }
 }
 
+/// The number in an agent's hostname.
+pub fn agent_number(hostname: &str) -> usize {
+    hostname[1..].parse().expect("an agent's hostname")
+}
+
 pub fn node_of(pid: &str) -> Node {
     let address = pid
         .split_once('@')
@@ -104,6 +109,7 @@ impl World {
             .is_some()
         {
             self.count("reset");
+            self.record_connection_fault(from, to, 0);
             return self.reset(from, to);
         }
         if !receiver.up || connection.peer.is_some_and(|life| life != receiver.life) {

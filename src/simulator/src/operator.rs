@@ -5,11 +5,12 @@ use master_core::{Event, OperatorCall, Response};
 use proto::mesos::DrainState;
 
 use crate::Tracing;
-use crate::network::address;
+use crate::network::{address, agent_number};
 use crate::test_worlds::{Words, build};
 use crate::world::{Node, World};
 
-/// A call's request ID is its place in this list plus one. Schedulers use 0.
+/// The lowest byte of a call's request ID is its place in this list plus one, and the rest is the index of its cause
+/// plus one. Schedulers use 0.
 const CALLS: &[&str] = &[
     "operator: convert",
     "operator: quota",
@@ -48,15 +49,17 @@ impl World {
         registered.map(|known| known.id.to_string()).or_else(own)
     }
 
-    /// Sends a call in the words of the master's test scripts.
-    pub fn operate(&mut self, mut words: Words) {
+    /// Sends a call in the words of the master's test scripts. `agent` is the one that it names.
+    pub fn operate(&mut self, mut words: Words, agent: Option<usize>) {
         let Some(master) = self.zookeeper.leader() else {
             return;
         };
         let place = CALLS
             .iter()
             .position(|call| call.strip_prefix("operator: ") == Some(words.at(0)));
-        let request = RequestId(place.map_or(0, |place| place as u64 + 1));
+        let cause = self.record_operator_call(&words, agent);
+        let number = |index: Option<usize>| index.map_or(0, |index| index as u64 + 1);
+        let request = RequestId(number(cause) << 8 | number(place));
         words.plain.insert(0, "operator".to_owned());
         let call = match (words.at(1), words.plain.get(2)) {
             ("teardown", Some(id)) => OperatorCall::Teardown(id.as_str().into()),
@@ -81,7 +84,7 @@ impl World {
             (_, Some(id)) => id,
             (_, None) => return,
         };
-        self.operate(step);
+        self.operate(step, Some(agent));
     }
 
     /// `convert FRAMEWORK AGENT operator`: for that framework's role.
@@ -97,11 +100,18 @@ impl World {
         let (_, conversion) = self
             .framework(framework)
             .conversion(&agent.total_resources, step.has("undo"));
-        self.operate(Words::new(&format!("convert {} {conversion}", agent.id)));
+        let call = Words::new(&format!("convert {} {conversion}", agent.id));
+        self.operate(call, Some(agent_number(step.at(2))));
     }
 
     pub fn responded(&mut self, request: u64, response: Response) {
-        let Some(call) = request.checked_sub(1).map(|place| CALLS[place as usize]) else {
+        if let Some(cause) = (request >> 8).checked_sub(1) {
+            self.record_response(cause as usize);
+        }
+        let Some(call) = (request & 0xff)
+            .checked_sub(1)
+            .map(|place| CALLS[place as usize])
+        else {
             return;
         };
         self.note(Tracing::Summary, Node::Outside, || {
@@ -158,7 +168,9 @@ impl World {
                 .filter(|_| all_subscribed)
                 .map(|known| format!("teardown {}", known.id)),
         );
-        calls.iter().for_each(|call| self.operate(Words::new(call)));
+        calls
+            .iter()
+            .for_each(|call| self.operate(Words::new(call), None));
         calls.is_empty()
     }
 }

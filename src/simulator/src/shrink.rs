@@ -17,6 +17,8 @@ const OPTIONAL: &[&str] = &[
     "runs",
     "again",
     "roam",
+    "prompt",
+    "cleanup",
     "after",
     "think",
     "failover",

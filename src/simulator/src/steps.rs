@@ -1,5 +1,6 @@
 //! Plays a scenario: starts the cluster, and carries out each step at its time.
 
+use crate::causes::Subject;
 use crate::frameworks::Framework;
 use crate::test_worlds::{Words, build};
 use crate::world::{MILLISECOND, Node, SECOND, World};
@@ -25,6 +26,7 @@ pub const COUNTED: &[&str] = &[
     "registry write",
     "launch",
     "launch with a used task ID",
+    "prompt relaunch",
     "command task",
     "task in a pod",
     "kill",
@@ -103,7 +105,7 @@ impl World {
 
     fn step(&mut self, step: Words) {
         if ["quota", "weights"].contains(&step.at(0)) {
-            return self.operate(step);
+            return self.operate(step, None);
         }
         let node = self.node(step.at(1));
         match (step.at(0), node) {
@@ -123,7 +125,7 @@ impl World {
             ("convert", _) if step.has("operator") => self.convert_as_operator(&step, node),
             ("teardown", _) if step.has("operator") => {
                 let id = self.framework(node).id().to_owned();
-                self.operate(Words::new(&format!("teardown {id}")));
+                self.operate(Words::new(&format!("teardown {id}")), None);
             }
             ("launch" | "convert", _) => self.wish(node, step),
             ("kill" | "reconcile" | "shutdown-executor" | "teardown", _) => {
@@ -167,6 +169,7 @@ impl World {
             self.framework(node).http,
         ) {
             self.count("executor shutdown");
+            self.record_executor_end(number, Subject::ExecutorEnded);
             let line = format!(
                 "shutdown {} agent={agent}",
                 self.containers[&number].executor
@@ -181,6 +184,7 @@ impl World {
         };
         if step.at(0) == "crash-executor" {
             self.count("executor crash");
+            self.record_executor_end(number, Subject::ExecutorEnded);
             self.end_container(number, 1 << 8);
         } else if let Some(handle) = self.containers[&number]
             .tasks

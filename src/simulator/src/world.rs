@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::agents::AgentHost;
+use crate::causes::Cause;
 use crate::containers::Container;
 use crate::frameworks::Framework;
+use crate::harm::Launch;
 use crate::history::History;
 use crate::masters::MasterHost;
 use crate::network::Connection;
@@ -80,6 +82,8 @@ pub struct World {
     pub cluster: Words,
     pub latency: u64,
     pub disk_latency: u64,
+    /// The longest time from the end of a container's processes until it is destroyed, beyond the usual.
+    pub cleanup: u64,
     /// The executor and driver cores need a `std` instant to count from.
     pub origin: std::time::Instant,
     /// When the last fault ends.
@@ -97,6 +101,8 @@ pub struct World {
     pub launched_containers: usize,
     pub frameworks: Vec<Framework>,
     pub history: History,
+    pub causes: Vec<Cause>,
+    pub launches: Vec<Launch>,
     pub violation: Option<Violation>,
     pub counts: BTreeMap<&'static str, u64>,
     pub tracing: Tracing,
@@ -111,6 +117,7 @@ impl World {
             seed: cluster.number("seed").unwrap_or(0),
             latency: cluster.number("latency").unwrap_or(2) * MILLISECOND,
             disk_latency: cluster.number("disk").unwrap_or(1) * MILLISECOND,
+            cleanup: cluster.number("cleanup").unwrap_or(0) * MILLISECOND,
             origin: std::time::Instant::now(),
             calm_at: 0,
             ending: false,
@@ -132,6 +139,8 @@ impl World {
             launched_containers: 0,
             frameworks: Vec::new(),
             history: History::default(),
+            causes: Vec::new(),
+            launches: Vec::new(),
             violation: None,
             counts: BTreeMap::new(),
             tracing,

@@ -1,0 +1,128 @@
+//! The faults, calls and operator actions of a run, each with the object that it affects and for how long.
+//! [`crate::harm`] looks here for a justification.
+//!
+//! Slow disks, containers and cores are not faults, and are not recorded.
+
+use crate::test_worlds::Words;
+use crate::world::{Node, SECOND, World};
+
+/// How long a fault has consequences after its end. The longest timeout that it can start is 24 seconds, for pings.
+const AFTERMATH: u64 = 30 * SECOND;
+/// The longest interval between two registration attempts of an agent.
+const LONGEST_BACKOFF: u64 = 60 * SECOND;
+/// How long the news of a change can take to reach a framework.
+pub const NEWS: u64 = 2 * SECOND;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Subject {
+    /// A fault of a master, or of a connection between masters.
+    Masters,
+    /// A fault of an agent, or of its connection to a master.
+    Agent(usize),
+    /// A fault of a scheduler, or of its connection to a master.
+    Scheduler(Node),
+    /// KILL, with the framework's ID and the task's.
+    Kill(String, String),
+    /// TEARDOWN, with the framework's ID.
+    Teardown(String),
+    /// An executor crashed, or its framework shut it down.
+    ExecutorEnded(ExecutorKey),
+    /// A default executor exited after its last task.
+    ExecutorRetired(ExecutorKey),
+    /// The operator ends all tasks of an agent.
+    Evacuation(usize),
+    /// The operator made a call that rescinds the offers of one agent, or of any.
+    Rescind(Option<usize>),
+}
+
+impl Subject {
+    pub fn is_fault(&self) -> bool {
+        matches!(self, Self::Masters | Self::Agent(_) | Self::Scheduler(_))
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExecutorKey {
+    pub agent: usize,
+    pub framework: String,
+    pub id: String,
+}
+
+pub struct Cause {
+    pub subject: Subject,
+    pub from: u64,
+    pub until: u64,
+}
+
+impl World {
+    /// Returns the cause's index.
+    pub fn add_cause(&mut self, subject: Subject, until: u64) -> usize {
+        self.causes.push(Cause {
+            subject,
+            from: self.now,
+            until,
+        });
+        self.causes.len() - 1
+    }
+
+    /// Records a fault of one node. It can delay the consequences of earlier faults, so it prolongs them.
+    pub fn record_fault(&mut self, node: Node, lasts: u64) {
+        let subject = match node {
+            Node::Master(_) => Subject::Masters,
+            Node::Agent(agent) => Subject::Agent(agent),
+            _ => Subject::Scheduler(node),
+        };
+        let (now, end) = (self.now, self.now + lasts);
+        self.add_cause(subject, end);
+        for cause in &mut self.causes {
+            if cause.subject.is_fault() && cause.until >= now {
+                let backoff = LONGEST_BACKOFF.min(2 * (end - cause.from));
+                cause.until = cause.until.max(end + AFTERMATH + backoff);
+            }
+        }
+    }
+
+    /// A broken connection to a master counts as a fault of the other end. No other connections are used.
+    pub fn record_connection_fault(&mut self, from: Node, to: Node, lasts: u64) {
+        match (from, to) {
+            (Node::Master(_), other) | (other, Node::Master(_)) => self.record_fault(other, lasts),
+            _ => {}
+        }
+    }
+
+    /// Records an operator call, which counts until [`Self::record_response`]. Returns the index of its cause.
+    pub fn record_operator_call(&mut self, call: &Words, agent: Option<usize>) -> Option<usize> {
+        let subject = match (call.at(0), agent) {
+            ("drain" | "gone" | "down", Some(agent)) => Subject::Evacuation(agent),
+            ("deactivate" | "convert", Some(_)) => Subject::Rescind(agent),
+            // A schedule replaces that of all machines.
+            ("quota" | "weights" | "schedule" | "up", _) => Subject::Rescind(None),
+            ("teardown", _) => Subject::Teardown(call.plain.get(1)?.clone()),
+            _ => return None,
+        };
+        Some(self.add_cause(subject, u64::MAX))
+    }
+
+    pub fn record_response(&mut self, cause: usize) {
+        self.causes[cause].until = self.now + NEWS;
+    }
+
+    /// Records that the executor in a container is ending. The master learns of it after the shutdown and the cleanup.
+    pub fn record_executor_end(&mut self, number: usize, subject: fn(ExecutorKey) -> Subject) {
+        let Some(container) = self.containers.get(&number) else {
+            return;
+        };
+        let key = ExecutorKey {
+            agent: container.agent,
+            framework: container.framework.to_string(),
+            id: container.executor.to_string(),
+        };
+        self.add_cause(subject(key), self.now + NEWS);
+    }
+
+    /// Whether a matching cause was in effect at some time from `from` to `to`.
+    pub fn has_cause(&self, from: u64, to: u64, matches: impl Fn(&Cause) -> bool) -> bool {
+        let mut causes = self.causes.iter();
+        causes.any(|cause| cause.from <= to && from <= cause.until && matches(cause))
+    }
+}
