@@ -249,7 +249,14 @@ impl World {
         // The model's hooks ask for too many resources, and outlast offers.
         let hooks = self.cluster.number("hooks").is_some_and(|count| count > 0);
         if status.state() == TaskState::TaskError {
-            return hooks || self.namesakes(launch).any(|other| !other.id_was_free);
+            // The ID of a task that was lost with its agent can stay in use.
+            let holds_id = |other: &Launch| {
+                let agent = Subject::Agent(other.executor.agent);
+                other.accepted_at < launch.accepted_at
+                    && self.has_cause(other.accepted_at, at, |cause| cause.subject == agent)
+            };
+            let mut namesakes = self.namesakes(launch);
+            return hooks || namesakes.any(|other| !other.id_was_free || holds_id(other));
         }
         let rescinds = |cause: &Cause| match cause.subject {
             Subject::Rescind(agent) => agent.is_none_or(|agent| agent == launch.executor.agent),
