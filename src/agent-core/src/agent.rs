@@ -12,6 +12,7 @@ mod continuation;
 pub(crate) mod deliver;
 mod detected;
 mod drain;
+mod earlier_run;
 mod environment;
 mod executor_call;
 mod executor_info;
@@ -395,6 +396,7 @@ impl Agent {
                 Timer::ExecutorRegistration { framework, executor, container } => {
                     self.executor_registration_timed_out(&framework, &executor, &container);
                 }
+                Timer::EarlierRun { framework, container } => self.earlier_run_timed_out(&framework, container),
                 Timer::LaunchTurn(container) => self.end_turn(&container),
                 Timer::Deliver(id) => self.delivery_progressed(id),
                 Timer::ExecutorShutdown { framework, executor, container } => {

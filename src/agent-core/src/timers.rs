@@ -19,6 +19,8 @@ pub(crate) enum Timer {
     PingTimeout,
     /// An executor should have registered by now.
     ExecutorRegistration { framework: FrameworkId, executor: ExecutorId, container: ContainerId },
+    /// The earlier run that a launch waits for should be removed by now.
+    EarlierRun { framework: FrameworkId, container: ContainerId },
     /// A launch has had its turn.
     LaunchTurn(ContainerId),
     /// An executor may get these tasks now.

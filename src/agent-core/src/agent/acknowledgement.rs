@@ -103,6 +103,8 @@ impl Agent {
     }
 
     pub(super) fn complete_task(&mut self, framework: &FrameworkId, id: &ExecutorId, task: &TaskId) {
+        let queries = self.status_queries.get_mut(&(framework.clone(), task.clone()));
+        queries.into_iter().flatten().for_each(|query| query.outdated = true);
         let secrets = self.config.secrets;
         let Some(executor) = self.executor_mut(framework, id) else { return };
         let Some(completed) = executor.terminated_tasks.remove(task) else { return };

@@ -41,7 +41,8 @@ impl Agent {
             return;
         }
         if self.kill_pending(&framework_id, &task) {
-            return;
+            // Launches for the same executor may have been queued behind it.
+            return self.launch_ready(&framework_id);
         }
         match self.executor_of_task(&framework_id, &task) {
             Some(executor) => self.kill(&executor, &task, message.kill_policy),

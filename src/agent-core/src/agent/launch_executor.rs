@@ -131,6 +131,9 @@ impl Agent {
                     "Master wants to launch executor, but one already exists",
                 );
                 match existing.state {
+                    // A command task has the ID of another executor. That executor's tasks must not end for it.
+                    _ if pending.generated => {}
+                    _ if existing.generated_for_command_task => self.send_exited_executor(framework, executor, -1),
                     ExecutorState::Terminated => self.send_exited_executor(framework, executor, -1),
                     ExecutorState::Registering | ExecutorState::Running => {
                         self.shut_executor_down(framework, executor);

@@ -5,7 +5,7 @@ use record::info;
 use crate::effect::Write;
 use crate::ids::{ExecutorId, FrameworkId};
 use crate::paths;
-use crate::state::{Connection, FrameworkState};
+use crate::state::{Awaited, Connection, FrameworkState};
 
 use super::{Agent, Continuation, MAX_COMPLETED_FRAMEWORKS};
 use crate::effect::Effect;
@@ -49,6 +49,9 @@ impl Agent {
             while framework.completed_executors.len() > most {
                 framework.completed_executors.pop_front();
             }
+        }
+        if pending {
+            self.no_longer_awaited(framework_id, &Awaited::EarlierRun(executor.container.clone()));
         }
     }
 

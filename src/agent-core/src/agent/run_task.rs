@@ -327,6 +327,10 @@ impl Agent {
             });
             let Some(at) = ready else { return };
             let mut pending = framework.pending.remove(at);
+            if let Some(earlier) = self.earlier_run(id, &pending) {
+                self.wait_for_earlier_run(&earlier, pending, at);
+                continue;
+            }
             let Some(removal) = self.task_checkpoint_removal(id, &pending) else {
                 self.launch_pending(id, &pending);
                 continue;

@@ -49,6 +49,8 @@ pub(crate) struct StatusQuery {
     source: UpdateSource,
     executor: ExecutorId,
     answer: Option<Option<mesos::ContainerStatus>>,
+    /// Its task was completed meanwhile, so a task that has the ID now is another one.
+    pub(super) outdated: bool,
 }
 
 impl Agent {
@@ -73,6 +75,10 @@ impl Agent {
         let task = TaskId::from(&update.status.task_id);
         if let Err(why) = self.admit(&mut update, &framework_id, &source) {
             warning!(self, [task, framework_id], "Ignoring status update for task '{task}' of framework {framework_id}: {why}");
+            self.metrics.invalid_status_updates += 1;
+            return;
+        }
+        if self.discard_update_of_earlier_task(&update, &source) {
             self.metrics.invalid_status_updates += 1;
             return;
         }
@@ -199,7 +205,7 @@ impl Agent {
         let own = update.status.container_status.as_ref().and_then(|status| status.container_id.as_ref());
         let container = own.map_or_else(|| container.clone(), ContainerId::with_parents);
         let hook = self.config.hooks.then(|| self.ask_for_status(&update, Hooked::Query(framework.clone(), task.clone())));
-        let query = StatusQuery { ticket, hook, update, source, executor: executor.clone(), answer: None };
+        let query = StatusQuery { ticket, hook, update, source, executor: executor.clone(), answer: None, outdated: false };
         self.status_queries.entry((framework, task)).or_default().push_back(query);
         self.effects.push(Effect::QueryContainerStatus { ticket, container });
     }
@@ -245,6 +251,10 @@ impl Agent {
             let empty = queries.is_empty();
             if empty {
                 self.status_queries.remove(&key);
+            }
+            if query.outdated && self.has_task(&key.0, &key.1) {
+                self.tell_executor(&query.update, &query.source);
+                continue;
             }
             self.with_container_status(query.update, query.source, &query.executor, query.answer.flatten(), false);
         }
@@ -373,7 +383,7 @@ impl Agent {
     }
 
     /// Acknowledges an update to the executor that sent it: the agent keeps it now.
-    fn tell_executor(&mut self, update: &StatusUpdate, source: &UpdateSource) {
+    pub(super) fn tell_executor(&mut self, update: &StatusUpdate, source: &UpdateSource) {
         self.remove_pending_status(update);
         let framework = FrameworkId::from(&update.framework_id);
         let task = TaskId::from(&update.status.task_id);

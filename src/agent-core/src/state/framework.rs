@@ -5,7 +5,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, Vector};
 use proto::mesos;
 
-use crate::ids::{ExecutorId, FrameworkId, Pid, TaskId, Ticket};
+use crate::ids::{ContainerId, ExecutorId, FrameworkId, Pid, TaskId, Ticket};
 use crate::state::Executor;
 
 /// Where a framework is in its life on this agent.
@@ -24,6 +24,8 @@ pub enum Awaited {
     Removal(String),
     /// The acknowledgement of this task's update is being stored; it frees the task's id, or its executor's.
     Acknowledgement(TaskId),
+    /// The removal of the earlier run of their executor, which is in this container.
+    EarlierRun(ContainerId),
     /// The write that makes their reservations durable and their volumes exist.
     Resources(Ticket),
     /// The authorizer plug-in's answer for this principal.
