@@ -251,9 +251,12 @@ impl World {
         if status.state() == TaskState::TaskError {
             // The ID of a task that was lost with its agent can stay in use.
             let holds_id = |other: &Launch| {
-                let agent = Subject::Agent(other.executor.agent);
+                let agent = other.executor.agent;
+                let losses = [Subject::Agent(agent), Subject::Evacuation(agent)];
                 other.accepted_at < launch.accepted_at
-                    && self.has_cause(other.accepted_at, at, |cause| cause.subject == agent)
+                    && self.has_cause(other.accepted_at, at, |cause| {
+                        losses.contains(&cause.subject)
+                    })
             };
             let mut namesakes = self.namesakes(launch);
             return hooks || namesakes.any(|other| !other.id_was_free || holds_id(other));
