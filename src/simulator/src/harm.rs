@@ -18,6 +18,9 @@ const DROPPED: &str = "no valid launch is dropped without a cause";
 /// How long an executor that was told to end may still be listed: the shutdown grace period, and the agent's hooks.
 const LINGERS: u64 = 15 * SECOND;
 
+/// ZooKeeper's session timeout, the registry's recovery, and `--agent_reregister_timeout`.
+const PROMPT_FAILOVER: u64 = 26 * SECOND;
+
 /// One launch of one task.
 pub struct Launch {
     scheduler: Node,
@@ -160,6 +163,9 @@ impl World {
             let own = host.core.as_ref().and_then(|core| core.snapshot().slave_id);
             own.is_some_and(|own| own.as_str() == id)
         });
+        if let Some(agent) = owner.filter(|_| self.may_still_back_off(id)) {
+            self.record_fault(Node::Agent(agent), 0);
+        }
         let justified = match owner {
             Some(agent) => self.has_cause(self.now, self.now, |cause| {
                 [Subject::Agent(agent), Subject::Evacuation(agent)].contains(&cause.subject)
@@ -176,6 +182,16 @@ impl World {
             let invariant = "no agent becomes unreachable without a cause";
             self.violate(invariant, format!("agent {id}"));
         }
+    }
+
+    /// While masters cannot recover the registry, an agent's backoff can outgrow the simulator's short
+    /// `--agent_reregister_timeout`. One prompt failover is not enough for that.
+    fn may_still_back_off(&self, id: &str) -> bool {
+        let state = self.leader_state();
+        state.is_ok_and(|state| state.recovered_agents.contains_key(id))
+            && self.has_cause(self.now, self.now, |cause| {
+                cause.subject == Subject::Masters && self.now - cause.from > PROMPT_FAILOVER
+            })
     }
 
     /// The launches that use one of the task IDs of this launch's group, on any agent.
