@@ -7,7 +7,7 @@
 use super::Agent;
 use crate::effect::Effect;
 use crate::ids::Pid;
-use crate::state::{AgentState, FrameworkState};
+use crate::state::{AgentState, ExecutorState, FrameworkState};
 
 /// The state of the registration message that describes this agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,10 +78,21 @@ impl Agent {
         }
     }
 
+    /// The terminal updates of an exited executor's tasks can be in progress. The master rejects a report until then.
+    fn has_live_task_without_executor(&self) -> bool {
+        let frameworks = self.frameworks.values();
+        frameworks
+            .flat_map(|framework| framework.executors.values())
+            .any(|executor| {
+                executor.state == ExecutorState::Terminated && !executor.launched_tasks.is_empty()
+            })
+    }
+
     /// Called for each ping.
     pub(super) fn report_again_if_needed(&mut self, from: &Pid) {
         let needed = self.state == AgentState::Running
-            && matches!(self.report, Report::Due | Report::Outdated);
+            && matches!(self.report, Report::Due | Report::Outdated)
+            && !self.has_live_task_without_executor();
         let Some(master) = self
             .master
             .clone()
