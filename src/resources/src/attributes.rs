@@ -70,7 +70,10 @@ fn attribute_eq(left: &Attribute, right: &Attribute) -> bool {
 }
 
 fn parse_attribute(name: &str, text: &str) -> Result<Attribute, String> {
+    // `inf`, `nan` and `-1` are numbers, but no valid scalars.
+    let as_text = |error| text.trim().parse::<f64>().map(|_| ParsedValue::Text(text.trim().to_owned())).or(Err(error));
     let parsed = ParsedValue::parse(text)
+        .or_else(as_text)
         .map_err(|error| format!("Failed to parse attribute {name} text {text} error {error}"))?;
     let mut attribute = Attribute { name: name.to_owned(), ..Default::default() };
     match parsed {
@@ -160,5 +163,10 @@ mod tests {
         for text in ["rack", "rack:", ":abc", "rack:{a}"] {
             assert!(Attributes::parse(text).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn a_number_that_is_no_valid_scalar_is_text() {
+        assert_eq!(json("rack:inf;site:NaN;floor:-1"), r#"{"rack":"inf","site":"NaN","floor":"-1"}"#);
     }
 }
