@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use agent_core::config::Authentication;
 use agent_core::effect::{Response, StreamEvent};
 use agent_core::event::DetectedMaster;
 use agent_core::ids::{ContainerId, Pid};
@@ -18,6 +19,13 @@ use crate::world::{EPOCH, Node, SECOND, World};
 
 /// `--gc_delay` in a cluster with the option `gc`.
 const GC_DELAY: stout::Duration = stout::Duration::from_secs(6);
+
+/// The defaults of the agent's flags.
+const AUTHENTICATION: Authentication = Authentication {
+    timeout_min: stout::Duration::from_secs(5),
+    timeout_max: stout::Duration::from_mins(1),
+    backoff_factor: stout::Duration::from_secs(1),
+};
 
 #[derive(Default)]
 pub struct AgentHost {
@@ -56,6 +64,7 @@ impl World {
             default_executor: Ok("mesos-default-executor".to_owned()),
             http_command_executor: true,
             hooks: self.cluster.has("agent-hooks"),
+            authentication: self.cluster.has("auth").then_some(AUTHENTICATION),
             time_to_settle: agent_core::config::TIME_TO_SETTLE,
             gc_delay: if self.cluster.has("gc") {
                 GC_DELAY
@@ -216,6 +225,11 @@ impl World {
                     status: None,
                 },
             ),
+            Effect::Authenticate {
+                master,
+                attempt,
+                timeout,
+            } => self.authenticate(agent_pid(agent), master.to_string(), attempt, timeout),
             Effect::Hook(call) => self.call_agent_hooks(agent, call),
             Effect::Detect => self.watch(node),
             Effect::Log(record) => self.note(Tracing::Everything, node, || record.text),

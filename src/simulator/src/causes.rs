@@ -1,7 +1,8 @@
 //! The faults, calls and operator actions of a run, each with the object that it affects and for how long.
 //! [`crate::harm`] looks here for a justification.
 //!
-//! Slow disks, containers and cores are not faults, and are not recorded.
+//! Slow disks, containers and cores are not faults, and are not recorded. A slow core only prolongs the causes that
+//! are in effect anyway.
 
 use crate::test_worlds::Words;
 use crate::world::{Node, SECOND, World};
@@ -21,6 +22,8 @@ pub enum Subject {
     Agent(usize),
     /// A fault of a scheduler, or of its connection to a master.
     Scheduler(Node),
+    /// A scheduler has read an event long after the master queued it.
+    LateReader(Node),
     /// KILL, with the framework's ID and the task's.
     Kill(String, String),
     /// TEARDOWN, with the framework's ID.
@@ -52,6 +55,8 @@ pub struct Cause {
     pub subject: Subject,
     pub from: u64,
     pub until: u64,
+    /// How long masters were busy while it was in effect.
+    pub delayed: u64,
 }
 
 impl World {
@@ -61,6 +66,7 @@ impl World {
             subject,
             from: self.now,
             until,
+            delayed: 0,
         });
         self.causes.len() - 1
     }
@@ -79,6 +85,27 @@ impl World {
                 let backoff = LONGEST_BACKOFF.min(2 * (end - cause.from));
                 cause.until = cause.until.max(end + AFTERMATH + backoff);
             }
+        }
+    }
+
+    /// A master has been busy, or has held calls, from `began` until now. The consequences of a cause come that much later.
+    /// A deadline that a fault has started is also extended by twice that time.
+    pub fn allow_for_delay(&mut self, began: u64) {
+        let delay = self.now - began;
+        for cause in self.causes.iter_mut().filter(|cause| cause.until >= began) {
+            cause.delayed += delay;
+            let more = match cause.subject {
+                Subject::Masters | Subject::Agent(_) | Subject::Scheduler(_) => 3 * delay,
+                // These apply to the same launches, however late the master is.
+                Subject::Kill(..)
+                | Subject::Teardown(_)
+                | Subject::LateReader(_)
+                | Subject::Rescind(_) => 0,
+                Subject::ExecutorEnded(_)
+                | Subject::ExecutorRetired(_)
+                | Subject::Evacuation(_) => delay,
+            };
+            cause.until = cause.until.saturating_add(more);
         }
     }
 

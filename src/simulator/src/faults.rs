@@ -43,7 +43,7 @@ impl World {
         let lost = match node {
             Node::Master(master) => {
                 let host = &mut self.masters[master];
-                (host.core, host.term) = (None, None);
+                host.stop();
                 host.replica.stop(completed)
             }
             Node::Agent(agent) => self.stop_agent(agent, completed, power_cut),
@@ -133,7 +133,7 @@ impl World {
         }
     }
 
-    fn duration_of(&mut self, step: &Words) -> u64 {
+    pub fn duration_of(&mut self, step: &Words) -> u64 {
         let lasts = step.number("for").unwrap_or(0) * MILLISECOND;
         self.calm_at = self.calm_at.max(self.now + lasts);
         lasts
@@ -161,6 +161,10 @@ impl World {
                 self.count("pause");
                 let process = self.process(node);
                 process.paused_until = process.paused_until.max(until);
+                if let Node::Master(master) = node {
+                    let paused_for = &mut self.masters[master].core_loop.paused_for;
+                    *paused_for = lasts.max(*paused_for);
+                }
                 self.fall_silent(node, lasts);
             }
             ("crash", _) if step.key("after").is_some() => {
@@ -196,13 +200,16 @@ impl World {
         }
     }
 
-    /// Cancels planned crashes and resets, and the steps that still wait for offers.
+    /// Cancels planned crashes, resets and slow inputs, and the steps that still wait for offers.
     pub fn disarm(&mut self) {
         self.ending = true;
         self.calm_at = self.calm_at.max(self.now);
         self.machines()
             .into_iter()
             .for_each(|node| self.process(node).crash_after = None);
+        self.masters
+            .iter_mut()
+            .for_each(|host| host.core_loop.slow_after = None);
         self.connections
             .values_mut()
             .for_each(|connection| connection.reset_after = None);

@@ -12,6 +12,7 @@ use proto::mesos::{
 };
 
 use crate::Tracing;
+use crate::authentication::sign;
 use crate::causes::Subject;
 use crate::network::agent_number;
 use crate::schedulers::{Scheduler, of_type};
@@ -37,6 +38,12 @@ pub struct Framework {
     pub http: bool,
     /// The longest time that it holds an offer.
     think: u64,
+    /// The longest time that it takes to read an event.
+    pub read: u64,
+    /// When it reads the next event.
+    pub reads_at: u64,
+    /// The bytes that each event counts as in the master's queue.
+    pub event_size: usize,
     pub scheduler: Scheduler,
     pub subscriptions: u64,
     pub connected: bool,
@@ -72,6 +79,9 @@ impl Framework {
             },
             http: words.has("v1"),
             think: words.number("think").unwrap_or(1) * MILLISECOND,
+            read: words.number("read").unwrap_or(0) * MILLISECOND,
+            reads_at: 0,
+            event_size: (words.number("event-size").unwrap_or(0) as usize) << 20,
             scheduler: Scheduler::Stopped,
             subscriptions: 0,
             connected: false,
@@ -186,7 +196,11 @@ impl Framework {
             self.operations += 1;
             line += &format!(" operation=o{}", self.operations);
         }
-        (what, build::conversions(&Words::new(&line)))
+        let mut operations = build::conversions(&Words::new(&line));
+        if self.info.principal.is_some() {
+            operations.iter_mut().for_each(sign);
+        }
+        (what, operations)
     }
 }
 

@@ -2,6 +2,7 @@
 //! A quarter of the seeds have no faults, because a fault justifies some harm and can so hide a bug.
 
 use crate::Scenario;
+use crate::load::add_load;
 use crate::random::Random;
 
 const FAULTS: &[&str] = &[
@@ -85,6 +86,7 @@ pub fn generate(seed: u64) -> Scenario {
         now,
     };
     generator.steps();
+    add_load(&mut generator.scenario, &mut generator.random);
     generator.scenario.steps.sort_by_key(|(at, _)| *at);
     generator.scenario
 }

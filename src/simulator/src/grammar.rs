@@ -7,12 +7,12 @@ const FORMS: &[(&str, &str, &str)] = &[
     (
         "cluster",
         "",
-        "seed=SEED agents=COUNT latency=POSITIVE disk=POSITIVE cleanup=N hooks=N agent-hooks gc recontend empty-log",
+        "seed=SEED agents=COUNT latency=POSITIVE disk=POSITIVE cleanup=N cost=N hooks=N agent-hooks gc recontend empty-log auth pings-wait-for-core",
     ),
     (
         "framework",
         "F v0|v1",
-        "role=NAME think=POSITIVE failover=N checkpoint aware",
+        "role=NAME think=POSITIVE failover=N read=N event-size=N checkpoint aware",
     ),
     (
         "launch",
@@ -29,6 +29,8 @@ const FORMS: &[(&str, &str, &str)] = &[
     ("deactivate|reactivate|gone|schedule|down|up", "A", ""),
     ("quota", "NAME", "guarantees=AMOUNTS limits=AMOUNTS force"),
     ("weights", "", "a=POSITIVE b=POSITIVE"),
+    ("busy", "M", "for=N after=N"),
+    ("stop-reading", "F", "for=N"),
     ("reset", "X X", "after=N"),
     ("partition", "X X", "for=N reset"),
     ("delay", "X X", "by=N for=N"),

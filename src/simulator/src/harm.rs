@@ -190,7 +190,8 @@ impl World {
         let state = self.leader_state();
         state.is_ok_and(|state| state.recovered_agents.contains_key(id))
             && self.has_cause(self.now, self.now, |cause| {
-                cause.subject == Subject::Masters && self.now - cause.from > PROMPT_FAILOVER
+                cause.subject == Subject::Masters
+                    && self.now - cause.from > PROMPT_FAILOVER + cause.delayed
             })
     }
 
@@ -281,7 +282,10 @@ impl World {
             Subject::Rescind(agent) => agent.is_none_or(|agent| agent == launch.executor.agent),
             _ => false,
         };
+        let read_late = |cause: &Cause| cause.subject == Subject::LateReader(launch.scheduler);
         status.reason() == Reason::InvalidOffers
-            && (hooks || self.has_cause(launch.accepted_at, at, rescinds))
+            && (hooks
+                || self.has_cause(launch.accepted_at, at, rescinds)
+                || self.has_cause(launch.accepted_at, launch.accepted_at, read_late))
     }
 }

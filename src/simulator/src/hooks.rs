@@ -1,13 +1,14 @@
 //! The model of the masters' hook plug-ins (`cluster hooks=N`): slow, hanging and wrong until the faults stop.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use master_core::hooks::{Decorator, HookAnswer, HookCall, LaunchHooks};
 use master_core::ids::FrameworkId;
-use master_core::{Event, IncomingMessage, Master, OutgoingMessage};
+use master_core::{Event, IncomingMessage, Master, Now, OutgoingMessage};
 use proto::mesos::scheduler::call;
 use proto::mesos::{Label, Labels};
 
+use crate::checks::{Check, ensure};
 use crate::test_worlds::build;
 use crate::world::{MILLISECOND, Node, SECOND, World};
 
@@ -17,8 +18,8 @@ const DEADLINE: u64 = 6 * SECOND;
 /// What the invariants need to know about the hooks of one master, from its start or its last demotion.
 #[derive(Default)]
 pub struct HookHistory {
-    /// The frameworks whose launch waits, each with the number of its calls that the master had handled by then.
-    waiting: BTreeMap<FrameworkId, u64>,
+    /// The frameworks whose launch waits.
+    waiting: BTreeSet<FrameworkId>,
     /// The last labels that a hook has returned, by framework and task ID.
     labels: BTreeMap<(FrameworkId, String), Labels>,
 }
@@ -54,6 +55,35 @@ fn caller(master: &Master, event: &Event) -> Option<(FrameworkId, call::Type)> {
     is_current.then(|| (framework.id.clone(), call.r#type()))
 }
 
+impl HookHistory {
+    /// Passes an event to the core. If it is a call of a framework whose launch waits, the core must queue it.
+    pub fn take(
+        &self,
+        core: &mut Master,
+        now: Now,
+        event: Event,
+        counts: &mut BTreeMap<&'static str, u64>,
+    ) -> Check {
+        let caller = (!self.waiting.is_empty()).then(|| caller(core, &event));
+        let Some((id, kind)) = caller.flatten().filter(|(id, _)| self.waiting.contains(id)) else {
+            core.take(now, event);
+            return Ok(());
+        };
+        let what = match kind {
+            call::Type::Kill => "KILL behind a waiting launch",
+            _ => "call behind a waiting launch",
+        };
+        *counts.entry(what).or_default() += 1;
+        let before = handled_calls(core, &id);
+        core.take(now, event);
+        ensure(
+            handled_calls(core, &id) <= before,
+            "no call overtakes a launch",
+            || format!("a call of {id} was handled"),
+        )
+    }
+}
+
 impl World {
     /// Carries out `Effect::Decorate`.
     pub fn decorate(&mut self, master: usize, hooks: Box<LaunchHooks>) {
@@ -62,19 +92,19 @@ impl World {
         host.hooks
             .labels
             .retain(|(framework, _), _| *framework != id);
-        if host.hooks.waiting.insert(id.clone(), 0).is_some() {
+        if !host.hooks.waiting.insert(id.clone()) {
             return self.violate(
                 "no call overtakes a launch",
                 format!("two launches of {id} are in the hooks"),
             );
         }
-        self.call_hook(master, self.masters[master].info.id.clone(), hooks);
+        self.call_hook(master, self.masters[master].core_loop.demotions, hooks);
     }
 
-    /// `asker` is the master's ID. The hooks go on after a demotion, as they do in the daemon.
-    fn call_hook(&mut self, master: usize, asker: String, mut hooks: Box<LaunchHooks>) {
+    /// `asker` is the number of demotions before the launch. The hooks go on after a demotion, as they do in the daemon.
+    fn call_hook(&mut self, master: usize, asker: u64, mut hooks: Box<LaunchHooks>) {
         let (node, id) = (Node::Master(master), framework_of(&hooks));
-        let is_current = self.masters[master].info.id == asker;
+        let is_current = self.masters[master].core_loop.demotions == asker;
         let Some(call) = hooks.next_call() else {
             if is_current {
                 self.masters[master].hooks.waiting.remove(&id);
@@ -138,35 +168,6 @@ impl World {
             }
         };
         (self.chance(node, 4, longest), answer)
-    }
-
-    /// Before an event: if it is a call of a framework whose launch waits, returns that framework.
-    pub fn call_behind_launch(&mut self, master: usize, event: &Event) -> Option<FrameworkId> {
-        let host = &mut self.masters[master];
-        let core = host
-            .core
-            .as_ref()
-            .filter(|_| !host.hooks.waiting.is_empty())?;
-        let (id, kind) = caller(core, event)?;
-        *host.hooks.waiting.get_mut(&id)? = handled_calls(core, &id);
-        self.count(if kind == call::Type::Kill {
-            "KILL behind a waiting launch"
-        } else {
-            "call behind a waiting launch"
-        });
-        Some(id)
-    }
-
-    /// After such an event.
-    pub fn check_call_is_queued(&mut self, master: usize, id: &FrameworkId) {
-        let host = &self.masters[master];
-        let handled = host.core.as_ref().map(|core| handled_calls(core, id));
-        if handled.is_some_and(|handled| handled > host.hooks.waiting[id]) {
-            self.violate(
-                "no call overtakes a launch",
-                format!("a call of {id} was handled"),
-            );
-        }
     }
 
     /// A task that is sent to an agent has the labels of its last hook.

@@ -13,17 +13,19 @@
 //!
 //! | part | modules |
 //! |---|---|
-//! | scenarios | `scenario` (text form), `generate` (from a seed), `shrink`, `steps` (what each line does) |
+//! | scenarios | `scenario` (text form), `generate` and `load` (from a seed), `shrink`, `steps` (what each line does) |
 //! | time and transport | `world`, `network`, `zookeeper`, `faults` |
-//! | hosts of the cores | `masters`, `replicas`, `agents`, `executors`, `schedulers` |
-//! | models | `agent_hooks`, `disk`, `containers`, `custom_executor`, `frameworks`, `hooks`, `operator` |
+//! | hosts of the cores | `masters` (with `core_loop`, `pulse` and `outlets`), `replicas`, `agents`, `executors`, `schedulers` |
+//! | models | `agent_hooks`, `authentication`, `disk`, `containers`, `custom_executor`, `frameworks`, `hooks`, `operator` |
 //! | invariants | `history` (registry writes), `checks` (the cluster's state), `harm` and `causes` (nothing is lost without a cause), `ending` (after the faults) |
 
 mod agent_hooks;
 mod agents;
+mod authentication;
 mod causes;
 mod checks;
 mod containers;
+mod core_loop;
 mod custom_executor;
 mod disk;
 mod ending;
@@ -35,9 +37,12 @@ mod grammar;
 mod harm;
 mod history;
 mod hooks;
+mod load;
 mod masters;
 mod network;
 mod operator;
+mod outlets;
+mod pulse;
 mod random;
 mod replicas;
 mod scenario;

@@ -2,20 +2,26 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
+use master_core::dispatch::Source;
 use master_core::election::{Standing, Step};
-use master_core::ids::ObserverId;
-use master_core::state::Leadership;
-use master_core::{Config, Effect, Event, IncomingMessage, Master, Now, Recipient, Sender};
+use master_core::ids::{ObserverId, Pid};
+use master_core::reconciliation::Destination;
+use master_core::{
+    Config, Effect, Event, IncomingMessage, Instant, Master, OutgoingMessage, Sender,
+};
 use proto::mesos::MasterInfo;
 use proto::mesos::master_info::{Capability, capability::Type};
 
+use crate::Tracing;
+use crate::authentication::Authenticator;
+use crate::core_loop::{CoreLoop, Input, master_time};
 use crate::hooks::HookHistory;
 use crate::network::{Link, Message, address, node_of};
+use crate::outlets::Outlets;
+use crate::pulse::Pulse;
 use crate::random::hash;
 use crate::replicas::{Replica, Term};
-use crate::world::{EPOCH, Node, SECOND, World};
-use crate::{Tracing, checks};
+use crate::world::{Node, SECOND, World};
 
 pub struct MasterHost {
     pub core: Option<Master>,
@@ -25,6 +31,10 @@ pub struct MasterHost {
     pub term: Option<Term>,
     pub replica: Replica,
     pub hooks: HookHistory,
+    pub core_loop: CoreLoop,
+    pub pulse: Pulse,
+    pub outlets: Outlets,
+    pub authenticator: Authenticator,
 }
 
 impl MasterHost {
@@ -33,22 +43,28 @@ impl MasterHost {
         Self {
             core: None,
             standing: Standing::new(info.clone()),
+            pulse: Pulse::new(&Config::new(info.clone())),
             info,
             term: None,
             replica: Replica::new(initialized),
             hooks: HookHistory::default(),
+            core_loop: CoreLoop::default(),
+            outlets: Outlets::default(),
+            authenticator: Authenticator::default(),
         }
+    }
+
+    /// The process has ended. Its ZooKeeper session and the replica's disk are left.
+    pub fn stop(&mut self) {
+        *self = Self {
+            info: std::mem::take(&mut self.info),
+            replica: std::mem::take(&mut self.replica),
+            ..Self::new(false)
+        };
     }
 }
 
 impl World {
-    fn master_now(&self) -> Now {
-        Now {
-            instant: master_core::Instant(self.now),
-            wall: master_core::WallTime((EPOCH + self.now) as i64),
-        }
-    }
-
     /// Upstream's timeouts, shortened so that a run takes few events.
     fn master_config(&mut self, master: usize) -> Config {
         let node = Node::Master(master);
@@ -74,22 +90,26 @@ impl World {
             offer_timeout: Some(Duration::from_secs(10)),
             heartbeat_interval: Duration::from_secs(3600),
             hook_modules: self.cluster.number("hooks").unwrap_or(0) as usize,
+            authenticate_agents: self.cluster.has("auth"),
+            authenticate_frameworks: self.cluster.has("auth"),
             ..Config::new(info)
         }
     }
 
     pub fn start_master(&mut self, master: usize) {
         self.start_replica(master);
-        self.begin_as_follower(master);
+        let config = self.master_config(master);
+        self.begin_as_follower(master, config);
     }
 
     /// In a new process, or in place of a master that has lost leadership.
-    fn begin_as_follower(&mut self, master: usize) {
-        let (config, now, detail) = (self.master_config(master), self.master_now(), self.detail());
+    pub fn begin_as_follower(&mut self, master: usize, config: Config) {
+        let (now, detail) = (master_time(self.now), self.detail());
+        self.end_outlets(master);
         let host = &mut self.masters[master];
         host.info = config.info.clone();
         host.standing = Standing::new(config.info.clone());
-        host.hooks = HookHistory::default();
+        host.pulse = Pulse::new(&config);
         let mut core = match host.core.take() {
             Some(deposed) => deposed.successor(config, now),
             None => Master::new(config, now.wall),
@@ -130,7 +150,11 @@ impl World {
                 }
                 self.masters[master].term = None;
                 self.withdraw(&self.masters[master].info.id.clone());
-                self.begin_as_follower(master);
+                // The master contends again once its core has handled the demotion.
+                self.zookeeper.unwatch(node);
+                let config = self.master_config(master);
+                self.masters[master].info = config.info.clone();
+                self.master_input(master, Source::Master, Input::Demoted(Box::new(config)));
             }
             Step::Exit(reason) => self.violate("no daemon gives up", format!("{node}: {reason}")),
         }
@@ -149,91 +173,47 @@ impl World {
     }
 
     pub fn master_receives(&mut self, master: usize, message: &Message) {
+        let observer = message
+            .to
+            .strip_prefix("slave-observer(")
+            .and_then(|rest| rest.split_once(')')?.0.parse().ok());
+        if let Some(observer) = observer {
+            return self.receive_pong(master, ObserverId(observer));
+        }
         let (Some(Ok(decoded)), Ok(from)) = (
             IncomingMessage::decode(&message.name, &message.body),
-            message.from.parse(),
+            message.from.parse::<Pid>(),
         ) else {
             return self.violate(
                 "messages decode",
                 format!("{} from {}", message.name, message.from),
             );
         };
-        let observer = message
-            .to
-            .strip_prefix("slave-observer(")
-            .and_then(|rest| rest.split_once(')')?.0.parse().ok());
-        let to = observer.map_or(Recipient::Master, |number| {
-            Recipient::Observer(ObserverId(number))
-        });
-        self.master_event(
-            master,
-            Event::Message {
-                from,
-                to,
-                message: decoded,
-                principal: None,
-            },
-        );
+        let event = Event::Message {
+            from: from.clone(),
+            message: decoded,
+            principal: self.masters[master].authenticator.principal(&message.from),
+        };
+        self.master_input(master, Source::Process(from), Input::Event(event));
     }
 
-    pub fn master_event(&mut self, master: usize, event: Event) {
-        let (node, now) = (Node::Master(master), self.master_now());
-        let queued = self.call_behind_launch(master, &event);
-        let Some(core) = &mut self.masters[master].core else {
-            return;
-        };
-        if matches!(
-            event,
-            Event::SchedulerCall { .. } | Event::OperatorCall { .. }
-        ) && core.state().leadership == Leadership::Follower
-        {
-            return;
-        }
-        let routine = matches!(
-            event,
-            Event::Timeout
-                | Event::Message {
-                    to: Recipient::Observer(_),
-                    ..
-                }
-        );
-        let effects = core.handle(now, event);
-        let is_ping = |effect: &Effect| {
-            matches!(
-                effect,
-                Effect::Send {
-                    from: Sender::Observer(_),
-                    ..
-                }
-            )
-        };
-        if !(routine && effects.iter().all(is_ping))
-            && let Err((invariant, detail)) = checks::master(core)
-        {
-            self.violate(invariant, format!("{node}: {detail}"));
-        }
-        if let Some(framework) = queued {
-            self.check_call_is_queued(master, &framework);
-        }
-        for effect in effects {
-            if !matches!(effect, Effect::Log(_) | Effect::Publish(_)) && self.crashes_now(node) {
-                return;
-            }
-            self.master_effect(master, effect);
-        }
-        self.set_master_timer(master);
+    /// The master's link to an agent or a driver broke.
+    pub fn master_loses_link(&mut self, master: usize, pid: Pid) {
+        let host = &mut self.masters[master];
+        host.authenticator.forget(&pid.to_string());
+        host.outlets
+            .drop_reconciliations(&Destination::Driver(pid.clone()));
+        let source = Source::Process(pid.clone());
+        self.master_input(master, source, Input::Event(Event::Exited { pid }));
     }
 
-    /// One timer serves the core, the registrar and the replica.
+    /// One timer serves the core, the pings, the registrar and the replica.
     pub fn set_master_timer(&mut self, master: usize) {
         let host = &self.masters[master];
-        let core = host
-            .core
-            .as_ref()
-            .and_then(Master::next_timeout)
-            .map(|at| at.0);
+        let idle = host.core.as_ref().filter(|_| !host.core_loop.busy);
         let due = [
-            core,
+            idle.and_then(Master::next_timeout).map(|at| at.0),
+            host.pulse.keepalive.next_timeout().map(|at| at.0),
             host.term.as_ref().and_then(|term| term.deadline),
             host.replica.next_timeout(),
         ];
@@ -242,54 +222,68 @@ impl World {
             due.into_iter().flatten().min(),
             move |world| {
                 world.log_timeouts(master);
-                world.master_event(master, Event::Timeout);
+                world.run_pulse(master);
+                world.run_core(master);
             },
         );
     }
 
-    fn master_effect(&mut self, master: usize, effect: Effect) {
+    /// Sends a message past any queue.
+    pub fn master_sends(
+        &mut self,
+        master: usize,
+        from: Sender,
+        to: &Pid,
+        message: &OutgoingMessage,
+    ) {
         let node = Node::Master(master);
+        let from = match from {
+            Sender::Master => self.masters[master].info.pid().to_owned(),
+            Sender::Observer(observer) => {
+                format!("slave-observer({})@{}", observer.0, address(node))
+            }
+        };
+        let message = Message {
+            from,
+            to: to.to_string(),
+            name: message.name().to_owned(),
+            body: message.encode_to_vec().into(),
+        };
+        self.send(node, message);
+    }
+
+    pub fn master_effect(&mut self, master: usize, effect: Effect) {
+        let node = Node::Master(master);
+        let keepalive = &mut self.masters[master].pulse.keepalive;
+        keepalive.follow(Instant(self.now), &effect);
         match effect {
             Effect::Decorate(hooks) => self.decorate(master, hooks),
             Effect::AgentLost(_) => self.count("hook for a lost agent"),
-            Effect::Send { from, to, message } => {
-                self.check_decorated(master, &message);
-                let from = match from {
-                    Sender::Master => self.masters[master].info.pid().to_owned(),
-                    Sender::Observer(observer) => {
-                        format!("slave-observer({})@{}", observer.0, address(node))
-                    }
-                };
-                let (name, body) = (message.name().to_owned(), message.encode_to_vec().into());
-                self.send(
-                    node,
-                    Message {
-                        from,
-                        to: to.to_string(),
-                        name,
-                        body,
-                    },
-                );
+            Effect::Send {
+                ref to,
+                ref message,
+                ..
+            } => {
+                self.check_decorated(master, message);
+                let driver = Destination::Driver(to.clone());
+                if let Some(Effect::Send { from, to, message }) =
+                    self.enqueue(master, &driver, effect)
+                {
+                    self.master_sends(master, from, &to, &message);
+                }
             }
+            Effect::Reconcile { to, updates } => self.enqueue_updates(master, &to, updates),
+            Effect::Authenticate { client, pid } => self.begin_session(master, &client, pid),
             Effect::Link { pid, .. } => {
                 let pid = pid.to_string();
                 self.link(node, node_of(&pid), Link::Process(pid));
             }
             Effect::Respond { request, response } => self.responded(request.0, response),
-            Effect::OpenStream { stream, .. } => {
-                let stream = stream.connection.0;
-                self.link(node, subscriber(stream), Link::Stream(stream));
+            Effect::OpenStream { stream, .. } => self.open_outlet(master, stream.connection),
+            Effect::StreamEvent { connection, .. } => {
+                self.enqueue(master, &Destination::Stream(connection), effect);
             }
-            Effect::StreamEvent { connection, event } => {
-                let (to, event) = (subscriber(connection.0), Bytes::from(event));
-                self.transmit(node, to, move |world| {
-                    world.stream_event(to, connection.0, event)
-                });
-            }
-            Effect::StreamClose { connection } => {
-                let to = subscriber(connection.0);
-                self.transmit(node, to, move |world| world.stream_ended(to, connection.0));
-            }
+            Effect::StreamClose { connection } => self.close_outlet(master, connection),
             Effect::ApplyRegistry { ticket, operation } => {
                 self.apply_to_registry(master, ticket, operation)
             }
@@ -300,13 +294,4 @@ impl World {
             _ => {}
         }
     }
-}
-
-/// The ID of a framework's stream number `count`. It names the framework, so that no table is needed.
-pub fn stream_id(framework: usize, count: u64) -> u64 {
-    count << 8 | framework as u64
-}
-
-fn subscriber(stream: u64) -> Node {
-    Node::Framework((stream & 0xff) as usize)
 }

@@ -18,6 +18,8 @@ pub enum Link {
     Process(String),
     /// Both ends of a scheduler's event stream.
     Stream(u64),
+    /// A master's authentication session with this process.
+    Session(String),
 }
 
 #[derive(Default)]
@@ -166,6 +168,11 @@ impl World {
                 Link::Process(pid) => {
                     self.after(from, 0, move |world| world.link_broke(from, &pid))
                 }
+                Link::Session(client) => self.after(from, 0, move |world| {
+                    if let Node::Master(master) = from {
+                        world.masters[master].authenticator.forget(&client);
+                    }
+                }),
                 Link::Stream(stream) => {
                     for end in [from, to] {
                         let delay = self.chance(end, 0, self.latency);
@@ -178,9 +185,7 @@ impl World {
 
     fn link_broke(&mut self, node: Node, pid: &str) {
         match (node, pid.parse()) {
-            (Node::Master(master), Ok(pid)) => {
-                self.master_event(master, master_core::Event::Exited { pid })
-            }
+            (Node::Master(master), Ok(pid)) => self.master_loses_link(master, pid),
             (Node::Agent(agent), _) => {
                 self.agent_event(
                     agent,
@@ -195,8 +200,7 @@ impl World {
 
     fn stream_broke(&mut self, node: Node, stream: u64) {
         if let Node::Master(master) = node {
-            let connection = master_core::ids::ConnectionId(stream);
-            self.master_event(master, master_core::Event::StreamClosed { connection });
+            self.client_left(master, stream);
         } else {
             self.stream_ended(node, stream);
         }

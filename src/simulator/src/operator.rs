@@ -1,10 +1,12 @@
 //! The operator: calls to the leader during a scenario, and undoing their effects afterwards.
 
+use master_core::dispatch::Source;
 use master_core::ids::RequestId;
 use master_core::{Event, OperatorCall, Response};
 use proto::mesos::DrainState;
 
 use crate::Tracing;
+use crate::core_loop::Input;
 use crate::network::{address, agent_number};
 use crate::test_worlds::{Words, build};
 use crate::world::{Node, World};
@@ -73,7 +75,8 @@ impl World {
             permissions: None,
         };
         self.after(Node::Master(master), 0, move |world| {
-            world.master_event(master, event)
+            let client = Source::Client(address(Node::Outside));
+            world.master_input(master, client, Input::Event(event))
         });
     }
 

@@ -3,17 +3,20 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use master_core::dispatch::Source;
 use master_core::ids::{ConnectionId, RequestId};
 use master_core::{ContentType, NewStream};
 use prost::Message as _;
 use proto::mesos::scheduler::{Call, Event, call, event};
-use proto::mesos::{MasterInfo, TaskStatus};
+use proto::mesos::{Credential, MasterInfo, TaskStatus};
 use scheduler::v0::core::{self as driver, Callback, Command, Input};
 use scheduler::v0::message::Received;
 
 use crate::Tracing;
-use crate::masters::stream_id;
+use crate::authentication::{PRINCIPAL, principal};
+use crate::core_loop;
 use crate::network::{Link, Message, address, node_of};
+use crate::outlets::{stream_id, stream_source};
 use crate::world::{MILLISECOND, Node, SECOND, World};
 
 /// How long a v1 client waits for SUBSCRIBED before it tries again.
@@ -32,15 +35,21 @@ pub enum Scheduler {
 impl World {
     pub fn start_scheduler(&mut self, node: Node) {
         let pid = format!("scheduler-{}@{}", self.process(node).life, address(node));
+        let principal = self.cluster.has("auth").then(|| PRINCIPAL.to_owned());
         let framework = self.framework(node);
+        framework.info.principal.clone_from(&principal);
+        let options = driver::Options {
+            credential: principal.map(|principal| Credential {
+                principal,
+                secret: None,
+            }),
+            ..driver::Options::default()
+        };
         framework.scheduler = if framework.http {
             Scheduler::Http(None)
         } else {
             Scheduler::Driver {
-                core: Box::new(driver::Core::new(
-                    framework.info.clone(),
-                    driver::Options::default(),
-                )),
+                core: Box::new(driver::Core::new(framework.info.clone(), options)),
                 pid,
             }
         };
@@ -88,7 +97,7 @@ impl World {
         }
     }
 
-    fn driver_input(&mut self, node: Node, input: Input) {
+    pub fn driver_input(&mut self, node: Node, input: Input) {
         let random = self.chance(node, 0, 999) as f64 / 1000.0;
         let now = driver::Now {
             instant: self.origin + Duration::from_nanos(self.now),
@@ -116,6 +125,9 @@ impl World {
                             body: message.body,
                         },
                     );
+                }
+                driver::Effect::Authenticate(master, attempt, timeout) => {
+                    self.authenticate(from.clone(), master.to_string(), attempt, timeout)
                 }
                 driver::Effect::Callback(Callback::Registered(id, _)) => {
                     self.subscribed(node, Some(id))
@@ -161,10 +173,7 @@ impl World {
         if let Scheduler::Http(Some((old @ Node::Master(master), stream))) =
             std::mem::replace(&mut framework.scheduler, current)
         {
-            let closed = master_core::Event::StreamClosed {
-                connection: ConnectionId(stream),
-            };
-            self.transmit(node, old, move |world| world.master_event(master, closed));
+            self.transmit(node, old, move |world| world.client_left(master, stream));
         }
         let Some(leader) = leader else { return };
         let framework_id = framework_info.id.clone();
@@ -209,20 +218,22 @@ impl World {
                 stream_id: stream.to_string(),
                 content_type: ContentType::Protobuf,
             };
-            let (stream_id, stream) = if call.subscribe.is_some() {
-                (None, Some(new))
+            // Each subscription has a connection of its own.
+            let client = (address(node).ip(), (stream >> 8) as u16).into();
+            let (source, stream_id, stream) = if call.subscribe.is_some() {
+                (Source::Client(client), None, Some(new))
             } else {
-                (Some(new.stream_id), None)
+                (stream_source(stream), Some(new.stream_id), None)
             };
             let event = master_core::Event::SchedulerCall {
-                client: address(node),
+                client,
                 request: RequestId(0),
                 call,
                 stream_id,
                 stream,
-                principal: None,
+                principal: world.cluster.has("auth").then(principal),
             };
-            world.master_event(master, event);
+            world.master_input(master, source, core_loop::Input::Event(event));
         });
     }
 

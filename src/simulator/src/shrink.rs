@@ -24,6 +24,10 @@ const OPTIONAL: &[&str] = &[
     "failover",
     "latency",
     "disk",
+    "cost",
+    "auth",
+    "read",
+    "event-size",
 ];
 
 /// Returns a passing scenario unchanged.

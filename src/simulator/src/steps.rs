@@ -20,6 +20,12 @@ pub const COUNTED: &[&str] = &[
     "write to a full disk (master)",
     "write to a full disk (agent)",
     "master with a new disk",
+    "slow batch",
+    "event waits for its reader",
+    "calls held for a slow reader",
+    "queue overflow",
+    "authentication",
+    "authentication timeout",
     "session expiry",
     "election",
     "demotion",
@@ -114,6 +120,15 @@ impl World {
             }
             ("isolate" | "pause" | "crash" | "reboot" | "replace" | "full-disk" | "expire", _) => {
                 self.node_fault(&step, node)
+            }
+            ("busy", Node::Master(master)) => {
+                let time = step.number("for").unwrap_or(0) * MILLISECOND;
+                self.slow_down(master, step.number("after"), time)
+            }
+            ("stop-reading", _) => {
+                let until = self.now + self.duration_of(&step);
+                let framework = self.framework(node);
+                framework.reads_at = framework.reads_at.max(until);
             }
             ("finish" | "crash-executor", Node::Agent(agent)) => {
                 self.disturb_container(&step, agent)

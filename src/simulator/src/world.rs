@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::agents::AgentHost;
+use crate::authentication::Attempts;
 use crate::causes::Cause;
 use crate::containers::Container;
 use crate::frameworks::Framework;
@@ -17,7 +18,8 @@ use crate::zookeeper::ZooKeeper;
 use crate::{Scenario, Tracing, Violation};
 
 /// Virtual time is in nanoseconds since the start of the run.
-pub const MILLISECOND: u64 = 1_000_000;
+pub const MICROSECOND: u64 = 1000;
+pub const MILLISECOND: u64 = 1000 * MICROSECOND;
 pub const SECOND: u64 = 1000 * MILLISECOND;
 /// The wall clock at the start of every run.
 pub const EPOCH: u64 = 1_700_000_000 * SECOND;
@@ -84,9 +86,11 @@ pub struct World {
     pub disk_latency: u64,
     /// The longest time from the end of a container's processes until it is destroyed, beyond the usual.
     pub cleanup: u64,
+    /// The longest time that a master's core takes for one input.
+    pub cost: u64,
     /// The executor and driver cores need a `std` instant to count from.
     pub origin: std::time::Instant,
-    /// When the last fault ends.
+    /// When the last fault or slow batch ends.
     pub calm_at: u64,
     /// The scenario is over, and frameworks launch no more tasks.
     pub ending: bool,
@@ -100,6 +104,7 @@ pub struct World {
     pub containers: BTreeMap<usize, Container>,
     pub launched_containers: usize,
     pub frameworks: Vec<Framework>,
+    pub attempts: Attempts,
     pub history: History,
     pub causes: Vec<Cause>,
     pub launches: Vec<Launch>,
@@ -118,6 +123,7 @@ impl World {
             latency: cluster.number("latency").unwrap_or(2) * MILLISECOND,
             disk_latency: cluster.number("disk").unwrap_or(1) * MILLISECOND,
             cleanup: cluster.number("cleanup").unwrap_or(0) * MILLISECOND,
+            cost: cluster.number("cost").unwrap_or(0) * MICROSECOND,
             origin: std::time::Instant::now(),
             calm_at: 0,
             ending: false,
@@ -138,6 +144,7 @@ impl World {
             containers: BTreeMap::new(),
             launched_containers: 0,
             frameworks: Vec::new(),
+            attempts: Attempts::default(),
             history: History::default(),
             causes: Vec::new(),
             launches: Vec::new(),

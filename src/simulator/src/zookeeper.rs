@@ -28,6 +28,10 @@ impl ZooKeeper {
         self.watchers.get(&node)?.as_ref()
     }
 
+    pub fn unwatch(&mut self, node: Node) {
+        self.watchers.remove(&node);
+    }
+
     fn reachable_at(&self, node: Node) -> u64 {
         self.cut_off.get(&node).copied().unwrap_or(0)
     }
@@ -109,7 +113,7 @@ impl World {
 
     /// A client's process has ended without closing its session.
     pub fn abandon_session(&mut self, node: Node) {
-        self.zookeeper.watchers.remove(&node);
+        self.zookeeper.unwatch(node);
         if let Node::Master(master) = node {
             let id = self.masters[master].info.id.clone();
             self.after(Node::Outside, SESSION_TIMEOUT, move |world| {
