@@ -42,10 +42,16 @@ impl Agent {
             Err(error) => return Some(Response::BadRequest(format!("Failed to validate Executor::Call: {error}"))),
         };
         let subscribes = matches!(checked, CheckedCall::Subscribe(_));
-        if self.state == AgentState::Recovering && !subscribes {
-            return Some(Response::ServiceUnavailable(NOT_RECOVERED.to_owned()));
-        }
         let framework_id = FrameworkId::from(&call.framework_id);
+        if self.state == AgentState::Recovering && !subscribes {
+            // An executor repeats an update only when it subscribes, so refusing one after that would lose it.
+            let id = ExecutorId::from(&call.executor_id);
+            let state = self.framework(&framework_id).and_then(|framework| Some(framework.executors.get(&id)?.state));
+            let has_subscribed = state == Some(ExecutorState::Running);
+            if !(has_subscribed && matches!(checked, CheckedCall::Update(_))) {
+                return Some(Response::ServiceUnavailable(NOT_RECOVERED.to_owned()));
+            }
+        }
         let Some(framework) = self.framework(&framework_id) else {
             return Some(Response::BadRequest("Framework cannot be found".to_owned()));
         };
