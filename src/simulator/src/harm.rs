@@ -141,11 +141,25 @@ impl World {
         let unanswered = |launch: &&Launch| launch.id_was_free && !launch.started && !launch.ended;
         let mut launches = self.launches.iter().filter(unanswered);
         launches.try_for_each(|launch| {
-            let justified = self.may_end(launch, self.now) || self.may_be_dropped(launch, self.now);
+            let justified = self.may_end(launch, self.now)
+                || self.may_be_dropped(launch, self.now)
+                || self.missed_teardown(launch);
             ensure(justified, DROPPED, || {
                 format!("{} of {} got no status", launch.task, launch.scheduler)
             })
         })
+    }
+
+    /// The scheduler was behind with its events, and had not read yet that its framework was torn down.
+    fn missed_teardown(&self, launch: &Launch) -> bool {
+        let teardown = Subject::Teardown(launch.executor.framework.clone());
+        self.read_late(launch)
+            && self.has_cause(0, launch.accepted_at, |cause| cause.subject == teardown)
+    }
+
+    fn read_late(&self, launch: &Launch) -> bool {
+        let (at, late) = (launch.accepted_at, Subject::LateReader(launch.scheduler));
+        self.has_cause(at, at, |cause| cause.subject == late)
     }
 
     /// Called when a master steps down.
@@ -282,10 +296,7 @@ impl World {
             Subject::Rescind(agent) => agent.is_none_or(|agent| agent == launch.executor.agent),
             _ => false,
         };
-        let read_late = |cause: &Cause| cause.subject == Subject::LateReader(launch.scheduler);
         status.reason() == Reason::InvalidOffers
-            && (hooks
-                || self.has_cause(launch.accepted_at, at, rescinds)
-                || self.has_cause(launch.accepted_at, launch.accepted_at, read_late))
+            && (hooks || self.has_cause(launch.accepted_at, at, rescinds) || self.read_late(launch))
     }
 }

@@ -20,7 +20,7 @@ const DEADLINE: u64 = 6 * SECOND;
 pub struct HookHistory {
     /// The frameworks whose launch waits.
     waiting: BTreeSet<FrameworkId>,
-    /// The last labels that a hook has returned, by framework and task ID.
+    /// The last labels that a hook has returned, by framework and task name. Each launch has its own name.
     labels: BTreeMap<(FrameworkId, String), Labels>,
 }
 
@@ -120,7 +120,7 @@ impl World {
             self.masters[master]
                 .hooks
                 .labels
-                .insert((id, call.task.task_id.value.clone()), labels.clone());
+                .insert((id, call.task.name.clone()), labels.clone());
         }
         if !self.ending {
             self.calm_at = self.calm_at.max(self.now + delay);
@@ -182,7 +182,7 @@ impl World {
             let expected = self.masters[master]
                 .hooks
                 .labels
-                .remove(&(id.clone(), task.task_id.value.clone()));
+                .remove(&(id.clone(), task.name.clone()));
             if expected != task.labels {
                 self.violate(
                     "a task has the labels of its hooks",

@@ -35,11 +35,10 @@ fn an_offer_outlasts_a_slow_core() {
     for after in 0..6 {
         let outcome = passing(&format!(
             "cluster auth\nframework f0 v1 think=1500 failover=10\n\
-             5000 busy leader for=40000 after={after}\n5001 launch f0 a0 t0 command\n\
-             46000 launch f0 a0 t1 command\n60000 reconcile f0"
+             5000 busy leader for=25000 after={after}\n5001 launch f0 a0 t0 command\n40000 reconcile f0"
         ));
         assert_eq!(outcome.counts["slow batch"], 1);
-        assert!(outcome.counts.contains_key("launch"));
+        assert!(outcome.counts.contains_key("command task"));
     }
 }
 
