@@ -71,7 +71,10 @@ fn losing_two_of_three_disks_is_detected_and_shrinks_to_those_steps() {
                 2500 pause a0 for=300";
     let scenario: Scenario = text.parse().expect("a scenario");
     let violation = run(&scenario, Tracing::Off).violation.expect("a violation");
-    assert_eq!(violation.invariant, "a master leads");
+    assert_eq!(
+        violation.invariant,
+        "the leader stays unless a master has a fault"
+    );
     let shrunk = simulator::shrink(&scenario);
     assert!(shrunk.step_count() <= 3, "{shrunk}");
     assert_eq!(shrunk.to_string().matches("replace").count(), 2, "{shrunk}");

@@ -107,7 +107,11 @@ impl Agent {
         });
         let message = self.reregister_message();
         self.send(&master.pid, message);
-        self.report = Report::Due;
+        // The master may still read an outdated report that it has not answered, and then ignores this one.
+        self.report = match self.report {
+            Report::Outdated if self.report_unanswered => Report::Changed,
+            _ => Report::Due,
+        };
         self.report_sent();
     }
 }
