@@ -71,6 +71,11 @@ impl Agent {
         self.report = Report::Outdated;
     }
 
+    /// The master takes a launch that has ended here for one that is on its way. It keeps that executor until another report.
+    pub(super) fn report_overtook_update(&mut self) {
+        self.report = Report::Outdated;
+    }
+
     pub(super) fn report_answered(&mut self) {
         self.report_unanswered = false;
         if self.report == Report::Changed {

@@ -26,6 +26,7 @@ impl Agent {
             return;
         }
         self.learn_ping_timeout(message.connection.as_ref());
+        let was_registered = self.state == AgentState::Running;
         match self.state {
             AgentState::Disconnected => {
                 info!(self, [from], "Re-registered with master {from}");
@@ -45,12 +46,12 @@ impl Agent {
         self.note_possibly_forgotten_tasks();
         self.send_update_slave();
         for reconcile in &message.reconciliations {
-            self.reconcile(reconcile);
+            self.reconcile(reconcile, was_registered);
         }
     }
 
     /// The master asks about tasks that the agent did not report; an answer goes out only for unknown ones.
-    fn reconcile(&mut self, reconcile: &ReconcileTasksMessage) {
+    fn reconcile(&mut self, reconcile: &ReconcileTasksMessage, was_registered: bool) {
         let framework = FrameworkId::from(&reconcile.framework_id);
         let aware = reconcile.framework.as_ref().is_some_and(partition_aware);
         let state = if aware { TaskState::TaskDropped } else { TaskState::TaskLost };
@@ -58,6 +59,9 @@ impl Agent {
             let task = TaskId::from(&status.task_id);
             if self.has_task(&framework, &task) {
                 continue;
+            }
+            if was_registered && status.state() == TaskState::TaskStaging {
+                self.report_overtook_update();
             }
             warning!(self, [task, framework], "Agent reconciling task {task} of framework {framework}: task unknown to the agent");
             let uuid = self.random.uuid();
