@@ -166,15 +166,8 @@ class Driver:
     def call(self, kind: str, **fields: Any) -> None:
         self.send(self.encode(kind, **fields))
 
-    def stop_listening(self) -> None:
-        """Breaks the master's link. The connection that carries the calls stays open."""
-        self._close([each for each in self.sockets if each is not self.link])
-
     def close(self) -> None:
-        self._close(self.sockets)
-
-    def _close(self, sockets: list[socket.socket]) -> None:
-        for each in sockets:
+        for each in self.sockets:
             with contextlib.suppress(OSError):
                 each.shutdown(socket.SHUT_RDWR)
             each.close()

@@ -169,7 +169,7 @@ impl Connection {
                         // An idle connection holds no buffer.
                         self.buffer = BytesMut::new();
                     }
-                    self.try_flush()?;
+                    self.try_flush();
                     let interest =
                         if self.answers.is_empty() { Interest::READABLE } else { Interest::READABLE | Interest::WRITABLE };
                     tokio::select! {
@@ -266,7 +266,7 @@ impl Connection {
                 }
             }
         }
-        self.try_flush()?;
+        self.try_flush();
         if let Some((message, length)) = self.decoder.partial().filter(|(_, length)| *length > SMALL) {
             self.account.cover(&self.node, message, length).await;
         }
@@ -288,7 +288,7 @@ impl Connection {
             while self.answers.is_full() {
                 together.deliver();
                 self.stream.writable().await?;
-                self.try_flush()?;
+                self.try_flush();
             }
         }
         together.deliver();
@@ -330,7 +330,7 @@ impl Connection {
             budget.end_exemption(&mut charge, message.body.len());
             if !self.account.try_allow(&message, &mut charge) {
                 together.deliver();
-                let _ = self.try_flush();
+                self.try_flush();
                 self.behind.get_or_insert_with(|| self.node.fall_behind(message.from.address));
                 let _paused = budget.pause_for_own(message.from.address);
                 self.account.allow(&message, &mut charge).await;
@@ -341,7 +341,7 @@ impl Connection {
             Delivery::NoProcess => Answer::NotFound,
             Delivery::Full(mailbox, message) => {
                 // The process is behind: read no more from this peer until it has caught up.
-                let _ = self.try_flush();
+                self.try_flush();
                 self.behind.get_or_insert_with(|| self.node.fall_behind(message.from.address));
                 let _paused = budget.as_ref().map(|budget| budget.pause(message.from.address));
                 mailbox.deliver(message, charge).await;
@@ -351,23 +351,23 @@ impl Connection {
     }
 
     /// Writes what the socket takes now.
-    fn try_flush(&mut self) -> io::Result<()> {
+    fn try_flush(&mut self) {
         while !self.answers.is_empty() {
             match self.stream.try_write(self.answers.bytes()) {
                 Ok(count) => self.answers.written(count),
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(()),
-                Err(error) => return Err(error),
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
+                // The peer is gone, but its last messages may still be unread.
+                Err(_) => self.answers = Answers::default(),
             }
         }
-        Ok(())
     }
 
     /// Writes everything that is owed.
     async fn flush(&mut self) -> io::Result<()> {
-        self.try_flush()?;
+        self.try_flush();
         while !self.answers.is_empty() {
             self.stream.writable().await?;
-            self.try_flush()?;
+            self.try_flush();
         }
         Ok(())
     }
