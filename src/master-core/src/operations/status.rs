@@ -94,6 +94,10 @@ impl Master {
         if let Some(framework) = &framework {
             let mut status = message.status.clone();
             status.operation_id = operation.info.id.clone();
+            // The agent may have applied it before it learned its ID, which the acknowledgement needs.
+            if let Some(id) = status.slave_id.as_mut().filter(|id| id.value.is_empty()) {
+                *id = operation.agent_id.to_proto();
+            }
             self.notify_operation_status(framework, status);
         } else if let Some(uuid) = &uuid {
             // Nobody else will.

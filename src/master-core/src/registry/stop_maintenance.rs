@@ -4,11 +4,14 @@ use super::{Contents, OperationError};
 use crate::ids::MachineId;
 
 pub(super) fn apply(registry: &mut Contents, up: &[MachineId]) -> Result<bool, OperationError> {
-    let machines = &mut registry.rest.machines.get_or_insert_default().machines;
-    let before = machines.len();
-    machines.retain(|machine| !up.contains(&MachineId::from(&machine.info.id)));
-    let mutated = machines.len() != before;
-    leave(&mut registry.rest.schedules, up);
+    let Some(listed) = &mut registry.rest.machines else { return Ok(false) };
+    let before = listed.machines.len();
+    listed.machines.retain(|machine| !up.contains(&MachineId::from(&machine.info.id)));
+    let mutated = listed.machines.len() != before;
+    // Nothing may change that is not stored.
+    if mutated {
+        leave(&mut registry.rest.schedules, up);
+    }
     Ok(mutated)
 }
 
