@@ -30,6 +30,10 @@ impl Agent {
             self.registration_timer = Some(self.timers.set(at, Timer::Register { backoff }));
             return;
         }
+        // The master forgets the authentication when its link breaks. A new agent has no ping timeout that would tell it.
+        if self.id.is_none() && backoff > REGISTER_RETRY_INTERVAL_MAX {
+            self.forget_authentication();
+        }
         if !self.is_authenticated() {
             return;
         }
