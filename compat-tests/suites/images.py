@@ -23,7 +23,7 @@ from suites.task_groups import launch, task
 
 ROOT, PORT = f"compat-images-{os.getpid()}", free_port(keep=True)
 STORE, ARCHIVES = SCRATCH / f"{ROOT}-store", SCRATCH / f"{ROOT}-archives"
-AGENT_FLAGS = dict(launcher="linux", isolation="filesystem/linux,docker/runtime,volume/image,cgroups/cpu,cgroups/mem", cgroups_root=ROOT,
+AGENT_FLAGS = dict(launcher="linux", isolation="filesystem/linux,docker/runtime,cgroups/cpu,cgroups/mem", cgroups_root=ROOT,
                    image_providers="DOCKER", docker_registry=f"http://127.0.0.1:{PORT}", docker_store_dir=str(STORE),
                    docker_config=json.dumps({"auths": {f"http://127.0.0.1:{PORT}": {"auth": images.AUTH}}}))
 MULTI = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT")

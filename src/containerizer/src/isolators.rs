@@ -79,7 +79,7 @@ pub fn create(config: &Config, provisioner: &Arc<Provisioner>) -> Result<Isolato
     if has("posix/mem") {
         isolators.push(Box::new(posix::Mem));
     }
-    if has("volume/image") {
+    if has("filesystem/linux") {
         let sandbox_directory = config.sandbox_directory.clone();
         isolators.push(Box::new(volume_image::VolumeImage { provisioner: Arc::clone(provisioner), sandbox_directory }));
     }

@@ -31,8 +31,6 @@ pub struct FilesystemLinux {
     sandbox_directory: PathBuf,
     /// Whether nobody else gives containers their `/dev/shm`.
     shared_memory: bool,
-    /// Whether volumes may be images.
-    images: bool,
     /// Whether `--volume_gid_range` is set.
     volume_groups: bool,
 }
@@ -55,7 +53,6 @@ impl FilesystemLinux {
             runtime_dir: config.runtime_dir.clone(),
             sandbox_directory: config.sandbox_directory.clone(),
             shared_memory: !has("namespaces/ipc"),
-            images: has("volume/image"),
             volume_groups: config.volume_groups.is_some(),
         })
     }
@@ -177,10 +174,6 @@ impl Isolator for FilesystemLinux {
                 return Err("Volumes not supported for DEBUG containers".to_owned());
             }
             return Ok(ContainerLaunchInfo { enter_namespaces: vec![libc::CLONE_NEWNS], ..ContainerLaunchInfo::default() });
-        }
-        let volumes = config.container_info.iter().flat_map(|info| &info.volumes);
-        if !self.images && volumes.into_iter().any(|volume| volume.image.is_some()) {
-            return Err("Volumes with images need the isolator 'volume/image'".to_owned());
         }
         let mut info = self.furnish(id, config)?;
         // The persistent volumes of a nested container are those of its parent.
