@@ -342,12 +342,8 @@ fn is_usable(volume: &str) -> bool {
 }
 
 fn empty(directory: &Path) -> Result<()> {
-    let remove = |entry: std::io::Result<std::fs::DirEntry>| {
-        let entry = entry?;
-        if entry.file_type()?.is_dir() { std::fs::remove_dir_all(entry.path()) } else { std::fs::remove_file(entry.path()) }
-    };
     // That of a block device is a file.
-    let emptied = if directory.is_dir() { std::fs::read_dir(directory).and_then(|mut entries| entries.try_for_each(remove)) } else { Ok(()) };
+    let emptied = if directory.is_dir() { containerizer::empty_directory(directory) } else { Ok(()) };
     emptied.map_err(|error| VolumeError::Other(format!("Failed to clean up '{}': {}", directory.display(), stout::strerror(&error))))
 }
 

@@ -116,19 +116,5 @@ fn sync_volumes(work_dir: &Path, before: &[Resource], now: &[Resource]) -> Resul
 }
 
 fn wipe(path: &Path, keep_directory: bool) -> std::io::Result<()> {
-    if !keep_directory {
-        return match std::fs::remove_dir_all(path) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
-            Ok(()) | Err(_) => Ok(()),
-        };
-    }
-    for entry in std::fs::read_dir(path)? {
-        let entry = entry?;
-        if entry.file_type()?.is_dir() {
-            std::fs::remove_dir_all(entry.path())?;
-        } else {
-            std::fs::remove_file(entry.path())?;
-        }
-    }
-    Ok(())
+    if keep_directory { containerizer::empty_directory(path) } else { containerizer::remove_directory(path) }
 }
