@@ -1,6 +1,9 @@
 //! The agent's checkpointed resources and operations, changed in two phases so that a crash in between is repaired
 //! at the next start: what is to be, the volumes on disk, what is.
 //!
+//! A volume that cannot be deleted stays in the state file, and the target file stays too. The agent's resources are those of
+//! the target, and each later change or start tries the deletion again.
+//!
 //! Upstream: `Slave::checkpointResourceState`, `Slave::syncCheckpointedResources`, the first part of
 //! `Slave::recover`.
 
@@ -55,7 +58,22 @@ pub fn write(work_dir: &Path, meta: &Path, resources: &[Resource], operations: &
         }
     }
     resources::upgrade_resources(&mut known);
+    wipe_reused(work_dir, &files, &known, resources)?;
     change(work_dir, &files, &known, &state)
+}
+
+/// A new volume must not get the data of a destroyed one whose deletion has failed.
+fn wipe_reused(work_dir: &Path, files: &Files, known: &[Resource], now: &[Resource]) -> Result<(), WriteError> {
+    let mut target = match checkpoint::read_sound::<ResourceState>(&files.target) {
+        Ok(Some(target)) => target.resources,
+        Err(checkpoint::ReadError::Io(error)) => return Err(failed("read checkpointed resources", &error)),
+        Ok(None) | Err(_) => return Ok(()),
+    };
+    resources::upgrade_resources(&mut target);
+    let paths = |resources| volumes(work_dir, resources).map(|(path, _)| path).collect::<Vec<_>>();
+    let (live, wanted) = (paths(&target), paths(now));
+    let mut reused = volumes(work_dir, known).filter(|(path, _)| !live.contains(path) && wanted.contains(path));
+    reused.try_for_each(|(path, volume)| wipe(&path, volume))
 }
 
 /// Makes files and volumes what `state` says. May be repeated after a failure at any step.
@@ -65,7 +83,14 @@ pub fn change(work_dir: &Path, files: &Files, before: &[Resource], state: &Resou
     super::downgrade(&mut old);
     let old: Vec<u8> = old.iter().flat_map(checkpoint::record).collect();
     checkpoint::write_synced(&files.old_target, &old).map_err(|error| failed("checkpoint resources target", &error))?;
-    sync_volumes(work_dir, before, &state.resources)?;
+    let undeleted = sync_volumes(work_dir, before, &state.resources)?;
+    if !undeleted.is_empty() {
+        let mut state = state.clone();
+        state.resources.extend(undeleted);
+        save_synced(&files.copy, &state)?;
+        save_synced(&files.state, &state)?;
+        return sync_names(&files.state, work_dir);
+    }
     save_synced(&files.copy, state)?;
     commit(files)?;
     sync_names(&files.state, work_dir)
@@ -100,21 +125,27 @@ fn is_mount(volume: &Resource) -> bool {
     source.is_some_and(|source| source.r#type() == proto::mesos::resource::disk_info::source::Type::Mount)
 }
 
-fn sync_volumes(work_dir: &Path, before: &[Resource], now: &[Resource]) -> Result<(), WriteError> {
+/// Returns the volumes that could not be deleted.
+fn sync_volumes(work_dir: &Path, before: &[Resource], now: &[Resource]) -> Result<Vec<Resource>, WriteError> {
     for (path, _) in volumes(work_dir, now).filter(|(path, _)| !path.is_dir()) {
         std::fs::create_dir_all(&path)
             .map_err(|error| failed(&format!("create the persistent volume at '{}'", path.display()), &error))?;
         sync_names(&path, work_dir)?;
     }
     let kept: Vec<PathBuf> = volumes(work_dir, now).map(|(path, _)| path).collect();
-    for (path, volume) in volumes(work_dir, before).filter(|(path, _)| !kept.contains(path)) {
-        tracing::info!("Deleting persistent volume at '{}'", path.display());
-        wipe(&path, is_mount(volume))
-            .map_err(|error| failed(&format!("remove the persistent volume at '{}'", path.display()), &error))?;
+    let mut undeleted = Vec::new();
+    // A MOUNT disk may have become a PATH disk with volumes since its deletion failed.
+    for (path, volume) in volumes(work_dir, before).filter(|(path, _)| !kept.iter().any(|kept| kept.starts_with(path))) {
+        if let Err(error) = wipe(&path, volume) {
+            tracing::error!("{error}. The agent tries again at its next operation or start");
+            undeleted.push(volume.clone());
+        }
     }
-    Ok(())
+    Ok(undeleted)
 }
 
-fn wipe(path: &Path, keep_directory: bool) -> std::io::Result<()> {
-    if keep_directory { containerizer::empty_directory(path) } else { containerizer::remove_directory(path) }
+fn wipe(path: &Path, volume: &Resource) -> Result<(), WriteError> {
+    tracing::info!("Deleting persistent volume at '{}'", path.display());
+    let wiped = if is_mount(volume) { containerizer::empty_directory(path) } else { containerizer::remove_directory(path) };
+    wiped.map_err(|error| failed(&format!("remove the persistent volume at '{}'", path.display()), &error))
 }

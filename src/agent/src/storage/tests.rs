@@ -167,6 +167,34 @@ fn volumes_follow_the_checkpointed_resources_even_over_a_crash() {
     std::fs::remove_dir_all(root).unwrap();
 }
 
+#[test]
+fn a_volume_that_cannot_be_deleted_holds_back_only_its_own_reuse() {
+    let writer = writer("undeleted");
+    let store = |ids: &[&str]| {
+        let resources = ids.iter().map(|id| volume(id)).collect();
+        writer.write(&Write::Resources { resources, operations: Vec::new() })
+    };
+    let path = |id: &str| Path::new(&writer.work_dir).join("volumes/roles/r").join(id);
+    store(&["stuck", "a"]).unwrap();
+    // Not even root can remove a file as a directory.
+    std::fs::remove_dir(path("stuck")).unwrap();
+    std::fs::write(path("stuck"), "").unwrap();
+    store(&["a"]).unwrap();
+    store(&["a", "b", "c"]).unwrap();
+    std::fs::write(path("c/data"), "").unwrap();
+    store(&["c"]).unwrap();
+    assert!(!path("a").exists() && !path("b").exists());
+    assert_eq!(recover(&writer.work_dir, true).unwrap().resources, [volume("c")]);
+    assert!(store(&["c", "stuck"]).is_err());
+    std::fs::remove_file(path("stuck")).unwrap();
+    std::fs::create_dir_all(path("stuck/old")).unwrap();
+    store(&["c", "stuck"]).unwrap();
+    assert!(path("stuck").is_dir() && !path("stuck/old").exists());
+    assert!(path("c/data").exists());
+    assert!(!ResourceFiles::new(writer.meta.as_ref()).target.exists());
+    std::fs::remove_dir_all(&writer.work_dir).unwrap();
+}
+
 #[tokio::test]
 async fn whoever_waits_finds_all_that_was_ordered() {
     let writer = writer("finished");
