@@ -95,8 +95,20 @@ class Dockerd:
         with open(DIRECTORY / "log", "ab") as log:
             for change in (["link", "add", BRIDGE, "type", "bridge"], ["address", "add", ADDRESS, "dev", BRIDGE]):
                 subprocess.run(["ip", *change], stderr=log)
+        self.options = options
+        self.resume()
+        make_image()
+        return self
+
+    def suspend(self):
+        """Ends only the daemon's process."""
+        self.process.terminate()
+        self.process.wait(60)
+
+    def resume(self):
+        with open(DIRECTORY / "log", "ab") as log:
             self.process = subprocess.Popen(["dockerd", "--data-root", DIRECTORY / "data", "--exec-root", DIRECTORY / "exec", "-H", f"unix://{SOCKET}",
-                                             "-p", DIRECTORY / "pid", "--bridge", BRIDGE, "--iptables=false", "--ip6tables=false", "--ip-forward=false", *options],
+                                             "-p", DIRECTORY / "pid", "--bridge", BRIDGE, "--iptables=false", "--ip6tables=false", "--ip-forward=false", *self.options],
                                             stdout=log, stderr=log, start_new_session=True)
         answers = lambda: subprocess.run(["docker", "-H", f"unix://{SOCKET}", "info"], capture_output=True).returncode == 0  # noqa: E731
         eventually(lambda: self.process.poll() is not None or answers(), 60, "the docker daemon answers")
@@ -104,8 +116,6 @@ class Dockerd:
             why = (DIRECTORY / "log").read_text().strip().rpartition("\n")[2]
             self.clean_up()
             raise Unavailable(f"no docker daemon can be started here: {why}")
-        make_image()
-        return self
 
     def stop(self):
         """The daemon, its containers and everything of them."""

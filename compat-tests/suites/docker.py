@@ -435,14 +435,16 @@ def test_agents_of_both_builds_take_over_the_containers_of_each_other(node):
     assert place.scheduler.update_to("t", "TASK_KILLED")["message"] == "Container exited with status 0"
 
 
-def test_a_container_does_not_outlive_the_connection_to_docker(cluster, v1):
+def test_a_task_outlives_its_docker_client(cluster, v1):
     scheduler = start(v1)
-    launch(scheduler, "sleep 1000")
+    launch(scheduler, "until [ -e /tmp/go ]; do sleep 0.1; done; echo last words; exit 3")
     follow(scheduler, "t", *RAN)
     name = inspected(scheduler)[0]["Name"].strip("/")
     os.kill(process_with("--name", name), signal.SIGKILL)
-    assert follow(scheduler, "t", *RAN, "TASK_FAILED")["message"] == "Container terminated with signal Killed"
-    eventually(lambda: not docker("ps", "-q", "--filter", f"name={name}"), 20, "the container ends")
+    eventually(lambda: "Reconnected to the Docker daemon" in cluster.read(scheduler.framework_id, "t", "stderr"), 60, "the executor reconnects")
+    docker("exec", "-d", name, "touch", "/tmp/go", check=False)
+    assert follow(scheduler, "t", *RAN, "TASK_FAILED", seconds=60)["message"] == "Container exited with status 3"
+    assert cluster.read(scheduler.framework_id, "t").count("last words") == 1
 
 
 def process_with(*words):

@@ -48,6 +48,27 @@ impl Docker {
         self.command(["stop", "-t", &seconds.to_string(), container])
     }
 
+    /// Prints the exit code of a container when it has ended.
+    pub fn wait(&self, container: &str) -> Vec<String> {
+        self.command(["wait", container])
+    }
+
+    /// Prints nothing, and fails if the container's log driver cannot be read.
+    pub fn probe_logs(&self, container: &str) -> Vec<String> {
+        self.command(["logs", "--tail", "0", container])
+    }
+
+    /// Prints a container's output from a time after the Unix epoch until the container ends.
+    pub fn follow_logs(&self, container: &str, since: std::time::Duration) -> Vec<String> {
+        let since = format!("{}.{:09}", since.as_secs(), since.subsec_nanos());
+        self.command(["logs", "--follow", "--since", &since, container])
+    }
+
+    /// Prints a container's output from now until the container ends.
+    pub fn attach(&self, container: &str) -> Vec<String> {
+        self.command(["attach", "--no-stdin", "--sig-proxy=false", container])
+    }
+
     /// Makes a container that nobody starts, to look into its image.
     pub fn create(&self, container: &str, image: &str) -> Vec<String> {
         // An image may say no command, and docker wants one.

@@ -53,6 +53,12 @@ pub(crate) fn text(value: &Value, path: &[&str]) -> Option<String> {
     }
 }
 
+/// The signal that `docker stop` sends first, from the output of [`crate::Docker::inspect`]: a name or a number.
+pub fn stop_signal(output: &str) -> Option<String> {
+    let Ok(Value::Array(found)) = json::parse_value(output.as_bytes()) else { return None };
+    text(found.first()?, &["Config", "StopSignal"])
+}
+
 impl Container {
     /// Reads the output of [`crate::Docker::inspect`].
     pub fn parse(output: &str) -> Result<Container, String> {

@@ -15,7 +15,7 @@ mod run;
 mod secrets;
 
 pub use client::{Docker, Invocation, parse_devices, parse_processes};
-pub use container::{Container, container_id, container_name};
+pub use container::{Container, container_id, container_name, stop_signal};
 pub use end::End;
 pub use limits::{Limits, Most};
 pub use run::{Run, network::networks_of_status, variables::can_hide};

@@ -134,6 +134,15 @@ impl Checks {
         self.each(Checker::pause);
     }
 
+    /// As [`Checks::pause`], but only for checks that run a command.
+    pub fn pause_commands(&mut self) {
+        self.each(|checker| {
+            if matches!(checker.spec().target, spec::Target::Command(_)) {
+                checker.pause();
+            }
+        });
+    }
+
     /// Checks again, at once.
     pub fn resume(&mut self, now: Instant) {
         self.each(|checker| checker.resume(now));

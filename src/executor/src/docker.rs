@@ -7,6 +7,8 @@
 //!                                             docker stop, which kills after the grace period
 //! ```
 //!
+//! If `docker run` ends before the container, `reconnection` takes its place.
+//!
 //! [`core`] decides, [`shell`] acts; crate `docker` says what the container is made of. Agents of Apache Mesos start it
 //! with the same flags as ours.
 //!
@@ -17,6 +19,7 @@ pub mod core;
 mod flags;
 mod inspection;
 mod kernel_log;
+mod reconnection;
 pub mod shell;
 
 pub use flags::DockerExecutorFlags;

@@ -37,6 +37,10 @@ pub enum Input {
     NotRun(String),
     /// `docker run` ended with this wait status.
     Ended(i32),
+    /// The connection to the Docker daemon is lost. The container may still run.
+    Detached,
+    /// The Docker daemon answers again.
+    Attached,
     /// What docker knows about the end, after [`Effect::Explain`].
     Explained(Option<End>),
     /// The container's first process has ended: `docker run` should do so, too.
@@ -71,6 +75,14 @@ pub enum Effect {
     StartChecks(Box<TaskInfo>, Option<i32>),
     /// No results of checks count any more.
     StopChecks,
+    /// Suspend the checks that need `docker exec`.
+    PauseCommandChecks,
+    /// Continue them.
+    ResumeChecks,
+    /// Send the container's stop signal to its first process, without docker.
+    SendStopSignal,
+    /// Send SIGKILL to the container's first process, without docker.
+    SendKillSignal,
     /// Ask docker why `docker run` failed, then report [`Input::Explained`].
     Explain,
     /// `docker stop`, which kills the container after this time. It replaces an earlier one.
@@ -122,6 +134,8 @@ pub struct DockerExecutor {
     task: Option<TaskInfo>,
     network: Option<NetworkInfo>,
     kill: Option<Kill>,
+    /// Whether the connection to the Docker daemon is lost.
+    detached: bool,
     /// How `docker run` ended, before docker told about the container.
     ended: Option<i32>,
     /// When something has waited long enough for `docker inspect`.
@@ -148,6 +162,7 @@ impl DockerExecutor {
             task: None,
             network: None,
             kill: None,
+            detached: false,
             ended: None,
             inspect_by: None,
             explain_by: None,
@@ -173,6 +188,8 @@ impl DockerExecutor {
             Input::Inspected(found) => self.inspected(now, found),
             Input::NotRun(message) => self.terminated(now, TaskState::TaskFailed, None, message),
             Input::Ended(wait_status) => self.ended(now, wait_status),
+            Input::Detached => self.detach(),
+            Input::Attached => self.attach(),
             Input::Explained(end) => self.explained(now, end.as_ref()),
             Input::ProcessEnded => self.process_ended(now),
             Input::NotStopped(why) => self.not_stopped(now, &why),
@@ -266,6 +283,7 @@ impl DockerExecutor {
             self.update(now, running);
             if self.kill.is_none() && self.ended.is_none() {
                 self.effects.push(Effect::StartChecks(Box::new(task), container.pid));
+                self.effects.extend(self.detached.then_some(Effect::PauseCommandChecks));
             }
         }
         if let Some(wait_status) = self.ended.take() {
@@ -273,6 +291,19 @@ impl DockerExecutor {
         } else if self.kill.is_some() {
             self.begin_kill(now);
         }
+    }
+
+    fn detach(&mut self) {
+        self.log(Severity::Warning, "Lost the connection to the Docker daemon; leaving the container running and reconnecting");
+        (self.detached, self.ended) = (true, None);
+        self.effects.push(Effect::PauseCommandChecks);
+    }
+
+    fn attach(&mut self) {
+        self.info("Reconnected to the Docker daemon");
+        self.detached = false;
+        // Checks would fail in a container that has ended meanwhile.
+        self.effects.extend(self.notice_by.is_none().then_some(Effect::ResumeChecks));
     }
 
     fn container_status(&self) -> Option<ContainerStatus> {

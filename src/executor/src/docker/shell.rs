@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::process::Stdio;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Instant, SystemTime};
 
 use docker::{Docker, End, Invocation, Run};
 use launch::capture::Capture;
@@ -19,6 +19,7 @@ use super::complaint::Complaints;
 use super::core::{DockerExecutor, Effect, Input};
 use super::flags::{ContainerFlags, DockerExecutorFlags};
 use super::inspection::{Inspection, command};
+use super::reconnection::{Change, Reconnection};
 use crate::checks::{Checks, Place, Report};
 use crate::child::Process;
 use crate::net::{self, Interest};
@@ -103,6 +104,9 @@ fn run(flags: &ContainerFlags, mut variables: BTreeMap<String, String>) -> Resul
         executor,
         checks: Checks::default(),
         run: None,
+        run_failed: None,
+        reconnection: None,
+        stop_signal: libc::SIGTERM,
         inspection: None,
         container: None,
         memory: None,
@@ -124,6 +128,11 @@ struct Shell<'a> {
     checks: Checks,
     /// `docker run`
     run: Option<Process>,
+    /// When `docker run` ended without success.
+    run_failed: Option<SystemTime>,
+    reconnection: Option<Reconnection>,
+    /// What `docker stop` would send first.
+    stop_signal: i32,
     inspection: Option<Inspection>,
     /// The container's first process, which is no child of this one.
     container: Option<Watch>,
@@ -158,7 +167,8 @@ impl Shell<'_> {
             let poll = polled.map(|_| Instant::now() + POLL_INTERVAL);
             let inspection = self.inspection.as_ref().map(Inspection::deadline);
             let others = [self.executor.next_timeout(), self.transport.deadline(), self.checks.deadline()];
-            let deadline = others.into_iter().chain([inspection, poll]).flatten().min();
+            let reconnection = self.reconnection.as_ref().and_then(Reconnection::deadline);
+            let deadline = others.into_iter().chain([inspection, reconnection, poll]).flatten().min();
             let ready = net::wait(&interests, deadline.map(|at| at.saturating_duration_since(Instant::now())));
             let now = Instant::now();
             let exited = pidfd.is_some_and(|fd| ready.readable(fd)) || polled.is_some_and(Watch::has_exited);
@@ -183,6 +193,9 @@ impl Shell<'_> {
             if let Some(inspection) = &mut self.inspection {
                 inspection.progress(now);
             }
+            if let Some(change) = self.reconnection.as_mut().and_then(|one| one.progress(now)) {
+                self.connection_changed(now, change);
+            }
             if self.executor.next_timeout().is_some_and(|at| at <= now) {
                 self.decide(now, Input::Timeout);
             }
@@ -202,7 +215,10 @@ impl Shell<'_> {
     fn reaped(&mut self, now: Instant, pid: i32, status: i32) {
         if self.run.as_mut().is_some_and(|run| run.is_over(pid)) {
             self.run = None;
-            self.end_container();
+            if self.container_runs() {
+                return self.reconnect(now, SystemTime::now());
+            }
+            self.run_failed = (!wait_status::succeeded(status)).then(SystemTime::now);
             if let Some(inspection) = &mut self.inspection {
                 inspection.is_over(now);
             }
@@ -213,6 +229,11 @@ impl Shell<'_> {
             let pid = found.as_ref().and_then(|(container, _)| container.pid);
             self.memory = pid.and_then(|pid| cgroup::of_process(pid, "memory"));
             self.container = pid.and_then(Watch::open);
+            let signal = found.as_ref().and_then(|(_, output)| docker::stop_signal(output));
+            self.stop_signal = signal.as_deref().and_then(signal_number).unwrap_or(libc::SIGTERM);
+            if let Some(ended) = self.run_failed.filter(|_| self.container_runs()) {
+                self.reconnect(now, ended);
+            }
             let found = found.map(|(container, output)| (container, self.settings.without_secrets(output)));
             self.decide(now, Input::Inspected(found));
             if started && self.container.is_none() {
@@ -229,19 +250,42 @@ impl Shell<'_> {
                 end.error = self.complaints.as_ref().and_then(Complaints::reason);
             }
             self.decide(now, Input::Explained(Some(end)));
+        } else if let Some(change) = self.reconnection.as_mut().and_then(|one| one.reaped(now, pid, status)) {
+            self.connection_changed(now, change);
         } else {
             let reports = self.checks.reaped(now, pid, status);
             reports.into_iter().for_each(|report| self.decide(now, report.into()));
         }
     }
 
-    /// `docker run` ends before its container when it loses the daemon. Nobody would end that any more.
-    fn end_container(&self) {
-        let Some(container) = self.container.as_ref().filter(|container| !container.has_exited()) else { return };
-        warning!("docker run has lost the container, which is killed");
-        if let Err(error) = container.signal(libc::SIGKILL) {
-            warning!("Failed to kill process {}: {}", container.pid(), stout::strerror(&error));
-        }
+    fn container_runs(&self) -> bool {
+        self.container.as_ref().is_some_and(|container| !container.has_exited())
+    }
+
+    /// `docker run` ends before its container when it loses the daemon.
+    fn reconnect(&mut self, now: Instant, ended: SystemTime) {
+        self.reconnection = Some(Reconnection::new(now, ended, &self.settings.docker, &self.settings.name));
+        self.decide(now, Input::Detached);
+    }
+
+    fn connection_changed(&mut self, now: Instant, change: Change) {
+        let input = match change {
+            Change::Attached => Input::Attached,
+            Change::Ended(status) if !self.container_runs() => {
+                self.reconnection = None;
+                Input::Ended(status)
+            }
+            // A daemon that shuts down may report an exit code for a container that still runs.
+            Change::Ended(_) | Change::Detached => Input::Detached,
+        };
+        self.decide(now, input);
+    }
+
+    /// An executor that is not root may lack the permission.
+    fn signal(&self, signal: i32) -> Option<Input> {
+        let container = self.container.as_ref()?;
+        let error = container.signal(signal).err()?;
+        Some(Input::NotStopped(format!("Failed to signal process {}: {}", container.pid(), stout::strerror(&error))))
     }
 
     /// Lets the executor decide, and does what it decided and what follows from that.
@@ -272,6 +316,10 @@ impl Shell<'_> {
             Effect::StopInspecting => self.inspection = None,
             Effect::StartChecks(task, pid) => self.checks.start(now, &task, &self.place(pid)),
             Effect::StopChecks => self.checks.stop(),
+            Effect::PauseCommandChecks => self.checks.pause_commands(),
+            Effect::ResumeChecks => self.checks.resume(now),
+            Effect::SendStopSignal => return self.signal(self.stop_signal),
+            Effect::SendKillSignal => return self.signal(libc::SIGKILL),
             Effect::Explain => match self.explain() {
                 Ok(explanation) => self.explanation = Some(explanation),
                 Err(why) => {
@@ -349,6 +397,12 @@ impl Shell<'_> {
         self.stop = Some((Process::spawn(&mut command, "Failed to execute docker")?, errors));
         Ok(())
     }
+}
+
+/// Docker accepts `3`, `QUIT` and `SIGQUIT`.
+fn signal_number(text: &str) -> Option<i32> {
+    let name = format!("SIG{}", text.to_uppercase().trim_start_matches("SIG"));
+    text.parse().ok().or_else(|| name.parse::<nix::sys::signal::Signal>().ok().map(|signal| signal as i32))
 }
 
 impl From<Report> for Input {

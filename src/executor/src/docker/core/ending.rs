@@ -89,9 +89,14 @@ impl DockerExecutor {
         }
         let end = *kill.end.get_or_insert(now.instant + kill.grace.to_std());
         let rest = end.saturating_duration_since(now.instant);
-        kill.again = Some(now.instant + rest + KILL_RETRY_INTERVAL.to_std());
-        self.kill = Some(kill);
-        self.effects.push(Effect::Stop(Duration::from_nanos(i64::try_from(rest.as_nanos()).unwrap_or(i64::MAX))));
+        let retry = end.max(now.instant) + KILL_RETRY_INTERVAL.to_std();
+        let (effect, again) = match (self.detached, rest.is_zero()) {
+            (false, _) => (Effect::Stop(Duration::from_nanos(i64::try_from(rest.as_nanos()).unwrap_or(i64::MAX))), retry),
+            (true, false) => (Effect::SendStopSignal, end),
+            (true, true) => (Effect::SendKillSignal, retry),
+        };
+        self.kill = Some(Kill { again: Some(again), ..kill });
+        self.effects.push(effect);
     }
 
     pub(super) fn not_stopped(&mut self, now: Now, why: &str) {
@@ -113,17 +118,23 @@ impl DockerExecutor {
 
     pub(super) fn process_ended(&mut self, now: Now) {
         if self.phase == Phase::Running {
-            self.notice_by = Some(now.instant + NOTICE_PATIENCE.to_std());
+            // The state of a killed task does not depend on its exit status.
+            let patience = if self.detached && self.kill.is_some() { Duration::ZERO } else { NOTICE_PATIENCE };
+            self.notice_by = Some(now.instant + patience.to_std());
+        }
+    }
+
+    fn final_state(&self, succeeded: bool) -> (TaskState, Option<Reason>) {
+        match self.kill {
+            Some(Kill { cause: Cause::TooLong, .. }) => (TaskState::TaskFailed, Some(Reason::MaxCompletionTimeReached)),
+            Some(kill) if kill.begun => (TaskState::TaskKilled, None),
+            Some(_) | None if succeeded => (TaskState::TaskFinished, None),
+            Some(_) | None => (TaskState::TaskFailed, None),
         }
     }
 
     pub(super) fn run_ended(&mut self, now: Now, wait_status: i32) {
-        let (state, reason) = match self.kill {
-            Some(Kill { cause: Cause::TooLong, .. }) => (TaskState::TaskFailed, Some(Reason::MaxCompletionTimeReached)),
-            Some(kill) if kill.begun => (TaskState::TaskKilled, None),
-            Some(_) | None if wait_status::succeeded(wait_status) => (TaskState::TaskFinished, None),
-            Some(_) | None => (TaskState::TaskFailed, None),
-        };
+        let (state, reason) = self.final_state(wait_status::succeeded(wait_status));
         if state == TaskState::TaskFailed && reason.is_none() {
             self.phase = Phase::Failing { wait_status };
             (self.completion, self.notice_by) = (None, None);
@@ -182,7 +193,8 @@ impl DockerExecutor {
         }
         if over(self.notice_by) {
             self.log(Severity::Warning, "The container's process has exited, but docker failed to notice it");
-            self.terminated(now, TaskState::TaskFailed, None, "Failed to get exit status of container".to_owned());
+            let (state, reason) = self.final_state(false);
+            self.terminated(now, state, reason, "Failed to get exit status of container".to_owned());
         }
         if over(self.give_up) {
             self.give_up = None;

@@ -1,0 +1,88 @@
+"""The Docker daemon is restarted, with live restore, under running tasks."""
+
+import contextlib
+
+import pytest
+
+from formats.machine import own_network
+from harness import cgroups, dockerd
+from harness.linux_agent import linux_agent
+from harness.waiting import eventually
+from suites.docker import container
+
+REASON = cgroups.why_not() or dockerd.why_not()
+pytestmark = [
+    pytest.mark.skipif(bool(REASON), reason=str(REASON)),
+    pytest.mark.ours_only("1.11.0 fails a task whose `docker run` loses the daemon, and does not start without the daemon"),
+]
+
+
+@pytest.fixture(scope="module")
+def daemon():
+    with own_network():
+        try:
+            started = dockerd.Dockerd().start("--live-restore")
+        except dockerd.Unavailable as why:
+            pytest.skip(str(why))
+        yield started
+        started.stop()
+
+
+@pytest.fixture
+def site(daemon):
+    with linux_agent(None, containerizers="docker", docker_socket=dockerd.SOCKET, executor_shutdown_grace_period="60secs") as made:
+        yield made
+
+
+@contextlib.contextmanager
+def outage(daemon):
+    daemon.suspend()
+    try:
+        yield
+    finally:
+        daemon.resume()
+
+
+def sandbox(site, task):
+    return next(site.agent.work_dir.glob(f"slaves/*/frameworks/*/executors/{task}/runs/latest"))
+
+
+def wait_for_text(site, task, file, text):
+    eventually(lambda: text in (sandbox(site, task) / file).read_text(), 60, f"{text!r} in {file} of {task}")
+
+
+def after(file):
+    return f"until [ -e $MESOS_SANDBOX/{file} ]; do sleep 0.1; done"
+
+
+def with_parameter(key, value):
+    return container(parameters=[{"key": key, "value": value}])
+
+
+def test_tasks_keep_their_output_exit_status_and_stop_signal(daemon, site):
+    steps = f"echo @before >&2; {after('down')}; echo @during >&2; echo printed; {after('up')}; echo @after >&2; exit 3"
+    logged, unlogged = site.launch(steps, container()), site.launch(steps, with_parameter("log-driver", "none"))
+    short = site.launch(after("down"), container())
+    # The parenthesis ends the subshell of `launch`, so that the first process has the trap.
+    saves = f":); trap 'echo saved >$MESOS_SANDBOX/out; exit' USR1; echo @before >&2; {after('never')}; (:"
+    killed = site.launch(saves, with_parameter("stop-signal", "USR1"))
+    tasks = logged, unlogged, short, killed
+    for task in tasks:
+        site.reaches(task, "TASK_RUNNING")
+    for task in logged, killed:
+        wait_for_text(site, task, "stderr", "@before")
+    with outage(daemon):
+        for task in tasks:
+            wait_for_text(site, task, "stderr", "Lost the connection to the Docker daemon")
+            (sandbox(site, task) / "down").touch()
+        wait_for_text(site, logged, "out", "printed")
+        site.kill(killed)
+        assert site.output(killed) == "saved\n"
+    site.reaches(short, "TASK_FINISHED")
+    eventually(lambda: len(dockerd.names("--filter", "status=running")) == 2, 60, "two containers are left")
+    (sandbox(site, logged) / "up").touch()
+    assert site.reaches(logged, "TASK_FAILED")["message"] == "Container exited with status 3"
+    lines = (sandbox(site, logged) / "stderr").read_text().splitlines()
+    assert [line for line in lines if line.startswith("@")] == ["@before", "@during", "@after"]
+    (sandbox(site, unlogged) / "up").touch()
+    assert site.reaches(unlogged, "TASK_FAILED")["message"] == "Container exited with status 3"

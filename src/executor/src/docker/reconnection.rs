@@ -1,0 +1,210 @@
+//! Replaces a `docker run` that has ended before its container, as it does when the Docker daemon restarts.
+//!
+//! ```text
+//! Waiting --> docker inspect --> docker logs --tail 0 --> docker logs --follow, or docker attach; and docker wait --> exit code
+//!    ^______________|_ no answer ______________________________________________________________________|_ no exit code
+//! ```
+
+use std::process::Stdio;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use docker::Docker;
+use launch::capture::Capture;
+use launch::{wait_status, warning};
+
+use super::inspection::command;
+use crate::child::Process;
+
+const FIRST_PAUSE: Duration = Duration::from_millis(250);
+/// Each attempt starts a Docker client, for every task of the machine.
+const LONGEST_PAUSE: Duration = Duration::from_secs(4);
+/// For a command that a working daemon answers at once.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A change in the connection to the container.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Change {
+    /// The daemon answers again.
+    Attached,
+    /// The connection is lost again.
+    Detached,
+    /// The container has ended with this wait status, and its output is copied.
+    Ended(i32),
+}
+
+enum State {
+    Waiting,
+    Inspecting(Process),
+    ProbingLogs(Process),
+    Following {
+        output: Option<Process>,
+        wait: Process,
+        printed: Capture,
+    },
+    /// `docker wait` has ended, with or without a wait status. The output may be incomplete.
+    Draining {
+        output: Process,
+        status: Option<i32>,
+    },
+}
+
+/// The connection to one container.
+pub struct Reconnection {
+    docker: Docker,
+    container: String,
+    state: State,
+    deadline: Option<Instant>,
+    pause: Duration,
+    /// The sandbox has the output up to this time.
+    copied_until: SystemTime,
+}
+
+fn quietly(words: &[String]) -> Result<Process, String> {
+    Process::spawn(
+        command(words).stdout(Stdio::null()).stderr(Stdio::null()),
+        "Failed to execute docker",
+    )
+}
+
+impl Reconnection {
+    /// `docker run` has ended at `ended`.
+    pub fn new(now: Instant, ended: SystemTime, docker: &Docker, container: &str) -> Reconnection {
+        Reconnection {
+            docker: docker.clone(),
+            container: container.to_owned(),
+            state: State::Waiting,
+            deadline: Some(now),
+            pause: FIRST_PAUSE,
+            copied_until: ended,
+        }
+    }
+
+    /// When [`Reconnection::progress`] is due.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.deadline
+    }
+
+    /// Starts the next attempt, or ends a command that takes too long.
+    pub fn progress(&mut self, now: Instant) -> Option<Change> {
+        self.deadline.filter(|at| *at <= now)?;
+        match self.state {
+            State::Waiting => self.enter(
+                now,
+                quietly(&self.docker.inspect(&self.container)).map(State::Inspecting),
+            ),
+            State::Inspecting(_) | State::ProbingLogs(_) | State::Following { .. } => {
+                self.retry_later(now)
+            }
+            State::Draining { status, .. } => {
+                self.copied_until = SystemTime::now();
+                return Some(self.finish(now, status));
+            }
+        }
+        None
+    }
+
+    /// A child of the executor has ended, perhaps one of these commands.
+    pub fn reaped(&mut self, now: Instant, pid: i32, status: i32) -> Option<Change> {
+        let succeeded = wait_status::succeeded(status);
+        match &mut self.state {
+            State::Waiting => None,
+            State::Inspecting(process) => {
+                process.is_over(pid).then_some(())?;
+                if succeeded {
+                    self.enter(
+                        now,
+                        quietly(&self.docker.probe_logs(&self.container)).map(State::ProbingLogs),
+                    );
+                } else {
+                    self.retry_later(now);
+                }
+                None
+            }
+            State::ProbingLogs(process) => {
+                process.is_over(pid).then_some(())?;
+                self.enter(now, self.follow(succeeded));
+                matches!(self.state, State::Following { .. }).then_some(Change::Attached)
+            }
+            State::Following {
+                output,
+                wait,
+                printed,
+            } => {
+                if output.take_if(|output| output.is_over(pid)).is_some() {
+                    self.copied_until = SystemTime::now();
+                }
+                wait.is_over(pid).then_some(())?;
+                let code = printed
+                    .text()
+                    .trim()
+                    .parse::<u8>()
+                    .ok()
+                    .filter(|_| succeeded);
+                let status = code.map(|code| wait_status::from_exit_code(code.into()));
+                let Some(output) = output.take() else {
+                    return Some(self.finish(now, status));
+                };
+                self.enter(now, Ok(State::Draining { output, status }));
+                None
+            }
+            State::Draining { output, status } => {
+                output.is_over(pid).then_some(())?;
+                let status = *status;
+                self.copied_until = SystemTime::now();
+                Some(self.finish(now, status))
+            }
+        }
+    }
+
+    /// Only `docker logs` has what the container printed while nobody was attached.
+    fn follow(&self, has_logs: bool) -> Result<State, String> {
+        let failed = |error| format!("Failed to make a file: {}", stout::strerror(&error));
+        let printed = Capture::new().map_err(failed)?;
+        let mut wait = command(&self.docker.wait(&self.container));
+        wait.stdout(printed.stdio().map_err(failed)?)
+            .stderr(Stdio::null());
+        let wait = Process::spawn(&mut wait, "Failed to execute docker")?;
+        let since = self
+            .copied_until
+            .duration_since(UNIX_EPOCH)
+            .unwrap_or_default();
+        let words = if has_logs {
+            self.docker.follow_logs(&self.container, since)
+        } else {
+            self.docker.attach(&self.container)
+        };
+        let output = Some(Process::spawn(
+            &mut command(&words),
+            "Failed to execute docker",
+        )?);
+        Ok(State::Following {
+            output,
+            wait,
+            printed,
+        })
+    }
+
+    fn enter(&mut self, now: Instant, state: Result<State, String>) {
+        match state {
+            Ok(state) => {
+                self.deadline =
+                    (!matches!(state, State::Following { .. })).then_some(now + TIMEOUT);
+                self.state = state;
+            }
+            Err(why) => {
+                warning!("{why}");
+                self.retry_later(now);
+            }
+        }
+    }
+
+    fn finish(&mut self, now: Instant, status: Option<i32>) -> Change {
+        self.retry_later(now);
+        status.map_or(Change::Detached, Change::Ended)
+    }
+
+    fn retry_later(&mut self, now: Instant) {
+        (self.state, self.deadline) = (State::Waiting, Some(now + self.pause));
+        self.pause = LONGEST_PAUSE.min(self.pause * 2);
+    }
+}
