@@ -86,3 +86,16 @@ def test_tasks_keep_their_output_exit_status_and_stop_signal(daemon, site):
     assert [line for line in lines if line.startswith("@")] == ["@before", "@during", "@after"]
     (sandbox(site, unlogged) / "up").touch()
     assert site.reaches(unlogged, "TASK_FAILED")["message"] == "Container exited with status 3"
+
+
+def test_an_agent_that_starts_before_the_daemon_waits_for_it(daemon, site):
+    site.agent.flags["executor_reregistration_timeout"] = "8secs"
+    task = site.launch(after("up"), container())
+    site.reaches(task, "TASK_RUNNING")
+    with outage(daemon):
+        site.agent.kill()
+        site.agent.start(wait=False)
+        site.logs("Waiting for the Docker daemon")
+    site.logs("Re-registered with master")
+    (sandbox(site, task) / "up").touch()
+    site.reaches(task, "TASK_FINISHED")

@@ -78,7 +78,7 @@ impl Containerizer {
             }
         }
         let (containers, others) = containers.into_iter().partition(|container| container.kind == Kind::Mesos);
-        docker::recovery::recover(&self.shared, others).await?;
+        docker::recovery::recover(&self.shared, others).await;
         let containers: Vec<Recoverable> = containers;
         let (mut alive, mut ended) = (Vec::new(), Vec::new());
         let mut sandboxes = BTreeMap::new();

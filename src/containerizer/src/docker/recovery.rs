@@ -19,18 +19,38 @@ use crate::recovery::{Found, Kind, Neighbours, Recoverable, take_over};
 
 /// A daemon that is about to start itself may take its time.
 const PATIENCE: Duration = Duration::from_secs(60);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// One in so many failed attempts is logged.
+const ATTEMPTS_PER_WARNING: u32 = 30;
 
-/// Takes containers over; comes back before the orphans are gone. The error is upstream's text.
-pub(crate) async fn recover(shared: &Arc<Shared>, containers: Vec<Recoverable>) -> Result<(), String> {
+/// Repeats a request until the daemon answers it.
+async fn with_retries<T, F: Future<Output = Result<T, String>>>(request: impl Fn() -> F) -> T {
+    let mut failures = 0;
+    loop {
+        match request().await {
+            Ok(response) => return response,
+            Err(error) if failures == 0 => tracing::warn!("Waiting for the Docker daemon; start it, or correct --docker_socket: {error}"),
+            Err(_) => {}
+        }
+        failures = (failures + 1) % ATTEMPTS_PER_WARNING;
+        tokio::time::sleep(RETRY_INTERVAL.to_std()).await;
+    }
+}
+
+/// Takes containers over; comes back before the orphans are gone. Waits for the Docker daemon.
+pub(crate) async fn recover(shared: &Arc<Shared>, containers: Vec<Recoverable>) {
     let Some(settings) = shared.config.docker.clone() else {
         for container in containers {
             tracing::warn!("Container {} is one of docker, which is not among --containerizers", container.container);
             shared.exited(&container.container, None);
         }
-        return Ok(());
+        return;
     };
-    let listed = cli::within(PATIENCE, &settings.docker.list()).await?;
-    listed.result?;
+    let list = || async {
+        let listed = cli::within(PATIENCE, &settings.docker.list()).await?;
+        listed.result.clone().map(|()| listed)
+    };
+    let listed = with_retries(list).await;
     let names = listed.text.lines().filter_map(|name| Some((container_id(name)?, name)));
     let mut names: BTreeMap<&str, &str> = names.collect();
     let (mut alive, mut ended) = (Vec::new(), Vec::new());
@@ -47,7 +67,7 @@ pub(crate) async fn recover(shared: &Arc<Shared>, containers: Vec<Recoverable>) 
     // Before a container can end, which releases its GPUs.
     let all = alive.iter().map(|(container, _)| container).chain(ended.iter().map(|(container, _)| container));
     let all: Vec<Arc<Container>> = all.cloned().collect();
-    gpus::recover(shared, &settings, &all, PATIENCE).await?;
+    with_retries(|| gpus::recover(shared, &settings, &all, PATIENCE)).await;
     for (container, handle) in alive {
         shared.containers().insert(container.id.clone(), Arc::clone(&container));
         tokio::spawn(life::watch(Arc::clone(shared), container, handle));
@@ -59,7 +79,6 @@ pub(crate) async fn recover(shared: &Arc<Shared>, containers: Vec<Recoverable>) 
     let is_foreign = |name: &str| container_id(name.strip_suffix(EXECUTOR).unwrap_or(name)).is_some_and(|id| neighbours.own(id));
     let orphans = names.into_values().chain(executors).filter(|name| settings.kill_orphans && !is_foreign(name)).map(str::to_owned).collect();
     tokio::spawn(end(Arc::clone(shared), settings, ended, orphans));
-    Ok(())
 }
 
 /// `ended` are containers whose executor is gone, with its process if it had one.
