@@ -62,7 +62,7 @@ pub fn stop_signal(output: &str) -> Option<String> {
 impl Container {
     /// Reads the output of [`crate::Docker::inspect`].
     pub fn parse(output: &str) -> Result<Container, String> {
-        let parsed = json::parse_value(output.as_bytes()).map_err(|error| format!("Failed to parse JSON: {error}"))?;
+        let parsed = stout::flags::json::parse_secret(output).map_err(|error| format!("Failed to parse JSON: {error}"))?;
         let container = match &parsed {
             Value::Array(found) if found.len() == 1 => &found[0],
             _ => return Err("Failed to find container".to_owned()),

@@ -14,6 +14,7 @@ use daemon::modules::Parameters;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use prost::{Message, Name};
+use proto::json::ParseError;
 
 const DEFAULT_SECONDS: u64 = 30;
 /// Between SIGTERM and SIGKILL.
@@ -215,7 +216,60 @@ impl Script {
     ) -> Result<Option<M>, ScriptError> {
         let output = self.run(input).await?;
         let output = Some(output.trim_ascii()).filter(|output| !output.is_empty());
-        let parsed = output.map(proto::json::from_str).transpose();
-        parsed.map_err(|error| ScriptError::Output(self.command.clone(), error.to_string()))
+        let parse = |output| {
+            proto::json::from_str(output).map_err(|error| {
+                ScriptError::Output(self.command.clone(), without_content::<M>(&error, output))
+            })
+        };
+        output.map(parse).transpose()
+    }
+}
+
+/// Describes invalid output without quoting it, because it may contain passwords.
+fn without_content<M: Name>(error: &ParseError, output: &[u8]) -> String {
+    /// These messages name only fields of the schema.
+    const SAFE: [&str; 3] = [
+        "Missing required fields",
+        "Not expecting a JSON",
+        "Expecting a JSON",
+    ];
+    match error {
+        ParseError::Json(_) => {
+            let position = stout::flags::json::parse_secret(&String::from_utf8_lossy(output)).err();
+            position.unwrap_or_else(|| "it is not JSON".to_owned())
+        }
+        ParseError::Convert(text) if SAFE.iter().any(|prefix| text.starts_with(prefix)) => {
+            text.clone()
+        }
+        ParseError::Convert(_) => format!("a value does not fit its field of {}", M::NAME),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proto::mesos::slave::ContainerLaunchInfo;
+
+    use super::*;
+
+    #[test]
+    fn invalid_output_is_located_and_never_quoted() {
+        for (output, expected) in [
+            (
+                r#"{"user": "a"b", "rootfs": "hunter2"}"#,
+                "line 1, column 13",
+            ),
+            ("{}\nhunter2", "line 2, column 1"),
+            ("hunter2", "line 1"),
+            (r#"{"no_new_privileges": "hunter2"}"#, "does not fit"),
+            (r#"{"user": ["hunter2"]}"#, "field 'user'"),
+        ] {
+            let error =
+                proto::json::from_str::<ContainerLaunchInfo>(output.as_bytes()).unwrap_err();
+            let text = without_content::<ContainerLaunchInfo>(&error, output.as_bytes());
+            assert!(
+                text.contains(expected) && !text.contains("hunter2"),
+                "{text}"
+            );
+        }
     }
 }
