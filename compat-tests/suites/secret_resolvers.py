@@ -202,3 +202,24 @@ def test_the_namespace_is_sent_and_no_redirect_is_followed(tmp_path):
             assert "status 307" in failure(site, "db")
         server.shutdown()
     assert requests == [("/v1/secret/data/db", "team/a", "t0ken")]
+
+
+def test_a_local_vault_is_asked_without_the_proxy_and_again_after_a_transient_error(tmp_path):
+    statuses, paths = [429, 503, 200, 403], []
+
+    class Scripted(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            paths.append(self.path)  # a request to a proxy has the whole URL here
+            self.send_response(statuses.pop(0))
+            self.end_headers()
+            self.wfile.write(b'{"data": {"data": {"password": "right"}}}')
+
+    (tmp_path / "token").write_text("t0ken\n")
+    with http.server.HTTPServer(("127.0.0.1", 0), Scripted) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        address = f"http://127.0.0.1:{server.server_port}"
+        with linux_agent({"http_proxy": address, "no_proxy": "", "NO_PROXY": ""}, **from_vault(address, tmp_path / "token")) as site:
+            assert read(site, "db", "password") == "right"
+            assert "status 403" in failure(site, "db")
+        server.shutdown()
+    assert paths == ["/v1/secret/data/db"] * 4

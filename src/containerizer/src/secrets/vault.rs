@@ -3,6 +3,8 @@
 //! Like image pulls it uses `curl`. The token goes through curl's standard input, and the response through its output.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::process::Output;
 
 use bytes::Bytes;
 use proto::json::{self, Json, Value};
@@ -16,6 +18,11 @@ use crate::provisioner::program;
 
 /// Characters of an error text that go into a status.
 const LONGEST_REASON: usize = 300;
+
+/// The pauses before the retries of a request.
+const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(1500)];
+/// The exit codes of curl for a connection that is refused, or closed before the response is complete.
+const CONNECTION_FAILURES: [i32; 5] = [7, 18, 52, 55, 56];
 
 /// The fields of the secrets that one launch has read, by URL: a user name and its password are of the same version.
 pub(super) type Documents = BTreeMap<String, BTreeMap<String, Value>>;
@@ -68,6 +75,38 @@ fn option(name: &str, value: &str) -> String {
     format!(
         "{name} = \"{}\"\n",
         value.replace('\\', "\\\\").replace('"', "\\\"")
+    )
+}
+
+/// Whether the host of a URL is `localhost` or a loopback address.
+fn is_loopback(url: &str) -> bool {
+    let authority = url.split('/').nth(2).unwrap_or_default();
+    let host = authority.rsplit('@').next().unwrap_or_default();
+    let host = match host.strip_prefix('[') {
+        Some(rest) => rest.split(']').next(),
+        None => host.split(':').next(),
+    };
+    let host = host.unwrap_or_default();
+    host.eq_ignore_ascii_case("localhost")
+        || host
+            .parse::<IpAddr>()
+            .is_ok_and(|address| address.to_canonical().is_loopback())
+}
+
+/// Whether a later attempt can succeed. 412 comes from a standby that lags, and 501 from a Vault that is not initialized.
+fn is_transient(curl: &Output) -> bool {
+    match curl.status.code() {
+        Some(0) => matches!(response(curl).0, 412 | 429 | 500 | 502..=599),
+        code => code.is_some_and(|code| CONNECTION_FAILURES.contains(&code)),
+    }
+}
+
+/// curl prints the status after the body.
+fn response(curl: &Output) -> (u16, &[u8]) {
+    let (body, status) = curl.stdout.split_at(curl.stdout.len().saturating_sub(3));
+    (
+        String::from_utf8_lossy(status).parse().unwrap_or_default(),
+        body,
     )
 }
 
@@ -134,8 +173,9 @@ impl VaultResolver {
         let (role, name) = requester.path(&reference.name, self.flags.per_role)?;
         let url = format!("{}{}{}", self.engine, url_path(&role), url_path(&name));
         if !documents.contains_key(&url) {
-            let (status, body) = self.get(&url).await?;
-            documents.insert(url.clone(), fields(status, &body, self.flags.kv_version)?);
+            let output = self.get_with_retries(&url).await?;
+            let (status, body) = response(&output);
+            documents.insert(url.clone(), fields(status, body, self.flags.kv_version)?);
         }
         let fields = &documents[&url];
         let mut text = String::new();
@@ -169,8 +209,26 @@ impl VaultResolver {
         Ok(token)
     }
 
-    /// The status and body of the response. Redirects are not followed, so the token reaches no other server.
-    async fn get(&self, url: &str) -> Result<(u16, Vec<u8>), Error> {
+    async fn get_with_retries(&self, url: &str) -> Result<Output, Error> {
+        let mut output = self.get(url).await?;
+        for pause in RETRY_PAUSES {
+            if !is_transient(&output) {
+                break;
+            }
+            tokio::time::sleep(pause.to_std()).await;
+            output = self.get(url).await?;
+        }
+        if !output.status.success() {
+            return Err(Error::Store(format!(
+                "the request to Vault failed: {}",
+                one_line(&String::from_utf8_lossy(&output.stderr))
+            )));
+        }
+        Ok(output)
+    }
+
+    /// Runs curl once. Redirects are not followed, so the token reaches no other server.
+    async fn get(&self, url: &str) -> Result<Output, Error> {
         let request = async {
             let mut config = option("url", url)
                 + &option("header", &format!("X-Vault-Token: {}", self.token().await?));
@@ -189,6 +247,7 @@ impl VaultResolver {
                     .as_ref()
                     .map(|file| option("cacert", &file.0) + &option("capath", "/dev/null")),
             );
+            config.extend(is_loopback(url).then(|| option("noproxy", "*")));
             config += &option("max-filesize", &(8 * MAX_SIZE).to_string());
             // The agent can end before its deadline does.
             config += &option(
@@ -207,21 +266,9 @@ impl VaultResolver {
                 self.flags.timeout
             ))
         };
-        let output = tokio::time::timeout(self.flags.timeout.to_std(), request)
+        tokio::time::timeout(self.flags.timeout.to_std(), request)
             .await
-            .map_err(late)??;
-        if !output.status.success() {
-            return Err(Error::Store(format!(
-                "the request to Vault failed: {}",
-                one_line(&String::from_utf8_lossy(&output.stderr))
-            )));
-        }
-        let mut body = output.stdout;
-        let status = body.split_off(body.len().saturating_sub(3));
-        Ok((
-            String::from_utf8_lossy(&status).parse().unwrap_or_default(),
-            body,
-        ))
+            .map_err(late)?
     }
 }
 
@@ -310,6 +357,28 @@ mod tests {
                 "{}",
                 error(name, value)
             );
+        }
+    }
+
+    #[test]
+    fn only_local_addresses_bypass_the_proxy() {
+        for host in [
+            "127.0.0.1:8200",
+            "127.1.2.3",
+            "LocalHost:1",
+            "[::1]:8200",
+            "me:pw@localhost",
+        ] {
+            assert!(is_loopback(&format!("http://{host}/v1/a@b")), "{host}");
+        }
+        for host in [
+            "10.0.0.1:8200",
+            "localhost.example.com",
+            "127.0.0.1.example.com",
+            "localhost:pw@example.com",
+            "[fd00::1]",
+        ] {
+            assert!(!is_loopback(&format!("http://{host}/v1/a")), "{host}");
         }
     }
 }
