@@ -22,7 +22,7 @@ REMOVER, DVDI = "com_mesosphere_dcos_RemoverHook", "com_emccode_mesos_DockerVolu
 
 
 class Scripts:
-    """Scripts that record their input, which must also be their standard input."""
+    """Scripts that record their input, which must also be their standard input. They need no `#!` line."""
 
     def __init__(self, directory):
         self.directory = directory
@@ -30,7 +30,7 @@ class Scripts:
     def __call__(self, name, body="", output=None):
         path = self.directory / name
         body += f"\necho '{json.dumps(output)}' >\"$2\"" if output else ""
-        path.write_text(f'#!/bin/sh\ncmp -s - "$1" && echo "$(base64 -w0 "$1")" >>"$0.calls"\n{body}\n')
+        path.write_text(f'cmp -s - "$1" && echo "$(base64 -w0 "$1")" >>"$0.calls"\n{body}\n')
         path.chmod(0o755)
         return path
 

@@ -29,10 +29,10 @@ needs_journald = pytest.mark.skipif(not journalds.PROGRAM.exists(), reason="not 
 GATE = "until [ -e $MESOS_SANDBOX/go ]; do sleep 0.05; done"
 
 
-def external(directory, **more):
+def external(directory, first_line="#!/bin/sh", **more):
     """A logger that writes each stream, and its environment, to files in `directory`."""
     script = directory / "logger.sh"
-    script.write_text(f"#!/bin/sh\ncat /proc/$$/environ > {directory}/$MESOS_LOG_STREAM.env\nexec cat >> {directory}/$MESOS_LOG_STREAM\n")
+    script.write_text(f"{first_line}\ncat /proc/$$/environ > {directory}/$MESOS_LOG_STREAM.env\nexec cat >> {directory}/$MESOS_LOG_STREAM\n")
     script.chmod(0o755)
     return built_in("container_logger", "org_apache_mesos_ExternalContainerLogger", external_logger_script=script, **more)
 
@@ -91,7 +91,7 @@ class FluentBit:
 
 
 def test_an_external_program_gets_both_streams_and_survives_the_agent(tmp_path):
-    with linux_agent(None, **external(tmp_path)) as site:
+    with linux_agent(None, **external(tmp_path, first_line="")) as site:
         task, sandbox = start(site, f"{GATE}; echo printed; echo complained >&2", environment=environment(S=secret("hunter2")))
         write_while_the_agent_is_down(site, task, sandbox, lambda: "complained\n" in (tmp_path / "STDERR").read_text())
         eventually(lambda: "printed\n" in (tmp_path / "STDOUT").read_text(), 60, "the program has stdout")

@@ -73,6 +73,7 @@ pub use logger::{ExternalLogger, JournaldFlags, Logger};
 pub use modules::{IsolatorModule, Modules};
 pub use nested::Launched;
 pub use private::close_disks;
+pub use launch::program;
 pub use launch::secrets::value as secret_value;
 pub use secrets::{FileResolver, SecretResolver, VaultResolver};
 pub use timeline::Phase;

@@ -11,7 +11,7 @@ pub mod result;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use nix::unistd::{AccessFlags, access};
 use proto::json::Value;
@@ -88,7 +88,7 @@ pub fn find(name: &str, directories: &str) -> Option<PathBuf> {
 /// program's but `PATH`, since plugins look for `iptables`.
 pub fn run(plugin: &Path, call: &Call<'_>, configuration: &str) -> std::io::Result<Ended> {
     let path = std::env::var_os("PATH").unwrap_or_else(|| DEFAULT_PATH.into());
-    let mut command = Command::new(plugin);
+    let mut command = crate::program::command(plugin);
     command.env_clear().env("PATH", path);
     command.env("CNI_COMMAND", call.action.name()).env("CNI_CONTAINERID", call.container);
     command.env("CNI_PATH", call.directories).env("CNI_IFNAME", call.interface);

@@ -29,6 +29,7 @@ pub mod machine;
 pub mod net;
 pub mod orphans;
 pub mod process_tree;
+pub mod program;
 pub mod recordio;
 pub mod relay;
 pub mod seccomp;

@@ -6,7 +6,7 @@
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use nix::unistd::{User, initgroups, setgid, setuid};
 use stout::Bytes;
@@ -181,7 +181,7 @@ impl Log {
     }
 
     fn rotate(&self) {
-        let mut logrotate = Command::new(&self.logrotate);
+        let mut logrotate = crate::program::command(&self.logrotate);
         logrotate.arg("--state").arg(format!("{}.logrotate.state", self.path));
         let status = match &self.in_memory {
             Some(file) => file.try_clone().and_then(|file| logrotate.arg("/proc/self/fd/0").stdin(file).stdout(Stdio::null()).status()),

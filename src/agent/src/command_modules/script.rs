@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use std::os::unix::fs::DirBuilderExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::PathBuf;
-use std::process::{Command, ExitStatus};
+use std::process::ExitStatus;
 use std::time::Duration;
 
 use containerizer::process::{self, Handle};
@@ -143,7 +143,8 @@ impl Script {
     }
 
     fn spawn(&self, files: &Files) -> io::Result<(Group, Handle)> {
-        let mut command = Command::new(self.timeout.map_or("/bin/sh", |_| &self.command));
+        let mut command =
+            containerizer::program::command(self.timeout.map_or("/bin/sh", |_| &self.command));
         if self.timeout.is_none() {
             command.args(["-c", &format!("{} \"$@\"", self.command), "sh"]);
         }

@@ -15,7 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 
 /// A command without input, in a process group of its own: signals for the agent's terminal are not for it.
 pub fn command(words: &[String]) -> Command {
-    let mut command = Command::new(words.first().map(String::as_str).unwrap_or_default());
+    let mut command = launch::program::command(words.first().map(String::as_str).unwrap_or_default());
     command.args(words.get(1..).unwrap_or_default()).stdin(Stdio::null()).process_group(0);
     descriptors::as_given(&mut command);
     command

@@ -44,7 +44,7 @@ async fn output(
     environment: &BTreeMap<String, String>,
 ) -> Result<String, String> {
     let failed = |why: String| format!("Failed to execute '{program}': {why}");
-    let mut command = Command::new(program);
+    let mut command = Command::from(launch::program::command(program));
     command
         .args(arguments)
         .env_clear()

@@ -93,7 +93,14 @@ impl ExternalLogger {
         );
         Stream::both(|stream| {
             environment.insert(variable.clone(), stream.name().to_uppercase());
-            reader.start(stream, &self.program, &arguments, &environment, &[])
+            match reader.start(stream, &self.program, &arguments, &environment, &[]) {
+                // A script without `#!`.
+                Err(error) if error.raw_os_error() == Some(libc::ENOEXEC) => {
+                    let arguments = ["sh".to_owned(), arguments[0].clone()];
+                    reader.start(stream, "/bin/sh".as_ref(), &arguments, &environment, &[])
+                }
+                started => started,
+            }
         })
     }
 }

@@ -133,7 +133,7 @@ fn start_command(
         shell.args(["-c", info.value()]);
         shell
     } else {
-        let mut command = Command::new(info.value());
+        let mut command = launch::program::command(info.value());
         command.args(info.arguments.get(1..).unwrap_or_default());
         if let Some(name) = info.arguments.first() {
             command.arg0(name);

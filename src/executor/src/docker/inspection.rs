@@ -110,7 +110,7 @@ impl Inspection {
 
 /// A command of docker, without input.
 pub fn command(words: &[String]) -> Command {
-    let mut command = Command::new(words.first().map(String::as_str).unwrap_or_default());
+    let mut command = launch::program::command(words.first().map(String::as_str).unwrap_or_default());
     command.args(words.get(1..).unwrap_or_default()).stdin(Stdio::null());
     command
 }

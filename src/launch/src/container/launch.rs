@@ -206,7 +206,7 @@ fn run_preparation(command: &CommandInfo) -> Result<(), Failure> {
         shell
     } else {
         use std::os::unix::process::CommandExt;
-        let mut process = Command::new(value);
+        let mut process = crate::program::command(value);
         process.args(command.arguments.get(1..).unwrap_or_default());
         if let Some(name) = command.arguments.first() {
             process.arg0(name);

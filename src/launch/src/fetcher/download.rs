@@ -45,7 +45,7 @@ pub fn copy(from: &str, to: &str) -> Result<(), String> {
 }
 
 fn output(program: &str, arguments: &[impl AsRef<OsStr>]) -> Result<Output, String> {
-    let mut command = Command::new(program);
+    let mut command = crate::program::command(program);
     command.args(arguments).stdin(Stdio::null());
     command.output().map_err(|error| format!("Failed to execute '{program}': {}", stout::strerror(&error)))
 }

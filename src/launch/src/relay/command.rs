@@ -1,7 +1,7 @@
 //! The destination that is a program. It starts with the first output, and again after it has exited.
 
 use std::io::{self, Write};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use super::{Program, Sink};
 use crate::environment::DEFAULT_PATH;
@@ -25,7 +25,7 @@ impl Pipe {
             .words
             .split_first()
             .ok_or(io::ErrorKind::InvalidInput)?;
-        let mut command = Command::new(path);
+        let mut command = crate::program::command(path);
         command.args(arguments).env_clear().env(
             "PATH",
             std::env::var_os("PATH").unwrap_or_else(|| DEFAULT_PATH.into()),

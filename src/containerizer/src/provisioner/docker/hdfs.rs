@@ -51,7 +51,7 @@ pub async fn download(settings: &super::Settings, name: &str, target: &Path) -> 
         )));
     }
     // Not through `program`: a JVM reserves more address space than that allows.
-    let mut command = Command::new(&client);
+    let mut command = Command::from(launch::program::command(&client));
     command
         .args(["fs", "-copyToLocal", &source])
         .arg(target)
