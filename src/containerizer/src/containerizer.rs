@@ -461,7 +461,8 @@ impl Containerizer {
             let containers: Vec<Arc<Container>> = self.shared.containers().values().cloned().collect();
             docker::resources::find_processes(settings, containers.iter());
         }
-        ids.into_iter().map(|id| self.usage_of(&processes, id)).collect()
+        let ids: Vec<&str> = ids.into_iter().collect();
+        crate::parallel::map(&ids, self.shared.isolators.usage_concurrency(), |id| self.usage_of(&processes, id))
     }
 
     fn usage_of(&self, processes: &Processes, id: &str) -> Option<ResourceStatistics> {

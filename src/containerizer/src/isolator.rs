@@ -10,12 +10,11 @@
 //!
 //! Upstream: `include/mesos/slave/isolator.hpp`, `src/slave/containerizer/mesos/isolator.hpp`.
 
-use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use prost::Message;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerLimitation};
@@ -53,7 +52,7 @@ pub struct Update<'a> {
 
 /// All processes, read when somebody asks.
 #[derive(Debug, Default)]
-pub struct Processes(OnceCell<BTreeMap<i32, Stat>>);
+pub struct Processes(OnceLock<BTreeMap<i32, Stat>>);
 
 impl Processes {
     /// By process id.
@@ -116,6 +115,11 @@ pub trait Isolator: Debug + Send + Sync {
     /// What the container uses; only the fields that this isolator knows.
     fn usage(&self, _id: &ContainerId, _pid: i32, _processes: &Processes) -> Result<ResourceStatistics, String> {
         Ok(ResourceStatistics::default())
+    }
+
+    /// For an isolator whose `usage` waits for another program: how many containers it can measure at a time.
+    fn usage_concurrency(&self) -> Option<usize> {
+        None
     }
 
     /// What there is to say about the container.
@@ -221,6 +225,11 @@ impl Isolators {
     /// Asks all, and gives the errors together.
     pub fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), Error> {
         Error::join("", self.of(id).map(|isolator| isolator.update(id, update)))
+    }
+
+    /// See [`Isolator::usage_concurrency`].
+    pub fn usage_concurrency(&self) -> usize {
+        self.all.iter().filter_map(|isolator| isolator.usage_concurrency()).min().unwrap_or(1)
     }
 
     /// What the isolators that can tell say together.

@@ -44,6 +44,7 @@ mod logger;
 mod module_parameters;
 mod modules;
 mod nested;
+mod parallel;
 pub mod paths;
 mod periodic;
 mod private;

@@ -15,6 +15,8 @@ use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 use super::script::{Script, ScriptError, seconds};
 use crate::isolator_modules::block_on;
 
+const CONCURRENT_USAGE_SCRIPTS: usize = 16;
+
 #[derive(Debug)]
 pub(crate) struct CommandIsolator {
     name: String,
@@ -130,6 +132,10 @@ impl Isolator for CommandIsolator {
                 tokio::time::sleep(interval).await;
             }
         })
+    }
+
+    fn usage_concurrency(&self) -> Option<usize> {
+        self.usage.as_ref().map(|_| CONCURRENT_USAGE_SCRIPTS)
     }
 
     fn usage(

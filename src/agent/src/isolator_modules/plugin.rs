@@ -199,6 +199,11 @@ impl Isolator for PluginIsolator {
         Ok(())
     }
 
+    /// Few, because the time that a call is queued in the plug-in counts against its deadline.
+    fn usage_concurrency(&self) -> Option<usize> {
+        Some(4)
+    }
+
     fn usage(
         &self,
         id: &ContainerId,
