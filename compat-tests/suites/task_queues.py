@@ -35,7 +35,10 @@ def test_launches_that_are_queued_for_longer_than_the_timeout_succeed(target):
                 queued += [site.launch("true", container=container("quick")) for _ in range(2)]
             silent = site.launch_group(site.task("true"), type="CUSTOM", command=fetching("quick") | {"value": "sleep 1000"})
             not_queued = site.launch(fetching("slow", address=other.address))
-            assert site.end(not_queued)["state"] == "TASK_FAILED"
+            stalled = site.end(not_queued)
+            assert stalled["state"] == "TASK_FAILED"
+            if target != "upstream":
+                assert "did not register within 15secs" in stalled["message"] and f"{other.address}/slow/file" in stalled["message"]
             eventually(lambda: "did not register within" in site.agent.log())
             assert any("quick" in request.path for request in server.requests) == (target == "upstream")
             gate.set()

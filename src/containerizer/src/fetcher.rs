@@ -176,6 +176,22 @@ fn environment(config: &Config, info: &FetcherInfo) -> BTreeMap<String, String> 
     environment
 }
 
+/// The error of a fetch whose container is destroyed. It names the first URIs, without credentials and queries.
+pub fn interrupted(container: &ContainerConfig) -> String {
+    const NAMED: usize = 5;
+    let quoted = |uri: &str| {
+        let uri = uri.split('?').next().unwrap_or(uri);
+        match uri.split_once("://") {
+            Some((scheme, rest)) => format!("'{scheme}://{}'", rest.rsplit('@').next().unwrap_or(rest)),
+            None => format!("'{uri}'"),
+        }
+    };
+    let uris = &container.command_info.uris;
+    let mut names: Vec<String> = uris.iter().take(NAMED).map(|uri| quoted(&uri.value)).collect();
+    names.extend((uris.len() > NAMED).then(|| "...".to_owned()));
+    format!("Container is being destroyed during fetching of {}", names.join(", "))
+}
+
 /// A running fetch.
 pub struct Fetch {
     handle: Handle,

@@ -325,7 +325,7 @@ async fn run_fetcher(shared: &Arc<Shared>, container: &Arc<Container>, config: C
     let config = Arc::new(config);
     let sizes = tokio::select! {
         sizes = fetcher::ask_sizes(&shared.config, &shared.cache, &config) => sizes,
-        () = container.doomed() => return Err("Container is being destroyed during fetching".to_owned()),
+        () = container.doomed() => return Err(fetcher::interrupted(&config)),
     };
     let asked = Arc::clone(&config);
     let claim = move |shared: &Shared, _: &Container| fetcher::claim(&shared.config, &shared.cache, &asked, &sizes);
@@ -339,29 +339,29 @@ async fn run_fetcher(shared: &Arc<Shared>, container: &Arc<Container>, config: C
         turn = turn => turn,
         () = container.doomed() => {
             fetcher::finish(&claims, false);
-            return Err("Container is being destroyed during fetching".to_owned());
+            return Err(fetcher::interrupted(&config));
         }
     };
     let claims = Arc::new(claims);
-    let ordered = Arc::clone(&claims);
+    let (ordered, asked) = (Arc::clone(&claims), Arc::clone(&config));
     let started = blocking(shared, container, move |shared, _| {
-        fetcher::start(&shared.config, &shared.cache, &config, &ordered)
+        fetcher::start(&shared.config, &shared.cache, &asked, &ordered)
     });
     let result = match started.await {
-        Ok(fetch) => finish_fetch(container, &fetch).await,
+        Ok(fetch) => finish_fetch(container, &fetch, &config).await,
         Err(error) => Err(error),
     };
     fetcher::finish(&claims, result.is_ok());
     result
 }
 
-async fn finish_fetch(container: &Arc<Container>, fetch: &fetcher::Fetch) -> Result<(), String> {
+async fn finish_fetch(container: &Arc<Container>, fetch: &fetcher::Fetch, config: &ContainerConfig) -> Result<(), String> {
     tokio::select! {
         result = fetch.wait(&container.id) => result,
         () = container.doomed() => {
             let pid = fetch.pid();
             let _ = tokio::task::spawn_blocking(move || fetcher::kill(pid)).await;
-            fetch.wait(&container.id).await
+            fetch.wait(&container.id).await.map_err(|_| fetcher::interrupted(config))
         }
     }
 }

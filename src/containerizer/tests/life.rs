@@ -231,7 +231,7 @@ async fn a_container_can_be_destroyed_while_it_fetches() {
     containerizer.destroy("c1");
     let error = launched(&mut exited).await.unwrap_err();
     assert!(next(&mut exited).await.termination.is_some());
-    assert!(error.contains("terminated with signal Killed") || error.contains("being destroyed"), "{error}");
+    assert_eq!(error, "Container is being destroyed during fetching of '/slow'");
 }
 
 #[tokio::test]

@@ -20,6 +20,9 @@ impl Agent {
             error!(self, [container, executor], "Container '{container}'{} failed to start: {error}", owner.unwrap_or_default());
             self.metrics.container_launch_errors += 1;
             let Some(executor) = executor else { return };
+            // A launch also fails when the agent ends it, as it does after the registration timeout.
+            let first_cause = executor.pending_termination.as_ref().and_then(|pending| pending.message.as_ref());
+            let error = first_cause.map_or_else(|| error.clone(), |cause| format!("{cause}; {error}"));
             let termination = Termination {
                 state: Some(TaskState::TaskFailed as i32),
                 reason: Some(Reason::ContainerLaunchFailed as i32),
