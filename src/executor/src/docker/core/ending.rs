@@ -149,7 +149,10 @@ impl DockerExecutor {
     pub(super) fn explained(&mut self, now: Now, end: Option<&End>) {
         let Phase::Failing { wait_status } = self.phase else { return };
         let mut message = format!("Container {}", wait_status::describe(wait_status));
-        if let Some(why) = end.and_then(End::reason) {
+        // The OOM killer may have ended a child that the task survived.
+        let killed = wait_status == wait_status::from_exit_code(128 + libc::SIGKILL);
+        let end = end.map(|end| End { out_of_memory: end.out_of_memory && (killed || !end.started), ..end.clone() });
+        if let Some(why) = end.as_ref().and_then(End::reason) {
             message = format!("{message}: {why}");
         }
         let reason = end.filter(|end| end.out_of_memory).map(|_| Reason::ContainerLimitationMemory);

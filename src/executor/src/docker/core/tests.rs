@@ -319,3 +319,12 @@ fn without_the_daemon_a_kill_uses_signals_and_keeps_the_grace_period() {
     h.advance(0);
     assert_eq!(h.trace(), ["stop checks", "TASK_KILLED"]);
 }
+
+#[test]
+fn an_oom_kill_that_the_task_survived_is_not_the_reason_for_its_exit() {
+    let mut h = Harness::running("");
+    h.input(Input::Ended(wait_status::from_exit_code(3)));
+    h.input(Input::Explained(Some(End { started: true, out_of_memory: true, ..End::default() })));
+    let failed = h.last_update();
+    assert_eq!((failed.message(), failed.reason), ("Container exited with status 3", None));
+}
