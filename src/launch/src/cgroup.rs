@@ -1,17 +1,31 @@
 //! The cgroup that somebody else put a process in, as docker does.
 
+use std::io::{self, ErrorKind};
+
 use linux::cgroups::{Cgroup, Hierarchies, Version};
 
-/// The cgroup of a process; `None` if it has none of its own.
-pub fn of_process(pid: i32, controller: &str) -> Option<Cgroup> {
-    let hierarchy = Hierarchies::read().find(controller)?;
-    let text = std::fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
+/// The cgroup of a process; `None` if it has none of its own, has ended, or is hidden from this user.
+pub fn of_process(pid: i32, controller: &str) -> io::Result<Option<Cgroup>> {
+    let Some(hierarchy) = Hierarchies::locate(controller)? else {
+        return Ok(None);
+    };
+    let text = match std::fs::read_to_string(format!("/proc/{pid}/cgroup")) {
+        Err(error)
+            if matches!(
+                error.kind(),
+                ErrorKind::NotFound | ErrorKind::PermissionDenied
+            ) || error.raw_os_error() == Some(libc::ESRCH) =>
+        {
+            return Ok(None);
+        }
+        read => read?,
+    };
     let name = match hierarchy.version {
         Version::V1 => controller,
         Version::V2 => "",
     };
-    let path = path(&text, name)?;
-    (path != "/").then(|| hierarchy.cgroup(path.trim_start_matches('/')))
+    let path = path(&text, name).filter(|path| *path != "/");
+    Ok(path.map(|path| hierarchy.cgroup(path.trim_start_matches('/'))))
 }
 
 /// Lines are `4:cpu,cpuacct:/docker/1`; version 2 has no names.

@@ -146,7 +146,9 @@ pub fn shrink(shared: &Shared, container: &Container, resources: &[Resource]) ->
     // The container of a task ends with the task. That of a custom executor keeps running.
     let revocable = !facts.command_task && facts.added_parameters.get().is_some();
     let executor = container.facts().pid.filter(|_| revocable);
-    if let Some(cgroup) = executor.and_then(|pid| launch::cgroup::of_process(pid, "devices")) {
+    if let Some(cgroup) =
+        executor.map_or(Ok(None), |pid| super::resources::cgroup(pid, "devices"))?
+    {
         for minor in held - &kept {
             let denied = Devices(&cgroup).deny(&nodes::rule(nodes::MAJOR, minor));
             denied.map_err(|error| Error::caused("Failed to revoke a GPU", &error))?;

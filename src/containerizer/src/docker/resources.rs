@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use docker::{Limits, Most};
-use launch::cgroup::of_process as cgroup;
 use linux::cgroups::{self, Cgroup, CgroupError};
 use proto::mesos::{Resource, ResourceStatistics, value};
 use resources::{Resources, Scalar};
@@ -22,6 +21,11 @@ use crate::{Config, statistics};
 const EXECUTOR: [(&str, Scalar); 2] =
     [("cpus", Scalar::from_thousandths(100)), ("mem", Scalar::from_thousandths(32_000))];
 
+/// See [`launch::cgroup::of_process`].
+pub(super) fn cgroup(pid: i32, controller: &str) -> Result<Option<Cgroup>, Error> {
+    launch::cgroup::of_process(pid, controller).map_err(|error| Error::io(format_args!("Failed to find the '{controller}' cgroup of process {pid}"), &error))
+}
+
 /// Changes what the container of this process may use. Blocks.
 pub fn update(
     config: &Config,
@@ -31,7 +35,7 @@ pub fn update(
     limits: &BTreeMap<String, value::Scalar>,
 ) -> Result<(), Error> {
     let limits = Limits::new(requests, limits, config.cgroups.enable_cfs);
-    let (cpu, memory) = (cgroup(pid, "cpu"), cgroup(pid, "memory"));
+    let (cpu, memory) = (cgroup(pid, "cpu")?, cgroup(pid, "memory")?);
     if let Some(cgroup) = &cpu {
         set_cpus(cgroup, &limits).map_err(|error| Error::caused("Failed to update 'cpu.shares'", &error))?;
     }
@@ -67,15 +71,15 @@ fn set_memory(cgroup: &Cgroup, limits: &Limits) -> Result<(), CgroupError> {
 
 /// What the container of this process uses.
 fn measure(pid: i32, settings: &Cgroups) -> Option<ResourceStatistics> {
-    let time = cgroups::Cpuacct(&cgroup(pid, "cpuacct")?).time().ok()??;
-    let throttling = match cgroup(pid, "cpu").filter(|_| settings.enable_cfs) {
+    let time = cgroups::Cpuacct(&cgroup(pid, "cpuacct").ok()??).time().ok()??;
+    let throttling = match cgroup(pid, "cpu").ok()?.filter(|_| settings.enable_cfs) {
         Some(cgroup) => cpu::throttling(&cgroup).ok()?,
         None => ResourceStatistics::default(),
     };
     Some(ResourceStatistics {
         cpus_user_time_secs: Some(time.user_secs),
         cpus_system_time_secs: Some(time.system_secs),
-        mem_rss_bytes: cgroups::Memory(&cgroup(pid, "memory")?).stat().ok()?.rss,
+        mem_rss_bytes: cgroups::Memory(&cgroup(pid, "memory").ok()??).stat().ok()?.rss,
         ..throttling
     })
 }

@@ -227,7 +227,7 @@ impl Shell<'_> {
             self.inspection = None;
             let started = found.is_some();
             let pid = found.as_ref().and_then(|(container, _)| container.pid);
-            self.memory = pid.and_then(|pid| cgroup::of_process(pid, "memory"));
+            self.memory = pid.and_then(|pid| cgroup::of_process(pid, "memory").ok()?);
             self.container = pid.and_then(Watch::open);
             let signal = found.as_ref().and_then(|(_, output)| docker::stop_signal(output));
             self.stop_signal = signal.as_deref().and_then(signal_number).unwrap_or(libc::SIGTERM);

@@ -89,6 +89,13 @@ fn is_unified(path: &Path) -> bool {
     statfs(path).is_ok_and(|found| found.filesystem_type() == CGROUP2_SUPER_MAGIC)
 }
 
+fn read_if_present(path: &Path) -> std::io::Result<String> {
+    match std::fs::read_to_string(path) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(String::new()),
+        read => read,
+    }
+}
+
 impl Hierarchies {
     /// Those of this machine, with the usual mount point.
     pub fn read() -> Hierarchies {
@@ -100,6 +107,13 @@ impl Hierarchies {
         let unified = [base, Path::new(DEFAULT_BASE)].into_iter().find(|path| is_unified(path));
         let cgroups = std::fs::read_to_string("/proc/cgroups").unwrap_or_default();
         Hierarchies::parse(&mounts::table().unwrap_or_default(), &cgroups, base, unified)
+    }
+
+    /// As [`Self::find`] on [`Self::read`], but a file that cannot be read is an error and not a missing controller.
+    pub fn locate(controller: &str) -> std::io::Result<Option<Hierarchy>> {
+        let base = Path::new(DEFAULT_BASE);
+        let cgroups = read_if_present(Path::new("/proc/cgroups"))?;
+        Hierarchies::parse(&mounts::table()?, &cgroups, base, Some(base).filter(|path| is_unified(path))).try_find(controller)
     }
 
     /// From the mount table and the text of `/proc/cgroups`. `unified` is the mount point on a machine with cgroups v2.
@@ -150,14 +164,20 @@ impl Hierarchies {
     /// Where a controller is: in version 1 if it is mounted there, else in version 2 if that has it. What every cgroup
     /// of version 2 can do is done there if the machine uses that version.
     pub fn find(&self, controller: &str) -> Option<Hierarchy> {
+        self.try_find(controller).ok().flatten()
+    }
+
+    fn try_find(&self, controller: &str) -> std::io::Result<Option<Hierarchy>> {
         let name = unified_name(controller);
         if let Some(path) = self.mounted.get(controller).filter(|_| name.is_some() || !self.version_2) {
-            return Some(Hierarchy { path: path.clone(), version: Version::V1 });
+            return Ok(Some(Hierarchy { path: path.clone(), version: Version::V1 }));
         }
-        let path = self.unified.as_ref()?;
-        let controllers = std::fs::read_to_string(path.join("cgroup.controllers")).unwrap_or_default();
-        let has = name.map_or(self.version_2, |name| controllers.split_ascii_whitespace().any(|one| one == name));
-        has.then(|| Hierarchy { path: path.clone(), version: Version::V2 })
+        let Some(path) = &self.unified else { return Ok(None) };
+        let has = match name {
+            Some(name) => read_if_present(&path.join("cgroup.controllers"))?.split_ascii_whitespace().any(|one| one == name),
+            None => self.version_2,
+        };
+        Ok(has.then(|| Hierarchy { path: path.clone(), version: Version::V2 }))
     }
 
     /// The hierarchy of a controller, with the cgroup `root` in it. A controller of version 1 that is nowhere is
