@@ -43,11 +43,13 @@ def programs():
         yield directory
 
 
-def assert_has_driver(node, name):
+def assert_has_driver(node, name, compat_first=False):
+    """1.11.0 always puts an image's compatibility libraries first; this build only if they are newer than the driver."""
     assert node.ask(name, "nvidia-smi") == f"driver {VERSION}"
+    driver, compat = "/usr/local/nvidia/lib:/usr/local/nvidia/lib64", "/usr/local/cuda/compat"
     assert node.ask(name, "echo $PATH $LD_LIBRARY_PATH").split() == [
         "/bin:/usr/local/nvidia/bin",
-        "/usr/local/cuda/compat:/usr/local/nvidia/lib:/usr/local/nvidia/lib64",
+        f"{compat}:{driver}" if compat_first else f"{driver}:{compat}",
     ]
     libraries = [f"{library}.so.{version}" for library in ("libcuda", "libnvidia-ml") for version in ("1", VERSION)]
     assert node.ask(name, "cd /usr/local/nvidia/lib64; for f in *; do test -s $f && echo $f; done").split() == libraries
@@ -125,7 +127,10 @@ def test_images_get_the_device_nodes_and_on_request_the_driver(target, programs,
     files = [("bin/busybox", tarfile.REGTYPE, pathlib.Path(dockerd.BUSYBOX).read_bytes())]
     files += [(f"bin/{name}", tarfile.SYMTYPE, "busybox") for name in ("sh", "mkfifo", "mv", "mknod")]
     for name, config in IMAGES.items():
-        images.forge(tmp_path, name, *files, config=config)
+        library = f"libcuda.so.{'410.48' if name == 'label' else '384.81'}"
+        compat = [(f"usr/local/cuda-10/compat/{library}", tarfile.REGTYPE, b""), ("usr/local/cuda-10/compat/libcuda.so.1", tarfile.SYMTYPE, library)]
+        compat += [("usr/local/cuda", tarfile.SYMTYPE, "/usr/local/cuda-10")]
+        images.forge(tmp_path, name, *files, *(compat if name != "void" else []), config=config)
     flags = {"image_providers": "docker", "docker_registry": tmp_path, "docker_store_dir": tmp_path / "store"}
 
     def image(name):
@@ -136,8 +141,8 @@ def test_images_get_the_device_nodes_and_on_request_the_driver(target, programs,
         node.start_in_pod("label", 1, container=image("label"))
         node.start("void", 1, container=image("void"))
         assert [node.gpus(name) for name in IMAGES] == [{0}, {1}, {4}]
-        assert_has_driver(node, "variable")
-        assert_has_driver(node, "label")
+        assert_has_driver(node, "variable", compat_first=target == "upstream")
+        assert_has_driver(node, "label", compat_first=True)
         nodes = ["/dev/nvidia-uvm", "/dev/nvidia0", "/dev/nvidia1", "/dev/nvidia4", "/dev/nvidiactl"]
         assert node.ask("void", "echo /dev/nvidia* /usr/local/* $PATH").split() == [*nodes, "/usr/local/*", "/bin"]
 
@@ -202,6 +207,12 @@ def test_docker_tasks_share_the_allocator_and_keep_their_gpus(programs, docker_f
         node.kill("b")
         node.start("e", 1, container=in_docker())
         assert [node.gpus(name) for name in "aed"] == [{0}, {1}, {4}]
+        links = "mkdir -p /usr/local/10/compat; cd /usr/local; ln -s /usr/local/10 cuda; cd cuda/compat; ln -s libcuda.so.410.48 libcuda.so.1"
+        dockerd.docker("run", "--name=newer", "--network=none", "compat/cuda:1", "sh", "-ec", f"{links}; touch libcuda.so.410.48")
+        dockerd.docker("commit", "newer", "compat/cuda:2")
+        node.kill("e")
+        node.start("newer", 1, container=in_docker("compat/cuda:2"))
+        assert_has_driver(node, "newer", compat_first=True)
 
 
 @long

@@ -15,7 +15,7 @@ use super::{Settings, cli, image};
 use crate::containerizer::{Container, Shared};
 use crate::error::Error;
 use crate::gpu::allocator::Minors;
-use crate::gpu::image::ImageConfig;
+use crate::gpu::image::{COMPATIBILITY_LINK, ImageConfig};
 use crate::gpu::volume::MOUNT_POINT;
 use crate::gpu::{self, nodes};
 
@@ -33,6 +33,32 @@ fn parameter(key: &str, value: String) -> Parameter {
 
 fn label() -> Parameter {
     parameter("label", format!("{}={}", LABEL.0, LABEL.1))
+}
+
+/// What [`allocate`] needs to know about an image. Looks into the image only for a container that gets the driver's files.
+pub async fn image_config(
+    shared: &Shared,
+    settings: &Settings,
+    name: &str,
+    config: &ContainerConfig,
+    image: &super::user::Image,
+) -> ImageConfig {
+    let mut found = image.config.clone();
+    let has_gpus =
+        shared.config.gpus.is_some() && gpu::count(&config.resources).is_ok_and(|count| count > 0);
+    if has_gpus && found.needs_driver() && !brings_driver(config) {
+        // Many images have no such link.
+        let archive = image.read_file(settings, name, COMPATIBILITY_LINK).await;
+        found.compatibility_library = archive.ok().as_deref().and_then(link_target);
+    }
+    found
+}
+
+/// The file name that the first entry of a tar archive links to.
+fn link_target(archive: &str) -> Option<String> {
+    const LINK_NAME: std::ops::Range<usize> = 157..257;
+    let path = archive.get(LINK_NAME)?.split('\0').next()?;
+    path.rsplit('/').next().map(str::to_owned)
 }
 
 /// Allocates a container's GPUs, and notes the parameters of `docker run` that pass them. Blocks.
@@ -69,7 +95,7 @@ pub fn allocate(
             format!("{}:{MOUNT_POINT}:ro", gpus.volume.path()?.display()),
         ));
         let paths = image
-            .search_paths()
+            .search_paths(gpus.volume.version())
             .into_iter()
             .filter(|(name, _)| !sets_variable(config, name));
         parameters.extend(paths.map(|(name, value)| parameter("env", format!("{name}={value}"))));

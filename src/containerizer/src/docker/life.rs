@@ -75,7 +75,10 @@ async fn start(
         }
         () = container.doomed() => return Err("Container destroyed while pulling image".to_owned()),
     };
-    let image_config = image.as_ref().map(|image| image.config.clone()).unwrap_or_default();
+    let image_config = match image.as_ref().zip(container.docker.as_ref()) {
+        Some((image, facts)) => gpus::image_config(shared, settings, &facts.name, &request.config, image).await,
+        None => Default::default(),
+    };
     if let (Some(image), Some(facts), Some(info)) = (&image.filter(|_| !restricted), &container.docker, image::docker_info(&request.config)) {
         let sandbox = Path::new(&request.config.directory);
         if let Err(error) = user::give_sandbox(settings, &facts.name, info, image, sandbox).await {

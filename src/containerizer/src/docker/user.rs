@@ -23,6 +23,23 @@ pub struct Image {
 }
 
 impl Image {
+    /// A tar archive with one file or link of the image. `name` is a container name that Docker does not know yet.
+    pub async fn read_file(
+        &self,
+        settings: &Settings,
+        name: &str,
+        path: &str,
+    ) -> Result<String, String> {
+        // A container that never runs: only docker can look into an image.
+        cli::run(&settings.docker.create(name, &self.id))
+            .await?
+            .result?;
+        let copied = cli::run(&settings.docker.copy(name, path)).await;
+        cli::run(&settings.docker.remove(name)).await?.result?;
+        let copied = copied?;
+        copied.result.map(|()| copied.text)
+    }
+
     /// Reads what docker tells about one image.
     pub fn parse(inspected: &str) -> Option<Image> {
         let Ok(Value::Array(found)) = json::parse_value(inspected.as_bytes()) else {
@@ -51,6 +68,7 @@ impl Image {
             config: ImageConfig {
                 environment,
                 labelled,
+                compatibility_library: None,
             },
         })
     }
@@ -101,16 +119,8 @@ async fn look_up(
     {
         return Ok(*uid);
     }
-    // A container that never runs: only docker can look into an image.
-    cli::run(&settings.docker.create(name, &image.id))
-        .await?
-        .result?;
-    let copied = cli::run(&settings.docker.copy(name, "/etc/passwd")).await;
-    cli::run(&settings.docker.remove(name)).await?.result?;
-    let copied = copied?;
-    copied.result?;
-    let uid =
-        uid_of(&copied.text, user).ok_or_else(|| format!("the image has no user '{user}'"))?;
+    let archive = image.read_file(settings, name, "/etc/passwd").await?;
+    let uid = uid_of(&archive, user).ok_or_else(|| format!("the image has no user '{user}'"))?;
     KNOWN
         .lock()
         .unwrap_or_else(PoisonError::into_inner)

@@ -46,6 +46,11 @@ impl DriverVolume {
         }
     }
 
+    /// The driver's version, such as `580.65.06`.
+    pub fn version(&self) -> &str {
+        &self.version
+    }
+
     /// The directory on the host. Makes the copy unless an earlier call did. Blocks.
     pub fn path(&self) -> Result<&Path, String> {
         let mut complete = self.complete.lock().unwrap_or_else(PoisonError::into_inner);

@@ -9,7 +9,7 @@ use launch::container::system_files::copy_device;
 use proto::mesos::Environment;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerMountInfo};
 
-use crate::gpu::image::{ImageConfig, LABEL};
+use crate::gpu::image::{COMPATIBILITY_LINK, ImageConfig, LABEL};
 use crate::gpu::nodes;
 use crate::gpu::volume::{DriverVolume, MOUNT_POINT};
 use crate::isolators::rootfs::{bind, make_devices_directory, within};
@@ -35,6 +35,9 @@ pub fn launch_info(
     let image = image.map(|image| ImageConfig {
         environment: image.env.clone(),
         labelled: image.labels.contains_key(LABEL),
+        compatibility_library: within(rootfs, Path::new(COMPATIBILITY_LINK))
+            .ok()
+            .and_then(|file| Some(file.file_name()?.to_str()?.to_owned())),
     });
     let Some(image) = image.filter(ImageConfig::needs_driver) else {
         return Ok(info);
@@ -57,7 +60,7 @@ pub fn launch_info(
         libc::MS_RDONLY | libc::MS_REC,
     ));
     let variables = image
-        .search_paths()
+        .search_paths(volume.version())
         .iter()
         .map(|(name, value)| variable(name, value))
         .collect();
