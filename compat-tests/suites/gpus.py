@@ -198,6 +198,7 @@ def test_docker_tasks_share_the_allocator_and_keep_their_gpus(programs, docker_f
         node.start("none", 0, container=in_docker(parameters=[misleading]))
         assert [node.gpus(name) for name in ("a", "b", "c", "none")] == [{0}, {1}, {4}, set()]
         assert node.can_open("a", "nvidiactl", 255)
+        assert pathlib.Path("/dev/char/195:255").samefile("/dev/nvidiactl")
         assert_has_driver(node, "a")
         assert node.ask("c", "ls /usr/local/nvidia") == "nvidia-smi"
         node.restart()

@@ -1,7 +1,7 @@
 //! The driver's device nodes on the host.
 
 use std::ops::Range;
-use std::os::unix::fs::{FileTypeExt, PermissionsExt};
+use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -60,6 +60,21 @@ pub fn all() -> std::io::Result<Vec<PathBuf>> {
         .collect::<std::io::Result<Vec<_>>>()?;
     paths.retain(|path| path.to_string_lossy().starts_with(PREFIX) && is_device(path));
     Ok(paths)
+}
+
+/// Links `<directory>/MAJOR:MINOR` to each node, as udev does in `/dev/char` for most drivers. Existing links are kept.
+///
+/// Some versions of runc name devices to systemd by these links, and `systemctl daemon-reload` revokes a device without one.
+pub fn link_by_number(nodes: &[PathBuf], directory: &Path) -> std::io::Result<()> {
+    std::fs::create_dir_all(directory)?;
+    nodes.iter().try_for_each(|node| {
+        let number = node.metadata()?.rdev();
+        let link = directory.join(format!("{}:{}", libc::major(number), libc::minor(number)));
+        match std::os::unix::fs::symlink(node, link) {
+            Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => Ok(()),
+            linked => linked,
+        }
+    })
 }
 
 /// Finds a program in the agent's `PATH`, or else in the system's directories.
@@ -136,5 +151,18 @@ mod tests {
         ] {
             assert_eq!(minor(other), None, "{other}");
         }
+    }
+
+    #[test]
+    fn a_node_is_linked_by_its_numbers_at_every_start() {
+        let directory = std::env::temp_dir().join(format!("mesos-char-{}", std::process::id()));
+        for _ in 0..2 {
+            link_by_number(&["/dev/null".into()], &directory).unwrap();
+        }
+        assert_eq!(
+            directory.join("1:3").read_link().unwrap(),
+            Path::new("/dev/null")
+        );
+        std::fs::remove_dir_all(directory).unwrap();
     }
 }

@@ -50,7 +50,18 @@ pub fn set_up(config: &Config) -> Result<(), String> {
         .gpus
         .as_ref()
         .map_or(Ok(()), |gpus| gpus.set_up())
-        .map_err(failed)
+        .map_err(failed)?;
+    if config.gpus.is_some()
+        && config.docker.is_some()
+        && let Err(error) = gpu::nodes::all()
+            .and_then(|nodes| gpu::nodes::link_by_number(&nodes, "/dev/char".as_ref()))
+    {
+        tracing::warn!(
+            "'systemctl daemon-reload' may revoke the GPUs of Docker containers: cannot create links in /dev/char: {}",
+            stout::strerror(&error)
+        );
+    }
+    Ok(())
 }
 
 fn failed(error: String) -> String {
