@@ -1,6 +1,7 @@
 """Layers as the OCI specification allows them; pulls through a registry's failures, a power cut and pruning."""
 
 import contextlib
+import json
 import os
 import shutil
 import subprocess
@@ -8,7 +9,7 @@ import tarfile
 
 import pytest
 
-from harness import http
+from harness import http, scripted_registry
 from harness.linux_agent import linux_agent
 from harness.scripted_registry import Registry, container, digest, layer, special
 from suites.image_registries import REASON
@@ -163,3 +164,14 @@ def test_pruning_is_refused_while_a_container_of_mesos_1_4_runs(site, registry):
     assert finish(site, task) == "of 1.4"
     site.until_idle()
     assert prune(site).status == 200
+
+
+def test_an_archive_of_the_containerd_store_needs_no_repositories_file(tmp_path):
+    def blob(data):
+        return "blobs/" + digest(data).replace(":", "/")
+
+    files, config = layer(scripted_registry.programs("bin/sh")), json.dumps({"config": {"Env": ["PATH=/bin"]}}).encode()
+    manifest = [{"Config": blob(config), "RepoTags": ["saved:latest"], "Layers": [blob(files)]}]
+    (tmp_path / "saved.tar").write_bytes(layer({blob(files): files, blob(config): config, "manifest.json": json.dumps(manifest).encode()}))
+    with linux_agent(None, docker_registry=tmp_path, docker_store_dir=tmp_path / "store", **FLAGS) as site:
+        assert site.run("echo ok", container("saved")) == "ok\n"

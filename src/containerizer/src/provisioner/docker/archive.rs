@@ -37,8 +37,12 @@ pub async fn fetch(place: &Place, name: &str, reference: &ImageReference) -> Res
     let directory = made.map_err(|error| format!("Failed to unpack '{name}': {}", stout::strerror(&error)))?;
     untar(&archive, &directory).await?;
     let contents = Contents(directory);
-    let repository = repository(&contents, reference)?;
     let tag = reference.tag.as_deref().unwrap_or("latest");
+    // The containerd image store writes no `repositories`.
+    if contents.find("repositories").is_err() && contents.find("manifest.json").is_ok() {
+        return by_manifest(place, &contents, reference, tag).await;
+    }
+    let repository = repository(&contents, reference)?;
     let top = match repository.get(tag) {
         Some(Value::String(id)) => id.clone(),
         _ => return Err(format!("Layer id '{tag}' is not found")),
