@@ -39,6 +39,7 @@ pub mod settings;
 pub mod shell;
 pub mod storage;
 pub mod streams;
+mod unknown_parameters;
 pub mod views;
 mod volume_settings;
 mod work_dir_lock;

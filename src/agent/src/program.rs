@@ -121,6 +121,7 @@ pub struct Running {
 pub async fn start(flags: &Loaded<AgentFlags>, log: LogControl) -> Result<Running, StartError> {
     let began = (SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64(), Instant::now());
     flags.warnings().iter().for_each(|warning| tracing::warn!("{}", warning.0));
+    crate::unknown_parameters::warnings(&modules::named(flags)).iter().for_each(|warning| tracing::warn!("{warning}"));
     if let Some(error) = modules::errors(flags).into_iter().next() {
         return Err(settings::refuse(error).into());
     }
