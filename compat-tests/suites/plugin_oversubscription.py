@@ -9,6 +9,7 @@ import pytest
 from harness import http
 from harness.cluster import REPOSITORY, OurAgent, OurMaster
 from harness.long import long
+from harness.module_agent import library
 from harness.plugins import Plugin, modules, write_atomically
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler, capabilities
@@ -190,3 +191,16 @@ def test_a_module_is_not_called_as_a_kind_that_it_does_not_declare(site, tmp_pat
     agent = site(modules=modules(plugin), resource_estimator=plugin.name).agent
     agent.until(lambda: "it does not declare the kind RESOURCE_ESTIMATOR" in agent.log(), 60, "the cause is logged")
     assert plugin.calls("Estimate") == []
+
+
+def test_a_lowered_fixed_estimate_covers_the_use_until_the_task_ends(site):
+    name = "org_apache_mesos_FixedResourceEstimator"
+    cluster = site(modules=modules(library(name, resources="cpus:3")), resource_estimator=name)
+    cluster.wait_revocable_cpus(3)
+    cluster.launch()
+    cluster.agent.kill()
+    cluster.agent.flags["modules"] = modules(library(name, resources="cpus:0.5"))
+    cluster.agent.start()
+    cluster.wait_revocable_cpus(1)
+    cluster.scheduler.kill("revocable")
+    cluster.wait_revocable_cpus(0.5)

@@ -155,6 +155,8 @@ pub struct Agent {
     pub(crate) total_resources: Resources,
     /// All revocable resources, allocated or not; `None` until an estimator gives a value.
     oversubscribed: Option<Arc<[mesos::Resource]>>,
+    /// Whether recovered tasks may use more revocable resources than the fixed estimator is configured with.
+    exceeds_fixed_estimate: bool,
     /// Operations on these whose status the master has not acknowledged.
     pub(crate) operations: BTreeMap<Uuid, KeptOperation>,
     pub(crate) providers: ResourceProviders,
@@ -229,6 +231,7 @@ impl Agent {
             completed_frameworks: Vector::new(),
             checkpointed_resources: Resources::new(),
             oversubscribed: (!config.oversubscribed_resources.is_empty()).then(|| config.oversubscribed_resources.as_slice().into()),
+            exceeds_fixed_estimate: !config.oversubscribed_resources.is_empty(),
             shared_resources: SharedResources::of(&total_resources, &Resources::new(), &BTreeMap::new(), &ResourceProviders::default()),
             operations: BTreeMap::new(),
             providers: ResourceProviders::default(),
@@ -278,6 +281,7 @@ impl Agent {
         }
         self.now = self.now.max(now);
         self.dispatch(event);
+        self.cover_revocable_use();
         self.grant_turns();
         self.update_drain_status();
         std::mem::take(&mut self.effects)

@@ -37,6 +37,17 @@ impl Agent {
         }
     }
 
+    /// After a restart with a lower fixed estimate, the total follows the use down to that estimate.
+    pub(super) fn cover_revocable_use(&mut self) {
+        if !self.exceeds_fixed_estimate || self.state == AgentState::Recovering {
+            return;
+        }
+        let fixed = Resources::from_proto(&self.config.oversubscribed_resources);
+        let allocated = self.allocated_revocable();
+        self.exceeds_fixed_estimate = !fixed.contains(&allocated);
+        self.oversubscribable(&(fixed - allocated).to_proto());
+    }
+
     fn allocated_revocable(&self) -> Resources {
         let mut allocated = Resources::new();
         for framework in self.frameworks.values() {
