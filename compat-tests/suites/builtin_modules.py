@@ -185,6 +185,18 @@ def test_a_volume_stays_mounted_while_dvdi_or_docker_volume_uses_it(dvdi_node, t
     eventually(lambda: driver_calls(tmp_path)[2:] == ["unmount --volumedriver=rexray --volumename=one"], 60, "the last user unmounts it")
 
 
+@pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
+def test_dvdi_mounts_a_shared_volume_as_often_as_it_unmounts_it(dvdi_node, tmp_path):
+    node = dvdi_node(DVDI)
+    for name in "first", "second":
+        node.run(name, with_variables("exec sleep 1000", DVDI_VOLUME_NAME="one"))
+    node.kill("first")
+    node.kill("second")
+    eventually(lambda: len(driver_calls(tmp_path)) >= 2 and not any((tmp_path / "used").iterdir()), 60, "the volume is unmounted")
+    node.run("third", with_variables("exec sleep 1000", DVDI_VOLUME_NAME="one"))
+    assert [call.split()[0] for call in driver_calls(tmp_path)] == ["mount", "unmount", "mount"]
+
+
 @pytest.mark.parametrize("isolation, launcher", [
     (DVDI, "posix"),
     pytest.param("filesystem/linux,docker/volume", "linux", marks=pytest.mark.skipif(bool(why_not()), reason=str(why_not()))),

@@ -60,6 +60,8 @@ pub struct DriverVolumes<D> {
     containers: Arc<Mutex<HashMap<ContainerId, Vec<Key>>>>,
     /// One call of a driver at a time for each volume.
     calls: Arc<Mutex<HashMap<Key, Arc<Mutex<()>>>>>,
+    /// Where [`DriverVolumes::mount_once`] has mounted volumes since the agent started.
+    mounted: Arc<Mutex<HashMap<Key, String>>>,
 }
 
 impl<D> Clone for DriverVolumes<D> {
@@ -70,6 +72,7 @@ impl<D> Clone for DriverVolumes<D> {
             sandbox_directory: self.sandbox_directory.clone(),
             containers: Arc::clone(&self.containers),
             calls: Arc::clone(&self.calls),
+            mounted: Arc::clone(&self.mounted),
         }
     }
 }
@@ -93,7 +96,7 @@ impl<D: Driver> DriverVolumes<D> {
             format!("Failed to create {} volume information root directory at '{shown}': {}", D::KIND, stout::strerror(&error))
         })?;
         let sandbox_directory = sandbox_directory.to_owned();
-        Ok(Self { driver: Arc::new(driver), directory, sandbox_directory, containers: Arc::default(), calls: Arc::default() })
+        Ok(Self { driver: Arc::new(driver), directory, sandbox_directory, containers: Arc::default(), calls: Arc::default(), mounted: Arc::default() })
     }
 
     fn of(&self, id: &ContainerId) -> PathBuf {
@@ -111,6 +114,16 @@ impl<D: Driver> DriverVolumes<D> {
         let call = self.call(key);
         let _one = lock(&call);
         work()
+    }
+
+    /// Calls `mount` unless an earlier call has mounted the volume. Drivers that count calls need one mount for each unmount.
+    pub fn mount_once(&self, key: &Key, mount: impl FnOnce() -> Result<String, String>) -> Result<String, String> {
+        self.exclusively(key, || {
+            let known = lock(&self.mounted).get(key).cloned().filter(|source| Path::new(source).exists());
+            let source = known.map_or_else(mount, Ok)?;
+            lock(&self.mounted).insert(key.clone(), source.clone());
+            Ok(source)
+        })
     }
 
     /// Records that a container uses these volumes too, before they are mounted. Returns those that others use.
@@ -165,6 +178,7 @@ impl<D: Driver> DriverVolumes<D> {
         if lock(&self.containers).values().flatten().any(|other| other == key) {
             return Ok(());
         }
+        lock(&self.mounted).remove(key);
         self.driver.unmount(key)
     }
 

@@ -269,7 +269,7 @@ impl Isolator for Dvdi {
                     "Volume '{name}' is in use by another container, so it cannot have a container path"
                 ));
             }
-            let source = self.volumes.exclusively(&request.key, || {
+            let source = self.volumes.mount_once(&request.key, || {
                 docker_volume::mount((driver, name), &request.arguments)
             });
             let source =
