@@ -11,8 +11,12 @@ use proto::mesos::Parameter;
 
 use super::Sink;
 
-/// Longer lines are split. Fluent Bit skips records above 32 KiB by default.
+/// Longer lines are split.
 const LONGEST_LINE: usize = 16 << 10;
+/// Fluent Bit skips records above 32 KiB by default.
+const LONGEST_RECORD: usize = 32_000;
+/// The room for a line in a record whose fields leave less.
+const LEAST_ROOM: usize = 1 << 10;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The start of a line whose end has not been read yet.
@@ -132,6 +136,19 @@ fn quoted(text: &str) -> String {
     json
 }
 
+/// Splits a line into parts whose JSON strings have at most `room` bytes. Escaping makes one byte up to six.
+fn split_to_fit(line: &str, room: usize) -> Vec<Vec<u8>> {
+    if quoted(line).len() <= room {
+        return vec![line.into()];
+    }
+    let middle = (line.len() / 2..).find(|at| line.is_char_boundary(*at));
+    let halves: [&str; 2] = line.split_at(middle.unwrap_or_default()).into();
+    halves
+        .into_iter()
+        .flat_map(|half| split_to_fit(half, room))
+        .collect()
+}
+
 /// The first write after the listener has closed the connection would succeed, and be lost.
 fn is_open(connection: &TcpStream) -> bool {
     use std::os::fd::AsRawFd;
@@ -146,7 +163,14 @@ fn is_open(connection: &TcpStream) -> bool {
 
 impl Sink for FluentBit {
     fn records(&mut self, piece: Vec<u8>) -> Vec<Vec<u8>> {
-        self.splitter.lines(&piece)
+        let room = LONGEST_RECORD
+            .saturating_sub(self.start.len() + "}".len())
+            .max(LEAST_ROOM);
+        let lines = self.splitter.lines(&piece);
+        lines
+            .iter()
+            .flat_map(|line| split_to_fit(&String::from_utf8_lossy(line), room))
+            .collect()
     }
 
     fn send(&mut self, line: &[u8]) -> io::Result<()> {
@@ -188,6 +212,23 @@ mod tests {
                 ],
                 ["one", "two", &long, "last"]
             );
+        }
+    }
+
+    #[test]
+    fn a_record_fits_fluent_bits_limit_after_escaping() {
+        let mut sink = FluentBit::new("127.0.0.1:1", &[]).unwrap();
+        for byte in [b'x', b'"', 0x1b, 0xff] {
+            let line = vec![byte; LONGEST_LINE];
+            let records = sink.records([&line[..], b"\n"].concat());
+            assert_eq!(records.concat(), String::from_utf8_lossy(&line).as_bytes());
+            assert_eq!(records.len() == 1, byte == b'x');
+            for record in records {
+                assert!(
+                    sink.start.len() + quoted(str::from_utf8(&record).unwrap()).len()
+                        < LONGEST_RECORD
+                );
+            }
         }
     }
 }
