@@ -9,6 +9,7 @@ import threading
 import pytest
 
 from harness import vault as vaults
+from harness.http import post_json
 from harness.images import AUTH
 from harness.linux_agent import linux_agent, mounts_below, secret
 from harness.long import long
@@ -88,6 +89,20 @@ def test_a_task_with_a_private_image_gets_its_variables_and_so_does_its_check(si
         eventually(lambda: site.batch.pump() or site.batch.statuses[task][-1].get("healthy"), 60, "the check sees the variable")
     eventually(lambda: site.output(task) == 'hunter2 "é"\n\n', 60, "the task sees it")
     assert leaks(site, "hunter2") + leaks(site, AUTH) == []
+    site.kill(task)
+
+
+def test_a_task_with_an_image_gets_a_large_variable_and_so_does_its_session(site, store):
+    (store / "bundle").write_text("x" * 70_000)
+    with Registry() as registry:
+        image, variables = container(registry.publish("plain")), environment(S=reference("bundle"))
+        assert site.run("echo ${#S}", image, environment=environment(S=secret("x" * 70_000))) == "70000\n"
+        task = site.launch("echo ${#S}; sleep 1000", image, environment=variables)
+        parent = site.reaches(task, "TASK_RUNNING")["container_status"]["container_id"]
+    eventually(lambda: site.output(task) == "70000\n", 60, "the task sees it")
+    session = {"container_id": {"value": "session", "parent": parent}, "command": {"value": "echo ${#S} >>$MESOS_SANDBOX/out"}}
+    post_json(site.agent.address, "/api/v1", {"type": "LAUNCH_NESTED_CONTAINER_SESSION", "launch_nested_container_session": session})
+    eventually(lambda: site.output(task) == "70000\n" * 2, 60, "the session sees it")
     site.kill(task)
 
 

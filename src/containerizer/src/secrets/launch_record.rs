@@ -57,16 +57,16 @@ impl ResolvedVariables {
             format!("Failed to read the secret variables of the parent container: {why}")
         };
         let mut live = launched_with(pid()).map_err(failed)?;
-        let values: BTreeMap<String, Option<String>> = variables(&mut live)
-            .map(|one| (one.name.clone(), one.value.take()))
+        let mut values: BTreeMap<String, String> = variables(&mut live)
+            .filter_map(|one| Some((one.name.clone(), one.value.take()?)))
             .collect();
+        let of_task = secrets::take(&mut values);
+        values.extend(of_task);
         for one in variables(parent).filter(|one| inherited.contains_key(&one.name)) {
             let value = values
                 .get(&one.name)
-                .cloned()
-                .flatten()
                 .ok_or_else(|| failed(format!("'{}' is missing", one.name)))?;
-            *one = crate::launch_info::variable(&one.name, &value);
+            *one = crate::launch_info::variable(&one.name, value);
         }
         self.0.extend(inherited);
         Ok(())
@@ -78,7 +78,17 @@ impl ResolvedVariables {
         info: &mut ContainerLaunchInfo,
         resolved: &ContainerConfig,
     ) {
-        if !self.0.is_empty() && info.task_environment.is_some() {
+        if let Some(withheld) = info
+            .task_environment
+            .as_mut()
+            .filter(|_| !self.0.is_empty())
+        {
+            // All of `info` must fit into one variable of 128 KiB, so it has each value only once.
+            let duplicates = withheld
+                .variables
+                .iter_mut()
+                .filter(|one| self.0.contains_key(&one.name));
+            duplicates.for_each(|one| one.value = None);
             let values = secrets::encode(secrets::variables(&resolved.command_info));
             info.environment
                 .get_or_insert_default()

@@ -87,7 +87,8 @@ pub fn plan(
     let given = settings.launch_info.clone().unwrap_or_default();
     let directory = flags.working_directory.clone().or_else(|| flags.sandbox_directory.clone());
     let launch_info = ContainerLaunchInfo {
-        command: Some(command.clone()),
+        // The helper gets all this in one variable of at most 128 KiB, so no value is in it twice.
+        command: Some(CommandInfo { environment: None, ..command.clone() }),
         environment: Some(environment(variables)),
         rootfs: flags.rootfs.clone(),
         working_directory: directory.filter(|_| flags.rootfs.is_some()),
