@@ -33,6 +33,7 @@ REPLACED = {
     "com_mesosphere_mesos_SerenityEstimator": "resource estimator plug-in",
     "com_blue_yonder_ThresholdQoSController": "QoS controller plug-in",
     "com_mesosphere_mesos_SerenityController": "QoS controller plug-in",
+    "org_apache_mesos_VaultSecretsResolver": "mesos_VaultSecretResolver",
     "com_criteo_mesos_RubyHook": "com_criteo_mesos_CommandHook",
     "org_apache_mesos_PostLaunchDockerHook": "hook plug-in",
     "org_apache_mesos_TestHook": "hook plug-in",

@@ -62,6 +62,10 @@ const KNOWN: &[(&[&str], &str)] = &[
          (docs/plugins/oversubscription.md)",
     ),
     (
+        &["org_apache_mesos_VaultSecretsResolver"],
+        "Replacement: the built-in mesos_VaultSecretResolver (docs/plugins/secrets.md)",
+    ),
+    (
         &["com_criteo_mesos_RubyHook"],
         "Replacement: com_criteo_mesos_CommandHook, which runs scripts in any language, or a hook plug-in (docs/plugins/hooks.md)",
     ),
