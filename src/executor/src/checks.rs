@@ -8,6 +8,7 @@
 //! Upstream: `src/checks/{checker,checker_process,health_checker}.cpp`.
 
 mod checker;
+mod docker_daemon;
 mod health;
 mod probe;
 mod session;

@@ -5,9 +5,9 @@ use std::time::Instant;
 use launch::info;
 use proto::mesos::{CheckStatusInfo, ContainerId};
 
-use super::Place;
 use super::probe::{Ending, Probe};
-use super::spec::Spec;
+use super::spec::{Spec, Target};
+use super::{Place, docker_daemon};
 use crate::net::{Interest, Ready};
 
 /// A result, or why there is none.
@@ -27,13 +27,19 @@ pub struct Checker {
     state: State,
     /// A container of an earlier probe, which the next one removes.
     leftover: Option<ContainerId>,
+    /// The socket of the Docker daemon that runs the probes. A `--docker` wrapper may use none.
+    docker_socket: Option<String>,
 }
 
 impl Checker {
     /// Waits for the delay of `spec` first.
     pub fn new(now: Instant, spec: Spec, task_id: &str, place: &Place) -> Checker {
         let state = State::Waiting(now + spec.delay.to_std());
-        Checker { spec, task_id: task_id.to_owned(), place: place.clone(), state, leftover: None }
+        let docker_socket = match (place, &spec.target) {
+            (Place::Docker { docker, .. }, Target::Command(_)) if !docker_daemon::is_down(&docker.socket) => Some(docker.socket.clone()),
+            _ => None,
+        };
+        Checker { spec, task_id: task_id.to_owned(), place: place.clone(), state, leftover: None, docker_socket }
     }
 
     /// What is checked.
@@ -118,6 +124,9 @@ impl Checker {
     pub fn reaped(&mut self, now: Instant, pid: i32, status: i32) -> Option<Outcome> {
         let State::Probing { probe, .. } = &mut self.state else { return None };
         let outcome = probe.reaped(pid, status)?;
+        if status != 0 && self.docker_socket.as_deref().is_some_and(docker_daemon::is_down) {
+            return self.done(now, Ending::Unavailable("the Docker daemon is down".to_owned()));
+        }
         self.done(now, Ending::Result(outcome))
     }
 
