@@ -136,7 +136,7 @@ impl Checks {
     }
 
     /// As [`Checks::pause`], but only for checks that run a command.
-    pub fn pause_commands(&mut self) {
+    pub(crate) fn pause_commands(&mut self) {
         self.each(|checker| {
             if matches!(checker.spec().target, spec::Target::Command(_)) {
                 checker.pause();

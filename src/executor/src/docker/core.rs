@@ -37,10 +37,6 @@ pub enum Input {
     NotRun(String),
     /// `docker run` ended with this wait status.
     Ended(i32),
-    /// The connection to the Docker daemon is lost. The container may still run.
-    Detached,
-    /// The Docker daemon answers again.
-    Attached,
     /// What docker knows about the end, after [`Effect::Explain`].
     Explained(Option<End>),
     /// The container's first process has ended: `docker run` should do so, too.
@@ -75,6 +71,17 @@ pub enum Effect {
     StartChecks(Box<TaskInfo>, Option<i32>),
     /// No results of checks count any more.
     StopChecks,
+    /// Ask docker why `docker run` failed, then report [`Input::Explained`].
+    Explain,
+    /// `docker stop`, which kills the container after this time. It replaces an earlier one.
+    Stop(Duration),
+    /// End with this exit status.
+    Exit(i32),
+}
+
+/// What to do because the Docker daemon is down or back. [`Effect`] is a released API and cannot gain variants.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum OutageEffect {
     /// Suspend the checks that need `docker exec`.
     PauseCommandChecks,
     /// Continue them.
@@ -83,12 +90,6 @@ pub enum Effect {
     SendStopSignal,
     /// Send SIGKILL to the container's first process, without docker.
     SendKillSignal,
-    /// Ask docker why `docker run` failed, then report [`Input::Explained`].
-    Explain,
-    /// `docker stop`, which kills the container after this time. It replaces an earlier one.
-    Stop(Duration),
-    /// End with this exit status.
-    Exit(i32),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -149,6 +150,7 @@ pub struct DockerExecutor {
     last: Option<Bytes>,
     give_up: Option<Instant>,
     effects: Vec<Effect>,
+    outage_effects: Vec<OutageEffect>,
 }
 
 impl DockerExecutor {
@@ -171,6 +173,7 @@ impl DockerExecutor {
             last: None,
             give_up: None,
             effects: Vec::new(),
+            outage_effects: Vec::new(),
         }
     }
 
@@ -188,8 +191,6 @@ impl DockerExecutor {
             Input::Inspected(found) => self.inspected(now, found),
             Input::NotRun(message) => self.terminated(now, TaskState::TaskFailed, None, message),
             Input::Ended(wait_status) => self.ended(now, wait_status),
-            Input::Detached => self.detach(),
-            Input::Attached => self.attach(),
             Input::Explained(end) => self.explained(now, end.as_ref()),
             Input::ProcessEnded => self.process_ended(now),
             Input::NotStopped(why) => self.not_stopped(now, &why),
@@ -283,7 +284,7 @@ impl DockerExecutor {
             self.update(now, running);
             if self.kill.is_none() && self.ended.is_none() {
                 self.effects.push(Effect::StartChecks(Box::new(task), container.pid));
-                self.effects.extend(self.detached.then_some(Effect::PauseCommandChecks));
+                self.outage_effects.extend(self.detached.then_some(OutageEffect::PauseCommandChecks));
             }
         }
         if let Some(wait_status) = self.ended.take() {
@@ -293,17 +294,26 @@ impl DockerExecutor {
         }
     }
 
-    fn detach(&mut self) {
+    /// The connection to the Docker daemon is lost. The container may still run.
+    pub(super) fn detach(&mut self) -> Vec<Effect> {
         self.log(Severity::Warning, "Lost the connection to the Docker daemon; leaving the container running and reconnecting");
         (self.detached, self.ended) = (true, None);
-        self.effects.push(Effect::PauseCommandChecks);
+        self.outage_effects.push(OutageEffect::PauseCommandChecks);
+        std::mem::take(&mut self.effects)
     }
 
-    fn attach(&mut self) {
+    /// The Docker daemon answers again.
+    pub(super) fn attach(&mut self) -> Vec<Effect> {
         self.info("Reconnected to the Docker daemon");
         self.detached = false;
         // Checks would fail in a container that has ended meanwhile.
-        self.effects.extend(self.notice_by.is_none().then_some(Effect::ResumeChecks));
+        self.outage_effects.extend(self.notice_by.is_none().then_some(OutageEffect::ResumeChecks));
+        std::mem::take(&mut self.effects)
+    }
+
+    /// These follow the effects of the last input. There are none before [`DockerExecutor::detach`].
+    pub(super) fn take_outage_effects(&mut self) -> Vec<OutageEffect> {
+        std::mem::take(&mut self.outage_effects)
     }
 
     fn container_status(&self) -> Option<ContainerStatus> {

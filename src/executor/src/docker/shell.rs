@@ -1,6 +1,6 @@
 //! The program `mesos-docker-executor`: the loop around [`super::core`].
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use proto::mesos::TaskInfo;
 use stout::Duration;
 
 use super::complaint::Complaints;
-use super::core::{DockerExecutor, Effect, Input};
+use super::core::{DockerExecutor, Effect, Input, OutageEffect};
 use super::flags::{ContainerFlags, DockerExecutorFlags};
 use super::inspection::{Inspection, command};
 use super::reconnection::{Change, Reconnection};
@@ -265,20 +265,20 @@ impl Shell<'_> {
     /// `docker run` ends before its container when it loses the daemon.
     fn reconnect(&mut self, now: Instant, ended: SystemTime) {
         self.reconnection = Some(Reconnection::new(now, ended, &self.settings.docker, &self.settings.name));
-        self.decide(now, Input::Detached);
+        self.connection_changed(now, Change::Detached);
     }
 
     fn connection_changed(&mut self, now: Instant, change: Change) {
-        let input = match change {
-            Change::Attached => Input::Attached,
+        let effects = match change {
+            Change::Attached => self.executor.attach(),
             Change::Ended(status) if !self.container_runs() => {
                 self.reconnection = None;
-                Input::Ended(status)
+                return self.decide(now, Input::Ended(status));
             }
             // A daemon that shuts down may report an exit code for a container that still runs.
-            Change::Ended(_) | Change::Detached => Input::Detached,
+            Change::Ended(_) | Change::Detached => self.executor.detach(),
         };
-        self.decide(now, input);
+        self.execute(now, effects);
     }
 
     /// An executor that is not root may lack the permission.
@@ -290,13 +290,21 @@ impl Shell<'_> {
 
     /// Lets the executor decide, and does what it decided and what follows from that.
     fn decide(&mut self, instant: Instant, input: Input) {
-        let now = program::now(instant);
-        let mut inputs = VecDeque::from([input]);
-        while let Some(input) = inputs.pop_front() {
-            for effect in self.executor.handle(now, input) {
-                inputs.extend(self.act(instant, effect));
+        let effects = self.executor.handle(program::now(instant), input);
+        self.execute(instant, effects);
+    }
+
+    fn execute(&mut self, now: Instant, effects: Vec<Effect>) {
+        let mut inputs: Vec<Input> = effects.into_iter().filter_map(|effect| self.act(now, effect)).collect();
+        for effect in self.executor.take_outage_effects() {
+            match effect {
+                OutageEffect::PauseCommandChecks => self.checks.pause_commands(),
+                OutageEffect::ResumeChecks => self.checks.resume(now),
+                OutageEffect::SendStopSignal => inputs.extend(self.signal(self.stop_signal)),
+                OutageEffect::SendKillSignal => inputs.extend(self.signal(libc::SIGKILL)),
             }
         }
+        inputs.into_iter().for_each(|input| self.decide(now, input));
     }
 
     fn act(&mut self, now: Instant, effect: Effect) -> Option<Input> {
@@ -316,10 +324,6 @@ impl Shell<'_> {
             Effect::StopInspecting => self.inspection = None,
             Effect::StartChecks(task, pid) => self.checks.start(now, &task, &self.place(pid)),
             Effect::StopChecks => self.checks.stop(),
-            Effect::PauseCommandChecks => self.checks.pause_commands(),
-            Effect::ResumeChecks => self.checks.resume(now),
-            Effect::SendStopSignal => return self.signal(self.stop_signal),
-            Effect::SendKillSignal => return self.signal(libc::SIGKILL),
             Effect::Explain => match self.explain() {
                 Ok(explanation) => self.explanation = Some(explanation),
                 Err(why) => {

@@ -10,7 +10,7 @@ use proto::mesos::task_status::Reason;
 use proto::mesos::{KillPolicy, TaskState};
 use stout::Duration;
 
-use super::{Cause, DockerExecutor, Effect, INSPECT_PATIENCE, Kill, Phase};
+use super::{Cause, DockerExecutor, Effect, INSPECT_PATIENCE, Kill, OutageEffect, Phase};
 use crate::clock::Now;
 use crate::command::knows_killing;
 
@@ -89,14 +89,16 @@ impl DockerExecutor {
         }
         let end = *kill.end.get_or_insert(now.instant + kill.grace.to_std());
         let rest = end.saturating_duration_since(now.instant);
-        let retry = end.max(now.instant) + KILL_RETRY_INTERVAL.to_std();
-        let (effect, again) = match (self.detached, rest.is_zero()) {
-            (false, _) => (Effect::Stop(Duration::from_nanos(i64::try_from(rest.as_nanos()).unwrap_or(i64::MAX))), retry),
-            (true, false) => (Effect::SendStopSignal, end),
-            (true, true) => (Effect::SendKillSignal, retry),
-        };
-        self.kill = Some(Kill { again: Some(again), ..kill });
-        self.effects.push(effect);
+        kill.again = Some(now.instant + rest + KILL_RETRY_INTERVAL.to_std());
+        if !self.detached {
+            self.effects.push(Effect::Stop(Duration::from_nanos(i64::try_from(rest.as_nanos()).unwrap_or(i64::MAX))));
+        } else if rest.is_zero() {
+            self.outage_effects.push(OutageEffect::SendKillSignal);
+        } else {
+            kill.again = Some(end);
+            self.outage_effects.push(OutageEffect::SendStopSignal);
+        }
+        self.kill = Some(kill);
     }
 
     pub(super) fn not_stopped(&mut self, now: Now, why: &str) {

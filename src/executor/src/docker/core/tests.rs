@@ -45,8 +45,15 @@ impl Harness {
 
     fn input(&mut self, input: Input) {
         let now = Now { instant: self.start + self.elapsed, unix: 1000.0 };
-        let effects = self.executor.handle(now, input);
+        self.apply(|executor| executor.handle(now, input));
+    }
+
+    /// An [`OutageEffect`] is recorded as a log line with its name.
+    fn apply(&mut self, step: impl FnOnce(&mut DockerExecutor) -> Vec<Effect>) {
+        let effects = step(&mut self.executor);
         self.effects.extend(effects.into_iter().filter(|effect| !matches!(effect, Effect::Log(..))));
+        let named = |effect| Effect::Log(Severity::Info, format!("{effect:?}"));
+        self.effects.extend(self.executor.take_outage_effects().into_iter().map(named));
     }
 
     fn event(&mut self, json: &str) {
@@ -95,10 +102,6 @@ fn describe(effect: &Effect) -> String {
         Effect::StartChecks(_, pid) => format!("checks in {}", pid.unwrap()),
         Effect::StopChecks => "stop checks".to_owned(),
         Effect::Stop(patience) => format!("docker stop -t {patience}"),
-        Effect::PauseCommandChecks => "pause command checks".to_owned(),
-        Effect::ResumeChecks => "resume checks".to_owned(),
-        Effect::SendStopSignal => "stop signal".to_owned(),
-        Effect::SendKillSignal => "SIGKILL".to_owned(),
         Effect::Explain => "ask why".to_owned(),
         Effect::Exit(status) => format!("exit {status}"),
     }
@@ -277,10 +280,10 @@ fn a_shutdown_leaves_time_to_tell_about_the_end() {
 #[test]
 fn a_task_outlives_the_connection_to_the_daemon() {
     let mut h = Harness::running("");
-    h.input(Input::Detached);
+    h.apply(DockerExecutor::detach);
     h.advance(3600);
-    h.input(Input::Attached);
-    assert_eq!(h.trace(), ["pause command checks", "resume checks"]);
+    h.apply(DockerExecutor::attach);
+    assert_eq!(h.trace(), ["PauseCommandChecks", "ResumeChecks"]);
     h.kill("");
     assert_eq!(h.trace(), ["TASK_KILLING", "stop checks", "docker stop -t 5secs"]);
 }
@@ -288,33 +291,34 @@ fn a_task_outlives_the_connection_to_the_daemon() {
 #[test]
 fn a_task_that_ended_without_the_daemon_is_not_checked_again() {
     let mut h = Harness::running("");
-    for input in [Input::Detached, Input::ProcessEnded, Input::Attached, Input::Ended(EXITED)] {
-        h.input(input);
-    }
-    assert_eq!(h.trace(), ["pause command checks", "stop checks", "TASK_FINISHED"]);
+    h.apply(DockerExecutor::detach);
+    h.input(Input::ProcessEnded);
+    h.apply(DockerExecutor::attach);
+    h.input(Input::Ended(EXITED));
+    assert_eq!(h.trace(), ["PauseCommandChecks", "stop checks", "TASK_FINISHED"]);
 }
 
 #[test]
 fn a_container_that_runs_after_docker_run_has_failed_is_running() {
     let mut h = Harness::starting("");
     h.input(Input::Ended(wait_status::from_exit_code(125)));
-    h.input(Input::Detached);
+    h.apply(DockerExecutor::detach);
     h.trace();
     h.input(Input::Inspected(found()));
     h.advance(3600);
-    assert_eq!(h.trace(), ["TASK_RUNNING", "checks in 42", "pause command checks"]);
+    assert_eq!(h.trace(), ["TASK_RUNNING", "checks in 42", "PauseCommandChecks"]);
 }
 
 #[test]
 fn without_the_daemon_a_kill_uses_signals_and_keeps_the_grace_period() {
     let mut h = Harness::running("");
-    h.input(Input::Detached);
+    h.apply(DockerExecutor::detach);
     h.trace();
     h.kill("");
     h.advance(4);
-    assert_eq!(h.trace(), ["TASK_KILLING", "stop checks", "stop signal"]);
+    assert_eq!(h.trace(), ["TASK_KILLING", "stop checks", "SendStopSignal"]);
     h.advance(1);
-    assert_eq!(h.trace(), ["SIGKILL"]);
+    assert_eq!(h.trace(), ["SendKillSignal"]);
     h.input(Input::ProcessEnded);
     h.advance(0);
     assert_eq!(h.trace(), ["stop checks", "TASK_KILLED"]);
