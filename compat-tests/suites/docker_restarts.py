@@ -1,6 +1,7 @@
 """The Docker daemon is restarted, with live restore, under running tasks."""
 
 import contextlib
+import subprocess
 
 import pytest
 
@@ -100,3 +101,19 @@ def test_an_agent_that_starts_before_the_daemon_waits_for_it(daemon, site):
     site.logs("Re-registered with master")
     (sandbox(site, task) / "up").touch()
     site.reaches(task, "TASK_FINISHED")
+
+
+def test_a_task_ends_although_its_pid_is_that_of_another_process_here(daemon, tmp_path):
+    """As with a daemon in another PID namespace."""
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as other:
+        wrapper = tmp_path / "docker"
+        replace = f"""sed 's/"Pid": [1-9][0-9]*/"Pid": {other.pid}/'"""
+        wrapper.write_text(f'#!/bin/bash\nset -o pipefail\n[ "$3" = inspect ] || exec docker "$@"\ndocker "$@" | {replace}\n')
+        wrapper.chmod(0o755)
+        with linux_agent(None, containerizers="docker", docker=wrapper, docker_socket=dockerd.SOCKET) as site:
+            task = site.launch(f"{after('up')}; exit 125", container())
+            site.reaches(task, "TASK_RUNNING")
+            (sandbox(site, task) / "up").touch()
+            assert site.reaches(task, "TASK_FAILED")["message"] == "Container exited with status 125"
+            assert "Reconnected to the Docker daemon" in (sandbox(site, task) / "stderr").read_text()
+        assert other.poll() is None

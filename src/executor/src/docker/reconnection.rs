@@ -8,7 +8,7 @@
 use std::process::Stdio;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use docker::Docker;
+use docker::{Container, Docker};
 use launch::capture::Capture;
 use launch::{wait_status, warning};
 
@@ -28,13 +28,15 @@ pub enum Change {
     Attached,
     /// The connection is lost again.
     Detached,
+    /// The daemon says that the container has no process.
+    Stopped,
     /// The container has ended with this wait status, and its output is copied.
     Ended(i32),
 }
 
 enum State {
     Waiting,
-    Inspecting(Process),
+    Inspecting(Process, Capture),
     ProbingLogs(Process),
     Following {
         output: Option<Process>,
@@ -66,6 +68,17 @@ fn quietly(words: &[String]) -> Result<Process, String> {
     )
 }
 
+fn capturing(words: &[String]) -> Result<(Process, Capture), String> {
+    let failed = |error| format!("Failed to make a file: {}", stout::strerror(&error));
+    let printed = Capture::new().map_err(failed)?;
+    let mut command = command(words);
+    command
+        .stdout(printed.stdio().map_err(failed)?)
+        .stderr(Stdio::null());
+    let process = Process::spawn(&mut command, "Failed to execute docker")?;
+    Ok((process, printed))
+}
+
 impl Reconnection {
     /// `docker run` has ended at `ended`.
     pub fn new(now: Instant, ended: SystemTime, docker: &Docker, container: &str) -> Reconnection {
@@ -88,11 +101,8 @@ impl Reconnection {
     pub fn progress(&mut self, now: Instant) -> Option<Change> {
         self.deadline.filter(|at| *at <= now)?;
         match self.state {
-            State::Waiting => self.enter(
-                now,
-                quietly(&self.docker.inspect(&self.container)).map(State::Inspecting),
-            ),
-            State::Inspecting(_) | State::ProbingLogs(_) | State::Following { .. } => {
+            State::Waiting => self.enter(now, self.inspect()),
+            State::Inspecting(..) | State::ProbingLogs(_) | State::Following { .. } => {
                 self.retry_later(now)
             }
             State::Draining { status, .. } => {
@@ -108,8 +118,10 @@ impl Reconnection {
         let succeeded = wait_status::succeeded(status);
         match &mut self.state {
             State::Waiting => None,
-            State::Inspecting(process) => {
+            State::Inspecting(process, printed) => {
                 process.is_over(pid).then_some(())?;
+                let stopped =
+                    Container::parse(&printed.text()).is_ok_and(|found| found.pid.is_none());
                 if succeeded {
                     self.enter(
                         now,
@@ -118,7 +130,7 @@ impl Reconnection {
                 } else {
                     self.retry_later(now);
                 }
-                None
+                stopped.then_some(Change::Stopped)
             }
             State::ProbingLogs(process) => {
                 process.is_over(pid).then_some(())?;
@@ -156,14 +168,14 @@ impl Reconnection {
         }
     }
 
+    fn inspect(&self) -> Result<State, String> {
+        let (process, printed) = capturing(&self.docker.inspect(&self.container))?;
+        Ok(State::Inspecting(process, printed))
+    }
+
     /// Only `docker logs` has what the container printed while nobody was attached.
     fn follow(&self, has_logs: bool) -> Result<State, String> {
-        let failed = |error| format!("Failed to make a file: {}", stout::strerror(&error));
-        let printed = Capture::new().map_err(failed)?;
-        let mut wait = command(&self.docker.wait(&self.container));
-        wait.stdout(printed.stdio().map_err(failed)?)
-            .stderr(Stdio::null());
-        let wait = Process::spawn(&mut wait, "Failed to execute docker")?;
+        let (wait, printed) = capturing(&self.docker.wait(&self.container))?;
         let since = self
             .copied_until
             .duration_since(UNIX_EPOCH)

@@ -271,6 +271,9 @@ impl Shell<'_> {
     fn connection_changed(&mut self, now: Instant, change: Change) {
         let effects = match change {
             Change::Attached => self.executor.attach(),
+            // If the daemon is in another PID namespace, the watched process is not the container's.
+            Change::Stopped if self.container.take().is_some() => return self.decide(now, Input::ProcessEnded),
+            Change::Stopped => return,
             Change::Ended(status) if !self.container_runs() => {
                 self.reconnection = None;
                 return self.decide(now, Input::Ended(status));
