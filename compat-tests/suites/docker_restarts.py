@@ -63,7 +63,9 @@ def with_parameter(key, value):
 def test_tasks_keep_their_output_exit_status_and_stop_signal(daemon, site):
     steps = f"echo @before >&2; {after('down')}; echo @during >&2; echo printed; {after('up')}; echo @after >&2; exit 3"
     check = {"type": "COMMAND", "command": {"value": "true"}, "delay_seconds": 0, "interval_seconds": 0.2, "grace_period_seconds": 0}
-    logged, unlogged = site.launch(steps, container(), check=check), site.launch(steps, with_parameter("log-driver", "none"))
+    delayed = check | {"command": {"value": "false"}, "delay_seconds": 1000, "consecutive_failures": 1}
+    logged = site.launch(steps, container(), check=check)
+    unlogged = site.launch(steps, with_parameter("log-driver", "none"), check=delayed)
     short = site.launch(after("down"), container())
     # The parenthesis ends the subshell of `launch`, so that the first process has the trap.
     saves = f":); trap 'echo saved >$MESOS_SANDBOX/out; exit' USR1; echo @before >&2; {after('never')}; (:"

@@ -29,17 +29,20 @@ pub struct Checker {
     leftover: Option<ContainerId>,
     /// The socket of the Docker daemon that runs the probes. A `--docker` wrapper may use none.
     docker_socket: Option<String>,
+    /// When the initial delay ends.
+    first_probe: Instant,
 }
 
 impl Checker {
     /// Waits for the delay of `spec` first.
     pub fn new(now: Instant, spec: Spec, task_id: &str, place: &Place) -> Checker {
-        let state = State::Waiting(now + spec.delay.to_std());
+        let first_probe = now + spec.delay.to_std();
+        let state = State::Waiting(first_probe);
         let docker_socket = match (place, &spec.target) {
             (Place::Docker { docker, .. }, Target::Command(_)) if !docker_daemon::is_down(&docker.socket) => Some(docker.socket.clone()),
             _ => None,
         };
-        Checker { spec, task_id: task_id.to_owned(), place: place.clone(), state, leftover: None, docker_socket }
+        Checker { spec, task_id: task_id.to_owned(), place: place.clone(), state, leftover: None, docker_socket, first_probe }
     }
 
     /// What is checked.
@@ -79,10 +82,11 @@ impl Checker {
         self.leave(State::Paused);
     }
 
-    /// Probes again, at once.
+    /// Probes again, at once. A restart of the Docker daemon does not shorten the initial delay.
     pub fn resume(&mut self, now: Instant) {
         if matches!(self.state, State::Paused) {
-            self.state = State::Waiting(now);
+            let in_docker = matches!(self.place, Place::Docker { .. });
+            self.state = State::Waiting(if in_docker { now.max(self.first_probe) } else { now });
         }
     }
 
