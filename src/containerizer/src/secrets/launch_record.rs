@@ -12,6 +12,9 @@ use proto::mesos::Secret;
 use proto::mesos::environment::{Variable, variable};
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 
+/// Up to this size in total, a task's secret variables are also in `task_environment`, where earlier releases look for them.
+const LARGEST_DUPLICATE: usize = 16 << 10;
+
 /// The variables of a container whose values come from a resolver, with their references.
 #[derive(Debug, Default)]
 pub(crate) struct ResolvedVariables(BTreeMap<String, Secret>);
@@ -83,13 +86,15 @@ impl ResolvedVariables {
             .as_mut()
             .filter(|_| !self.0.is_empty())
         {
-            // All of `info` must fit into one variable of 128 KiB, so it has each value only once.
-            let duplicates = withheld
-                .variables
-                .iter_mut()
-                .filter(|one| self.0.contains_key(&one.name));
-            duplicates.for_each(|one| one.value = None);
             let values = secrets::encode(secrets::variables(&resolved.command_info));
+            // All of `info` must fit into one variable of 128 KiB.
+            if values.len() > LARGEST_DUPLICATE {
+                let duplicates = withheld
+                    .variables
+                    .iter_mut()
+                    .filter(|one| self.0.contains_key(&one.name));
+                duplicates.for_each(|one| one.value = None);
+            }
             info.environment
                 .get_or_insert_default()
                 .variables
