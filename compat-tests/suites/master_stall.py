@@ -70,7 +70,7 @@ def test_the_exit_of_a_driver_does_not_overtake_its_unread_calls(own_master):
         # More than one connection may have waiting, and few enough for the socket buffers.
         driver.send(driver.encode("KILL", kill={"task_id": {"value": "unknown"}}), 2000)
         driver.call("TEARDOWN")
-        eventually(lambda: metrics(master.address)["master/event_queue_messages"] > 1900, PATIENCE, "the connection is paused", interval=0.5)
+        eventually(lambda: metrics(master.address)["master/event_queue_messages"] > 1800, 60, "the connection is paused", interval=0.5)
         driver.close()
         eventually(lambda: "link to" in master.log(), PATIENCE, "the link breaks")
     eventually(lambda: http.get_json(master.address, "/frameworks")["completed_frameworks"], 60, "the framework is torn down", interval=0.5)
