@@ -83,7 +83,7 @@ fn mount() -> Option<Box<DiskInfo>> {
         ..Default::default()
     };
     let mut disk = DiskInfo::default();
-    disk.source.replace(source.into());
+    disk.source.replace(source);
     Some(Box::new(disk))
 }
 
