@@ -87,13 +87,20 @@ impl Master {
     pub(super) fn reactivate(&mut self, id: AgentId) -> Checked {
         match self.decisions.get(&id) {
             Some(decision) if decision.deactivated => {
-                if decision.drain_info.is_some_and(|info| info.state() == DrainState::Draining) {
+                if decision.drain_info.is_some_and(|info| info.state() == DrainState::Draining) || self.is_storing_drain(&id) {
                     return Err(bad("Agent is still in the DRAINING state"));
                 }
             }
             Some(_) | None => return Err(bad("Agent is not deactivated")),
         }
         Ok(Some((RegistryOperation::ReactivateAgent(id.clone()), Change::Reactivated(id))))
+    }
+
+    /// The agent is never told of a reactivation, so one that followed this drain would offer an agent that refuses launches.
+    fn is_storing_drain(&self, agent: &AgentId) -> bool {
+        self.tickets.values().any(|waiting| {
+            matches!(waiting, Continuation::Changed { change, .. } if matches!(&**change, Change::Draining { id, .. } if id == agent))
+        })
     }
 
     pub(super) fn reactivated(&mut self, id: &AgentId) -> Result<(), Refusal> {
