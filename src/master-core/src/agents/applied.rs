@@ -10,10 +10,15 @@ use crate::registry::OperationError;
 impl Master {
     pub(crate) fn applied(&mut self, ticket: Ticket, result: Result<bool, OperationError>) {
         let Some(continuation) = self.tickets.remove(&ticket) else { return };
+        let returning = match &continuation {
+            Continuation::Readmitted(back) | Continuation::Updated(back) => Some(back.agent.id.clone()),
+            _ => None,
+        };
         match result {
             Ok(_) => self.stored(continuation),
             Err(OperationError::Storage(text)) => {
                 self.abort(format!("failed to store the registry: {text}"));
+                return;
             }
             Err(
                 error @ (OperationError::AlreadyAdmitted
@@ -23,6 +28,9 @@ impl Master {
                 | OperationError::Gone
                 | OperationError::NotDraining),
             ) => self.refused(continuation, &error),
+        }
+        if let Some(id) = returning {
+            self.reregister_restarted(&id);
         }
     }
 

@@ -32,7 +32,7 @@ mod update;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use proto::mesos::{DrainInfo, SlaveInfo, TimeInfo};
+use proto::mesos::{DrainInfo, SlaveInfo, TimeInfo, Uuid};
 
 use crate::ids::{AgentId, ExecutorId, FrameworkId, OperationUuid, Pid, RequestId, TaskId};
 
@@ -77,7 +77,10 @@ pub(crate) enum RemovalReason {
 #[derive(Debug, Default)]
 pub(crate) struct PendingAgents {
     pub(crate) registering: BTreeSet<Pid>,
-    pub(crate) reregistering: BTreeSet<AgentId>,
+    /// With the resource version in the re-registration, which changes when the agent restarts.
+    pub(crate) reregistering: BTreeMap<AgentId, Option<Uuid>>,
+    /// The latest re-registration of an agent that restarted while its earlier one waits for the registry.
+    restarted: BTreeMap<AgentId, (SlaveInfo, Returning)>,
     pub(crate) removing: BTreeSet<AgentId>,
     pub(crate) marking_unreachable: BTreeSet<AgentId>,
     pub(crate) marking_gone: BTreeSet<AgentId>,

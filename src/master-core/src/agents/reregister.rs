@@ -35,9 +35,7 @@ impl Master {
             return;
         };
         // The agent tries again. (Upstream lets it in while it is being removed, only to remove it then.)
-        let pending = &self.pending;
-        let leaving = [&pending.marking_unreachable, &pending.marking_gone, &pending.removing];
-        if pending.reregistering.contains(&id) || leaving.into_iter().any(|agents| agents.contains(&id)) {
+        if self.pending.reregistering.get(&id) == Some(&message.resource_version_uuid) || self.is_leaving(&id) {
             info!(
                 self,
                 [id, from],
@@ -60,6 +58,21 @@ impl Master {
                 self.consult_registry(info, back);
             }
             Ok(_) => {}
+        }
+    }
+
+    fn is_leaving(&self, id: &AgentId) -> bool {
+        let pending = &self.pending;
+        [&pending.marking_unreachable, &pending.marking_gone, &pending.removing].into_iter().any(|agents| agents.contains(id))
+    }
+
+    /// A restarted agent takes the response to its earlier process for its own, and does not try again.
+    pub(super) fn reregister_restarted(&mut self, id: &AgentId) {
+        if let Some((info, back)) = self.pending.restarted.remove(id)
+            && !self.is_leaving(id)
+            && !self.refuse_gone(&back.agent.pid, id)
+        {
+            self.consult_registry(info, back);
         }
     }
 
@@ -100,6 +113,10 @@ impl Master {
 
     fn consult_registry(&mut self, info: SlaveInfo, back: Returning) {
         let (id, from) = (back.agent.id.clone(), &back.agent.pid);
+        if self.pending.reregistering.contains_key(&id) {
+            self.pending.restarted.insert(id, (info, back));
+            return;
+        }
         if let Some(agent) = self.agent(&id).cloned() {
             let same_place = agent.pid.address.ip() == from.address.ip() && agent.info.hostname() == info.hostname;
             if !same_place {
@@ -115,7 +132,7 @@ impl Master {
                 self.send(from, m::ShutdownMessage { message: Some(text.into()) });
                 return;
             }
-            self.pending.reregistering.insert(id);
+            self.pending.reregistering.insert(id, back.agent.resource_version.clone());
             self.end_feedback(&agent, &back.agent.capabilities);
             if agent.info == back.agent.info {
                 self.returned(back);
@@ -129,7 +146,7 @@ impl Master {
             Some(_) => RegistryOperation::UpdateSlave(Box::new(info)),
             None => RegistryOperation::MarkSlaveReachable(back.agent.info.clone()),
         };
-        self.pending.reregistering.insert(id);
+        self.pending.reregistering.insert(id, back.agent.resource_version.clone());
         self.apply(operation, Continuation::Readmitted(Box::new(back)));
     }
 }

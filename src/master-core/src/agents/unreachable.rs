@@ -49,7 +49,7 @@ impl Master {
             return;
         }
         for id in self.state.recovered_agents.keys().cloned().collect::<Vec<_>>() {
-            if !self.pending.reregistering.contains(&id) {
+            if !self.pending.reregistering.contains_key(&id) {
                 self.state.counters.slave_unreachable_scheduled += 1;
                 self.removals.ask(RemovalRequest::Recovered(id));
             }
@@ -93,7 +93,7 @@ impl Master {
     fn mark_unreachable(&mut self, info: SlaveInfo, during_failover: bool, message: String) -> bool {
         let Some(id) = info.id.as_ref().map(AgentId::from) else { return false };
         let pending = &self.pending;
-        let busy = pending.reregistering.contains(&id)
+        let busy = pending.reregistering.contains_key(&id)
             || pending.marking_unreachable.contains(&id)
             || pending.removing.contains(&id)
             || pending.marking_gone.contains(&id)
