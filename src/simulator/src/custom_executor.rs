@@ -7,7 +7,7 @@ use proto::mesos::{SlaveId, TaskId, TaskInfo, TaskState, TaskStatus, internal as
 use crate::agents::agent_pid;
 use crate::containers::{Program, SIGKILL};
 use crate::network::{Message, address};
-use crate::world::{Node, World};
+use crate::world::{EPOCH, Node, SECOND, World};
 
 pub struct CustomExecutor {
     /// Known once it is registered.
@@ -158,6 +158,7 @@ impl World {
             container.framework.to_proto(),
             Some(container.executor.to_proto()),
         );
+        let timestamp = (EPOCH + self.now) as f64 / SECOND as f64;
         let Some(executor) = self.custom_executor(number) else {
             return;
         };
@@ -167,6 +168,7 @@ impl World {
             state: state as i32,
             slave_id: slave_id.clone(),
             uuid: uuid.clone(),
+            timestamp: Some(timestamp),
             ..TaskStatus::default()
         };
         let update = m::StatusUpdate {
@@ -174,6 +176,7 @@ impl World {
             executor_id,
             slave_id,
             status,
+            timestamp,
             uuid,
             ..Default::default()
         };
