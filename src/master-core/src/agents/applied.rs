@@ -44,7 +44,7 @@ impl Master {
             }
             Continuation::Removed { id, cause, reason } => self.removed(&id, &cause, reason),
             Continuation::Pruned { unreachable, gone } => self.pruned(&unreachable, &gone),
-            Continuation::WeightsStored => {}
+            Continuation::WeightsStored | Continuation::Discarded(_) => {}
             Continuation::Drained(id) => self.drained(&id),
             Continuation::Changed { request, change } => self.changed(request, *change),
         }
@@ -81,6 +81,7 @@ impl Master {
                 self.change_refused(request, &change, error);
                 return;
             }
+            Continuation::Discarded(id) => id.to_string(),
             Continuation::Pruned { .. } | Continuation::WeightsStored => String::new(),
         };
         warning!(self, [(Field::Agent, &agent)], "The registry refused a change for agent {agent}: {error}");

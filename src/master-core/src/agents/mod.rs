@@ -44,6 +44,8 @@ use reregistration::Returning;
 pub(crate) enum Continuation {
     /// The new agent is admitted.
     Admitted(Box<add::NewAgent>),
+    /// An ID that no agent was given is out of the registry.
+    Discarded(AgentId),
     /// An agent that was recovered, unreachable or unknown may come back.
     Readmitted(Box<Returning>),
     /// A registered agent's new info is stored.

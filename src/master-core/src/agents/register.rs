@@ -136,6 +136,13 @@ impl Master {
     /// The registry holds the new agent.
     pub(super) fn admitted(&mut self, agent: NewAgent) {
         self.pending.registering.remove(&agent.pid);
+        // The registration was an old retry. The agent has re-registered under its own ID, and would exit if given another.
+        let present = self.agent_pids.get(&agent.pid);
+        if present.into_iter().flatten().any(|id| self.agent(id).is_some_and(|agent| agent.connected)) {
+            warning!(self, [agent.id], "Discarding agent ID {} because the agent at {} has re-registered under another", agent.id, agent.pid);
+            self.apply(RegistryOperation::RemoveSlave(Box::new(agent.info.to_proto())), Continuation::Discarded(agent.id));
+            return;
+        }
         let (agent, options) = self.new_agent(agent);
         let id = agent.id.clone();
         self.state.counters.slave_registrations += 1;
