@@ -8,7 +8,7 @@ use master_core::election::Step;
 use master_core::ids::Ticket;
 use master_core::registrar::{self, LogEntries, LogOptions, Registrar, Request};
 use master_core::registry::RegistryOperation;
-use proto::mesos::internal::log::{Record, metadata::Status};
+use proto::mesos::internal::log::{Action, Record, metadata::Status};
 use replicated_log::{
     Caller, Effect, Event, Log, Peer, RequestId, Response, Restored, Write, wire,
 };
@@ -32,6 +32,8 @@ pub struct Replica {
     log: Option<Log>,
     /// By position; the metadata has none.
     synced: BTreeMap<Option<u64>, Record>,
+    /// Synced promises and votes that the learned value of their position has replaced, perhaps in the same sync.
+    replaced: BTreeMap<u64, Action>,
     unsynced: VecDeque<(replicated_log::Ticket, Write)>,
     pub full_until: u64,
     pub failed: bool,
@@ -59,7 +61,20 @@ impl Replica {
         for position in &write.delete {
             self.synced.remove(&Some(*position));
         }
-        self.synced.insert(write.position(), write.record);
+        let learned = write.record.action.as_ref().is_some_and(Action::learned);
+        let before = self.synced.insert(write.position(), write.record);
+        if let Some(before) = before.and_then(|record| record.action)
+            && learned
+            && !before.learned()
+        {
+            self.replaced.insert(before.position, before);
+        }
+    }
+
+    fn synced_actions(&self, position: u64) -> impl Iterator<Item = &Action> {
+        let record = self.synced.get(&Some(position));
+        let current = record.and_then(|record| record.action.as_ref());
+        current.into_iter().chain(self.replaced.get(&position))
     }
 
     /// The process has ended, and only the first `kept` unsynced writes reached the disk. Returns how many did not.
@@ -86,20 +101,15 @@ impl Replica {
                     .get(&None)
                     .and_then(|record| record.metadata)
                     .map(|metadata| metadata.promised);
-                let one = self
-                    .synced
-                    .get(&promise.position)
-                    .and_then(|record| record.action.as_ref())
-                    .map(|action| action.promised);
+                let one = promise
+                    .position
+                    .and_then(|at| self.synced_actions(at).map(|action| action.promised).max());
                 all.max(one) >= Some(promise.proposal)
                     || promise.position.is_some_and(|at| self.is_truncated(at))
             }
             Response::Write(vote) if vote.okay => {
-                let action = self
-                    .synced
-                    .get(&Some(vote.position))
-                    .and_then(|record| record.action.as_ref());
-                action.is_some_and(|action| action.performed() >= vote.proposal)
+                self.synced_actions(vote.position)
+                    .any(|action| action.performed() >= vote.proposal)
                     || self.is_truncated(vote.position)
             }
             _ => true,
