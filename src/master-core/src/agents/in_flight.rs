@@ -17,6 +17,9 @@ use crate::master::Master;
 use crate::state::{Agent, Framework, Task, is_final, is_terminal};
 use crate::tasks::MasterUpdate;
 
+/// How many terminal updates of unlisted tasks the master remembers.
+const MAX_UNLISTED_ENDS: usize = 1024;
+
 /// Whether everything sent to the agent has arrived or still will: neither the connection nor the process has changed.
 pub(super) fn is_uninterrupted(agent: &Agent, told: &NewAgent) -> bool {
     agent.connected
@@ -166,6 +169,32 @@ impl Master {
         }
     }
 
+    /// An agent does not report a task that ended before it had an executor, but retries its update. If the
+    /// acknowledgement was lost with the former leader, the framework may launch that ID again meanwhile.
+    pub(super) fn remember_unlisted_end(&mut self, task: &TaskId, update: &m::StatusUpdate) {
+        if !is_terminal(update.status.state())
+            || update.latest_state.is_some()
+            || self.is_unlisted_end(task, update)
+        {
+            return;
+        }
+        let ends = &mut self.pending.unlisted_ends;
+        if ends.len() == MAX_UNLISTED_ENDS {
+            ends.pop_front();
+        }
+        ends.extend(
+            update
+                .uuid
+                .as_deref()
+                .map(|uuid| (task.clone(), uuid.to_vec())),
+        );
+    }
+
+    fn is_unlisted_end(&self, task: &TaskId, update: &m::StatusUpdate) -> bool {
+        let mut ends = self.pending.unlisted_ends.iter();
+        ends.any(|(id, uuid)| update.uuid.as_deref() == Some(uuid.as_slice()) && id == task)
+    }
+
     /// Acknowledges a retry of an earlier task's terminal update, which would otherwise end the new task with that ID.
     /// Returns whether the update is such a retry.
     pub(super) fn take_update_of_earlier_task(
@@ -188,7 +217,9 @@ impl Master {
             .tasks
             .get(&key.1)
             .is_some_and(|task| task.agent_id == *agent);
-        let earlier = relaunched && was_acknowledged(framework, &key.1, update.uuid.as_deref());
+        let earlier = relaunched
+            && (was_acknowledged(framework, &key.1, update.uuid.as_deref())
+                || self.is_unlisted_end(&key.1, update));
         if earlier {
             info!(
                 self,

@@ -89,6 +89,8 @@ pub(crate) struct PendingAgents {
     pub(crate) marking_drained: BTreeSet<AgentId>,
     /// The latest operations whose final status a framework acknowledged. Their agents may not know that yet.
     pub(crate) acknowledged_operations: VecDeque<OperationUuid>,
+    /// The latest terminal updates of tasks that neither the master nor their agent listed, by task ID and UUID.
+    unlisted_ends: VecDeque<(TaskId, Vec<u8>)>,
     /// Executors that an agent's last re-registration lacked while their launch was in flight.
     /// Each has the tasks of its framework that the agent did report.
     pub(crate) unconfirmed_executors: BTreeMap<AgentId, BTreeMap<(FrameworkId, ExecutorId), BTreeSet<TaskId>>>,

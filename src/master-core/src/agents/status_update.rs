@@ -48,6 +48,7 @@ impl Master {
                 self.agent_name(&agent)
             );
             self.record_task_end(&update);
+            self.remember_unlisted_end(&task, &update);
             self.state.counters.invalid_status_updates += 1;
             return;
         }
