@@ -48,6 +48,7 @@ impl Master {
         let oldest = inbox.oldest().map_or(began, |arrived| arrived.min(began));
         let mut next = Next::Continue;
         while next == Next::Continue && now.instant < end && self.output < MAX_OUTPUT {
+            inbox.follows = !self.state.is_leading();
             let handled = inbox.handle_next(|input| {
                 let before = now.instant;
                 next = apply(self, now, input);

@@ -1,6 +1,6 @@
 //! The inputs that wait for the core.
 //!
-//! They are handled in order of arrival, with three exceptions. The master's own inputs come first. A source that has used its time
+//! They are handled in order of arrival, with three exceptions. The leader's own inputs come first. A source that has used its time
 //! slice moves behind everything that is waiting, so that a flood delays only its sender. A source that is held is passed over.
 //! The inputs of one source always stay in order.
 
@@ -50,7 +50,8 @@ impl<T> Queue<T> {
 /// See the module's documentation.
 #[derive(Debug)]
 pub struct Inbox<T> {
-    own: VecDeque<(Instant, T)>,
+    /// Each with the number of the last other input before it.
+    own: VecDeque<(u64, Instant, T)>,
     queues: BTreeMap<Source, Queue<T>>,
     /// The sources that have inputs and are not held, by place.
     line: BTreeMap<u64, Source>,
@@ -61,6 +62,8 @@ pub struct Inbox<T> {
     len: usize,
     /// How long the last batch took after its last input.
     pub(super) last_settle: Duration,
+    /// The master does not lead yet. Its election must not overtake older messages, which were meant for an earlier term.
+    pub(super) follows: bool,
 }
 
 impl<T> Default for Inbox<T> {
@@ -74,6 +77,7 @@ impl<T> Default for Inbox<T> {
             next_number: 0,
             len: 0,
             last_settle: Duration::ZERO,
+            follows: false,
         }
     }
 }
@@ -83,7 +87,7 @@ impl<T> Inbox<T> {
     pub fn push(&mut self, source: Source, arrived: Instant, input: T) {
         self.len += 1;
         if source == Source::Master {
-            return self.own.push_back((arrived, input));
+            return self.own.push_back((self.next_number, arrived, input));
         }
         self.next_number += 1;
         let entry = (self.next_number, arrived, input);
@@ -127,7 +131,7 @@ impl<T> Inbox<T> {
 
     /// When the oldest input that waits for the master arrived.
     pub(super) fn oldest(&self) -> Option<Instant> {
-        let own = self.own.front().map(|(arrived, _)| *arrived);
+        let own = self.own.front().map(|(_, arrived, _)| *arrived);
         let other = self.ages.first().map(|(arrived, _)| *arrived);
         own.into_iter().chain(other).min()
     }
@@ -142,9 +146,20 @@ impl<T> Inbox<T> {
         self.queues.iter().filter_map(held_back).collect()
     }
 
+    fn has_input_before_own(&self) -> bool {
+        let Some((last, ..)) = self.own.front() else {
+            return false;
+        };
+        self.line
+            .values()
+            .filter_map(|source| self.queues.get(source)?.inputs.front())
+            .any(|(number, ..)| number <= last)
+    }
+
     /// Passes the next input to `handle`, which returns how long it took. Returns false if there is none.
     pub(super) fn handle_next(&mut self, handle: impl FnOnce(T) -> Duration) -> bool {
-        if let Some((_, input)) = self.own.pop_front() {
+        let waits = self.follows && self.has_input_before_own();
+        if !waits && let Some((_, _, input)) = self.own.pop_front() {
             self.len -= 1;
             handle(input);
             return true;
