@@ -21,6 +21,7 @@ impl Agent {
         }
         self.learn_ping_timeout(message.connection.as_ref());
         let id = SlaveId::from(&message.slave_id);
+        let was_registered = self.state == AgentState::Running;
         match self.state {
             AgentState::Disconnected => {
                 if self.id.as_ref().is_some_and(|old| *old != id) {
@@ -50,7 +51,10 @@ impl Agent {
             }
             AgentState::Recovering => return,
         }
-        self.report_answered();
+        // A repeated response to the first registration does not answer a later report.
+        if !(was_registered && self.report_unanswered) {
+            self.report_answered();
+        }
         self.send_update_slave();
     }
 

@@ -140,14 +140,53 @@ impl Master {
         }
     }
 
+    /// A launch can reach an unreachable agent after it has sent its report. If the framework was removed meanwhile, only
+    /// the task's updates show that it still runs.
+    pub(super) fn shut_down_if_completed(
+        &mut self,
+        agent: &AgentId,
+        framework: &FrameworkId,
+        update: &m::StatusUpdate,
+    ) {
+        let live = !is_terminal(update.status.state()) && !is_terminal(update.latest_state());
+        if live
+            && self.state.completed_frameworks.contains(framework)
+            && let Some(pid) = self.agent(agent).map(|agent| agent.pid.clone())
+        {
+            self.send(
+                &pid,
+                m::ShutdownFrameworkMessage {
+                    framework_id: framework.to_proto(),
+                },
+            );
+        }
+    }
+
+    fn awaits_other_launch(&self, agent: &AgentId, task: &Task) -> bool {
+        let unconfirmed = self.pending.unconfirmed_executors.contains_key(agent);
+        let (true, Some(agent), Some(executor)) =
+            (unconfirmed, self.agent(agent), task.executor_id())
+        else {
+            return false;
+        };
+        let except = BTreeSet::from([task.id.clone()]);
+        self.awaits_launch(agent, &task.framework_id, &executor.into(), Some(&except))
+    }
+
     /// The first update of a task on an executor that the agent did not report shows whether that executor was launched.
-    /// A task that the agent did report belongs to an earlier run of the executor, and shows nothing.
+    /// A task that the agent did report belongs to an earlier run of the executor, and shows nothing. Nor does one that
+    /// was killed during its launch, while another launch follows.
     pub(super) fn settle_unconfirmed_executor(
         &mut self,
         agent: &AgentId,
         task: &Task,
         update: &m::StatusUpdate,
     ) {
+        if update.status.reason() == Reason::TaskKilledDuringLaunch
+            && self.awaits_other_launch(agent, task)
+        {
+            return;
+        }
         let (Some(executor), Some(unconfirmed)) = (
             task.executor_id(),
             self.pending.unconfirmed_executors.get_mut(agent),
