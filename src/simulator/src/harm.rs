@@ -180,7 +180,20 @@ impl World {
         if let Some(agent) = owner.filter(|_| self.may_still_back_off(id)) {
             self.record_fault(Node::Agent(agent), 0);
         }
+        let state = self.leader_state();
+        let is_recovered = state.is_ok_and(|state| state.recovered_agents.contains_key(id));
         let justified = match owner {
+            // A new leader refuses the agent of a machine that was taken down before it reregistered.
+            Some(agent)
+                if is_recovered
+                    && self.has_cause(
+                        self.now.saturating_sub(PROMPT_FAILOVER),
+                        self.now,
+                        |cause| cause.subject == Subject::Evacuation(agent),
+                    ) =>
+            {
+                true
+            }
             Some(agent) => self.has_cause(self.now, self.now, |cause| {
                 [Subject::Agent(agent), Subject::Evacuation(agent)].contains(&cause.subject)
             }),

@@ -60,7 +60,7 @@ impl Agent {
             if self.has_task(&framework, &task) {
                 continue;
             }
-            if was_registered && status.state() == TaskState::TaskStaging {
+            if (was_registered || self.updates.has_stream(&framework, &task)) && status.state() == TaskState::TaskStaging {
                 self.report_overtook_update();
             }
             warning!(self, [task, framework], "Agent reconciling task {task} of framework {framework}: task unknown to the agent");
