@@ -117,6 +117,8 @@ impl World {
         let Some(index) = self.launches.iter().rposition(|launch| {
             (launch.scheduler, &launch.task) == (scheduler, &status.task_id.value)
                 && launch.accepted_at <= at
+                // Two launches of one ID can wait together, and each is refused once.
+                && !(state == TaskState::TaskError && launch.ended)
                 && (source == Source::Master || launch.new_executor.is_some())
         }) else {
             return;
