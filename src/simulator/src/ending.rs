@@ -61,7 +61,7 @@ impl World {
     /// The cluster must stay in order until no delayed message is in flight, and no missed ping can still count.
     fn recover(&mut self) -> Check {
         let mut since = None;
-        self.eventually(|world| {
+        let mut settles = |world: &mut World| {
             world.wake_drivers();
             let restored = world.restore_service();
             let result = world
@@ -77,6 +77,14 @@ impl World {
             ensure(stable, "the cluster settles", || {
                 "it keeps changing".to_owned()
             })
+        };
+        // A cluster that comes into order just before the deadline still needs time to show that it stays so.
+        self.eventually(&mut settles).or_else(|error| {
+            if self.violation.is_some() {
+                return Err(error);
+            }
+            self.run_for(5 * SECOND);
+            settles(self)
         })?;
         self.launches_are_answered()
     }

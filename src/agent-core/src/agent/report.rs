@@ -29,11 +29,13 @@ impl Agent {
             kept.overtaken |= !kept.durable;
         }
         // A framework that is shutting down can subscribe to a new master, and its launches are ignored here.
-        if self
+        let terminating = self
             .frameworks
             .values()
-            .any(|framework| framework.state == FrameworkState::Terminating)
-        {
+            .any(|framework| framework.state == FrameworkState::Terminating);
+        // Only a registered agent sends the statuses of operations, so this report overtakes any that were lost.
+        let overtakes = self.state != AgentState::Running && !self.operations.is_empty();
+        if terminating || overtakes {
             self.report = Report::Outdated;
         } else if self.report == Report::Due {
             self.report = Report::Sent;
@@ -110,6 +112,8 @@ impl Agent {
             to: master.pid.clone(),
             reconnect: false,
         });
+        // The master ignores the reported reservations while it waits for a status, and that status may have been lost.
+        self.report_operations();
         let message = self.reregister_message();
         self.send(&master.pid, message);
         // The master may still read an outdated report that it has not answered, and then ignores this one.
