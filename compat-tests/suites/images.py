@@ -188,7 +188,8 @@ def test_images_that_nobody_uses_are_removed_when_the_operator_says_so(cluster, 
     run(v1, cluster, "true", container("compat/command"))
     scheduler = start(v1, "sleep 1000", container())
     scheduler.update_to("t", "TASK_RUNNING")
-    eventually(lambda: len(rootfses(cluster)) == 1, 10, "one image is used")
+    eventually(lambda: len(http.get_json(cluster.agent_address, "/slave(1)/state")["frameworks"]) == 1, 30, "the first container is destroyed")
+    assert len(rootfses(cluster)) == 1
     answer = http.post_json(cluster.agent_address, "/slave(1)/api/v1", {"type": "PRUNE_IMAGES", "prune_images": {}})
     assert answer.status == 200, answer
     eventually(lambda: not list((STORE / "gc").iterdir()), 10, "nothing waits to be removed")

@@ -12,6 +12,7 @@ import urllib.parse
 import pytest
 
 from harness import http, messages
+from harness.cluster import OracleMaster
 from harness.nearly_right import NearlyRight, is_of_nothing
 from harness.twins import JSON, Twins
 from harness.v1_tasks import MULTI, task
@@ -148,11 +149,23 @@ def send_inverse_offers(side):
         eventually(lambda: runs() >= before + 2, what="two allocations")
 
 
+def drop_stale_inverse_offers(side):
+    """If Apache Mesos allocates in the middle of a schedule update, it keeps an inverse offer for the old window. Another update rescinds it."""
+    def has_two():
+        frameworks = http.post_json(side.address, "/api/v1", {"type": "GET_FRAMEWORKS"}).json()["get_frameworks"].get("frameworks", [])
+        agents = [[offer["agent_id"]["value"] for offer in framework.get("inverse_offers", [])] for framework in frameworks]
+        return any(len(set(ids)) < len(ids) for ids in agents)
+    while isinstance(side.master, OracleMaster) and has_two():
+        assert http.post_json(side.address, "/maintenance/schedule", http.get_json(side.address, "/maintenance/schedule")).status == 200
+        send_inverse_offers(side)
+
+
 def compare(both, request, act):
     """One request to both; whatever it changed, both show the same afterwards."""
     answer, lines = both.compare(act)
     assert not lines, f"{json.dumps(request)}\n" + "\n".join(lines[:12])
     if answer["status"].startswith("2"):
         both.each(send_inverse_offers)
+        both.each(drop_stale_inverse_offers)
         lines = both.state_differs()
         assert not lines, f"after {json.dumps(request)}\n" + "\n".join(lines[:12])

@@ -142,7 +142,8 @@ def test_calls_about_containers_are_answered_alike_and_do_the_same(both, seed):
             continue
         answer, lines = both.compare(lambda side: side.call(call))
         assert not lines, f"{json.dumps(call)}\n" + "\n".join(lines[:12])
-        if "LAUNCH" in type and "1000" not in json.dumps(call) and answer["status"].startswith("200"):  # else it is chance what a kill finds
+        ends = "KILL" in type or "LAUNCH" in type and "1000" not in json.dumps(call)
+        if ends and answer["status"].startswith("200"):  # else it is chance what a kill finds
             both.each(lambda side: side.call({"type": "WAIT_CONTAINER", "wait_container": {"container_id": call[type.lower()]["container_id"]}}))
         if "LAUNCH" in type or "KILL" in type:
             everything = {"type": "GET_CONTAINERS", "get_containers": {"show_nested": True, "show_standalone": True}}
