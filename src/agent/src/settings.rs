@@ -241,6 +241,7 @@ fn docker(flags: &AgentFlags) -> containerizer::docker::Settings {
         sandbox_directory: flags.directories.sandbox_directory.clone(),
         mesos_image: docker.docker_mesos_image.clone(),
         systemd_directory: PathBuf::from(&flags.linux.systemd_runtime_directory),
+        calls: containerizer::program::Limiter::default(),
         pulls: tokio::sync::broadcast::Sender::new(64),
         default_dns: flags.network.default_container_dns.as_ref().map(|dns| (**dns).clone()),
     }

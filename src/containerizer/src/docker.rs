@@ -21,12 +21,10 @@ mod scope;
 mod unprivileged;
 mod user;
 
-use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 pub use docker::Docker;
-use launch::wait_status;
 use proto::mesos::Parameter;
 use proto::mesos::internal::ContainerDnsInfo;
 use stout::Duration;
@@ -56,6 +54,8 @@ pub struct Settings {
     pub systemd_directory: PathBuf,
     /// Who resolves names for containers.
     pub default_dns: Option<ContainerDnsInfo>,
+    /// The bound on concurrent `docker` commands.
+    pub calls: crate::program::Limiter,
     /// Who wants to know how long it took to get an image.
     pub pulls: broadcast::Sender<std::time::Duration>,
 }
@@ -71,11 +71,11 @@ impl Settings {
             let command = words.join(" ");
             format!("Failed to create docker: Failed to get docker version: Failed to execute '{command}': {why}")
         };
-        let output = cli::command(&words).output().map_err(|error| failed(stout::strerror(&error)))?;
+        let output = crate::program::Call::from(cli::command(&words)).run().map_err(|error| failed(error.to_string()))?;
         if !output.status.success() {
-            return Err(failed(wait_status::describe(output.status.into_raw())));
+            return Err(failed(output.ending()));
         }
-        tracing::info!("Using {}", String::from_utf8_lossy(&output.stdout).trim());
+        tracing::info!("Using {}", output.text().trim());
         if !self.unprivileged {
             tracing::warn!("Whoever may launch Docker containers can be root on this machine, whatever --acls say: see --docker_unprivileged");
         }

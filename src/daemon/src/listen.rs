@@ -66,12 +66,13 @@ impl Listen<'_> {
 /// What a command prints about this machine.
 pub fn discover(command: &str) -> Result<String, ListenError> {
     let failed = |reason: String| ListenError::Discovery(command.to_owned(), reason);
-    let mut shell = std::process::Command::new("sh");
-    let output = descriptors::as_given(&mut shell).arg("-c").arg(command).output().map_err(|error| failed(error.to_string()))?;
+    let mut shell = launch::program::command("sh");
+    descriptors::as_given(&mut shell).args(["-c", command]);
+    let output = launch::program::Call::from(shell).run().map_err(|error| failed(error.to_string()))?;
     if !output.status.success() {
         return Err(failed(output.status.to_string()));
     }
-    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    Ok(output.text().trim().to_owned())
 }
 
 /// The host name to present: the given one, else what the address resolves to if that may be looked up, else the

@@ -14,6 +14,7 @@
 //!
 //! Upstream: `src/docker/executor.cpp`, `src/launcher/docker_executor.cpp`.
 
+mod client;
 mod complaint;
 pub mod core;
 mod flags;

@@ -18,7 +18,6 @@
 
 pub mod agent_api;
 pub mod checks;
-mod child;
 pub mod client;
 pub mod clock;
 pub mod command;

@@ -9,15 +9,14 @@ pub mod port_mapper;
 pub mod result;
 
 use std::collections::BTreeMap;
-use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 
 use nix::unistd::{AccessFlags, access};
 use proto::json::Value;
 use proto::mesos::internal::slave::cni::spec::NetworkInfo;
 
 use crate::environment::DEFAULT_PATH;
+use crate::program::{self, Output};
 
 /// The key of a configuration's `args` below which plugins find what Mesos knows.
 pub const MESOS_ARGS: &str = "org.apache.mesos";
@@ -60,24 +59,6 @@ pub struct Call<'a> {
     pub arguments: Option<&'a str>,
 }
 
-/// How a plugin ended that could be started.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ended {
-    /// `None` if a signal ended it.
-    pub code: Option<i32>,
-    /// The result, or the error.
-    pub stdout: String,
-    /// For people.
-    pub stderr: String,
-}
-
-impl Ended {
-    /// Whether it did what it was told.
-    pub fn succeeded(&self) -> bool {
-        self.code == Some(0)
-    }
-}
-
 /// The program of a plugin, in one of several directories with colons between.
 pub fn find(name: &str, directories: &str) -> Option<PathBuf> {
     let paths = stout::strings::tokenize(directories, ":").into_iter().map(|directory| Path::new(directory).join(name));
@@ -86,9 +67,9 @@ pub fn find(name: &str, directories: &str) -> Option<PathBuf> {
 
 /// Runs a plugin with a network's configuration as its input and waits for its end. Its environment has nothing of this
 /// program's but `PATH`, since plugins look for `iptables`.
-pub fn run(plugin: &Path, call: &Call<'_>, configuration: &str) -> std::io::Result<Ended> {
+pub fn run(plugin: &Path, call: &Call<'_>, configuration: &str) -> Result<Output, program::Error> {
     let path = std::env::var_os("PATH").unwrap_or_else(|| DEFAULT_PATH.into());
-    let mut command = crate::program::command(plugin);
+    let mut command = program::command(plugin);
     command.env_clear().env("PATH", path);
     command.env("CNI_COMMAND", call.action.name()).env("CNI_CONTAINERID", call.container);
     command.env("CNI_PATH", call.directories).env("CNI_IFNAME", call.interface);
@@ -98,12 +79,7 @@ pub fn run(plugin: &Path, call: &Call<'_>, configuration: &str) -> std::io::Resu
     if let Some(arguments) = call.arguments {
         command.env("CNI_ARGS", arguments);
     }
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-    // A plugin that does not read its input says itself what is wrong.
-    let _ = child.stdin.take().map(|mut stdin| stdin.write_all(configuration.as_bytes()));
-    let output = child.wait_with_output()?;
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    Ok(Ended { code: output.status.code(), stdout: text(&output.stdout), stderr: text(&output.stderr) })
+    program::Call::from(command).input(configuration).run()
 }
 
 /// What a plugin says about a container that it attached.
@@ -164,10 +140,11 @@ mod tests {
             arguments: None,
         };
         let ended = run(Path::new("/usr/bin/env"), &call, "{}").unwrap();
-        let mut names: Vec<&str> = ended.stdout.lines().filter_map(|line| Some(line.split_once('=')?.0)).collect();
+        let printed = ended.text();
+        let mut names: Vec<&str> = printed.lines().filter_map(|line| Some(line.split_once('=')?.0)).collect();
         names.sort_unstable();
         assert_eq!(names, ["CNI_COMMAND", "CNI_CONTAINERID", "CNI_IFNAME", "CNI_PATH", "PATH"]);
-        assert!(ended.succeeded() && ended.stdout.contains("CNI_COMMAND=DEL\n"));
+        assert!(ended.status.success() && printed.contains("CNI_COMMAND=DEL\n"));
     }
 
     #[test]

@@ -6,7 +6,7 @@
 //!
 //! Answers for: [`container`], [`fetcher`], [`logrotate`], [`switchboard`], [`tcp_connect`], plugins for networks ([`cni`]), and what executors need as
 //! well: the texts for wait statuses ([`wait_status`]), signalling whole process trees ([`process_tree`]), the log lines of
-//! small programs ([`log`]), what programs print ([`capture`]), filters for system calls ([`seccomp`], which the agent
+//! small programs ([`log`]), helper calls ([`program`]), filters for system calls ([`seccomp`], which the agent
 //! checks as well), HTTP for programs of one thread ([`net`]), streams of records ([`recordio`]) and what the [`machine`]
 //! has. One process of these stays resident per container, so the crate has few dependencies, no threads of its own and no
 //! runtime.
@@ -16,7 +16,6 @@
 //! Upstream: `src/slave/containerizer/mesos/{main,launch}.cpp`, `src/launcher/fetcher.cpp`,
 //! `src/slave/containerizer/mesos/io/switchboard_main.cpp`.
 
-pub mod capture;
 pub mod cgroup;
 pub mod cni;
 pub mod container;

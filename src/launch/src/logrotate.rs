@@ -181,12 +181,13 @@ impl Log {
     }
 
     fn rotate(&self) {
-        let mut logrotate = crate::program::command(&self.logrotate);
-        logrotate.arg("--state").arg(format!("{}.logrotate.state", self.path));
-        let status = match &self.in_memory {
-            Some(file) => file.try_clone().and_then(|file| logrotate.arg("/proc/self/fd/0").stdin(file).stdout(Stdio::null()).status()),
-            None => logrotate.arg(format!("{}.logrotate.conf", self.path)).stdin(Stdio::null()).stdout(Stdio::null()).status(),
+        let logrotate = crate::program::Call::new(&self.logrotate).stdout(Stdio::null()).stderr(Stdio::inherit());
+        let logrotate = logrotate.args(["--state", &format!("{}.logrotate.state", self.path)]);
+        let logrotate = match &self.in_memory {
+            Some(file) => file.try_clone().map(|file| logrotate.args(["/proc/self/fd/0"]).stdin(file)),
+            None => Ok(logrotate.args([format!("{}.logrotate.conf", self.path)])),
         };
+        let status = logrotate.map_err(crate::program::Error::Start).and_then(|call| Ok(call.run()?.status));
         match status {
             Ok(status) if status.success() => {}
             Ok(status) => report(format_args!("{}: {status}", self.logrotate)),

@@ -6,13 +6,10 @@ use std::io::{self, Read};
 use std::os::unix::fs::DirBuilderExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::PathBuf;
-use std::process::ExitStatus;
 use std::time::Duration;
 
-use containerizer::process::{self, Handle};
+use containerizer::program::{self, Call};
 use daemon::modules::Parameters;
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
 use prost::{Message, Name};
 use proto::json::ParseError;
 
@@ -91,26 +88,6 @@ impl Drop for Files {
     }
 }
 
-/// The process group of a script, which is killed if the run is given up. `None` once its leader is reaped.
-struct Group(Option<i32>);
-
-impl Group {
-    fn signal(&self, signal: Signal) {
-        if let Some(leader) = self.0 {
-            let _ = killpg(Pid::from_raw(leader), signal);
-        }
-    }
-}
-
-impl Drop for Group {
-    fn drop(&mut self) {
-        self.signal(Signal::SIGKILL);
-        if let Some(leader) = self.0 {
-            let _ = std::thread::Builder::new().spawn(move || process::end_child(leader));
-        }
-    }
-}
-
 #[derive(Debug, Clone)]
 pub(super) struct Script {
     command: String,
@@ -142,23 +119,24 @@ impl Script {
         }
     }
 
-    fn spawn(&self, files: &Files) -> io::Result<(Group, Handle)> {
-        let mut command =
-            containerizer::program::command(self.timeout.map_or("/bin/sh", |_| &self.command));
-        if self.timeout.is_none() {
-            command.args(["-c", &format!("{} \"$@\"", self.command), "sh"]);
-        }
+    fn call(&self, files: &Files) -> io::Result<Call> {
+        let call = match self.timeout {
+            Some(timeout) => program::call(&self.command)
+                .timeout(timeout)
+                .grace_period(GRACE_PERIOD),
+            None => {
+                let mut shell = program::command("/bin/sh");
+                shell
+                    .args(["-c", &format!("{} \"$@\"", self.command), "sh"])
+                    .process_group(0);
+                shell.into()
+            }
+        };
         let paths = files.paths();
-        command
+        Ok(call
             .args(&paths)
             .stdin(File::open(&paths[0])?)
-            .process_group(0);
-        let pid = libprocess::descriptors::as_given(&mut command)
-            .spawn()?
-            .id()
-            .cast_signed();
-        let group = Group(Some(pid));
-        Ok((group, Handle::open(pid)?))
+            .inherit_output())
     }
 
     /// Runs the script and returns its output.
@@ -169,19 +147,16 @@ impl Script {
             source,
         };
         let files = Files::create(input).map_err(failed)?;
-        let (mut group, handle) = self.spawn(&files).map_err(failed)?;
-        if tokio::time::timeout(self.timeout.unwrap_or(Duration::MAX), handle.ended())
-            .await
-            .is_err()
-        {
-            group.signal(Signal::SIGTERM);
-            let _ = tokio::time::timeout(GRACE_PERIOD, handle.ended()).await;
-            return Err(ScriptError::Timeout(script()));
-        }
-        group.0 = None;
-        let status = handle.reap().map(ExitStatus::from_raw);
-        let status =
-            status.ok_or_else(|| failed(io::Error::other("Its exit status is unknown")))?;
+        let status = match program::run(self.call(&files).map_err(failed)?).await {
+            Ok(output) => output.status,
+            Err(program::Error::TimedOut(_)) => return Err(ScriptError::Timeout(script())),
+            Err(program::Error::Start(error) | program::Error::Wait(error)) => {
+                return Err(failed(error));
+            }
+            Err(error @ program::Error::TooMuchOutput(_)) => {
+                return Err(ScriptError::Output(script(), error.to_string()));
+            }
+        };
         if self.debug {
             tracing::info!("Command \"{}\" ended with {status}", self.command);
         }

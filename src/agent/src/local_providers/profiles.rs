@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agent_core::storage_provider::Profile;
+use containerizer::program;
 use proto::csi::v0::volume_capability::AccessType;
 use proto::evolve::reinterpret;
 use proto::mesos::ResourceProviderInfo;
@@ -48,10 +49,10 @@ impl Source {
 
     async fn read(&self) -> Result<Known, String> {
         let text = if self.uri.starts_with("http") {
-            let fetched = tokio::process::Command::new("curl").args(["-sSfL", "--", &self.uri]).kill_on_drop(true).output().await;
-            let fetched = fetched.map_err(|error| format!("curl: {}", stout::strerror(&error)))?;
+            let fetched = program::run(program::call("curl").args(["-sSfL", "--", &self.uri])).await;
+            let fetched = fetched.map_err(|error| format!("curl: {error}"))?;
             if !fetched.status.success() {
-                return Err(String::from_utf8_lossy(&fetched.stderr).trim().to_owned());
+                return Err(fetched.stderr.trim().to_owned());
             }
             fetched.stdout
         } else {

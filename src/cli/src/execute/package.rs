@@ -2,10 +2,10 @@
 //!
 //! Upstream: `main` in `src/cli/execute.cpp`, `src/hdfs/hdfs.cpp`.
 
-use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::ExitStatus;
 
+use launch::program::{self, Call};
 use proto::mesos::v1::command_info::Uri;
 
 use super::flags::ExecuteFlags;
@@ -16,8 +16,8 @@ use super::task::{Plan, Target};
 pub enum PackageError {
     #[error("Failed to copy package: Failed to find '{0}'")]
     Missing(String),
-    #[error("Failed to create HDFS client: cannot run '{}': {} (see --hadoop)", .0, stout::strerror(.1))]
-    NoClient(String, #[source] io::Error),
+    #[error("Failed to create HDFS client: cannot run '{0}': {1} (see --hadoop)")]
+    NoClient(String, #[source] program::Error),
     #[error("File already exists (see --overwrite)")]
     Exists,
     #[error("Failed to {step}: the Hadoop client ended with {status}: {stderr}")]
@@ -34,11 +34,7 @@ fn hadoop_fs(
     step: &'static str,
     arguments: &[&str],
 ) -> Result<(), PackageError> {
-    let output = Command::new(&flags.hadoop)
-        .arg("fs")
-        .args(arguments)
-        .stdin(Stdio::null())
-        .output();
+    let output = Call::new(&flags.hadoop).args(["fs"]).args(arguments).run();
     let output = output.map_err(|error| PackageError::NoClient(flags.hadoop.clone(), error))?;
     if output.status.success() {
         return Ok(());
@@ -46,7 +42,7 @@ fn hadoop_fs(
     Err(PackageError::Client {
         step,
         status: output.status,
-        stderr: String::from_utf8_lossy(&output.stderr).trim().to_owned(),
+        stderr: output.stderr.trim().to_owned(),
     })
 }
 

@@ -23,15 +23,15 @@ pub async fn run(options: &Options, files: &[String], directory: &str) -> Result
             let Some(host) = waiting.next() else { break };
             let (files, target) = (files.to_vec(), format!("{host}:{directory}"));
             copies.spawn_blocking(move || {
-                let status = std::process::Command::new("scp").arg("-pr").arg("--").args(files).arg(target).status();
-                (host, status)
+                let scp = launch::program::Call::new("scp").args(["-pr", "--"]).args(files).args([target]);
+                (host, scp.stdin(std::process::Stdio::inherit()).inherit_output().run().map(|output| output.status))
             });
         }
         let Some(Ok((host, status))) = copies.join_next().await else { break };
         let outcome = match status {
             Ok(status) if status.success() => "uploaded",
             Ok(_) => "failed",
-            Err(error) => return Err(Failure::new(format!("scp: {}", stout::strerror(&error)))),
+            Err(error) => return Err(Failure::new(format!("scp: {error}"))),
         };
         failed += usize::from(outcome == "failed");
         print(format!("{host}\t{outcome}\n").as_bytes())?;

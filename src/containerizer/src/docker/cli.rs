@@ -3,25 +3,23 @@
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
-use launch::capture::Capture;
-use launch::wait_status;
-use libprocess::descriptors;
 use stout::Duration;
 
+use super::Settings;
 use crate::process::{self, Handle};
+use crate::program::{self, Call};
 
 /// How long docker may take for what it does at once.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// A command without input, in a process group of its own: signals for the agent's terminal are not for it.
 pub fn command(words: &[String]) -> Command {
-    let mut command = launch::program::command(words.first().map(String::as_str).unwrap_or_default());
+    let mut command = program::command(words.first().map(String::as_str).unwrap_or_default());
     command.args(words.get(1..).unwrap_or_default()).stdin(Stdio::null()).process_group(0);
-    descriptors::as_given(&mut command);
     command
 }
 
-/// A running command. It is killed if nobody waits for its end.
+/// A running `docker run`. It is killed if nobody waits for its end.
 #[derive(Debug)]
 pub struct Running {
     handle: Handle,
@@ -74,37 +72,36 @@ pub struct Output {
 }
 
 /// Runs a command to its end.
-pub async fn run(words: &[String]) -> Result<Output, String> {
-    run_in(command(words), words).await
+pub async fn run(settings: &Settings, words: &[String]) -> Result<Output, String> {
+    run_in(settings, command(words).into(), words).await
 }
 
 /// As [`run`], for a command that was changed.
-pub async fn run_in(mut command: Command, words: &[String]) -> Result<Output, String> {
-    let failed = |error: std::io::Error| format!("Failed to create subprocess: {}", stout::strerror(&error));
-    let (output, errors) = (Capture::new().map_err(failed)?, Capture::new().map_err(failed)?);
-    command.stdout(output.stdio().map_err(failed)?).stderr(errors.stdio().map_err(failed)?);
-    let status = Running::start(&mut command, words)?.wait().await;
-    let result = match wait_status::succeeded(status) {
-        true => Ok(()),
-        false => {
-            let (command, status) = (words.join(" "), wait_status::describe(status));
-            Err(format!("Failed to run '{command}': {status}; stderr='{}'", errors.text()))
+pub async fn run_in(settings: &Settings, call: Call, words: &[String]) -> Result<Output, String> {
+    // After `docker -H SOCKET`.
+    let (command, subcommand) = (words.join(" "), words.get(3).map_or("", String::as_str));
+    let output = settings.calls.run(subcommand, call).await.map_err(|error| match error {
+        program::Error::Start(_) => format!("Failed to create subprocess '{command}': {error}"),
+        program::Error::TimedOut(after) => {
+            format!("'{command}' timed out after {}", Duration::from_nanos(i64::try_from(after.as_nanos()).unwrap_or(i64::MAX)))
         }
+        program::Error::Wait(_) | program::Error::TooMuchOutput(_) => format!("Failed to run '{command}': {error}"),
+    })?;
+    let result = match output.status.success() {
+        true => Ok(()),
+        false => Err(format!("Failed to run '{command}': {}; stderr='{}'", output.ending(), output.stderr)),
     };
     // The client has one exit code for all failures.
-    let no_such_container = result.is_err() && errors.text().contains("No such container");
+    let no_such_container = result.is_err() && output.stderr.contains("No such container");
     Ok(Output { text: output.text(), result, no_such_container })
 }
 
 /// As [`run`], but not for longer than this.
-pub async fn within(patience: Duration, words: &[String]) -> Result<Output, String> {
-    match tokio::time::timeout(patience.to_std(), run(words)).await {
-        Ok(result) => result,
-        Err(_) => Err(format!("'{}' timed out after {patience}", words.join(" "))),
-    }
+pub async fn within(settings: &Settings, patience: Duration, words: &[String]) -> Result<Output, String> {
+    run_in(settings, Call::from(command(words)).timeout(patience.to_std()), words).await
 }
 
 /// As [`run`], for what docker does at once or never.
-pub async fn ask(words: &[String]) -> Result<Output, String> {
-    within(PATIENCE, words).await
+pub async fn ask(settings: &Settings, words: &[String]) -> Result<Output, String> {
+    within(settings, PATIENCE, words).await
 }

@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 
 use docker::{Container as Inspected, Invocation, Run};
 use guards::Guard;
-use launch::capture::Capture;
 use launch::wait_status;
 use proto::mesos::container_info::{self, DockerInfo};
 use proto::mesos::slave::ContainerConfig;
@@ -138,7 +137,7 @@ pub async fn start_container(
     crate::guard_notes::write(&shared.config, config);
     let output = shared.config.logger.open(&shared.config, config, container)?;
     let mut command = cli::command(&words);
-    let input = Capture::holding(&input).map_err(|error| format!("Failed to create subprocess: {}", stout::strerror(&error)))?;
+    let input = launch::program::reopenable_input(&input).map_err(|error| format!("Failed to create subprocess: {}", stout::strerror(&error)))?;
     command.envs(environment).stdin(input).stdout(output.stdout).stderr(output.stderr);
     // The client passes signals on to the container.
     crate::systemd::detach_before_exec(&shared.config, &mut command);
@@ -237,7 +236,7 @@ fn around_program(image: &str, socket: &str, sandbox: &Path) -> ContainerInfo {
 async fn started(settings: &Settings, name: &str) -> Result<Inspected, String> {
     loop {
         // It may not know it yet, and a daemon that hangs may answer the next one.
-        if let Ok(cli::Output { text, result: Ok(()), .. }) = cli::ask(&settings.docker.inspect(name)).await {
+        if let Ok(cli::Output { text, result: Ok(()), .. }) = cli::ask(settings, &settings.docker.inspect(name)).await {
             let found = Inspected::parse(&text).map_err(|error| format!("Unable to create container: {error}"))?;
             if found.started {
                 return Ok(found);

@@ -228,7 +228,8 @@ pub async fn recover(
             .filter_map(|container| Some((container, container.docker.as_ref()?)))
     };
     let names = containers().map(|(_, facts)| facts.name.as_str());
-    let inspected = cli::within(timeout, &settings.docker.devices(names, LABEL.0)).await?;
+    let inspected =
+        cli::within(settings, timeout, &settings.docker.devices(names, LABEL.0)).await?;
     if !inspected.no_such_container {
         inspected.result?;
     }

@@ -33,12 +33,14 @@ pub async fn pull(settings: &Settings, config: &ContainerConfig) -> Result<Optio
     let words = settings.docker.pull(&info.image);
     let mut command = cli::command(&words);
     home.give_to(&mut command);
-    cli::run_in(command, &words).await?.result.map_err(|error| home.explain(error))?;
+    // Its progress report is not needed, and may be of any length.
+    let call = crate::program::Call::from(command).stdout(std::process::Stdio::null());
+    cli::run_in(settings, call, &words).await?.result.map_err(|error| home.explain(error))?;
     Ok(find(settings, &info.image).await)
 }
 
 /// Nothing if it is not on this machine.
 async fn find(settings: &Settings, image: &str) -> Option<Image> {
-    let output = cli::run(&settings.docker.find_image(image)).await.ok()?;
+    let output = cli::run(settings, &settings.docker.find_image(image)).await.ok()?;
     output.result.is_ok().then(|| Image::parse(&output.text).unwrap_or_default())
 }

@@ -172,7 +172,7 @@ pub(crate) async fn watch(shared: Arc<Shared>, container: Arc<Container>, handle
 pub(super) async fn stop(settings: &Settings, container: &Container) {
     let Some(facts) = &container.docker else { return };
     let patience = Duration::from_nanos(settings.stop_timeout.as_nanos().saturating_add(STOP_PATIENCE.as_nanos()));
-    let stopped = cli::within(patience, &settings.docker.stop(&facts.name, settings.stop_timeout)).await;
+    let stopped = cli::within(settings, patience, &settings.docker.stop(&facts.name, settings.stop_timeout)).await;
     if let Err(error) = stopped.and_then(|output| if output.no_such_container { Ok(()) } else { output.result }) {
         tracing::warn!("Killing the processes of container {} without docker: {error}", container.id);
         let name = facts.name.clone();
@@ -214,7 +214,7 @@ pub(super) async fn clean_up(shared: &Arc<Shared>, container: &Arc<Container>) {
         tokio::time::sleep(settings.remove_delay.to_std()).await;
         for name in names {
             // One that was never made is no error.
-            if let Err(error) = cli::run(&settings.docker.remove(&name)).await.and_then(|output| output.result) {
+            if let Err(error) = cli::run(&settings, &settings.docker.remove(&name)).await.and_then(|output| output.result) {
                 tracing::debug!("{error}");
             }
         }

@@ -47,7 +47,7 @@ pub(crate) async fn recover(shared: &Arc<Shared>, containers: Vec<Recoverable>) 
         return;
     };
     let list = || async {
-        let listed = cli::within(PATIENCE, &settings.docker.list()).await?;
+        let listed = cli::within(&settings, PATIENCE, &settings.docker.list()).await?;
         listed.result.clone().map(|()| listed)
     };
     let listed = with_retries(list).await;
@@ -90,8 +90,8 @@ async fn end(shared: Arc<Shared>, settings: Settings, ended: Vec<(Arc<Container>
     }
     for name in orphans {
         tracing::info!("Removing the orphaned docker container {name}");
-        let stopped = cli::run(&settings.docker.stop(&name, settings.stop_timeout)).await;
-        let removed = cli::run(&settings.docker.remove(&name)).await;
+        let stopped = cli::run(&settings, &settings.docker.stop(&name, settings.stop_timeout)).await;
+        let removed = cli::run(&settings, &settings.docker.remove(&name)).await;
         if let Err(error) = stopped.and(removed).and_then(|output| output.result) {
             tracing::error!("Unable to remove Docker container '{name}': {error}");
         }

@@ -122,7 +122,7 @@ pub fn find_processes<'a>(settings: &Settings, containers: impl Iterator<Item = 
     }
     let words = settings.docker.processes(unknown.iter().map(|facts| facts.name.as_str()));
     // Some may not be there yet: the others count.
-    let found = tokio::runtime::Handle::current().block_on(cli::ask(&words));
+    let found = tokio::runtime::Handle::current().block_on(cli::ask(settings, &words));
     let found = found.map(|output| output.text).unwrap_or_default();
     for (name, pid) in docker::parse_processes(&found) {
         unknown.iter().filter(|facts| facts.name == name).for_each(|facts| facts.has_pid(pid));

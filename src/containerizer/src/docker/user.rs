@@ -31,11 +31,13 @@ impl Image {
         path: &str,
     ) -> Result<String, String> {
         // A container that never runs: only docker can look into an image.
-        cli::run(&settings.docker.create(name, &self.id))
+        cli::run(settings, &settings.docker.create(name, &self.id))
             .await?
             .result?;
-        let copied = cli::run(&settings.docker.copy(name, path)).await;
-        cli::run(&settings.docker.remove(name)).await?.result?;
+        let copied = cli::run(settings, &settings.docker.copy(name, path)).await;
+        cli::run(settings, &settings.docker.remove(name))
+            .await?
+            .result?;
         let copied = copied?;
         copied.result.map(|()| copied.text)
     }

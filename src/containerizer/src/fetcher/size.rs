@@ -3,10 +3,8 @@
 //! Upstream: `fetchSize` in `src/slave/containerizer/fetcher.cpp`, `HDFS::du`.
 
 use std::collections::BTreeMap;
-use std::process::Stdio;
 
-use libprocess::descriptors;
-use tokio::process::Command;
+use crate::program;
 
 /// Asks the server, or Hadoop. What is not known is an error, as is an empty file.
 pub async fn remote(
@@ -44,24 +42,16 @@ async fn output(
     environment: &BTreeMap<String, String>,
 ) -> Result<String, String> {
     let failed = |why: String| format!("Failed to execute '{program}': {why}");
-    let mut command = Command::from(launch::program::command(program));
-    command
-        .args(arguments)
-        .env_clear()
-        .envs(environment)
-        .stdin(Stdio::null())
-        .kill_on_drop(true);
-    descriptors::as_given(command.as_std_mut());
-    let output = command
-        .output()
+    let mut command = program::command(program);
+    command.args(arguments).env_clear().envs(environment);
+    let output = program::run(command.into())
         .await
-        .map_err(|error| failed(stout::strerror(&error)))?;
+        .map_err(|error| failed(error.to_string()))?;
     if output.status.success() {
-        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+        return Ok(output.text());
     }
-    let errors = String::from_utf8_lossy(&output.stderr);
     Err(failed(
-        format!("{} {}", output.status, errors.trim())
+        format!("{} {}", output.status, output.stderr.trim())
             .trim()
             .to_owned(),
     ))
@@ -104,7 +94,7 @@ async fn hadoop(uri: &str, environment: &BTreeMap<String, String>) -> Result<u64
     let told = output(&program, &["fs", "-du", uri], environment).await;
     let told = told.map_err(|why| format!("Hadoop client could not determine size: {why}"))?;
     used(&told, uri).ok_or_else(|| {
-        format!("Hadoop client could not determine size: Unexpected output format: '{told}'")
+        format!("Hadoop client could not determine size: Unexpected output format: '{told:.4096}'")
     })
 }
 

@@ -3,7 +3,6 @@
 use std::ops::Range;
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 use linux::cgroups::{Kind, Rule};
 
@@ -121,14 +120,11 @@ pub fn load_unified_memory() -> Result<(), String> {
     let Some(program) = modprobe()? else {
         return Ok(());
     };
-    let cause = match Command::new(program)
-        .args(["-u", "-c", "0"])
-        .stdin(Stdio::null())
-        .status()
-    {
+    let call = crate::program::call(program).args(["-u", "-c", "0"]);
+    let cause = match call.inherit_output().run() {
         Ok(_) if is_device(Path::new(UNIFIED_MEMORY)) => return Ok(()),
-        Ok(status) => status.to_string(),
-        Err(error) => stout::strerror(&error),
+        Ok(output) => output.status.to_string(),
+        Err(error) => error.to_string(),
     };
     Err(format!(
         "'{MODPROBE} -u -c 0' did not create '{UNIFIED_MEMORY}': {cause}"

@@ -7,7 +7,6 @@ use std::fs::{File, Permissions};
 use std::io::{self, Read};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
 use nix::mount::{MsFlags, mount};
@@ -137,17 +136,18 @@ fn belongs_to_driver(file_name: &str, version: &str) -> bool {
 fn loader_cache() -> io::Result<String> {
     let program =
         find_program("ldconfig").ok_or_else(|| io::Error::other("ldconfig is not installed"))?;
-    let output = Command::new(program)
-        .arg("-p")
-        .env("LC_ALL", "C")
-        .output()?;
+    let mut command = crate::program::command(program);
+    command.arg("-p").env("LC_ALL", "C");
+    let output = crate::program::Call::from(command)
+        .run()
+        .map_err(io::Error::other)?;
     if !output.status.success() {
         return Err(io::Error::other(format!(
             "'ldconfig -p' failed: {}",
-            String::from_utf8_lossy(&output.stderr).trim()
+            output.stderr.trim()
         )));
     }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    Ok(output.text())
 }
 
 /// Names and paths from lines such as `libcuda.so.1 (libc6,x86-64) => /usr/lib/libcuda.so.1`.

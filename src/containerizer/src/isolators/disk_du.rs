@@ -7,11 +7,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use libprocess::descriptors;
 use proto::mesos::resource::disk_info::source;
 use proto::mesos::slave::ContainerLimitation;
 use proto::mesos::task_status::Reason;
@@ -141,16 +139,15 @@ fn measure(shared: &Shared, id: &ContainerId, path: &Path, enforce: bool) {
 
 /// Blocks that are used below `path`, which may be a link to a directory, and below `more`.
 fn disk_usage(path: &Path, more: &[PathBuf], excluded: &[PathBuf]) -> Result<Bytes, String> {
-    let mut command = Command::new("du");
-    descriptors::as_given(&mut command).args(["-k", "-s", "-0"]).stdin(Stdio::null());
+    let mut call = crate::program::call("du").args(["-k", "-s", "-0"]);
     for path in excluded {
-        command.arg("--exclude").arg(path);
+        call = call.args(["--exclude"]).args([path]);
     }
-    let output = command.arg("--").arg(path.join("")).args(more).output().map_err(|error| stout::strerror(&error))?;
-    let text = String::from_utf8_lossy(&output.stdout);
+    let output = call.args(["--"]).args([path.join("")]).args(more).run().map_err(|error| error.to_string())?;
+    let text = output.text();
     // Files that vanish meanwhile make `du` fail, but it gives a number all the same.
     let kilobytes = text.split('\0').filter_map(|line| line.split_once('\t')?.0.parse().ok()).reduce(u64::saturating_add);
-    kilobytes.map(Bytes::kilobytes).ok_or_else(|| String::from_utf8_lossy(&output.stderr).trim().to_owned())
+    kilobytes.map(Bytes::kilobytes).ok_or_else(|| output.stderr.trim().to_owned())
 }
 
 /// Where the disk resources of a container are used: in the sandbox, or in the volume that they are for.

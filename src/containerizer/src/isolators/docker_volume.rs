@@ -2,14 +2,14 @@
 //!
 //! Upstream: `src/slave/containerizer/mesos/isolators/docker/volume/{isolator,driver}.cpp`.
 
-use std::process::Command;
+use std::time::Duration;
 
-use libprocess::descriptors;
 use proto::mesos::internal::slave::{DockerVolume as Named, DockerVolumes};
 use proto::mesos::Volume;
 use proto::mesos::volume::source::{self, Type};
 
 use super::driver_volumes::{Driver, DriverVolumes, Key};
+use crate::program::{self, Limiter};
 use crate::{Config, ContainerId};
 
 /// `dvdcli`
@@ -17,6 +17,7 @@ use crate::{Config, ContainerId};
 pub struct Dvdcli {
     /// `--docker_volume_chown`
     chown: bool,
+    calls: Limiter,
 }
 
 /// Whether a volume is for this isolator.
@@ -34,8 +35,8 @@ pub fn program() -> Option<std::path::PathBuf> {
 }
 
 /// Mounts a driver's volume on the host, and returns the mount point.
-pub fn mount(volume: (&str, &str), arguments: &[String]) -> Result<String, String> {
-    dvdcli("mount", 120, volume, arguments)
+pub fn mount(by: &Dvdcli, volume: (&str, &str), arguments: &[String]) -> Result<String, String> {
+    dvdcli(&by.calls, "mount", 120, volume, arguments)
 }
 
 /// Fails if the `PATH` has no `dvdcli` for `isolator`.
@@ -46,20 +47,19 @@ pub fn check_dvdcli(isolator: &str) -> Result<(), String> {
 /// `docker/volume`. Fails where there is no `dvdcli`.
 pub fn new(config: &Config) -> Result<Volumes, String> {
     check_dvdcli(Dvdcli::NAME)?;
-    let driver = Dvdcli { chown: config.chown_docker_volumes };
+    let driver = Dvdcli { chown: config.chown_docker_volumes, calls: Limiter::default() };
     DriverVolumes::new(driver, config.docker_volumes.clone(), &config.sandbox_directory)
 }
 
 /// Calls the driver; a call that takes longer than `seconds` is killed.
-fn dvdcli(call: &str, seconds: u32, (driver, name): (&str, &str), options: &[String]) -> Result<String, String> {
-    let mut command = Command::new("timeout");
-    descriptors::as_given(&mut command).args(["--signal=KILL", &seconds.to_string(), "dvdcli", call]);
-    command.args([format!("--volumedriver={driver}"), format!("--volumename={name}")]).args(options);
-    let output = command.output().map_err(|error| format!("Failed to execute 'dvdcli': {}", stout::strerror(&error)))?;
-    match output.status.code() {
-        Some(0) => Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned()),
-        None | Some(137) => Err(format!("'{call}' timed out in {seconds}secs")),
-        Some(_) => Err(format!("Unexpected termination of the subprocess: {}", String::from_utf8_lossy(&output.stderr))),
+fn dvdcli(calls: &Limiter, call: &str, seconds: u64, (driver, name): (&str, &str), options: &[String]) -> Result<String, String> {
+    let arguments = [call, &format!("--volumedriver={driver}"), &format!("--volumename={name}")];
+    let _slot = calls.enter_blocking(&format!("{call} {driver}"));
+    match program::call("dvdcli").args(arguments).args(options).timeout(Duration::from_secs(seconds)).run() {
+        Ok(output) if output.status.success() => Ok(output.text().trim().to_owned()),
+        Ok(output) => Err(format!("Unexpected termination of the subprocess: {}", output.stderr)),
+        Err(program::Error::TimedOut(_)) => Err(format!("'{call}' timed out in {seconds}secs")),
+        Err(error) => Err(format!("Failed to execute 'dvdcli': {error}")),
     }
 }
 
@@ -88,11 +88,11 @@ impl Driver for Dvdcli {
         let options = asked.driver_options.iter().flat_map(|options| &options.parameter);
         let options: std::collections::BTreeMap<&str, &str> = options.map(|one| (one.key.as_str(), one.value.as_str())).collect();
         let options: Vec<String> = options.iter().map(|(key, value)| format!("--volumeopts={key}={value}")).collect();
-        mount((asked.driver(), &asked.name), &options)
+        mount(self, (asked.driver(), &asked.name), &options)
     }
 
     fn unmount(&self, (driver, name): &Key) -> Result<(), String> {
-        dvdcli("unmount", 600, (driver, name), &[]).map(drop)
+        dvdcli(&self.calls, "unmount", 600, (driver, name), &[]).map(drop)
     }
 
     fn gives_away(&self, _shared: bool) -> bool {

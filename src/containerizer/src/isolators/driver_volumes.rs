@@ -99,6 +99,11 @@ impl<D: Driver> DriverVolumes<D> {
         Ok(Self { driver: Arc::new(driver), directory, sandbox_directory, containers: Arc::default(), calls: Arc::default(), mounted: Arc::default() })
     }
 
+    /// For an isolator that calls the driver with arguments of its own.
+    pub fn driver(&self) -> &D {
+        &self.driver
+    }
+
     fn of(&self, id: &ContainerId) -> PathBuf {
         self.directory.join(self.driver.directory_name(id))
     }

@@ -270,7 +270,7 @@ impl Isolator for Dvdi {
                 ));
             }
             let source = self.volumes.mount_once(&request.key, || {
-                docker_volume::mount((driver, name), &request.arguments)
+                docker_volume::mount(self.volumes.driver(), (driver, name), &request.arguments)
             });
             let source =
                 source.map_err(|error| format!("Failed to mount volume '{name}': {error}"))?;

@@ -13,12 +13,10 @@ mod version;
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use guards::Guard;
 use launch::cni;
-use libprocess::descriptors;
 use linux::mounts;
 use proto::mesos::internal::ContainerDnsInfo;
 use proto::mesos::internal::slave::cni::spec;
@@ -31,6 +29,7 @@ use resources::Ranges;
 use crate::ContainerId;
 use crate::config::{Config, NetworkSettings};
 use crate::isolator::{Isolator, Processes, Recovered};
+use crate::program::{self, Call, Limiter};
 use attachment::Attachment;
 use networks::Networks;
 
@@ -75,6 +74,7 @@ pub struct NetworkCni {
     host_ports: Ranges,
     metrics: bool,
     helper: PathBuf,
+    set_ups: Limiter,
     /// Those that have anything that is not the host's.
     containers: Mutex<HashMap<ContainerId, Container>>,
 }
@@ -125,6 +125,7 @@ impl NetworkCni {
             host_ports: config.networks.host_ports.clone(),
             metrics: config.networks.metrics,
             helper: config.launcher_dir.join("mesos-containerizer"),
+            set_ups: Limiter::default(),
             containers: Mutex::default(),
         })
     }
@@ -204,8 +205,8 @@ impl NetworkCni {
 
     /// Shows a container the files of `directory` as those in its `/etc`; without resolvers, a copy of the host's.
     fn set_up(&self, container: &Container, pid: i32, directory: &Path, more: &[&str]) -> Result<(), String> {
-        let mut command = Command::new(&self.helper);
-        descriptors::as_given(&mut command).arg("network-cni-setup").arg(format!("--pid={pid}")).args(more);
+        let mut command = program::command(&self.helper);
+        command.arg("network-cni-setup").arg(format!("--pid={pid}")).args(more);
         if let Some(rootfs) = &container.rootfs {
             command.arg(format!("--rootfs={rootfs}"));
         }
@@ -219,12 +220,13 @@ impl NetworkCni {
             }
             command.arg(format!("--{flag}={}", path.display()));
         }
-        let output = command.stdin(Stdio::null()).output();
-        let output = output.map_err(|error| format!("Failed to execute the setup helper subprocess: {}", stout::strerror(&error)))?;
+        let _slot = self.set_ups.enter_blocking("network-cni-setup");
+        let output = Call::from(command).run();
+        let output = output.map_err(|error| format!("Failed to execute the setup helper subprocess: {error}"))?;
         if output.status.success() {
             return Ok(());
         }
-        Err(format!("Failed to setup hostname and network files: {}", String::from_utf8_lossy(&output.stderr)))
+        Err(format!("Failed to setup hostname and network files: {}", output.stderr))
     }
 }
 

@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::process::Output;
 
 use bytes::Bytes;
 use proto::json::{self, Json, Value};
@@ -14,7 +13,8 @@ use stout::flags::FilePath;
 
 use super::{Error, MAX_SIZE, Requester, components};
 use crate::module_parameters::{load, required};
-use crate::provisioner::program;
+use crate::program::{self, Limiter, Output};
+use crate::provisioner::program::confined;
 
 /// Characters of an error text that go into a status.
 const LONGEST_REASON: usize = 300;
@@ -56,6 +56,7 @@ pub struct VaultResolver {
     engine: String,
     token_file: String,
     flags: VaultFlags,
+    calls: Limiter,
 }
 
 fn url_path(components: &[&str]) -> String {
@@ -161,6 +162,7 @@ impl VaultResolver {
             engine,
             token_file: required("token_file", flags.token_file.clone())?.0,
             flags,
+            calls: Limiter::default(),
         })
     }
 
@@ -221,7 +223,7 @@ impl VaultResolver {
         if !output.status.success() {
             return Err(Error::Store(format!(
                 "the request to Vault failed: {}",
-                one_line(&String::from_utf8_lossy(&output.stderr))
+                one_line(&output.stderr)
             )));
         }
         Ok(output)
@@ -229,46 +231,48 @@ impl VaultResolver {
 
     /// Runs curl once. Redirects are not followed, so the token reaches no other server.
     async fn get(&self, url: &str) -> Result<Output, Error> {
-        let request = async {
-            let mut config = option("url", url)
-                + &option("header", &format!("X-Vault-Token: {}", self.token().await?));
-            // Vault Agent and Vault Proxy can require it.
-            config += &option("header", "X-Vault-Request: true");
-            config.extend(
-                self.flags
-                    .namespace
-                    .as_ref()
-                    .map(|name| option("header", &format!("X-Vault-Namespace: {name}"))),
-            );
-            // Without `capath`, curl also trusts the system's directory of certificates.
-            config.extend(
-                self.flags
-                    .ca_file
-                    .as_ref()
-                    .map(|file| option("cacert", &file.0) + &option("capath", "/dev/null")),
-            );
-            config.extend(is_loopback(url).then(|| option("noproxy", "*")));
-            config += &option("max-filesize", &(8 * MAX_SIZE).to_string());
-            // The agent can end before its deadline does.
-            config += &option(
-                "max-time",
-                &(self.flags.timeout.to_std().as_secs() + 10).to_string(),
-            );
-            let arguments =
-                ["-q", "-s", "-S", "-g", "-w", "%{http_code}", "-K", "-"].map(str::to_owned);
-            program::run("curl", &arguments, &config)
-                .await
-                .map_err(Error::Store)
-        };
-        let late = |_| {
+        let timeout = self.flags.timeout.to_std();
+        let late = || {
             Error::Store(format!(
                 "Vault did not answer within {}",
                 self.flags.timeout
             ))
         };
-        tokio::time::timeout(self.flags.timeout.to_std(), request)
+        let token = tokio::time::timeout(timeout, self.token())
             .await
-            .map_err(late)?
+            .map_err(|_| late())??;
+        let mut config = option("url", url) + &option("header", &format!("X-Vault-Token: {token}"));
+        // Vault Agent and Vault Proxy can require it.
+        config += &option("header", "X-Vault-Request: true");
+        config.extend(
+            self.flags
+                .namespace
+                .as_ref()
+                .map(|name| option("header", &format!("X-Vault-Namespace: {name}"))),
+        );
+        // Without `capath`, curl also trusts the system's directory of certificates.
+        config.extend(
+            self.flags
+                .ca_file
+                .as_ref()
+                .map(|file| option("cacert", &file.0) + &option("capath", "/dev/null")),
+        );
+        config.extend(is_loopback(url).then(|| option("noproxy", "*")));
+        config += &option("max-filesize", &(8 * MAX_SIZE).to_string());
+        // The agent can end before its deadline does.
+        config += &option(
+            "max-time",
+            &(self.flags.timeout.to_std().as_secs() + 10).to_string(),
+        );
+        let arguments = ["-q", "-s", "-S", "-g", "-w", "%{http_code}", "-K", "-"];
+        let call = confined("curl", &arguments).input(config).timeout(timeout);
+        self.calls
+            .run("read", call)
+            .await
+            .map_err(|error| match error {
+                program::Error::TimedOut(_) => late(),
+                error => Error::Store(format!("Failed to execute 'curl': {error}")),
+            })
     }
 }
 

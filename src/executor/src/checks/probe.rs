@@ -1,12 +1,12 @@
 //! One probe: a command, a `curl`, a connection or a session that is under way. Dropping it ends it.
 
 use std::collections::BTreeMap;
-use std::io::Read;
 use std::net::SocketAddr;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::os::unix::process::CommandExt;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
+use launch::program::{self, Call, Running};
 use launch::wait_status;
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns};
@@ -17,7 +17,6 @@ use super::Place;
 use super::checker::Outcome;
 use super::session::Session;
 use super::spec::Target;
-use crate::child::Process;
 use crate::net::{Interest, Ready};
 
 /// How a probe ended.
@@ -31,11 +30,11 @@ pub enum Ending {
 /// A probe.
 pub enum Probe {
     /// A command whose exit code counts.
-    Command(Process),
+    Command(Running),
     /// A command in a container of its own.
     Session(Box<Session>),
     /// A `curl` that prints the status code.
-    Http(Process),
+    Http(Running),
     /// A connection that is being made.
     Tcp(OwnedFd),
 }
@@ -117,8 +116,8 @@ impl Probe {
     /// The result, if the child that ended is this probe's.
     pub fn reaped(&mut self, pid: i32, status: i32) -> Option<Outcome> {
         match self {
-            Probe::Command(process) => process.is_over(pid).then(|| command_outcome(status)),
-            Probe::Http(process) => process.is_over(pid).then(|| curl_outcome(process.child(), status)),
+            Probe::Command(process) => process.has_exited(pid).then(|| command_outcome(status)),
+            Probe::Http(process) => process.has_exited(pid).then(|| curl_outcome(process, status)),
             Probe::Session(_) | Probe::Tcp(_) => None,
         }
     }
@@ -127,13 +126,13 @@ impl Probe {
 fn start_command(
     info: &CommandInfo,
     environment: &BTreeMap<String, String>,
-) -> Result<Process, String> {
+) -> Result<Running, String> {
     let mut command = if info.shell() {
-        let mut shell = Command::new("sh");
+        let mut shell = program::command("sh");
         shell.args(["-c", info.value()]);
         shell
     } else {
-        let mut command = launch::program::command(info.value());
+        let mut command = program::command(info.value());
         command.args(info.arguments.get(1..).unwrap_or_default());
         if let Some(name) = info.arguments.first() {
             command.arg0(name);
@@ -147,11 +146,11 @@ fn start_command(
     start_process(command)
 }
 
-fn start_process(mut command: Command) -> Result<Process, String> {
+fn start_process(command: Command) -> Result<Running, String> {
     // Both outputs go where the executor's log lines go.
     let output = || std::io::stderr().as_raw_fd();
-    command.stdin(Stdio::null()).stdout(duplicate(output())?).stderr(Stdio::inherit());
-    Process::spawn(&mut command, "Failed to create subprocess")
+    let call = Call::from(command).stdout(duplicate(output())?).stderr(Stdio::inherit());
+    Running::start(call).map_err(|error| format!("Failed to create subprocess: {error}"))
 }
 
 fn duplicate(fd: i32) -> Result<Stdio, String> {
@@ -162,15 +161,14 @@ fn duplicate(fd: i32) -> Result<Stdio, String> {
     }
 }
 
-fn start_curl(url: &str, place: &Place) -> Result<Process, String> {
-    let mut command = Command::new("curl");
+fn start_curl(url: &str, place: &Place) -> Result<Running, String> {
+    let mut command = program::command("curl");
     // The task's environment is this executor's: a proxy in it knows nothing of this host.
     let arguments = ["-s", "-S", "-L", "-k", "--noproxy", "*", "-w", "%{http_code}", "-o", "/dev/null", "-g", url];
     command.args(arguments);
     if let Place::Image(task) = place {
         command = task.beside("curl", &arguments);
     }
-    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     if let Some(network) = place.network().cloned() {
         // SAFETY: one system call, on a descriptor that is open, between fork and exec.
         unsafe { command.pre_exec(move || setns(&*network, CloneFlags::CLONE_NEWNET).map_err(Into::into)) };
@@ -187,7 +185,7 @@ fn start_curl(url: &str, place: &Place) -> Result<Process, String> {
         // SAFETY: system calls only, between fork and exec.
         unsafe { command.pre_exec(assume) };
     }
-    Process::spawn(&mut command, "Failed to create the curl subprocess")
+    Running::start(command.into()).map_err(|error| format!("Failed to create the curl subprocess: {error}"))
 }
 
 /// What a command's wait status says.
@@ -201,17 +199,12 @@ pub fn command_outcome(status: i32) -> Outcome {
 }
 
 /// `curl` ended, so what it printed fits its pipes and is complete.
-fn curl_outcome(child: &mut Child, status: i32) -> Outcome {
-    fn all(pipe: Option<impl Read>) -> String {
-        let mut bytes = Vec::new();
-        // What was read before an error still says more than nothing.
-        let _ = pipe.map(|pipe| pipe.take(64 * 1024).read_to_end(&mut bytes));
-        String::from_utf8_lossy(&bytes).into_owned()
+fn curl_outcome(curl: &mut Running, status: i32) -> Outcome {
+    let output = curl.output(status).map_err(|error| format!("Failed to execute curl: {error}"))?;
+    if !output.status.success() {
+        return Err(format!("curl {}: {}", output.ending(), output.stderr));
     }
-    if !wait_status::succeeded(status) {
-        return Err(format!("curl {}: {}", wait_status::describe(status), all(child.stderr.take())));
-    }
-    let output = all(child.stdout.take());
+    let output = output.excerpt();
     let code: u32 = output.trim().parse().map_err(|_| format!("Unexpected output from curl: {output}"))?;
     let http = check_status_info::Http { status_code: Some(code) };
     Ok(CheckStatusInfo { r#type: Some(check_info::Type::Http as i32), http: Some(http), ..CheckStatusInfo::default() })

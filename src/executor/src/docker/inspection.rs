@@ -2,15 +2,14 @@
 //!
 //! Upstream: `Docker::inspect` with a retry interval.
 
-use std::process::{Command, Stdio};
 use std::time::Instant;
 
 use docker::{Container, Docker};
-use launch::capture::Capture;
+use launch::program::Running;
 use launch::{error, wait_status, warning};
 use stout::Duration;
 
-use crate::child::Process;
+use super::client;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 /// A daemon that hangs may answer the next one.
@@ -21,7 +20,7 @@ pub type Found = Option<(Container, String)>;
 
 enum State {
     Waiting(Instant),
-    Asking { process: Process, output: Capture, until: Instant, last: bool },
+    Asking { process: Running, until: Instant, last: bool },
 }
 
 /// The question about one container.
@@ -54,6 +53,14 @@ impl Inspection {
         }
     }
 
+    /// The call in progress.
+    pub fn call(&mut self) -> Option<&mut Running> {
+        match &mut self.state {
+            State::Waiting(_) => None,
+            State::Asking { process, .. } => Some(process),
+        }
+    }
+
     /// Asks when it is time to.
     pub fn progress(&mut self, now: Instant) {
         if self.deadline() > now {
@@ -72,22 +79,18 @@ impl Inspection {
     }
 
     fn ask(&self, now: Instant) -> Result<State, String> {
-        let failed = |error: std::io::Error| format!("Failed to make a file: {}", stout::strerror(&error));
-        let output = Capture::new().map_err(failed)?;
-        let mut command = command(&self.command);
-        command.stdout(output.stdio().map_err(failed)?).stderr(Stdio::null());
-        let process = Process::spawn(&mut command, "Failed to execute docker")?;
-        Ok(State::Asking { process, output, until: now + PATIENCE.to_std(), last: self.over })
+        let process = client::query(&self.command)?;
+        Ok(State::Asking { process, until: now + PATIENCE.to_std(), last: self.over })
     }
 
     /// A child has been waited for: perhaps it has the answer.
     pub fn reaped(&mut self, now: Instant, pid: i32, status: i32) -> Option<Found> {
-        let State::Asking { process, output, last, .. } = &mut self.state else { return None };
-        if !process.is_over(pid) {
+        let State::Asking { process, last, .. } = &mut self.state else { return None };
+        if !process.has_exited(pid) {
             return None;
         }
         if wait_status::succeeded(status) {
-            let output = output.text();
+            let output = client::answer(process, status);
             match Container::parse(&output) {
                 Ok(container) if container.started => return Some(Some((container, output))),
                 Ok(_) => {}
@@ -106,11 +109,4 @@ impl Inspection {
         }
         None
     }
-}
-
-/// A command of docker, without input.
-pub fn command(words: &[String]) -> Command {
-    let mut command = launch::program::command(words.first().map(String::as_str).unwrap_or_default());
-    command.args(words.get(1..).unwrap_or_default()).stdin(Stdio::null());
-    command
 }

@@ -9,11 +9,10 @@ use std::process::Stdio;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use docker::{Container, Docker};
-use launch::capture::Capture;
+use launch::program::{Call, Running};
 use launch::{wait_status, warning};
 
-use super::inspection::command;
-use crate::child::Process;
+use super::client::{self, command};
 
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 /// Each attempt starts a Docker client, for every task of the machine.
@@ -36,16 +35,15 @@ pub enum Change {
 
 enum State {
     Waiting,
-    Inspecting(Process, Capture),
-    ProbingLogs(Process),
+    Inspecting(Running),
+    ProbingLogs(Running),
     Following {
-        output: Option<Process>,
-        wait: Process,
-        printed: Capture,
+        output: Option<Running>,
+        wait: Running,
     },
     /// `docker wait` has ended, with or without a wait status. The output may be incomplete.
     Draining {
-        output: Process,
+        output: Running,
         status: Option<i32>,
     },
 }
@@ -61,22 +59,12 @@ pub struct Reconnection {
     copied_until: SystemTime,
 }
 
-fn quietly(words: &[String]) -> Result<Process, String> {
-    Process::spawn(
-        command(words).stdout(Stdio::null()).stderr(Stdio::null()),
-        "Failed to execute docker",
+fn quietly(words: &[String]) -> Result<Running, String> {
+    client::start(
+        Call::from(command(words))
+            .stdout(Stdio::null())
+            .stderr(Stdio::null()),
     )
-}
-
-fn capturing(words: &[String]) -> Result<(Process, Capture), String> {
-    let failed = |error| format!("Failed to make a file: {}", stout::strerror(&error));
-    let printed = Capture::new().map_err(failed)?;
-    let mut command = command(words);
-    command
-        .stdout(printed.stdio().map_err(failed)?)
-        .stderr(Stdio::null());
-    let process = Process::spawn(&mut command, "Failed to execute docker")?;
-    Ok((process, printed))
 }
 
 impl Reconnection {
@@ -95,6 +83,14 @@ impl Reconnection {
     /// When [`Reconnection::progress`] is due.
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
+    }
+
+    /// The call in progress whose output is collected.
+    pub fn call(&mut self) -> Option<&mut Running> {
+        match &mut self.state {
+            State::Inspecting(call) | State::Following { wait: call, .. } => Some(call),
+            State::Waiting | State::ProbingLogs(_) | State::Draining { .. } => None,
+        }
     }
 
     /// Starts the next attempt, or ends a command that takes too long.
@@ -118,10 +114,10 @@ impl Reconnection {
         let succeeded = wait_status::succeeded(status);
         match &mut self.state {
             State::Waiting => None,
-            State::Inspecting(process, printed) => {
-                process.is_over(pid).then_some(())?;
-                let stopped =
-                    Container::parse(&printed.text()).is_ok_and(|found| found.pid.is_none());
+            State::Inspecting(process) => {
+                process.has_exited(pid).then_some(())?;
+                let stopped = Container::parse(&client::answer(process, status))
+                    .is_ok_and(|found| found.pid.is_none());
                 if succeeded {
                     self.enter(
                         now,
@@ -133,21 +129,16 @@ impl Reconnection {
                 stopped.then_some(Change::Stopped)
             }
             State::ProbingLogs(process) => {
-                process.is_over(pid).then_some(())?;
+                process.has_exited(pid).then_some(())?;
                 self.enter(now, self.follow(succeeded));
                 matches!(self.state, State::Following { .. }).then_some(Change::Attached)
             }
-            State::Following {
-                output,
-                wait,
-                printed,
-            } => {
-                if output.take_if(|output| output.is_over(pid)).is_some() {
+            State::Following { output, wait } => {
+                if output.take_if(|output| output.has_exited(pid)).is_some() {
                     self.copied_until = SystemTime::now();
                 }
-                wait.is_over(pid).then_some(())?;
-                let code = printed
-                    .text()
+                wait.has_exited(pid).then_some(())?;
+                let code = client::answer(wait, status)
                     .trim()
                     .parse::<u8>()
                     .ok()
@@ -160,7 +151,7 @@ impl Reconnection {
                 None
             }
             State::Draining { output, status } => {
-                output.is_over(pid).then_some(())?;
+                output.has_exited(pid).then_some(())?;
                 let status = *status;
                 self.copied_until = SystemTime::now();
                 Some(self.finish(now, status))
@@ -169,13 +160,12 @@ impl Reconnection {
     }
 
     fn inspect(&self) -> Result<State, String> {
-        let (process, printed) = capturing(&self.docker.inspect(&self.container))?;
-        Ok(State::Inspecting(process, printed))
+        client::query(&self.docker.inspect(&self.container)).map(State::Inspecting)
     }
 
     /// Only `docker logs` has what the container printed while nobody was attached.
     fn follow(&self, has_logs: bool) -> Result<State, String> {
-        let (wait, printed) = capturing(&self.docker.wait(&self.container))?;
+        let wait = client::query(&self.docker.wait(&self.container))?;
         let since = self
             .copied_until
             .duration_since(UNIX_EPOCH)
@@ -185,15 +175,8 @@ impl Reconnection {
         } else {
             self.docker.attach(&self.container)
         };
-        let output = Some(Process::spawn(
-            &mut command(&words),
-            "Failed to execute docker",
-        )?);
-        Ok(State::Following {
-            output,
-            wait,
-            printed,
-        })
+        let output = Some(client::start(Call::from(command(&words)).inherit_output())?);
+        Ok(State::Following { output, wait })
     }
 
     fn enter(&mut self, now: Instant, state: Result<State, String>) {

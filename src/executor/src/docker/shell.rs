@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::os::fd::AsRawFd;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Instant, SystemTime};
 
 use docker::{Docker, End, Invocation, Run};
-use launch::capture::Capture;
+use launch::program::{Call, Running, reopenable_input};
 use launch::{cgroup, log, machine, wait_status, warning};
 use linux::cgroups::Cgroup;
 use linux::process::Watch;
@@ -15,13 +16,13 @@ use proto::json::Value;
 use proto::mesos::TaskInfo;
 use stout::Duration;
 
+use super::client::{self, command};
 use super::complaint::Complaints;
 use super::core::{DockerExecutor, Effect, Input, OutageEffect};
 use super::flags::{ContainerFlags, DockerExecutorFlags};
-use super::inspection::{Inspection, command};
+use super::inspection::Inspection;
 use super::reconnection::{Change, Reconnection};
 use crate::checks::{Checks, Place, Report};
-use crate::child::Process;
 use crate::net::{self, Interest};
 use crate::program::{self, ChildSignals};
 use crate::{Environment, Failed, Notice, Transport, v0};
@@ -127,7 +128,7 @@ struct Shell<'a> {
     executor: DockerExecutor,
     checks: Checks,
     /// `docker run`
-    run: Option<Process>,
+    run: Option<Running>,
     /// When `docker run` ended without success.
     run_failed: Option<SystemTime>,
     reconnection: Option<Reconnection>,
@@ -139,13 +140,13 @@ struct Shell<'a> {
     /// Where the container's memory is counted.
     memory: Option<Cgroup>,
     /// `docker stop`, and its complaints.
-    stop: Option<(Process, Capture)>,
+    stop: Option<Running>,
     /// What `docker run` may say.
     complaints: Option<Complaints>,
     /// Whether the kernel killed something in the container for lack of memory: docker sometimes does not notice.
     out_of_memory: bool,
     /// `docker inspect` of a container that failed.
-    explanation: Option<(Process, Capture)>,
+    explanation: Option<Running>,
     exit: Option<i32>,
 }
 
@@ -161,6 +162,7 @@ impl Shell<'_> {
             interests.push(children.interest());
             self.transport.interests(&mut interests);
             self.checks.interests(&mut interests);
+            interests.extend(self.calls().flat_map(|call| call.pipes()).map(|(fd, write)| Interest { fd: fd.as_raw_fd(), write }));
             let pidfd = self.container.as_ref().and_then(Watch::descriptor);
             interests.extend(pidfd.map(|fd| Interest { fd, write: false }));
             let polled = self.container.as_ref().filter(|_| pidfd.is_none());
@@ -176,6 +178,7 @@ impl Shell<'_> {
             if exited {
                 self.out_of_memory = self.memory.as_ref().is_some_and(cgroup::ran_out_of_memory);
             }
+            self.calls().for_each(Running::transfer);
             self.transport.progress(now, &ready);
             self.hear(now);
             if ready.readable(children.interest().fd) {
@@ -202,6 +205,13 @@ impl Shell<'_> {
         }
     }
 
+    /// The calls of the Docker client that have pipes.
+    fn calls(&mut self) -> impl Iterator<Item = &mut Running> {
+        let inspection = self.inspection.as_mut().and_then(Inspection::call);
+        let reconnection = self.reconnection.as_mut().and_then(Reconnection::call);
+        [inspection, reconnection, self.stop.as_mut(), self.explanation.as_mut()].into_iter().flatten()
+    }
+
     fn hear(&mut self, now: Instant) {
         while let Some(notice) = self.transport.next_notice() {
             match notice {
@@ -213,7 +223,7 @@ impl Shell<'_> {
     }
 
     fn reaped(&mut self, now: Instant, pid: i32, status: i32) {
-        if self.run.as_mut().is_some_and(|run| run.is_over(pid)) {
+        if self.run.as_mut().is_some_and(|run| run.has_exited(pid)) {
             self.run = None;
             if self.container_runs() {
                 return self.reconnect(now, SystemTime::now());
@@ -239,12 +249,13 @@ impl Shell<'_> {
             if started && self.container.is_none() {
                 self.decide(now, Input::ProcessEnded);
             }
-        } else if let Some((_, errors)) = self.stop.take_if(|(stop, _)| stop.is_over(pid)) {
+        } else if let Some(mut stop) = self.stop.take_if(|stop| stop.has_exited(pid)) {
+            let errors = stop.output(status).map(|output| output.stderr).unwrap_or_default();
             if !wait_status::succeeded(status) {
-                self.decide(now, Input::NotStopped(errors.text().trim().to_owned()));
+                self.decide(now, Input::NotStopped(errors.trim().to_owned()));
             }
-        } else if let Some((_, output)) = self.explanation.take_if(|(inspect, _)| inspect.is_over(pid)) {
-            let mut end = End::parse(&output.text()).unwrap_or_default();
+        } else if let Some(mut inspect) = self.explanation.take_if(|inspect| inspect.has_exited(pid)) {
+            let mut end = End::parse(&client::answer(&mut inspect, status)).unwrap_or_default();
             end.out_of_memory |= self.out_of_memory || end.id.as_deref().is_some_and(super::kernel_log::tells_of_no_memory);
             if !end.started && end.error.is_none() {
                 end.error = self.complaints.as_ref().and_then(Complaints::reason);
@@ -327,7 +338,7 @@ impl Shell<'_> {
             Effect::StopInspecting => self.inspection = None,
             Effect::StartChecks(task, pid) => self.checks.start(now, &task, &self.place(pid)),
             Effect::StopChecks => self.checks.stop(),
-            Effect::Explain => match self.explain() {
+            Effect::Explain => match client::query(&self.settings.docker.inspect(&self.settings.name)) {
                 Ok(explanation) => self.explanation = Some(explanation),
                 Err(why) => {
                     warning!("{why}");
@@ -340,7 +351,7 @@ impl Shell<'_> {
         None
     }
 
-    fn start(&self, task: &TaskInfo) -> Result<Process, String> {
+    fn start(&self, task: &TaskInfo) -> Result<Running, String> {
         let refused = |why| format!("Failed to create docker run options: {why}");
         let (Some(container), Some(command_info)) = (&task.container, &task.command) else {
             return Err(refused("the task has no container or no command".to_owned()));
@@ -365,10 +376,11 @@ impl Shell<'_> {
         for text in warnings {
             warning!("{text}");
         }
-        let input = Capture::holding(&input).map_err(|error| refused(stout::strerror(&error)))?;
+        let input = reopenable_input(&input).map_err(|error| refused(stout::strerror(&error)))?;
         let mut command = command(&words);
-        command.env_clear().envs(&self.variables).envs(environment).stdin(input);
-        Process::spawn(&mut command, "Failed to run docker container: Failed to create subprocess")
+        command.env_clear().envs(&self.variables).envs(environment);
+        let run = Running::start(Call::from(command).stdin(input).inherit_output());
+        run.map_err(|error| format!("Failed to run docker container: Failed to create subprocess: {error}"))
     }
 
     /// Where checks look for the task. Without its network they would look at this machine's.
@@ -386,22 +398,11 @@ impl Shell<'_> {
         }
     }
 
-    fn explain(&self) -> Result<(Process, Capture), String> {
-        let failed = |error: std::io::Error| format!("Failed to make a file: {}", stout::strerror(&error));
-        let output = Capture::new().map_err(failed)?;
-        let mut command = command(&self.settings.docker.inspect(&self.settings.name));
-        command.stdout(output.stdio().map_err(failed)?).stderr(Stdio::null());
-        Ok((Process::spawn(&mut command, "Failed to execute docker")?, output))
-    }
-
     fn stop(&mut self, patience: Duration) -> Result<(), String> {
         // One that hangs ends here.
         self.stop = None;
-        let failed = |error: std::io::Error| format!("Failed to make a file: {}", stout::strerror(&error));
-        let errors = Capture::new().map_err(failed)?;
-        let mut command = command(&self.settings.docker.stop(&self.settings.name, patience));
-        command.stdout(Stdio::null()).stderr(errors.stdio().map_err(failed)?);
-        self.stop = Some((Process::spawn(&mut command, "Failed to execute docker")?, errors));
+        let command = command(&self.settings.docker.stop(&self.settings.name, patience));
+        self.stop = Some(client::start(Call::from(command).stdout(Stdio::null()))?);
         Ok(())
     }
 }

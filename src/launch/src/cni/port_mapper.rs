@@ -9,7 +9,6 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
-use std::process::Command;
 
 use proto::json::{Json, Value};
 use proto::mesos::NetworkInfo;
@@ -219,15 +218,15 @@ impl PortMapper {
             arguments: self.arguments.as_deref(),
         };
         let ended = run(&self.delegate, &call, &self.delegate_configuration)
-            .map_err(|e| format!("Failed to exec the delegate CNI plugin '{plugin}' subprocess: {}", stout::strerror(&e)))?;
-        if ended.succeeded() {
-            return Ok(ended.stdout);
+            .map_err(|e| format!("Failed to exec the delegate CNI plugin '{plugin}' subprocess: {e}"))?;
+        if ended.status.success() {
+            return Ok(ended.text());
         }
         eprintln!("Delegate plugin reported error: {}", ended.stderr);
-        let status = ended.code.map_or_else(|| "of a signal".to_owned(), |code| code.to_string());
+        let status = ended.status.code().map_or_else(|| "of a signal".to_owned(), |code| code.to_string());
         Err(format!(
             "The delegate CNI plugin '{plugin}' return status {status}. Could not attach/detach container: {}",
-            ended.stdout
+            ended.excerpt()
         ))
     }
 
@@ -286,11 +285,11 @@ fn words(rule: &str) -> Vec<&str> {
 
 /// Works on the table for translated addresses, waits for others that do, and gives what is printed.
 fn iptables(arguments: &[&str]) -> Result<String, String> {
-    let output = Command::new("iptables").args(["-w", "-t", "nat"]).args(arguments).output();
-    let output = output.map_err(|error| format!("Failed to execute 'iptables': {}", stout::strerror(&error)))?;
+    let output = crate::program::Call::new("iptables").args(["-w", "-t", "nat"]).args(arguments).run();
+    let output = output.map_err(|error| format!("Failed to execute 'iptables': {error}"))?;
     match output.status.success() {
-        true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
-        false => Err(String::from_utf8_lossy(&output.stderr).trim().to_owned()),
+        true => Ok(output.text()),
+        false => Err(output.stderr.trim().to_owned()),
     }
 }
 

@@ -7,7 +7,6 @@
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use guards::Held;
 use linux::mounts::{self, Mount};
@@ -17,7 +16,6 @@ use proto::mesos::slave::container_file_operation::Parameters;
 
 use super::Failure;
 use super::untrusted::Untrusted;
-use crate::wait_status;
 
 /// Whether a mount puts something of the framework's choice in the place of the host's files. Those come last: root must not
 /// meet them.
@@ -234,8 +232,8 @@ fn rename(source: &str, target: &str) -> Result<(), Failure> {
     if std::fs::rename(source, target).is_ok() {
         return Ok(());
     }
-    use std::os::unix::process::ExitStatusExt;
     let failed = |why: &str| Failure(format!("Failed to rename '{source}' to '{target}': {why}"));
-    let status = Command::new("mv").args(["-f", source, target]).status().map_err(|_| failed(" spawn failed"))?;
-    if status.success() { Ok(()) } else { Err(failed(&wait_status::describe(status.into_raw()))) }
+    let output = crate::program::Call::new("mv").args(["-f", source, target]).inherit_output().run();
+    let output = output.map_err(|_| failed(" spawn failed"))?;
+    if output.status.success() { Ok(()) } else { Err(failed(&output.ending())) }
 }

@@ -8,9 +8,8 @@
 //! Upstream: `src/slave/containerizer/mesos/launch.cpp`.
 
 use std::os::fd::{FromRawFd, OwnedFd};
-use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::Command;
+use std::process::Stdio;
 
 use guards::Held;
 use nix::errno::Errno;
@@ -27,7 +26,6 @@ use super::flags::LaunchFlags;
 use super::untrusted::Untrusted;
 use super::{Failure, cgroup_namespace, files, identity, limits, older_agents, refusal, root, supervise};
 use crate::seccomp::Filter;
-use crate::wait_status;
 
 /// Becomes the container, or its parent. Comes back only if `--help`-like checks fail early; any later failure
 /// ends the process with exit status 1.
@@ -200,8 +198,8 @@ fn run_preparation(command: &CommandInfo) -> Result<(), Failure> {
     let value = value.ok_or_else(|| Failure::new("The 'value' of a preparation command is not specified"))?;
     let shown = proto::json::to_string(command);
     eprintln!("Executing pre-exec command '{shown}'");
-    let mut process = if command.shell() {
-        let mut shell = Command::new("sh");
+    let process = if command.shell() {
+        let mut shell = crate::program::command("sh");
         shell.args(["-c", value]);
         shell
     } else {
@@ -214,8 +212,9 @@ fn run_preparation(command: &CommandInfo) -> Result<(), Failure> {
         process
     };
     let failed = |why: String| Failure(format!("Failed to execute pre-exec command '{shown}': {why}"));
-    let status = process.status().map_err(|_| failed("exited with unknown status".to_owned()))?;
-    if status.success() { Ok(()) } else { Err(failed(wait_status::describe(status.into_raw()))) }
+    let output = crate::program::Call::from(process).stdin(Stdio::inherit()).inherit_output().run();
+    let output = output.map_err(|_| failed("exited with unknown status".to_owned()))?;
+    if output.status.success() { Ok(()) } else { Err(failed(output.ending())) }
 }
 
 fn enter_mount_namespace(target: i32) -> Result<(), Failure> {

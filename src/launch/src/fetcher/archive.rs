@@ -1,12 +1,12 @@
 //! Unpacking: the name of a file says whether, its content how.
 
 use std::fs::File;
-use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use super::libarchive::Reader;
-use crate::{info, wait_status, warning};
+use crate::program::{self, Call};
+use crate::{info, warning};
 
 const TAR: [&str; 7] = [".tar", ".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz"];
 
@@ -25,9 +25,8 @@ pub fn extract(source: &str, directory: &str) -> Result<bool, String> {
         let name = Path::new(path).file_name().unwrap_or_default();
         let packed = File::open(source).map_err(|error| failed(stout::strerror(&error)))?;
         let unpacked = File::create(Path::new(directory).join(name)).map_err(|error| failed(stout::strerror(&error)))?;
-        let mut gunzip = Command::new("gunzip");
-        gunzip.args(["-d", "-c"]).stdin(packed).stdout(unpacked);
-        run(&mut gunzip, "gunzip").map_err(|why| format!("Failed to extract '{source}': 'gunzip -d -c' failed: {why}"))?;
+        let gunzip = call("gunzip").args(["-d", "-c"]).stdin(packed).stdout(unpacked);
+        run(gunzip, "gunzip").map_err(|why| format!("Failed to extract '{source}': 'gunzip -d -c' failed: {why}"))?;
     } else {
         return Ok(false);
     }
@@ -37,9 +36,9 @@ pub fn extract(source: &str, directory: &str) -> Result<bool, String> {
 
 fn by_program(source: &str, directory: &str) -> Result<(), String> {
     if source.ends_with(".zip") {
-        return run(Command::new("unzip").args(["-o", "-q", "-d", directory, source]), "unzip");
+        return run(call("unzip").args(["-o", "-q", "-d", directory, source]), "unzip");
     }
-    run(Command::new("tar").args(["--no-same-owner", "--no-same-permissions", "-C", directory, "-x", "-f", source]), "tar")
+    run(call("tar").args(["--no-same-owner", "--no-same-permissions", "-C", directory, "-x", "-f", source]), "tar")
 }
 
 /// Keeps the options that somebody has set for their own archives away from those of tasks.
@@ -49,13 +48,15 @@ pub fn without_options(command: &mut Command) {
     }
 }
 
-fn run(command: &mut Command, name: &str) -> Result<(), String> {
-    without_options(command);
-    if name != "gunzip" {
-        command.stdin(Stdio::null());
-    }
-    let status = command.status().map_err(|error| format!("Failed to execute '{name}': {}", stout::strerror(&error)))?;
+fn call(name: &str) -> Call {
+    let mut command = program::command(name);
+    without_options(&mut command);
+    Call::from(command).inherit_output()
+}
+
+fn run(call: Call, name: &str) -> Result<(), String> {
+    let output = call.run().map_err(|error| format!("Failed to execute '{name}': {error}"))?;
     // It has unpacked all, and ignored what came after.
-    let warned = name == "gunzip" && status.code() == Some(2);
-    if status.success() || warned { Ok(()) } else { Err(format!("{name} {}", wait_status::describe(status.into_raw()))) }
+    let warned = name == "gunzip" && output.status.code() == Some(2);
+    if output.status.success() || warned { Ok(()) } else { Err(format!("{name} {}", output.ending())) }
 }

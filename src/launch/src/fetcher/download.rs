@@ -3,12 +3,12 @@
 use std::ffi::OsStr;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
 
 use stout::Duration;
 
 use super::uri::{basename, is_net, local_path};
-use crate::{info, wait_status};
+use crate::info;
+use crate::program::{Call, Output};
 
 /// Fetches `uri` into the file `to`.
 pub fn download(
@@ -39,15 +39,13 @@ pub fn copy(from: &str, to: &str) -> Result<(), String> {
         }
     }
     // `cp` itself says on standard error what was wrong.
-    let status = Command::new("cp").args([from, to]).stdin(Stdio::null()).status();
-    let status = status.map_err(|error| format!("os::spawn failed: {}", stout::strerror(&error)))?;
+    let output = Call::new("cp").args([from, to]).inherit_output().run();
+    let status = output.map_err(|error| format!("os::spawn failed: {error}"))?.status;
     if status.success() { Ok(()) } else { Err(format!("cp failed with status: {}", status.into_raw())) }
 }
 
 fn output(program: &str, arguments: &[impl AsRef<OsStr>]) -> Result<Output, String> {
-    let mut command = crate::program::command(program);
-    command.args(arguments).stdin(Stdio::null());
-    command.output().map_err(|error| format!("Failed to execute '{program}': {}", stout::strerror(&error)))
+    Call::new(program).args(arguments).run().map_err(|error| format!("Failed to execute '{program}': {error}"))
 }
 
 fn with_curl(uri: &str, to: &str, stall_timeout: Option<Duration>) -> Result<(), String> {
@@ -63,9 +61,9 @@ fn with_curl(uri: &str, to: &str, stall_timeout: Option<Duration>) -> Result<(),
     match output.status.code() {
         Some(0) => {}
         Some(code) => return Err(failed(&curl_error(code))),
-        None => return Err(failed(&format!("curl {}", wait_status::describe(output.status.into_raw())))),
+        None => return Err(failed(&format!("curl {}", output.ending()))),
     }
-    let code = String::from_utf8_lossy(&output.stdout);
+    let code = output.text();
     let (protocol, expected) = if uri.starts_with("ftp") { ("FTP", "226") } else { ("HTTP", "200") };
     let code = code.trim().trim_start_matches('0');
     if code == expected { Ok(()) } else { Err(format!("Error downloading resource, received {protocol} return code {code}")) }
@@ -116,7 +114,7 @@ fn with_hadoop(uri: &str, to: &str) -> Result<(), String> {
     Err(format!(
         "HDFS copyToLocal failed: Unexpected result from the subprocess: status='{}', stdout='{}', stderr='{}'",
         copied.status.into_raw(),
-        String::from_utf8_lossy(&copied.stdout),
-        String::from_utf8_lossy(&copied.stderr)
+        copied.excerpt(),
+        copied.stderr
     ))
 }

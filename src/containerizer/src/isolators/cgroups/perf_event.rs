@@ -5,11 +5,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use libprocess::descriptors;
 use linux::cgroups::Cgroup;
 use proto::json::{Number, Value};
 use proto::mesos::slave::ContainerConfig;
@@ -52,13 +50,12 @@ fn now() -> f64 {
 
 /// Runs `perf` with these arguments and gives its output.
 fn perf(arguments: &[String]) -> Result<String, String> {
-    let output = descriptors::as_given(&mut Command::new("perf")).args(arguments).output();
-    let output = output.map_err(|error| format!("Failed to launch perf process: {}", stout::strerror(&error)))?;
+    let output = crate::program::call("perf").args(arguments).run();
+    let output = output.map_err(|error| format!("Failed to launch perf process: {error}"))?;
     if !output.status.success() {
-        let why = String::from_utf8_lossy(&output.stderr);
-        return Err(format!("Failed to execute perf: {}: {}", output.status, why.lines().next().unwrap_or_default()));
+        return Err(format!("Failed to execute perf: {}: {}", output.status, output.stderr.lines().next().unwrap_or_default()));
     }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    Ok(output.text())
 }
 
 /// The events of one or more cgroups as arguments.

@@ -66,7 +66,7 @@ impl Attachment<'_> {
 
     /// The configurations of the network's plugins, as its file is now.
     fn configurations(&self, Network { name, asked, .. }: &Network) -> Result<Vec<Configuration>, String> {
-        let network = self.networks.configuration(name).and_then(|network| version::select(network, &self.networks.plugins));
+        let network = self.networks.configuration(name).and_then(|network| version::select(network, self.networks));
         let plugins = network.and_then(|network| chain::plugins(&network)).map_err(|error| {
             format!("Could not get valid CNI configuration for network '{name}': {error}")
         })?;
@@ -108,15 +108,16 @@ impl Attachment<'_> {
             arguments: None,
         };
         let shown = plugin.display();
-        let ended = cni::run(plugin, &call, configuration).map_err(with(format!("Failed to execute the CNI plugin '{shown}'")))?;
-        if ended.succeeded() {
-            return Ok(ended.stdout);
+        let ended = self.networks.run(plugin, &call, configuration);
+        let ended = ended.map_err(|error| format!("Failed to execute the CNI plugin '{shown}': {error}"))?;
+        if ended.status.success() {
+            return Ok(ended.text());
         }
         let (what, name) = (if action == Action::Add { "attach" } else { "detach" }, &network.name);
         let to = if action == Action::Add { "to" } else { "from" };
         Err(format!(
             "The CNI plugin '{shown}' failed to {what} container {} {to} CNI network '{name}': stdout='{}', stderr='{}'",
-            self.id, ended.stdout, ended.stderr
+            self.id, ended.excerpt(), ended.stderr
         ))
     }
 

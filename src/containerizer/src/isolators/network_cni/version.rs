@@ -4,7 +4,7 @@ use launch::cni::{self, Action, Call};
 use proto::json::Value;
 
 use super::chain;
-use super::networks::Configuration;
+use super::networks::{Configuration, Networks};
 
 /// The versions whose ADD and DEL the agent implements, highest first.
 const SUPPORTED: [&str; 7] = [
@@ -29,7 +29,8 @@ fn programs(plugin: &Configuration) -> Vec<&str> {
 }
 
 /// The plugin's response to VERSION; `None` if it does not implement that command.
-fn versions_of(program: &str, directories: &str) -> Option<Vec<Value>> {
+fn versions_of(program: &str, networks: &Networks) -> Option<Vec<Value>> {
+    let directories = &networks.plugins;
     let call = Call {
         action: Action::Version,
         container: "",
@@ -39,8 +40,10 @@ fn versions_of(program: &str, directories: &str) -> Option<Vec<Value>> {
         arguments: None,
     };
     let input = format!(r#"{{"cniVersion":"{}"}}"#, SUPPORTED[0]);
-    let ended = cni::run(&cni::find(program, directories)?, &call, &input).ok()?;
-    let Ok(Value::Object(mut response)) = proto::json::parse_value(ended.stdout.as_bytes()) else {
+    let ended = networks
+        .run(&cni::find(program, directories)?, &call, &input)
+        .ok()?;
+    let Ok(Value::Object(mut response)) = proto::json::parse_value(&ended.stdout) else {
         return None;
     };
     match response.remove("supportedVersions")? {
@@ -50,7 +53,7 @@ fn versions_of(program: &str, directories: &str) -> Option<Vec<Value>> {
 }
 
 /// Sets `cniVersion` to the highest version that the network lists and that the agent and all its plugins support. Blocks.
-pub fn select(mut network: Configuration, directories: &str) -> Result<Configuration, String> {
+pub fn select(mut network: Configuration, networks: &Networks) -> Result<Configuration, String> {
     let mut listed = match network.remove("cniVersions") {
         Some(Value::Array(listed)) if !listed.is_empty() => listed,
         None | Some(Value::Null | Value::Array(_)) => return Ok(network),
@@ -62,7 +65,7 @@ pub fn select(mut network: Configuration, directories: &str) -> Result<Configura
     let mut limited_by = "the agent".to_owned();
     for program in chain::plugins(&network)?.iter().flat_map(programs) {
         if !candidates.is_empty()
-            && let Some(versions) = versions_of(program, directories)
+            && let Some(versions) = versions_of(program, networks)
         {
             candidates.retain(|version| contains(&versions, version));
             limited_by += &format!(" and plugin '{program}'");

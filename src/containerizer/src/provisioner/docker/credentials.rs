@@ -9,7 +9,8 @@ use base64::Engine as _;
 use proto::json::Value;
 use proto::mesos::{Secret, secret};
 
-use super::super::program;
+use super::super::program::confined;
+use crate::program;
 
 /// Under this name docker keeps the login to Docker Hub.
 const HUB: &str = "https://index.docker.io/v1/";
@@ -82,13 +83,15 @@ impl Login {
 
     /// Asks a credential helper. What it prints on its standard output is never shown.
     async fn from_helper(helper: &str, registry: &str) -> Result<Option<Login>, String> {
-        let arguments = ["get".to_owned()];
-        let output = tokio::time::timeout(HELPER_TIMEOUT, program::run(helper, &arguments, registry)).await;
-        let output = output.map_err(|_| "it timed out")??;
+        let output = program::run(confined(helper, &["get"]).input(registry).timeout(HELPER_TIMEOUT)).await;
+        let output = output.map_err(|error| match error {
+            program::Error::TimedOut(_) => "it timed out".to_owned(),
+            error => format!("Failed to execute '{helper}': {error}"),
+        })?;
         match proto::json::parse_value(&output.stdout) {
             Ok(Value::Object(found)) => Ok(text(&found, "Username").zip(text(&found, "Secret")).map(|(user, secret)| Login::new(user, secret))),
             _ if output.stdout.starts_with(b"credentials not found") => Ok(None),
-            _ => Err(format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr).trim())),
+            _ => Err(format!("{}: {}", output.status, output.stderr.trim())),
         }
     }
 }

@@ -3,10 +3,8 @@
 //! Upstream: `src/slave/containerizer/mesos/provisioner/docker/image_tar_puller.cpp`, `src/hdfs/hdfs.cpp`.
 
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 
-use libprocess::descriptors;
-use tokio::process::Command;
+use crate::program;
 
 pub const SCHEME: &str = "hdfs://";
 const NAME_NODE_PORT: u16 = 8020;
@@ -50,29 +48,21 @@ pub async fn download(settings: &super::Settings, name: &str, target: &Path) -> 
             "an image name cannot contain '{character}'"
         )));
     }
-    // Not through `program`: a JVM reserves more address space than that allows.
-    let mut command = Command::from(launch::program::command(&client));
-    command
+    // Not `confined`: a JVM reserves more address space than that allows.
+    let call = program::call(&client)
         .args(["fs", "-copyToLocal", &source])
-        .arg(target)
-        .stdin(Stdio::null())
-        .kill_on_drop(true);
-    descriptors::as_given(command.as_std_mut());
-    let output = command.output().await.map_err(|error| {
+        .args([target])
+        .stdout(std::process::Stdio::null());
+    let output = program::run(call).await.map_err(|error| {
         failed(format!(
-            "cannot run '{}': {}; install the Hadoop client, or set --hadoop_home",
-            client.display(),
-            stout::strerror(&error)
+            "cannot run '{}': {error}; install the Hadoop client, or set --hadoop_home",
+            client.display()
         ))
     })?;
     if output.status.success() {
         return Ok(());
     }
-    let stderr: String = String::from_utf8_lossy(&output.stderr)
-        .trim()
-        .chars()
-        .take(2000)
-        .collect();
+    let stderr: String = output.stderr.trim().chars().take(2000).collect();
     Err(failed(format!(
         "'{}' ended with {}: {stderr}",
         client.display(),

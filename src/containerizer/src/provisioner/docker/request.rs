@@ -7,7 +7,8 @@ use std::time::SystemTime;
 
 use stout::Duration;
 
-use super::super::program;
+use super::super::program::confined;
+use crate::program;
 use super::challenge::{self, Challenge};
 
 /// What came back; the body is in a file.
@@ -61,9 +62,10 @@ pub async fn send(url: &str, headers: &[(&str, &str)], form: Option<&str>, to: &
         "-s", "-S", "-g", "--proto", "=http,https", "-w", "%{redirect_url}", "-y", &seconds, "-K", "-",
         "-D", &text(&heads), "-o", &text(to),
     ];
-    let output = program::run("curl", &arguments.map(str::to_owned), &config).await.map_err(Failure::Permanent)?;
+    let output = program::run(confined("curl", &arguments).input(config)).await;
+    let output = output.map_err(|error| Failure::Permanent(format!("Failed to execute 'curl': {error}")))?;
     if !output.status.success() {
-        let message = format!("Failed to perform 'curl' for '{url}': {}", String::from_utf8_lossy(&output.stderr).trim());
+        let message = format!("Failed to perform 'curl' for '{url}': {}", output.stderr.trim());
         let transient = output.status.code().is_some_and(|code| TRANSIENT.contains(&code));
         return Err(if transient { Failure::Transient(message) } else { Failure::Permanent(message) });
     }
