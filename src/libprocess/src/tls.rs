@@ -11,6 +11,7 @@
 //!
 //! Upstream: `3rdparty/libprocess/src/openssl.cpp`, `src/ssl/openssl_socket.cpp`, `src/posix/libevent`.
 
+mod bridge;
 mod config;
 mod expiry;
 mod host_cas;
@@ -19,8 +20,6 @@ mod verify;
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::os::fd::OwnedFd;
-use std::os::unix::net::UnixStream as StdUnixStream;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
@@ -28,9 +27,10 @@ use std::time::Duration;
 use openssl::error::ErrorStack;
 use openssl::ssl::{Ssl, SslContext, SslFiletype, SslMethod, SslOptions, SslSessionCacheMode, SslVerifyMode};
 use openssl::x509::X509VerifyResult;
-use tokio::net::{TcpStream, UnixStream};
+use tokio::net::TcpStream;
 use tokio_openssl::SslStream;
 
+use self::bridge::bridge;
 use crate::metrics::lock;
 
 pub use config::{HostnameValidation, TlsConfig};
@@ -248,19 +248,4 @@ impl std::fmt::Debug for Tls {
 async fn within(handshake: impl Future<Output = Result<(), openssl::ssl::Error>>) -> io::Result<()> {
     let result = tokio::time::timeout(HANDSHAKE, handshake).await?;
     result.map_err(|error| error.into_io_error().unwrap_or_else(io::Error::other))
-}
-
-/// Starts the task that encrypts, and gives the end that does not. It is a local socket, but works as any other one:
-/// only its addresses mean nothing.
-fn bridge(mut stream: SslStream<TcpStream>) -> io::Result<TcpStream> {
-    let (inner, outer) = StdUnixStream::pair()?;
-    inner.set_nonblocking(true)?;
-    outer.set_nonblocking(true)?;
-    let mut inner = UnixStream::from_std(inner)?;
-    tokio::spawn(async move {
-        if let Err(error) = tokio::io::copy_bidirectional(&mut stream, &mut inner).await {
-            tracing::debug!("an encrypted connection ended: {error}");
-        }
-    });
-    TcpStream::from_std(std::net::TcpStream::from(OwnedFd::from(outer)))
 }
