@@ -1,6 +1,7 @@
 """What continues while the master's core is stuck in a call, and what ends it (docs/operate/load.md)."""
 
 import contextlib
+import select
 
 import pytest
 
@@ -10,7 +11,7 @@ from harness.frozen_thread import frozen
 from harness.load import PATIENCE, payloads
 from harness.load.clients import Driver, HttpScheduler, metrics
 from harness.sim_agent import SimAgent
-from harness.waiting import eventually
+from harness.waiting import eventually, never
 
 pytestmark = pytest.mark.ours_only("only this master has a thread for its core")
 
@@ -61,6 +62,20 @@ def test_a_stuck_leader_exits_and_another_takes_over(elect):  # noqa: F811
         eventually(lambda: "has made no progress for 5secs" in leader.log(), PATIENCE, "the leader gives up", interval=0.2)
     assert leader.process.wait(PATIENCE) == 1
     eventually(lambda: metrics(follower.address)["master/elected"] == 1, PATIENCE, "the follower leads", interval=0.5)
+
+
+def test_a_connection_that_has_carried_http_has_the_same_limit_and_loses_no_message(own_master):
+    master = own_master()
+    ids = dict(slave_id={"value": "none"}, framework_id={"value": "none"}, executor_id={"value": "e"})
+    body = messages.encode(messages.internal("ExecutorToFrameworkMessage", data=bytes(400_000), **ids))
+    with stuck(master), http.Connection(master.address, PATIENCE) as connection:
+        connection.send("GET", "/health")
+        assert connection.receive().status == 200
+        for is_within_limit in (True, True, False):
+            connection.send_raw(payloads.message("mixed@127.0.0.1:1", "master", "mesos.internal.ExecutorToFrameworkMessage", body))
+            assert not is_within_limit or connection.receive().status == 202
+        never(lambda: select.select([connection.socket], [], [], 0)[0], 0.5, "the third message is accepted")
+    eventually(lambda: metrics(master.address)["master/messages_executor_to_framework"] == 3, PATIENCE, "the messages are handled", interval=0.5)
 
 
 def test_the_exit_of_a_driver_does_not_overtake_its_unread_calls(own_master):

@@ -333,9 +333,9 @@ impl NodeInner {
     }
 
     /// Delivers a message of the network.
-    pub(crate) fn try_deliver(&self, message: Message) -> Delivery {
+    pub(crate) fn try_deliver(&self, message: Message, charge: &mut Charge) -> Delivery {
         let mut together = Together::default();
-        let delivery = self.deliver_together(message, &mut Charge::default(), &mut together);
+        let delivery = self.deliver_together(message, charge, &mut together);
         together.deliver();
         delivery
     }

@@ -165,6 +165,7 @@ impl Outlet {
         if state.outbox.overflows() {
             drop(state);
             self.end();
+            self.0.transport.disconnect();
             tracing::warn!(
                 "Dropping the events that are queued for {}, because it does not read them",
                 self.0.client

@@ -127,6 +127,13 @@ impl Transport {
         }
     }
 
+    /// Closes a stream's connection at once. A driver keeps its link.
+    pub fn disconnect(&self) {
+        if let Self::Stream { sender, .. } = self {
+            sender.disconnect();
+        }
+    }
+
     /// Completes when the client has closed its stream.
     pub async fn closed(&self) {
         match self {

@@ -3,10 +3,11 @@
 //! Upstream: `http::Response` and its kinds in `3rdparty/libprocess/include/process/http.hpp`.
 
 use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
 
 use ::http::{HeaderMap, HeaderValue, StatusCode, header};
 use bytes::Bytes;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 
 /// An answer. `Date` and the body's length are filled in when it is sent.
 #[derive(Debug)]
@@ -35,12 +36,17 @@ pub enum Body {
 #[derive(Debug)]
 pub struct BodyReceiver {
     pub(crate) pieces: mpsc::Receiver<Bytes>,
+    pub(crate) connection: ConnectionCloser,
 }
+
+/// Closes the connection that carries a streamed body. The server sets it when it begins the response.
+pub(crate) type ConnectionCloser = Arc<OnceLock<Arc<Notify>>>;
 
 /// The writing end of a streamed body. Dropping it ends the body.
 #[derive(Clone, Debug)]
 pub struct BodySender {
     pieces: mpsc::Sender<Bytes>,
+    connection: ConnectionCloser,
 }
 
 /// The client has gone, or reads too slowly for [`BodySender::try_send`].
@@ -73,6 +79,11 @@ impl BodySender {
         })
     }
 
+    /// Closes the connection and frees what it has not written. Dropping the sender would wait for the client to read that.
+    pub fn disconnect(&self) {
+        self.connection.get().inspect(|close| close.notify_one());
+    }
+
     /// Completes when the client has gone.
     pub async fn closed(&self) {
         self.pieces.closed().await;
@@ -86,7 +97,8 @@ impl BodySender {
 /// A body whose pieces are sent later; at most `capacity` pieces wait for the client.
 pub fn body(capacity: usize) -> (BodySender, Body) {
     let (sender, receiver) = mpsc::channel(capacity.max(1));
-    (BodySender { pieces: sender }, Body::Stream(BodyReceiver { pieces: receiver }))
+    let connection = ConnectionCloser::default();
+    (BodySender { pieces: sender, connection: connection.clone() }, Body::Stream(BodyReceiver { pieces: receiver, connection }))
 }
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");

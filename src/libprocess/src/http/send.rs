@@ -11,6 +11,7 @@ use hyper::body::{Frame, SizeHint};
 use tokio::io::AsyncReadExt as _;
 use tokio::sync::mpsc;
 
+use super::response::ConnectionCloser;
 use super::{Body, Parts, Response};
 
 /// Bodies below this size are never compressed.
@@ -24,7 +25,7 @@ const FILE_PIECES: usize = 2;
 pub(crate) enum Sent {
     Bytes(Bytes),
     Parts { pieces: std::vec::IntoIter<Bytes>, left: u64 },
-    Pieces { pieces: mpsc::Receiver<Bytes> },
+    Pieces { pieces: mpsc::Receiver<Bytes>, connection: ConnectionCloser },
     File { pieces: mpsc::Receiver<io::Result<Bytes>>, left: u64 },
 }
 
@@ -36,7 +37,7 @@ impl Sent {
             Body::Bytes(bytes) if !gzip || bytes.len() < GZIP_MINIMUM => Sent::Bytes(bytes),
             Body::Bytes(bytes) => in_parts(bytes.into(), gzip, &mut headers).await,
             Body::Parts(parts) => in_parts(parts, gzip, &mut headers).await,
-            Body::Stream(receiver) => Sent::Pieces { pieces: receiver.pieces },
+            Body::Stream(receiver) => Sent::Pieces { pieces: receiver.pieces, connection: receiver.connection },
             Body::Path(path) => match open(&path).await {
                 Some(sent) => sent,
                 None => return Box::pin(Sent::of(Response::not_found(), gzip)).await,
@@ -119,7 +120,7 @@ impl hyper::body::Body for Sent {
                 *left -= piece.len() as u64;
                 Ok(Frame::data(piece))
             })),
-            Sent::Pieces { pieces } => pieces.poll_recv(cx).map(|piece| piece.map(|piece| Ok(Frame::data(piece)))),
+            Sent::Pieces { pieces, .. } => pieces.poll_recv(cx).map(|piece| piece.map(|piece| Ok(Frame::data(piece)))),
             Sent::File { pieces, left } => pieces.poll_recv(cx).map(|piece| {
                 piece.map(|piece| {
                     let piece = piece?;

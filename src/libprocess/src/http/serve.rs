@@ -16,6 +16,7 @@ use bytes::Bytes;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use tokio::net::TcpStream;
+use tokio::sync::Notify;
 
 use super::authentication::{Authentication, Principal, RequestHead};
 use super::observe::Exchange;
@@ -23,9 +24,12 @@ use super::rewind::Rewind;
 use super::spelling::spell;
 use super::router::{EndpointOptions, HttpHandler};
 use super::{BodyReader, Query, Request, Response, percent_decode};
+use crate::account::Account;
 use crate::answers::Answer;
+use crate::budget::Charge;
 use crate::decode;
 use crate::http::send::Sent;
+use crate::message::Message;
 use crate::node::{Delivery, NodeInner};
 use crate::reading::{Elsewhere, Within};
 
@@ -40,11 +44,12 @@ pub(crate) async fn serve(node: Arc<NodeInner>, stream: TcpStream, prefix: Bytes
 /// Like [`serve`], with 403 for any path but these.
 pub(super) async fn serve_only(node: Arc<NodeInner>, stream: TcpStream, prefix: Bytes, peer: SocketAddr, paths: Option<Arc<[String]>>) {
     let max_header = node.config.max_header.max(8192);
-    let service = service_fn(move |request: hyper::Request<Incoming>| {
+    let (account, close) = (Arc::new(Account::new()), Arc::new(Notify::new()));
+    let service = service_fn(|request: hyper::Request<Incoming>| {
         if request.method() != hyper::Method::GET {
             crate::spare::keep();
         }
-        let (node, paths) = (Arc::clone(&node), paths.clone());
+        let (node, paths, account, close) = (Arc::clone(&node), paths.clone(), account.clone(), close.clone());
         async move {
             let (mut parts, body) = request.into_parts();
             let exchange = Exchange::begin(node.observer.get().cloned(), &mut parts, peer);
@@ -52,7 +57,7 @@ pub(super) async fn serve_only(node: Arc<NodeInner>, stream: TcpStream, prefix: 
             let browser = super::browser::asks(&parts.headers);
             let path = parts.uri.path();
             let answer = if paths.is_none_or(|paths| paths.iter().any(|known| known == path)) {
-                answer(&node, peer, parts, body).await
+                answer(&node, peer, account, parts, body).await
             } else {
                 tracing::info!("Blocking request for {path} over a local socket");
                 Response::forbidden().into()
@@ -63,6 +68,9 @@ pub(super) async fn serve_only(node: Arc<NodeInner>, stream: TcpStream, prefix: 
             };
             super::browser::instruct(sent.headers_mut(), browser);
             spell(&mut sent);
+            if let Sent::Pieces { connection, .. } = sent.body() {
+                connection.get_or_init(|| close);
+            }
             Ok::<_, Infallible>(sent)
         }
     });
@@ -73,10 +81,13 @@ pub(super) async fn serve_only(node: Arc<NodeInner>, stream: TcpStream, prefix: 
         .header_read_timeout(None)
         .max_buf_size(max_header)
         .max_headers(MAX_HEADERS)
-        .serve_connection(Rewind::new(prefix, stream), service)
-        .await;
-    if let Err(error) = served {
-        tracing::debug!("connection of {peer} ended: {error}");
+        .serve_connection(Rewind::new(prefix, stream), service);
+    tokio::select! {
+        biased;
+        () = close.notified() => {}
+        served = served => if let Err(error) = served {
+            tracing::debug!("connection of {peer} ended: {error}");
+        },
     }
 }
 
@@ -92,13 +103,13 @@ impl From<Response> for Answered {
     }
 }
 
-async fn answer(node: &Arc<NodeInner>, peer: SocketAddr, parts: Parts, body: Incoming) -> Answered {
+async fn answer(node: &Arc<NodeInner>, peer: SocketAddr, account: Arc<Account>, parts: Parts, body: Incoming) -> Answered {
     let path = parts.uri.path();
     if !path.starts_with('/') {
         return Response::bad_request("Request URL path must start with '/'").into();
     }
     if let Some(from) = sender(&parts) {
-        return message(node, peer, from, &parts, body).await.into();
+        return message(node, peer, account, from, &parts, body).await.into();
     }
     if path.contains("/..") {
         return Response::not_found().into();
@@ -158,7 +169,7 @@ fn sender(parts: &Parts) -> Option<&[u8]> {
 }
 
 /// Delivers a message that came on a connection with other requests.
-async fn message(node: &Arc<NodeInner>, peer: SocketAddr, from: &[u8], parts: &Parts, body: Incoming) -> Response {
+async fn message(node: &Arc<NodeInner>, peer: SocketAddr, account: Arc<Account>, from: &[u8], parts: &Parts, body: Incoming) -> Response {
     let body = match BodyReader::decompressed(body, &parts.headers).receive(node.config.max_body).await {
         Ok(body) => body,
         Err(error) => return error.response(),
@@ -171,12 +182,27 @@ async fn message(node: &Arc<NodeInner>, peer: SocketAddr, from: &[u8], parts: &P
         Err(Answer::Text(_, text)) => return Response::internal_server_error(text),
         Err(Answer::Accepted | Answer::NotFound) => return Response::not_found(),
     };
-    match node.try_deliver(message) {
+    let mut charge = Charge::default();
+    let Some(budget) = node.own_budget(&message.to).filter(|_| !account.try_allow(&message, &mut charge)).cloned() else {
+        return deliver(node, message, charge).await;
+    };
+    // On a task of its own, so that the message is not lost if the peer closes the connection meanwhile.
+    let (node, behind) = (node.clone(), node.fall_behind(message.from.address));
+    let delivered = tokio::spawn(async move {
+        let _waiting = (behind, budget.pause_for_own(message.from.address));
+        account.allow(&message, &mut charge).await;
+        deliver(&node, message, charge).await
+    });
+    delivered.await.unwrap_or_else(|_| Response::plain(StatusCode::INTERNAL_SERVER_ERROR))
+}
+
+async fn deliver(node: &NodeInner, message: Message, mut charge: Charge) -> Response {
+    match node.try_deliver(message, &mut charge) {
         Delivery::Done => Response::accepted(),
         Delivery::NoProcess => Response::not_found(),
         Delivery::Full(mailbox, message) => {
             let _paused = node.own_budget(&message.to).map(|budget| budget.pause(message.from.address));
-            mailbox.deliver(message, crate::Charge::default()).await;
+            mailbox.deliver(message, charge).await;
             Response::accepted()
         }
     }
