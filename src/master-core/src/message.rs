@@ -32,6 +32,24 @@ proto::message_set! {
     }
 }
 
+/// A message that has to wait. Decoded, it could take a thousand times as much memory.
+#[derive(Debug, PartialEq)]
+pub(crate) struct EncodedMessage {
+    name: &'static str,
+    pub(crate) body: bytes::Bytes,
+}
+
+impl EncodedMessage {
+    pub(crate) fn new(message: &IncomingMessage) -> Self {
+        Self { name: message.name(), body: message.encode_to_vec().into_boxed_slice().into() }
+    }
+
+    /// The bytes are those of a valid message, so the pong, which the master ignores, is never returned.
+    pub(crate) fn decode(&self) -> IncomingMessage {
+        IncomingMessage::decode(self.name, &self.body).and_then(Result::ok).unwrap_or_else(|| m::PongSlaveMessage {}.into())
+    }
+}
+
 proto::message_set! {
     /// A message to send.
     OutgoingMessage {

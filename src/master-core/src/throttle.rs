@@ -9,20 +9,24 @@ use proto::mesos::{FrameworkInfo, RateLimits};
 use record::warning;
 
 use crate::config::RateLimit;
+use crate::dispatch::Source;
 use crate::ids::{Pid, Principal};
 use crate::limiter::Limiter;
 use crate::master::Master;
-use crate::message::IncomingMessage;
+use crate::message::{EncodedMessage, IncomingMessage};
 use crate::state::MessageCounters;
 use crate::time::Instant;
 
 /// How many messages may wait where no capacity is stated. Upstream has no bound there.
 const MOST: u64 = 100_000;
 
+/// While more bytes than this wait for one sender, its further messages are held in the inbox.
+const MOST_BYTES: usize = 256 << 20;
+
 /// What comes from a framework and may have to wait.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Arrival {
-    Message { from: Pid, message: IncomingMessage, principal: Option<Principal> },
+    Message { from: Pid, message: EncodedMessage, principal: Option<Principal> },
     /// Its link broke; it waits behind the messages that came before, and is not counted.
     Exited(Pid),
 }
@@ -43,6 +47,8 @@ struct Queue {
     limiter: Limiter<Arrival>,
     capacity: u64,
     messages: u64,
+    /// The size of each sender's messages. No size is 0.
+    bytes: BTreeMap<Pid, usize>,
 }
 
 /// The limits, and what waits for its turn.
@@ -59,7 +65,29 @@ impl Queue {
         const LONGEST: Duration = Duration::from_secs(365 * 24 * 3600);
         let period = Duration::try_from_secs_f64(1.0 / qps).unwrap_or(LONGEST).min(LONGEST);
         let limiter = Limiter::new(Some(RateLimit { permits: 1, period }));
-        Self { limiter, capacity: capacity.unwrap_or(MOST), messages: 0 }
+        Self { limiter, capacity: capacity.unwrap_or(MOST), messages: 0, bytes: BTreeMap::new() }
+    }
+
+    fn push(&mut self, arrival: Arrival) {
+        if let Arrival::Message { from, message, .. } = &arrival {
+            self.messages += 1;
+            *self.bytes.entry(from.clone()).or_default() += 1 + message.body.len();
+        }
+        self.limiter.ask(arrival);
+    }
+
+    fn grant(&mut self, now: Instant) -> Option<Arrival> {
+        let arrival = self.limiter.grant(now)?;
+        if let Arrival::Message { from, message, .. } = &arrival
+            && let Some(bytes) = self.bytes.get_mut(from)
+        {
+            self.messages -= 1;
+            *bytes -= 1 + message.body.len();
+            if *bytes == 0 {
+                self.bytes.remove(from);
+            }
+        }
+        Some(arrival)
     }
 }
 
@@ -72,21 +100,13 @@ impl Throttle {
         }
     }
 
-    /// Whether nothing is ever held.
-    pub(crate) fn is_off(&self) -> bool {
-        self.of_principals.is_empty() && self.shared.is_none()
-    }
-
     /// Takes in what a framework with this principal sent.
     pub(crate) fn hold(&mut self, principal: Option<&str>, arrival: Arrival) -> Held {
         let Some(queue) = self.queue_of(principal) else { return Held::Not(arrival) };
-        if matches!(arrival, Arrival::Message { .. }) {
-            if queue.messages >= queue.capacity {
-                return Held::Exceeds(queue.capacity);
-            }
-            queue.messages += 1;
+        if matches!(arrival, Arrival::Message { .. }) && queue.messages >= queue.capacity {
+            return Held::Exceeds(queue.capacity);
         }
-        queue.limiter.ask(arrival);
+        queue.push(arrival);
         Held::Waits
     }
 
@@ -101,11 +121,7 @@ impl Throttle {
 
     /// The next arrival whose turn it is.
     pub(crate) fn grant(&mut self, now: Instant) -> Option<Arrival> {
-        self.queues().find_map(|queue| {
-            let arrival = queue.limiter.grant(now)?;
-            queue.messages -= u64::from(matches!(arrival, Arrival::Message { .. }));
-            Some(arrival)
-        })
+        self.queues().find_map(|queue| queue.grant(now))
     }
 
     /// When the next arrival has its turn.
@@ -120,6 +136,12 @@ impl Master {
         &self.config.rate_limits
     }
 
+    /// The drivers whose messages must stay in the inbox, because so much of theirs waits for `--rate_limits`.
+    pub fn throttled_sources(&self) -> impl Iterator<Item = Source> {
+        let senders = self.throttle.of_principals.values().flatten().chain(&self.throttle.shared).flat_map(|queue| &queue.bytes);
+        senders.filter(|(_, bytes)| **bytes > MOST_BYTES).map(|(pid, _)| Source::Process(pid.clone()))
+    }
+
     /// What waits goes on waiting under the new limits, in its order and whatever their capacities.
     pub(crate) fn update_rate_limits(&mut self, limits: RateLimits) {
         let mut old = std::mem::replace(&mut self.throttle, Throttle::new(&limits));
@@ -128,10 +150,7 @@ impl Master {
             let (Arrival::Message { from, .. } | Arrival::Exited(from)) = &arrival;
             let sender = self.framework_pids.get(from).and_then(|id| self.state.frameworks.get(id));
             match self.throttle.queue_of(sender.and_then(|sender| sender.info.principal.as_deref())) {
-                Some(queue) => {
-                    queue.messages += u64::from(matches!(arrival, Arrival::Message { .. }));
-                    queue.limiter.ask(arrival);
-                }
+                Some(queue) => queue.push(arrival),
                 None => self.arrived(arrival),
             }
         }
@@ -147,12 +166,12 @@ impl Master {
     ) {
         let name = sender.principal.as_deref();
         self.count_message(name, |counters| &mut counters.received);
-        if self.throttle.is_off() {
+        if self.throttle.queue_of(name).is_none() {
             self.process_of_framework(name, from, message, principal);
             return;
         }
         let (kind, pid) = (message.name(), from.clone());
-        match self.throttle.hold(name, Arrival::Message { from, message, principal: principal.cloned() }) {
+        match self.throttle.hold(name, Arrival::Message { from, message: EncodedMessage::new(&message), principal: principal.cloned() }) {
             Held::Not(arrival) => self.arrived(arrival),
             Held::Waits => {}
             Held::Exceeds(capacity) => {
@@ -177,7 +196,7 @@ impl Master {
             Arrival::Message { from, message, principal } => {
                 let sender = self.framework_pids.get(&from).and_then(|id| self.state.frameworks.get(id)).cloned();
                 let name = sender.as_ref().and_then(|framework| framework.info.principal.as_deref());
-                self.process_of_framework(name, from, message, principal.as_ref());
+                self.process_of_framework(name, from, message.decode(), principal.as_ref());
             }
             Arrival::Exited(pid) if self.config.holds_calls() => self.handle_in_order(crate::waiting::Held::Exited(pid)),
             Arrival::Exited(pid) => self.driver_exited(&pid),

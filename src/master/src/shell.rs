@@ -158,6 +158,7 @@ impl Shell {
     /// Runs until the core aborts.
     async fn run(&mut self) -> Ended {
         loop {
+            self.subscribers.keep_pace().await;
             self.wait().await;
             if let Err(reason) = self.batch() {
                 return Ended::Aborted(reason);
@@ -173,7 +174,7 @@ impl Shell {
                 self.enqueue(input);
             }
             let now = self.clock.instant();
-            self.inbox.hold(now, self.streams.held());
+            self.inbox.hold(now, self.streams.held().into_iter().chain(self.master.throttled_sources()).collect());
             self.handle.shared.waiting.store(self.inbox.waiting(), Ordering::Relaxed);
             let timer = self.master.next_timeout();
             if self.inbox.is_ready() || timer.is_some_and(|at| at <= now) {

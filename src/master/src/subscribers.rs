@@ -25,6 +25,9 @@ use crate::views::{building, model, operator};
 /// Seconds between heartbeats (upstream: src/master/constants.hpp).
 const HEARTBEAT: Duration = Duration::from_secs(15);
 
+/// While more events than this wait for the hub, the core starts no batch.
+const MOST_QUEUED: usize = 10_000;
+
 /// A stream that was opened for an operator.
 pub struct NewSubscriber {
     /// From [`Outlet::waiting`].
@@ -38,7 +41,7 @@ pub struct NewSubscriber {
 
 enum Command {
     Add(NewSubscriber, Arc<State>, Weak<()>),
-    Publish(OperatorEvent),
+    Publish(OperatorEvent, Arc<()>),
     Disconnect,
 }
 
@@ -48,6 +51,8 @@ pub struct Subscribers {
     commands: mpsc::UnboundedSender<Command>,
     /// Has a weak reference for each subscriber, also for those on their way to the hub.
     audience: Arc<()>,
+    /// Has a reference for each event on its way to the hub.
+    queued: Arc<()>,
     count: Arc<std::sync::atomic::AtomicUsize>,
 }
 
@@ -57,7 +62,7 @@ impl Subscribers {
         let (commands, inbox) = mpsc::unbounded_channel();
         let count = Arc::new(std::sync::atomic::AtomicUsize::new(0));
         tokio::spawn(Hub { most, subscribers: VecDeque::new(), streams: JoinSet::new(), count: count.clone() }.run(inbox));
-        Self { commands, audience: Arc::default(), count }
+        Self { commands, audience: Arc::default(), queued: Arc::default(), count }
     }
 
     /// Adds a subscriber, whose first record shows `state`; events published from now on follow it.
@@ -68,7 +73,14 @@ impl Subscribers {
     /// Tells all subscribers. Costs nothing when there is none.
     pub fn publish(&self, event: OperatorEvent) {
         if Arc::weak_count(&self.audience) > 0 {
-            let _ = self.commands.send(Command::Publish(event));
+            let _ = self.commands.send(Command::Publish(event, self.queued.clone()));
+        }
+    }
+
+    /// Waits until the hub is not far behind. It needs only CPU time for that, and never waits for a subscriber.
+    pub async fn keep_pace(&self) {
+        while Arc::strong_count(&self.queued) > MOST_QUEUED && !self.commands.is_closed() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
         }
     }
 
@@ -105,7 +117,7 @@ impl Hub {
             tokio::select! {
                 command = inbox.recv() => match command {
                     Some(Command::Add(subscriber, state, counted)) => self.add(subscriber, state, counted),
-                    Some(Command::Publish(event)) => self.publish(&event),
+                    Some(Command::Publish(event, _queued)) => self.publish(&event),
                     Some(Command::Disconnect) => self.subscribers.clear(),
                     None => return self.streams.detach_all(),
                 },
@@ -272,5 +284,15 @@ mod tests {
         let first = tokio::time::timeout(HEARTBEAT / 2, ticks.tick()).await;
         assert!(first.is_ok(), "no heartbeat at once");
         assert_eq!(ticks.period(), HEARTBEAT);
+    }
+
+    #[tokio::test]
+    async fn the_core_waits_for_a_hub_that_is_far_behind() {
+        let subscribers = Subscribers::start(1);
+        let _listening = Arc::downgrade(&subscribers.audience);
+        (0..2 * MOST_QUEUED).for_each(|_| subscribers.publish(OperatorEvent::AgentRemoved("agent".to_owned().into())));
+        assert!(Arc::strong_count(&subscribers.queued) > 2 * MOST_QUEUED);
+        subscribers.keep_pace().await;
+        assert!(Arc::strong_count(&subscribers.queued) <= MOST_QUEUED);
     }
 }

@@ -144,7 +144,9 @@ impl World {
             return false;
         };
         let inbox = &mut host.core_loop.inbox;
-        inbox.hold(now, host.outlets.held(now));
+        let mut held = host.outlets.held(now);
+        held.extend(core.throttled_sources());
+        inbox.hold(now, held);
         inbox.is_ready() || core.next_timeout().is_some_and(|due| due <= now)
     }
 

@@ -10,14 +10,14 @@ use proto::mesos::{FrameworkInfo, OfferId};
 
 use crate::event::NewStream;
 use crate::ids::{ConnectionId, FrameworkId, Pid, Principal, RequestId};
-use crate::message::IncomingMessage;
+use crate::message::{EncodedMessage, IncomingMessage};
 
 /// The fields of [`Event::SchedulerCall`](crate::Event::SchedulerCall).
 #[derive(Debug)]
-pub(crate) struct HttpCall {
+pub(crate) struct HttpCall<C = Box<Call>> {
     pub(crate) client: SocketAddr,
     pub(crate) request: RequestId,
-    pub(crate) call: Box<Call>,
+    pub(crate) call: C,
     pub(crate) stream_id: Option<String>,
     pub(crate) stream: Option<NewStream>,
     pub(crate) principal: Option<Principal>,
@@ -25,12 +25,12 @@ pub(crate) struct HttpCall {
 
 /// A call, or the disconnection that follows a scheduler's last call.
 #[derive(Debug)]
-pub(crate) enum Held {
-    Http(HttpCall),
+pub(crate) enum Held<C = Box<Call>, M = IncomingMessage> {
+    Http(HttpCall<C>),
     /// A message that has passed `--rate_limits`.
     Message {
         from: Pid,
-        message: IncomingMessage,
+        message: M,
         principal: Option<Principal>,
     },
     Exited(Pid),
@@ -106,11 +106,61 @@ impl Held {
         info.id.as_ref().map(FrameworkId::from)
     }
 
-    /// The encoded size in bytes. `None` for a disconnection, which is never refused.
+    pub(super) fn encode(self) -> Encoded {
+        self.map(
+            |call| call.encode_to_vec(),
+            |message| EncodedMessage::new(&message),
+        )
+    }
+}
+
+/// A call in a queue. Decoded, it could take a thousand times as much memory.
+pub(super) type Encoded = Held<Vec<u8>, EncodedMessage>;
+
+impl<C, M> Held<C, M> {
+    fn map<D, N>(
+        self,
+        of_call: impl FnOnce(C) -> D,
+        of_message: impl FnOnce(M) -> N,
+    ) -> Held<D, N> {
+        match self {
+            Self::Http(http) => Held::Http(HttpCall {
+                client: http.client,
+                request: http.request,
+                call: of_call(http.call),
+                stream_id: http.stream_id,
+                stream: http.stream,
+                principal: http.principal,
+            }),
+            Self::Message {
+                from,
+                message,
+                principal,
+            } => Held::Message {
+                from,
+                message: of_message(message),
+                principal,
+            },
+            Self::Exited(pid) => Held::Exited(pid),
+            Self::StreamClosed(connection) => Held::StreamClosed(connection),
+        }
+    }
+}
+
+impl Encoded {
+    pub(super) fn decode(self) -> Held {
+        // These bytes were encoded from a valid call.
+        self.map(
+            |call| Box::new(Call::decode(call.as_slice()).unwrap_or_default()),
+            |message| message.decode(),
+        )
+    }
+
+    /// The size in bytes. `None` for a disconnection, which is never refused.
     pub(super) fn size(&self) -> Option<usize> {
         match self {
-            Self::Http(http) => Some(http.call.encoded_len()),
-            Self::Message { message, .. } => Some(message.encode_to_vec().len()),
+            Self::Http(http) => Some(http.call.len()),
+            Self::Message { message, .. } => Some(message.body.len()),
             Self::Exited(_) | Self::StreamClosed(_) => None,
         }
     }

@@ -37,11 +37,22 @@ pub(crate) enum Stage {
 
 /// A call, and the answers that it has so far.
 #[derive(Debug)]
-pub(crate) struct Entry {
+pub(crate) struct Entry<H = Held> {
     pub(crate) ticket: CallTicket,
-    pub(crate) held: Held,
+    pub(crate) held: H,
     pub(crate) stage: Stage,
     pub(crate) decorations: Decorations,
+}
+
+impl<H> Entry<H> {
+    fn map<I>(self, convert: impl FnOnce(H) -> I) -> Entry<I> {
+        Entry {
+            ticket: self.ticket,
+            held: convert(self.held),
+            stage: self.stage,
+            decorations: self.decorations,
+        }
+    }
 }
 
 impl Entry {

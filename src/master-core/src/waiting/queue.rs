@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use super::Entry;
+use super::held::Encoded;
+use super::{Entry, Held};
 use crate::ids::OfferId;
 
 /// How many calls may be queued behind the one that waits.
@@ -13,7 +14,7 @@ const MAX_BYTES: usize = 256 << 20;
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     /// Each with its size.
-    entries: VecDeque<(Entry, usize)>,
+    entries: VecDeque<(Entry<Encoded>, usize)>,
     bytes: usize,
     /// The offers that the queued calls accept.
     offers: BTreeSet<OfferId>,
@@ -26,15 +27,16 @@ impl Queue {
     }
 
     fn push_within(&mut self, entry: Entry, max_calls: usize, max_bytes: usize) -> Option<Entry> {
+        let offers: Vec<OfferId> = entry.held.offers().iter().map(OfferId::from).collect();
+        let entry = entry.map(Held::encode);
         let size = entry.held.size();
         if size.is_some_and(|size| self.entries.len() > max_calls || self.bytes + size > max_bytes)
         {
-            return Some(entry);
+            return Some(entry.map(Encoded::decode));
         }
         let size = size.unwrap_or(0);
         self.bytes += size;
-        self.offers
-            .extend(entry.held.offers().iter().map(OfferId::from));
+        self.offers.extend(offers);
         self.entries.push_back((entry, size));
         None
     }
@@ -43,11 +45,12 @@ impl Queue {
     pub(super) fn push_front(&mut self, entry: Entry) {
         self.offers
             .extend(entry.held.offers().iter().map(OfferId::from));
-        self.entries.push_front((entry, 0));
+        self.entries.push_front((entry.map(Held::encode), 0));
     }
 
     pub(super) fn pop(&mut self) -> Option<Entry> {
         let (entry, size) = self.entries.pop_front()?;
+        let entry = entry.map(Encoded::decode);
         self.bytes -= size;
         for offer in entry.held.offers() {
             self.offers.remove(&OfferId::from(offer));
@@ -66,7 +69,6 @@ mod tests {
 
     use super::*;
     use crate::ids::{CallTicket, ConnectionId, Pid};
-    use crate::waiting::Held;
 
     fn call(bytes: usize) -> Entry {
         let message = FrameworkToExecutorMessage {
