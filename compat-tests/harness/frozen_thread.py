@@ -14,6 +14,7 @@ from harness.waiting import eventually
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 WAIT_FOR_THREADS = 0x40000000
 FUTEX = {"x86_64": "202", "aarch64": "98"}
+FUTEX_COMMAND, FUTEX_WAITS = 0x7F, (0, 9)
 
 
 def ptrace(request: int, thread: int) -> bool:
@@ -21,14 +22,20 @@ def ptrace(request: int, thread: int) -> bool:
     return bool(libc.ptrace(request, thread, None, None) == 0)
 
 
+def waits_for_timer(thread: pathlib.Path) -> bool:
+    """A thread that wakes another one, or waits for a lock, is in the same system call, but without a timeout."""
+    call, *arguments = (thread / "syscall").read_text().split()
+    return call == FUTEX[platform.machine()] and int(arguments[1], 16) & FUTEX_COMMAND in FUTEX_WAITS and int(arguments[3], 16) != 0
+
+
 def stop_while_idle(thread: pathlib.Path) -> bool:
-    """A thread that waits holds no lock that the others need."""
+    """A thread that waits for its next timer has finished its work, and holds no lock that the others need."""
     number = int(thread.name)
     if platform.machine() not in FUTEX or not ptrace(PTRACE_SEIZE, number):
         pytest.skip("needs ptrace")
     ptrace(PTRACE_INTERRUPT, number)
     os.waitpid(number, WAIT_FOR_THREADS)
-    if (thread / "syscall").read_text().split()[0] == FUTEX[platform.machine()]:
+    if waits_for_timer(thread):
         return True
     ptrace(PTRACE_DETACH, number)
     return False

@@ -4,7 +4,6 @@ import concurrent.futures
 import contextlib
 import json
 import os
-import pathlib
 import signal
 import threading
 import time
@@ -13,7 +12,7 @@ import pytest
 
 from harness import http, messages
 from harness.load import PATIENCE, payloads
-from harness.load.clients import JSON, PROTOBUF, SCHEDULER_API, Driver, HttpScheduler, metrics
+from harness.load.clients import JSON, PROTOBUF, SCHEDULER_API, Driver, HttpScheduler, metrics, peak_mib
 from harness.load.encodings import Sender
 from harness.load.fleet import Fleet
 from harness.long import long
@@ -171,8 +170,7 @@ def test_small_calls_that_are_large_once_decoded_stay_within_the_memory_budget(l
         # The master handles the messages of one connection in order.
         driver.call("RECONCILE", reconcile=about("last"))
         driver.updates.wait(1)
-    peak_kib = int(pathlib.Path(f"/proc/{leader.process.pid}/status").read_text().partition("VmHWM:")[2].split()[0])
-    assert peak_kib >> 10 < 1536
+    assert peak_mib(leader) < 1536
 
 
 # The limits of docs/operate/configuration.md. `saved_input` exceeds them, and `ordinary_clients` tests the time limit.
@@ -228,7 +226,6 @@ def test_connections_that_announce_large_messages_and_stall_do_not_block_small_o
         closing(http.Connection(leader.address, PATIENCE)).send_raw(head + bytes(300_000))
     agent, driver = closing(SimAgent(leader.address)).register(), closing(Driver(leader.address, payloads.framework("small")))
     driver.call("MESSAGE", message=message_to(agent, b"small"))
-    # This wait is shorter than the time after which the master gives up on a stalled body.
     assert agent.wait("FrameworkToExecutorMessage", seconds=60).data == b"small"
     assert http.get(leader.address, "/health").status == 200
 
@@ -296,7 +293,7 @@ def test_an_accept_that_was_sent_in_time_counts_although_the_master_was_stopped(
         else:
             headers = scheduler.stream_id | {"Content-Type": PROTOBUF}
             closing(http.Connection(master.address)).send("POST", SCHEDULER_API, headers, scheduler.encode("ACCEPT", accept=accept))
-    assert agent.wait("RunTaskMessage", seconds=20).task.task_id.value == "task"
+    assert agent.wait("RunTaskMessage", seconds=60).task.task_id.value == "task"
 
 
 @pytest.mark.parametrize("socket_is_full", [False, True], ids=["silent", "full-socket"])

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import pathlib
 import socket
 import threading
 import time
@@ -10,6 +11,7 @@ from http.client import HTTPConnection
 from typing import Any
 
 from .. import http
+from ..cluster import Daemon
 from . import PATIENCE, payloads
 from .payloads import Json
 
@@ -23,6 +25,11 @@ def metrics(master: str) -> dict[str, float]:
     response = http.request(master, "GET", "/metrics/snapshot", timeout=PATIENCE)
     assert response.status == 200, response
     return dict(response.json())
+
+
+def peak_mib(master: Daemon) -> int:
+    """The most memory that the master has had."""
+    return int(pathlib.Path(f"/proc/{master.process.pid}/status").read_text().partition("VmHWM:")[2].split()[0]) >> 10
 
 
 def download(master: str, path: str) -> None:
