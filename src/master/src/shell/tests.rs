@@ -22,7 +22,10 @@ fn subscription(number: u64, name: &str) -> Input {
     let stream = Some(NewStream { connection: ConnectionId(number), stream_id: String::new(), content_type });
     let client = ([10, 0, 0, 9], 40000).into();
     let event = move |request| Event::SchedulerCall { client, request, call: Box::new(call), stream_id: None, stream, principal: None };
-    of_client(PeerInput::Request(Box::new(event), oneshot::channel().0))
+    // The stream stays open: its end would remove the framework while later inputs still wait.
+    let (respond, response) = oneshot::channel();
+    std::mem::forget(response);
+    of_client(PeerInput::Request(Box::new(event), respond))
 }
 
 fn of_client(input: PeerInput) -> Input {
