@@ -285,7 +285,7 @@ class Cluster:
     HELPERS = ["mesos-executor", "mesos-default-executor", "mesos-containerizer", "mesos-io-switchboard", "mesos-fetcher"]
     # Each part is of this build or of Apache Mesos 1.11.0: (master, agent, directory of executors and helpers).
     # A "genuine" cluster is one process from PyPI; the kinds with an installed part need COMPAT_UPSTREAM_PREFIX.
-    KINDS = {"genuine": (OracleMaster, None, BIN_DIR),
+    KINDS = {"genuine": (OracleMaster, None, THEIR_HELPERS if THEIR_HELPERS.exists() else BIN_DIR),
              "ours": (OurMaster, OurAgent, BIN_DIR),
              "mixed": (OracleMaster, OurAgent, BIN_DIR),
              "installed": (InstalledMaster, InstalledAgent, THEIR_HELPERS),
@@ -347,7 +347,8 @@ class Cluster:
         """The kinds that a target is tested on; "guest" is somebody else's cluster."""
         kinds = {"upstream": ["genuine"], "ours": ["ours", "mixed"]}
         installed = {"upstream": ["installed"], "ours": ["their-agent", "their-helpers"]} if INSTALLED.exists() else {}
-        return kinds.get(target, ["guest"]) + installed.get(target, [])
+        possible = [kind for kind in installed.get(target, []) if InstalledAgent.program.exists() or kind == "their-helpers"]
+        return kinds.get(target, ["guest"]) + possible
 
     @classmethod
     def missing(cls, kind):
