@@ -7,8 +7,10 @@ import os
 import subprocess
 import tarfile
 import tempfile
+import threading
 import zipfile
 from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
@@ -50,10 +52,13 @@ def place() -> Iterator[Path]:
 
 def fetch(place: Path, name: str, content: bytes, action: str = "BYPASS_CACHE", **more: str) -> subprocess.CompletedProcess[str]:
     (place / name).write_bytes(content)
-    item = {"action": action, "cache_filename": name, "uri": {"value": str(place / name)}}
+    return run_fetcher(place, {"action": action, "cache_filename": name, "uri": {"value": str(place / name)}}, 0o022, **more)
+
+
+def run_fetcher(place: Path, item: dict[str, object], umask: int, **more: str) -> subprocess.CompletedProcess[str]:
     info = json.dumps({"sandbox_directory": str(place / "sandbox"), "items": [item], **more})
     environment = {"PATH": os.environ["PATH"], "MESOS_FETCHER_INFO": info, "TAR_OPTIONS": "--strip-components=1", "UNZIP": "-j", "GZIP": "-l"}
-    return subprocess.run([clusters.BIN_DIR / "mesos-fetcher"], env=environment, umask=0o022, capture_output=True, text=True, check=False)
+    return subprocess.run([clusters.BIN_DIR / "mesos-fetcher"], env=environment, umask=umask, capture_output=True, text=True, check=False)
 
 
 UNPACKED = {
@@ -66,15 +71,17 @@ UNPACKED = {
     "zip.tar.gz": (zipped("dir/file"), "dir/file"),
     "twice.tgz": (gzip.compress(tarred("dir/file")), "dir/file"),
     "absolute.zip": (zipped("/proc/file"), "proc/file"),
+    "itself.tgz": (tarred("itself.tgz", "dir/file"), "dir/file"),
     "links.tgz": (tarred("usr/lib/a", "lib -> usr/lib", "lib/b = usr/lib/a"), "usr/lib/b"),
 }
 REFUSED = {
-    "up.zip": (zipped("../outside"), "Path contains '..'"),
+    "up.zip": (zipped("../outside"), "Failed to write archive header: Path contains '..'"),
     "up.tgz": (tarred("a/../../outside"), "Path contains '..'"),
     "hard.tgz": (tarred("a = ../hard.tgz"), "Path contains '..'"),
     "link.tgz": (tarred("up -> ..", "up/outside"), "leads out of the sandbox"),
     "damaged.zip": (zipped("file").replace(b"text", b"test"), "CRC"),
     "cut.tar": (gzip.decompress(tarred("file"))[:514], "Truncated"),
+    "page.gz": (b"<html>Please log in</html>", "'gunzip -d -c' failed: exited with status 1"),
     "page.tgz": (b"<html>Please log in</html>", "Unrecognized archive format"),
 }
 
@@ -94,6 +101,43 @@ def test_what_is_damaged_or_leads_out_of_the_sandbox_is_refused(place: Path, nam
     ended = fetch(place, name, content)
     assert (ended.returncode, (place / "outside").exists()) == (1, False)
     assert reason in ended.stderr
+
+
+class Downloads(BaseHTTPRequestHandler):
+    """Redirects /loop to itself, and answers other requests with their User-Agent, compressed."""
+
+    def do_GET(self) -> None:
+        self.send_response(302 if self.path == "/loop" else 200)
+        self.send_header("Location", self.path)
+        self.end_headers()
+        self.wfile.write(gzip.compress(self.headers.get("User-Agent", "").encode()))
+
+
+@pytest.fixture
+def server() -> Iterator[str]:
+    with HTTPServer(("127.0.0.1", 0), Downloads) as listening:
+        threading.Thread(target=listening.serve_forever, args=(0.01,), daemon=True).start()
+        yield f"http://127.0.0.1:{listening.server_port}"
+        listening.shutdown()
+
+
+def download(place: Path, url: str) -> subprocess.CompletedProcess[str]:
+    return run_fetcher(place, {"action": "BYPASS_CACHE", "uri": {"value": url}}, umask=0)
+
+
+def test_only_the_owner_may_write_to_a_download_whatever_the_umask(place: Path, server: str) -> None:
+    download(place, f"{server}/file.gz")
+    assert {file.name: file.stat().st_mode & 0o777 for file in (place / "sandbox").iterdir()} == {"file.gz": 0o644, "file": 0o644}
+
+
+def test_a_download_names_curl_as_its_user_agent(place: Path, server: str) -> None:
+    download(place, f"{server}/agent.gz")
+    assert (place / "sandbox/agent").read_text().startswith("curl/")
+
+
+@pytest.mark.parametrize(("path", "reason"), [("loop", "Number of redirects hit maximum amount"), ("directory/", "Is a directory")])
+def test_a_failed_download_names_its_cause(place: Path, server: str, path: str, reason: str) -> None:
+    assert f"Error downloading resource: {reason}" in download(place, f"{server}/{path}").stderr
 
 
 def test_an_archive_may_fill_a_volume_that_is_a_link(place: Path) -> None:

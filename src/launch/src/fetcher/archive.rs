@@ -24,7 +24,7 @@ pub fn extract(source: &str, directory: &str) -> Result<bool, String> {
     } else if let Some(path) = source.strip_suffix(".gz") {
         let name = Path::new(path).file_name().unwrap_or_default();
         let packed = File::open(source).map_err(|error| failed(stout::strerror(&error)))?;
-        let unpacked = File::create(Path::new(directory).join(name)).map_err(|error| failed(stout::strerror(&error)))?;
+        let unpacked = super::download::create(&Path::new(directory).join(name)).map_err(|error| failed(stout::strerror(&error)))?;
         let gunzip = call("gunzip").args(["-d", "-c"]).stdin(packed).stdout(unpacked);
         run(gunzip, "gunzip").map_err(|why| format!("Failed to extract '{source}': 'gunzip -d -c' failed: {why}"))?;
     } else {
@@ -58,5 +58,8 @@ fn run(call: Call, name: &str) -> Result<(), String> {
     let output = call.run().map_err(|error| format!("Failed to execute '{name}': {error}"))?;
     // It has unpacked all, and ignored what came after.
     let warned = name == "gunzip" && output.status.code() == Some(2);
-    if output.status.success() || warned { Ok(()) } else { Err(format!("{name} {}", output.ending())) }
+    if output.status.success() || warned {
+        return Ok(());
+    }
+    Err(if name == "gunzip" { output.ending() } else { format!("{name} {}", output.ending()) })
 }

@@ -1,6 +1,8 @@
 //! Bringing one URI to one file.
 
 use std::ffi::OsStr;
+use std::fs::File;
+use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 
@@ -23,6 +25,11 @@ pub fn download(
         return copy(&path, to);
     }
     if is_net(uri) { with_curl(uri, to, stall_timeout) } else { with_hadoop(uri, to) }
+}
+
+/// Creates or empties a file that only its owner may write to, whatever the umask.
+pub fn create(path: &Path) -> std::io::Result<File> {
+    File::options().write(true).create(true).truncate(true).mode(0o644).open(path)
 }
 
 /// Copies a file with its mode.
@@ -57,6 +64,7 @@ fn with_curl(uri: &str, to: &str, stall_timeout: Option<Duration>) -> Result<(),
     }
     arguments.extend(["--".to_owned(), uri.to_owned()]);
     let failed = |why: &str| format!("Error downloading resource: {why}");
+    create(Path::new(to)).map_err(|error| failed(&stout::strerror(&error)))?;
     let output = output("curl", &arguments).map_err(|why| failed(&why))?;
     match output.status.code() {
         Some(0) => {}

@@ -28,6 +28,7 @@ pub struct Reader {
     archive: Pointer,
     free: unsafe extern "C" fn(Pointer) -> c_int,
     open: unsafe extern "C" fn(Pointer, *const c_char, usize) -> c_int,
+    protect: unsafe extern "C" fn(Pointer, i64, i64),
     next: unsafe extern "C" fn(Pointer, *mut Pointer) -> c_int,
     extract: unsafe extern "C" fn(Pointer, Pointer, c_int) -> c_int,
     error: GetName,
@@ -50,6 +51,7 @@ impl Reader {
             let reader = Self {
                 free: *library.get("archive_read_free")?,
                 open: *library.get("archive_read_open_filename")?,
+                protect: *library.get("archive_read_extract_set_skip_file")?,
                 next: *library.get("archive_read_next_header")?,
                 extract: *library.get("archive_read_extract")?,
                 error: *library.get("archive_error_string")?,
@@ -82,6 +84,9 @@ impl Reader {
         if unsafe { (self.open)(self.archive, source.as_ptr(), 64 << 10) } != OK {
             return Err(self.error());
         }
+        // An archive that was made inside its own directory contains a file of its own name. Protect no file from being replaced.
+        // SAFETY: the archive is open.
+        unsafe { (self.protect)(self.archive, 0, 0) };
         loop {
             let mut entry = std::ptr::null_mut();
             // SAFETY: the archive is open.
@@ -96,7 +101,9 @@ impl Reader {
                 unsafe {
                     let name = get(entry);
                     if !name.is_null() {
-                        let place = sandbox.place(CStr::from_ptr(name))?;
+                        let place = sandbox
+                            .place(CStr::from_ptr(name))
+                            .map_err(|why| format!("Failed to write archive header: {why}"))?;
                         set(entry, place.as_ptr());
                     }
                 }
