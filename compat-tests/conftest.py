@@ -295,6 +295,13 @@ def own_executors(cluster, here):
         pytest.skip(reason)
 
 
+@pytest.fixture
+def our_executors(cluster):
+    """For tests of deliberate differences in the built-in executors."""
+    if cluster.has_their_helpers:
+        pytest.skip("the executors of Apache Mesos behave differently")
+
+
 def schedulers_of(master, agent_id=None):
     started = []
 

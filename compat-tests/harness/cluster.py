@@ -326,6 +326,11 @@ class Cluster:
         """Whether the agent lives inside the master's process, where some things are different."""
         return self.agent_address == self.master.address
 
+    @property
+    def has_their_helpers(self):
+        """Whether the executors and helpers are those of Apache Mesos."""
+        return self.KINDS[self.kind][2] == THEIR_HELPERS
+
     def read(self, framework_id, executor_id, file="stdout"):
         """The text of a file of the sandbox, through the agent."""
         path = f"/frameworks/{framework_id}/executors/{executor_id}/runs/latest/{file}"

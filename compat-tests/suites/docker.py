@@ -13,7 +13,7 @@ import pytest
 
 from formats.machine import own_network
 from harness import dockerd, http, messages
-from harness.cluster import BIN_DIR, REPOSITORY, THEIR_HELPERS, Cluster
+from harness.cluster import BIN_DIR, REPOSITORY, Cluster
 from harness.dockerd import IMAGE, docker
 from harness.golden import steady
 from harness.tasks import command_task, custom_task
@@ -134,14 +134,14 @@ def test_an_image_with_a_user_can_use_its_sandbox(cluster, v1, tmp_path, user):
     assert cluster.read(scheduler.framework_id, "t", "who") == "1234\n"
 
 
-def test_a_container_that_runs_out_of_memory_says_so(cluster, v1):
+def test_a_container_that_runs_out_of_memory_says_so(cluster, v1, our_executors):
     hungry = container(parameters=[{"key": "memory-swap", "value": "40m"}])
     status = run(start(v1), "x=x; while :; do x=$x$x; done", *RAN, "TASK_FAILED", container=hungry)
     assert status["message"].startswith("Container exited with status 137: it ran out of memory, its limit is ")
     assert status["reason"] == "REASON_CONTAINER_LIMITATION_MEMORY"
 
 
-def test_a_container_that_docker_refuses_says_why(cluster, v1):
+def test_a_container_that_docker_refuses_says_why(cluster, v1, our_executors):
     with socket.socket() as busy:
         busy.bind(("0.0.0.0", 0))
         busy.listen()
@@ -263,9 +263,27 @@ def test_a_container_whose_command_check_fails_is_killed(cluster, v1):
     assert (status["healthy"], status["message"]) == (False, "Container exited with status 137")
 
 
-def test_a_command_checks_a_container_from_within(cluster, v1):
-    if Cluster.KINDS[cluster.kind][2] == THEIR_HELPERS:
-        pytest.skip("the docker executor of Apache Mesos has no checks")
+def test_the_shell_of_a_health_check_comes_from_the_path_of_the_image(cluster, v1):
+    docker("run", "--name=moving", IMAGE, "sh", "-c", "mkdir -p /usr/bin && ln -s /bin/busybox /usr/bin/sh && rm /bin/sh")
+    docker("commit", "moving", "compat/moved-shell")
+    docker("rm", "moving")
+    scheduler = start(v1)
+    check = {"delay_seconds": 0, "grace_period_seconds": 0, "type": "COMMAND", "command": {"value": "exit 0"}}
+    launch(scheduler, {"shell": False, "value": "sleep", "arguments": ["1000"]}, container=container(image="compat/moved-shell"),
+           health_check=check, kill_policy={"grace_period": {"nanoseconds": 0}})
+    assert update_with(scheduler, lambda status: "healthy" in status)["healthy"]
+
+
+def test_a_detached_container_is_followed_to_its_end(cluster, v1, our_executors):
+    scheduler = start(v1)
+    launch(scheduler, "until [ -e $MESOS_SANDBOX/go ]; do sleep 0.1; done; exit 2", container=container(parameters=[{"key": "detach", "value": "true"}]))
+    follow(scheduler, "t", *RAN, seconds=30)
+    eventually(lambda: "Reconnected" in cluster.read(scheduler.framework_id, "t", "stderr"), 30, "the executor follows the container")
+    (cluster.sandbox(scheduler.framework_id, "t") / "go").touch()
+    assert scheduler.update_to("t", ["TASK_FINISHED", "TASK_FAILED"])["message"] == "Container exited with status 2"
+
+
+def test_a_command_checks_a_container_from_within(cluster, v1, our_executors):
     scheduler = start(v1)
     check = {"interval_seconds": 0.1, "delay_seconds": 0, "type": "COMMAND", "command": {"command": {"value": "exit $(cat /made || echo 1)"}}}
     launch(scheduler, "sleep 0.5; echo 7 > /made; exec sleep 1000", check=check)
@@ -435,7 +453,7 @@ def test_agents_of_both_builds_take_over_the_containers_of_each_other(node):
     assert place.scheduler.update_to("t", "TASK_KILLED")["message"] == "Container exited with status 0"
 
 
-def test_a_task_outlives_its_docker_client(cluster, v1):
+def test_a_task_outlives_its_docker_client(cluster, v1, our_executors):
     scheduler = start(v1)
     launch(scheduler, "until [ -e /tmp/go ]; do sleep 0.1; done; echo last words; exit 3")
     follow(scheduler, "t", *RAN)
@@ -476,7 +494,7 @@ def agent_in_container(cluster, daemons):
 
 
 # upstream: DockerContainerizerTest.ROOT_DOCKER_SlaveRecoveryTaskContainer
-def test_executors_of_an_agent_in_a_container_have_containers_of_their_own(agent_in_container):
+def test_executors_of_an_agent_in_a_container_have_containers_of_their_own(our_executors, agent_in_container):
     scheduler = V1Scheduler(agent_in_container.master.address, name="docker", roles=["compat"], capabilities=MULTI, checkpoint=True,
                             failover_timeout=1000.0).subscribe()
     launch(scheduler, "trap 'exit 0' TERM; while true; do sleep 0.1; done", kill_policy=LONG_GRACE)

@@ -128,7 +128,8 @@ impl Docker {
 
     /// Runs a command in a running container.
     pub fn exec(&self, container: &str, command: &CommandInfo) -> Vec<String> {
-        let shell = ["/bin/sh", "-c"].into_iter().filter(|_| command.shell());
+        // Unlike the shell of a task, this one is looked up in the container's PATH.
+        let shell = ["sh", "-c"].into_iter().filter(|_| command.shell());
         // As for a task: the arguments begin with the first one, not with the program's name.
         let arguments = command.arguments.iter().map(String::as_str).filter(|_| !command.shell());
         self.command(["exec", container].into_iter().chain(shell).chain(command.value.as_deref()).chain(arguments))
@@ -177,7 +178,7 @@ mod tests {
     fn a_command_in_a_container_is_given_to_a_shell_or_by_its_words() {
         let command = |text: &str| proto::json::from_str::<CommandInfo>(text.as_bytes()).unwrap();
         let shell = docker().exec("c", &command(r#"{"value":"exit 1","arguments":["ignored"]}"#));
-        assert_eq!(shell.join("|"), "docker|-H|unix:///var/run/docker.sock|exec|c|/bin/sh|-c|exit 1");
+        assert_eq!(shell.join("|"), "docker|-H|unix:///var/run/docker.sock|exec|c|sh|-c|exit 1");
         let plain = docker().exec("c", &command(r#"{"shell":false,"value":"test","arguments":["-e","/a"]}"#));
         assert_eq!(plain[3..].join("|"), "exec|c|test|-e|/a");
     }

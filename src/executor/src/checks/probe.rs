@@ -1,13 +1,13 @@
 //! One probe: a command, a `curl`, a connection or a session that is under way. Dropping it ends it.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
 use launch::program::{self, Call, Running};
-use launch::wait_status;
+use launch::{wait_status, warning};
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns};
 use nix::unistd::{Gid, Uid, setfsgid, setfsuid, setgid, setgroups, setuid};
@@ -36,7 +36,7 @@ pub enum Probe {
     /// A `curl` that prints the status code.
     Http(Running),
     /// A connection that is being made.
-    Tcp(OwnedFd),
+    Tcp(Box<Connection>),
 }
 
 impl Probe {
@@ -45,8 +45,8 @@ impl Probe {
         let failed = |why| Ending::Result(Err(why));
         match target {
             Target::Command(command) => match place {
-                Place::Here { environment } => start_command(command, environment).map(Probe::Command).map_err(failed),
-                Place::Image(task) => start_process(task.inside(command.clone())).map(Probe::Command).map_err(failed),
+                Place::Here { environment } => start_command(command, environment).map(Probe::Command),
+                Place::Image(task) => start_process(task.inside(command.clone())).map(Probe::Command),
                 Place::Nested { agent, container } => {
                     Session::start(agent, container, command, leftover).map(|session| Probe::Session(Box::new(session)))
                 }
@@ -56,11 +56,11 @@ impl Probe {
                     // They would be the variables of docker's program, which runs as root.
                     let own = command.environment.clone().filter(|_| !guards::Guard::ExecutorEnvironment.is_on());
                     let command = CommandInfo { shell: Some(false), value, arguments, environment: own, ..command.clone() };
-                    start_command(&command, environment).map(Probe::Command).map_err(failed)
+                    start_command(&command, environment).map(Probe::Command)
                 }
             },
             Target::Http { url } => start_curl(url, place).map(Probe::Http).map_err(failed),
-            Target::Tcp { address } => connect_from(place, *address).map(Probe::Tcp).map_err(failed),
+            Target::Tcp { address } => Connection::start(place, *address).map(|one| Probe::Tcp(Box::new(one))).map_err(failed),
         }
     }
 
@@ -78,21 +78,18 @@ impl Probe {
         match self {
             Probe::Command(_) | Probe::Http(_) => None,
             Probe::Session(session) => Some(session.interest()),
-            Probe::Tcp(socket) => Some(Interest { fd: socket.as_raw_fd(), write: true }),
+            Probe::Tcp(connection) => Some(Interest { fd: connection.socket.as_raw_fd(), write: true }),
         }
     }
 
     /// What became of a connection or a session.
     pub fn progress(&mut self, ready: &Ready) -> Option<Ending> {
-        let socket = match self {
+        let connection = match self {
             Probe::Command(_) | Probe::Http(_) => return None,
             Probe::Session(session) => return session.progress(ready),
-            Probe::Tcp(socket) => socket,
+            Probe::Tcp(connection) => connection,
         };
-        if !ready.writable(socket.as_raw_fd()) {
-            return None;
-        }
-        let tcp = check_status_info::Tcp { succeeded: Some(socket_error(socket) == 0) };
+        let tcp = check_status_info::Tcp { succeeded: Some(connection.progress(ready)?) };
         let kind = Some(check_info::Type::Tcp as i32);
         Some(Ending::Result(Ok(CheckStatusInfo { r#type: kind, tcp: Some(tcp), ..CheckStatusInfo::default() })))
     }
@@ -126,7 +123,7 @@ impl Probe {
 fn start_command(
     info: &CommandInfo,
     environment: &BTreeMap<String, String>,
-) -> Result<Running, String> {
+) -> Result<Running, Ending> {
     let mut command = if info.shell() {
         let mut shell = program::command("sh");
         shell.args(["-c", info.value()]);
@@ -146,11 +143,24 @@ fn start_command(
     start_process(command)
 }
 
-fn start_process(command: Command) -> Result<Running, String> {
+fn start_process(command: Command) -> Result<Running, Ending> {
     // Both outputs go where the executor's log lines go.
     let output = || std::io::stderr().as_raw_fd();
-    let call = Call::from(command).stdout(duplicate(output())?).stderr(Stdio::inherit());
-    Running::start(call).map_err(|error| format!("Failed to create subprocess: {error}"))
+    let stdout = duplicate(output()).map_err(|why| Ending::Result(Err(why)))?;
+    Running::start(Call::from(command).stdout(stdout).stderr(Stdio::inherit())).map_err(|error| Ending::Result(not_started(&error)))
+}
+
+/// As in 1.11.0, a program that cannot be executed has the error number as its exit code. A shortage gives no result.
+fn not_started(error: &program::Error) -> Outcome {
+    let why = format!("Failed to create subprocess: {error}");
+    let program::Error::Start(cause) = error else { return Err(why) };
+    match cause.raw_os_error() {
+        None | Some(libc::EAGAIN | libc::ENOMEM | libc::EMFILE | libc::ENFILE) => Err(why),
+        Some(errno) => {
+            warning!("{why}");
+            command_outcome(wait_status::from_exit_code(errno))
+        }
+    }
 }
 
 fn duplicate(fd: i32) -> Result<Stdio, String> {
@@ -208,6 +218,36 @@ fn curl_outcome(curl: &mut Running, status: i32) -> Outcome {
     let code: u32 = output.trim().parse().map_err(|_| format!("Unexpected output from curl: {output}"))?;
     let http = check_status_info::Http { status_code: Some(code) };
     Ok(CheckStatusInfo { r#type: Some(check_info::Type::Http as i32), http: Some(http), ..CheckStatusInfo::default() })
+}
+
+/// The connection of a TCP check. If ::1 fails, 127.0.0.1 is tried: 1.11.0 connects only there, whatever the protocol.
+pub struct Connection {
+    socket: OwnedFd,
+    place: Place,
+    fallback: Option<SocketAddr>,
+}
+
+impl Connection {
+    fn start(place: &Place, address: SocketAddr) -> Result<Connection, String> {
+        let fallback = address.is_ipv6().then(|| (Ipv4Addr::LOCALHOST, address.port()).into());
+        match (connect_from(place, address), fallback) {
+            (Err(_), Some(fallback)) => Connection::start(place, fallback),
+            (socket, _) => Ok(Connection { socket: socket?, place: place.clone(), fallback }),
+        }
+    }
+
+    /// Whether the task accepted the connection, once that is known.
+    fn progress(&mut self, ready: &Ready) -> Option<bool> {
+        if !ready.writable(self.socket.as_raw_fd()) {
+            return None;
+        }
+        if socket_error(&self.socket) == 0 {
+            return Some(true);
+        }
+        let Some(Ok(next)) = self.fallback.map(|address| Connection::start(&self.place, address)) else { return Some(false) };
+        *self = next;
+        None
+    }
 }
 
 /// A socket keeps the network and the user of the thread that made it. That thread is changed for good, and must end.

@@ -69,10 +69,11 @@ fn http(scheme: &str, ipv6: bool, port: u32, path: Option<&str>, what: &str) -> 
     Ok(Target::Http { url: format!("{scheme}://{host}:{port}{path}") })
 }
 
-fn tcp(ipv6: bool, port: u32) -> Result<Target, String> {
-    let port = u16::try_from(port).map_err(|_| format!("port {port} is out of range"))?;
+fn tcp(ipv6: bool, port: u32) -> Target {
+    // The master accepts any port, and 1.11.0 uses its low 16 bits. Refusing it here would leave the task unchecked.
+    let port = port as u16;
     let address = if ipv6 { (Ipv6Addr::LOCALHOST, port).into() } else { (Ipv4Addr::LOCALHOST, port).into() };
-    Ok(Target::Tcp { address })
+    Target::Tcp { address }
 }
 
 impl Spec {
@@ -89,7 +90,7 @@ impl Spec {
                 let info = check.http.as_ref().ok_or_else(|| expected("http"))?;
                 http("http", false, info.port, info.path.as_deref(), "HTTP check")?
             }
-            check_info::Type::Tcp => tcp(false, check.tcp.as_ref().ok_or_else(|| expected("tcp"))?.port)?,
+            check_info::Type::Tcp => tcp(false, check.tcp.as_ref().ok_or_else(|| expected("tcp"))?.port),
             check_info::Type::Unknown if check.r#type.is_none() => return Err("CheckInfo must specify 'type'".to_owned()),
             check_info::Type::Unknown => return Err("'UNKNOWN' is not a valid check type".to_owned()),
         };
@@ -122,7 +123,7 @@ impl Spec {
             health_check::Type::Tcp => {
                 let info = check.tcp.as_ref().ok_or_else(|| expected("tcp"))?;
                 let ipv6 = info.protocol() == network_info::Protocol::IPv6;
-                (tcp(ipv6, info.port)?, check_info::Type::Tcp)
+                (tcp(ipv6, info.port), check_info::Type::Tcp)
             }
             health_check::Type::Unknown if check.r#type.is_none() => {
                 return Err("HealthCheck must specify 'type'".to_owned());

@@ -276,6 +276,7 @@ impl DockerExecutor {
         self.phase = Phase::Running;
         if let Some((container, output)) = found
             && let Some(task) = self.task.clone()
+            && self.kill.is_none_or(|kill| kill.cause != Cause::TooLong)
         {
             self.network = task.container.as_ref().and_then(|asked| docker::networks_of_status(asked, &container));
             let mut running = self.session.status(&task, TaskState::TaskRunning);

@@ -105,7 +105,7 @@ fn run(flags: &ContainerFlags, mut variables: BTreeMap<String, String>) -> Resul
         executor,
         checks: Checks::default(),
         run: None,
-        run_failed: None,
+        run_ended: None,
         reconnection: None,
         stop_signal: libc::SIGTERM,
         inspection: None,
@@ -129,8 +129,8 @@ struct Shell<'a> {
     checks: Checks,
     /// `docker run`
     run: Option<Running>,
-    /// When `docker run` ended without success.
-    run_failed: Option<SystemTime>,
+    /// When `docker run` ended. With the parameter `detach` it succeeds while the container runs.
+    run_ended: Option<SystemTime>,
     reconnection: Option<Reconnection>,
     /// What `docker stop` would send first.
     stop_signal: i32,
@@ -228,7 +228,7 @@ impl Shell<'_> {
             if self.container_runs() {
                 return self.reconnect(now, SystemTime::now());
             }
-            self.run_failed = (!wait_status::succeeded(status)).then(SystemTime::now);
+            self.run_ended = Some(SystemTime::now());
             if let Some(inspection) = &mut self.inspection {
                 inspection.is_over(now);
             }
@@ -241,7 +241,7 @@ impl Shell<'_> {
             self.container = pid.and_then(Watch::open);
             let signal = found.as_ref().and_then(|(_, output)| docker::stop_signal(output));
             self.stop_signal = signal.as_deref().and_then(signal_number).unwrap_or(libc::SIGTERM);
-            if let Some(ended) = self.run_failed.filter(|_| self.container_runs()) {
+            if let Some(ended) = self.run_ended.filter(|_| self.container_runs()) {
                 self.reconnect(now, ended);
             }
             let found = found.map(|(container, output)| (container, self.settings.without_secrets(output)));

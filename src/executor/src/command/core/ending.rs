@@ -48,7 +48,9 @@ impl CommandExecutor {
         }
         // Some time is left to tell about the end before the agent destroys the container.
         let grace = self.config.shutdown_grace_period.as_nanos() - Duration::from_secs(2).as_nanos();
-        self.kill(now, Duration::from_nanos(grace), Cause::Asked);
+        // A period that is too short for that is all the task's.
+        let grace = if grace < 0 { self.config.shutdown_grace_period } else { Duration::from_nanos(grace) };
+        self.kill(now, grace, Cause::Asked);
     }
 
     pub(super) fn kill(&mut self, now: Now, grace: Duration, cause: Cause) {

@@ -254,6 +254,17 @@ fn a_shutdown_leaves_two_seconds_of_the_grace_period_to_tell_about_the_end() {
 }
 
 #[test]
+fn a_shutdown_grace_period_below_two_seconds_is_all_the_tasks() {
+    let mut h = Harness::running("");
+    h.executor.config.shutdown_grace_period = Duration::from_secs(1);
+    h.event(r#"{"type":"SHUTDOWN"}"#);
+    h.advance(0);
+    assert_eq!(h.trace(), ["stop checks", "SIGTERM 42"]);
+    h.advance(1);
+    assert_eq!(h.trace(), ["SIGKILL 42"]);
+}
+
+#[test]
 fn a_shutdown_before_any_task_ends_the_executor() {
     let mut h = Harness::new("");
     h.event(r#"{"type":"SHUTDOWN"}"#);

@@ -241,6 +241,15 @@ fn a_task_that_takes_too_long_is_killed_at_once_and_has_failed() {
 }
 
 #[test]
+fn a_task_whose_time_is_up_before_its_container_starts_is_never_running() {
+    let mut h = Harness::starting(r#","max_completion_time":{"nanoseconds":1}"#);
+    h.advance(1);
+    h.input(Input::Inspected(found()));
+    h.input(Input::Ended(KILLED));
+    assert_eq!(h.trace(), ["TASK_STARTING", "docker run", "stop checks", "docker stop -t 0ns", "stop checks", "TASK_FAILED"]);
+}
+
+#[test]
 fn a_task_that_is_ill_is_killed_and_its_last_status_says_why() {
     let mut h = Harness::running("");
     h.input(Input::Health { healthy: false, kill: true });
