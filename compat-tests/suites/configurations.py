@@ -1,6 +1,6 @@
 """Configurations that people have published: each daemon starts with its flags, and shows the same effective ones as Apache Mesos.
 
-They are read from ../shared (or MESOS_SHARED). What names a place of that installation (addresses, directories, ZooKeeper, Docker,
+configurations.jsonl has their flags and origins. What names a place of that installation (addresses, directories, ZooKeeper, Docker,
 modules in C++) is left out, and a file that a flag names is written anew.
 """
 import json
@@ -16,9 +16,7 @@ from harness import cluster as clusters
 from harness import http
 from suites.cgroups import matching, why_not
 
-SHARED = pathlib.Path(os.environ.get("MESOS_SHARED", clusters.REPOSITORY.parent / "shared"))
-FILE = SHARED / "configurations/configurations.jsonl"
-PUBLISHED = [json.loads(line) for line in FILE.read_text().splitlines() if line.strip()] if FILE.exists() else []
+PUBLISHED = [json.loads(line) for line in (clusters.REPOSITORY / "compat-tests/configurations.jsonl").read_text().splitlines()]
 NUMBERS = range(1, len(PUBLISHED) + 1)
 CGROUPS = f"compat-f-{os.getpid()}"
 
@@ -32,13 +30,12 @@ FILES = {"credentials": {"credentials": [CREDENTIAL]}, "http_credentials": {"cre
          "executor_environment_variables": {"PATH": "/usr/bin:/bin"},
          "resources": [{"name": "cpus", "type": "SCALAR", "scalar": {"value": 2}}, {"name": "mem", "type": "SCALAR", "scalar": {"value": 2048}}]}
 
-pytestmark = [pytest.mark.skipif(not PUBLISHED, reason=f"there is no {FILE}"), pytest.mark.skipif(bool(why_not()), reason=str(why_not()))]
+pytestmark = pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
 
 
 def ignored(published):
     """Variables that look like flags and are none, as Apache Mesos has it."""
-    names = re.findall(r"Not a flag of this daemon in 1\.11\.0: (\w+)", published["note"])
-    return {name: published["env"][name] for name in names if name[6:].lower() not in PLACES}
+    return {name: published["env"][name] for name in published["not_flags"] if name[6:].lower() not in PLACES}
 
 
 def flags_of(published, directory):

@@ -1,5 +1,5 @@
 """Command lines of our programs: help, version, wrong flags, exit codes, signals. Facts from upstream's main files; ours alone."""
-import os
+import json
 import pathlib
 import signal
 import subprocess
@@ -8,7 +8,8 @@ import pytest
 
 from harness import cluster as clusters
 from harness import http
-from harness.cluster import BIN_DIR, REPOSITORY, plain_environment, scratch
+from harness.cluster import BIN_DIR, plain_environment, scratch
+from harness.golden import DIRECTORY as RECORDS
 from harness.ports import free_port
 from harness.waiting import eventually
 
@@ -40,11 +41,8 @@ def test_access_control_lists_that_do_not_exist_are_refused(program):
 def test_help_prints_every_flag_and_succeeds(program):
     result = run(program, "--help")
     assert result.returncode == 0 and result.stdout.startswith(f"Usage: {program} [options]\n\n")
-    table = pathlib.Path(os.environ.get("MESOS_SHARED", REPOSITORY.parent / "shared")) / f"upstream/{program.removeprefix('mesos-')}-flags.tsv"
-    if not table.exists():
-        pytest.skip(f"{table.name} absent: the names of the flags are not compared")
-    rows = [l.split("\t") for l in table.read_text().splitlines()[1:]]
-    missing = [r[0] for r in rows if f"--{r[0]}=VALUE" not in result.stdout and f"--[no-]{r[0]}" not in result.stdout]
+    names = json.loads((RECORDS / "flag_declarations.json").read_text())[program.removeprefix("mesos-")]
+    missing = [name for name in names if f"--{name}=VALUE" not in result.stdout and f"--[no-]{name}" not in result.stdout]
     assert not missing, missing
 
 

@@ -1,30 +1,48 @@
-"""The schema under include/ against the descriptors that anyone can install: PyPI's mesos.interface 1.11.0."""
-import base64
+"""The schema under include/ against the descriptors that anyone can install: those in the library of PyPI's mesos.scheduler 1.11.0."""
 import pathlib
-import subprocess
+import re
 
 import pytest
 from google.protobuf import descriptor_pb2
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 ORACLE = REPOSITORY / ".cache" / "oracle"
-PROGRAM = pathlib.Path(__file__).resolve().parents[1] / "programs" / "interface_descriptors.py"
+#: That library is linked without the code that uses these.
+NOT_LINKED = {"mesos/oci/spec.proto", "resource_provider/storage/disk_profile.proto"}
+
+
+def end_of_descriptor(data, at):
+    """All fields of a file's descriptor have a one-byte tag and a length. A zero byte or other data follows the last."""
+    last = 0
+    while data[at] & 7 == 2 and max(last, 1) <= data[at] >> 3 <= 12:
+        last, length, shift = data[at] >> 3, 0, 0
+        while shift == 0 or data[at] & 0x80:
+            at += 1
+            length, shift = length | (data[at] & 0x7F) << shift, shift + 7
+        at += 1 + length
+    return at
 
 
 @pytest.fixture(scope="module")
 def theirs():
-    """Their files by package."""
-    python = ORACLE / "bin" / "python"
-    if not python.exists():
-        pytest.skip("the oracle is not installed, and with it mesos.interface")
-    lines = subprocess.run([python, PROGRAM], capture_output=True, text=True, check=True).stdout.split("\n")
-    files = [descriptor_pb2.FileDescriptorProto.FromString(base64.b64decode(line.split()[1])) for line in lines if line]
-    return {f.package: f for f in files}
+    """The descriptors that protoc embedded in the library, by file name."""
+    library = next(ORACLE.glob("lib/python2.7/site-packages/mesos.scheduler*/mesos/scheduler/_scheduler.so"), None)
+    if not library:
+        pytest.skip("the oracle is not installed, and with it mesos.scheduler")
+    data = library.read_bytes()
+    starts = [found.start() for found in re.finditer(rb"\n(.)([\w/]+\.proto)\x12", data, re.S) if found[1][0] == len(found[2])]
+    files = [descriptor_pb2.FileDescriptorProto.FromString(data[start:end_of_descriptor(data, start)]) for start in starts]
+    # The crate `csi` has version 1 of CSI, which is not part of the schema.
+    return {f.name: f for f in files if not f.name.startswith(("google/", "csi/v1/"))}
+
+
+def their_name(path):
+    return path.removeprefix("mesos/internal/")
 
 
 @pytest.fixture(scope="module")
-def ours(tmp_path_factory, theirs):
-    """Our file with the same package and the same types, compiled from include/."""
+def ours(tmp_path_factory):
+    """Our files, compiled from include/, by upstream's names."""
     from grpc_tools import protoc
 
     out = tmp_path_factory.mktemp("schema") / "set"
@@ -32,7 +50,7 @@ def ours(tmp_path_factory, theirs):
     files = sorted(str(p.relative_to(include)) for p in include.rglob("*.proto"))
     assert protoc.main(["protoc", f"-I{include}", f"-I{pathlib.Path(protoc.__file__).parent / '_proto'}",
                         f"--descriptor_set_out={out}", *files]) == 0
-    return descriptor_pb2.FileDescriptorSet.FromString(out.read_bytes()).file
+    return {their_name(f.name): f for f in descriptor_pb2.FileDescriptorSet.FromString(out.read_bytes()).file}
 
 
 def fields(message):
@@ -44,7 +62,7 @@ def fields(message):
 
 def compare_messages(scope, ours, theirs, differences):
     mine, other = {m.name: m for m in ours}, {m.name: m for m in theirs}
-    if list(mine) != list(other):
+    if set(mine) != set(other):
         differences.append(f"{scope}: messages {sorted(set(mine) ^ set(other))}")
     for name in mine.keys() & other.keys():
         here = f"{scope}.{name}"
@@ -65,18 +83,16 @@ def compare_enums(scope, ours, theirs, differences):
         differences.append(f"{scope}: enums {mine} {other}")
 
 
-def test_every_descriptor_of_mesos_interface_is_ours(ours, theirs):
-    compared = 0
-    for package, file in theirs.items():
-        first = (list(file.message_type) + list(file.enum_type))[0].name
-        same = [f for f in ours if f.package == package
-                and first in [t.name for t in list(f.message_type) + list(f.enum_type)]]
-        assert len(same) == 1, f"{package}: no file of ours has {first}"
-        differences = []
-        compare_messages(package, same[0].message_type, file.message_type, differences)
-        compare_enums(package, same[0].enum_type, file.enum_type, differences)
-        assert differences == []
-        assert same[0].options.java_package == file.options.java_package
-        assert same[0].options.java_outer_classname == file.options.java_outer_classname
-        compared += len(file.message_type)
-    assert compared > 50, "mesos.interface holds the whole of mesos.proto"
+def heading(file):
+    return (file.package, file.syntax or "proto2", [their_name(path) for path in file.dependency], [service.name for service in file.service],
+            file.options.java_package, file.options.java_outer_classname)
+
+
+def test_every_descriptor_of_the_genuine_library_is_ours(ours, theirs):
+    assert set(theirs) == set(ours) - NOT_LINKED
+    assert {name: heading(ours[name]) for name in theirs} == {name: heading(file) for name, file in theirs.items()}
+    differences = []
+    for name, file in theirs.items():
+        compare_messages(file.package, ours[name].message_type, file.message_type, differences)
+        compare_enums(file.package, ours[name].enum_type, file.enum_type, differences)
+    assert differences == []

@@ -3,7 +3,6 @@
 use super::*;
 use proto::json::Value;
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use stout::flags::{FlagSet, Support, Warning};
 
 fn host() -> Host {
@@ -45,24 +44,9 @@ fn check_error(arguments: &[&str]) -> String {
     load(&[&["--master=10.0.0.1:5050"], arguments].concat()).check().unwrap_err().to_string()
 }
 
-/// A file of the reference material, or nothing (said loudly) where it is not at hand.
-fn shared(path: &str) -> Option<String> {
-    let root = match std::env::var_os("MESOS_SHARED") {
-        Some(root) => PathBuf::from(root),
-        None if path.starts_with("captures/") => PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests"),
-        None => PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../shared"),
-    };
-    let file = root.join(path);
-    let content = std::fs::read_to_string(&file).ok();
-    if content.is_none() {
-        eprintln!("SKIPPED: {} absent", file.display());
-    }
-    content
-}
-
 #[test]
 fn the_recorded_flags_of_an_agent_are_reproduced() {
-    let Some(body) = shared("captures/cluster/http/agent_flags.body") else { return };
+    let body = include_str!("../../../../compat-tests/captures/cluster/http/agent_flags.body");
     let Value::Object(body) = proto::json::parse_value(body.as_bytes()).unwrap() else { panic!("no object") };
     let Some(Value::Object(recorded)) = body.get("flags") else { panic!("no flags") };
     let text = |value: &Value| if let Value::String(text) = value { text.clone() } else { panic!("{value:?}") };
@@ -85,32 +69,42 @@ fn the_recorded_flags_of_an_agent_are_reproduced() {
     assert_eq!(flags.effective(), recorded);
 }
 
+/// The flags of isolators that the recorded build was compiled without: name, whether it is a boolean, and default.
+const OF_OPTIONAL_ISOLATORS: [(&str, bool, Option<&str>); 15] = [
+    ("check_agent_port_range_only", true, Some("false")),
+    ("container_ports_isolated_range", false, None),
+    ("container_ports_watch_interval", false, Some("30secs")),
+    ("egress_flow_classifier_parent", false, Some("root")),
+    ("egress_rate_limit_per_container", false, None),
+    ("egress_unique_flow_per_container", true, Some("false")),
+    ("enforce_container_ports", true, Some("false")),
+    ("ephemeral_ports_per_container", false, Some("1024")),
+    ("eth0_name", false, None),
+    ("lo_name", false, None),
+    ("network_enable_snmp_statistics", true, Some("false")),
+    ("network_enable_socket_statistics_details", true, Some("false")),
+    ("network_enable_socket_statistics_summary", true, Some("false")),
+    ("xfs_kill_containers", true, Some("false")),
+    ("xfs_project_range", false, Some("[5000-10000]")),
+];
+
 #[test]
 fn every_flag_of_upstream_exists_with_its_alias_type_and_default() {
-    let Some(table) = shared("upstream/agent-flags.tsv") else { return };
-    let specs: BTreeMap<_, _> = AgentFlags::flags().into_iter().map(|flag| (flag.spec.name, flag.spec)).collect();
+    type Declarations<'a> = BTreeMap<&'a str, (Option<&'a str>, bool, Option<&'a str>)>;
+    let recorded = include_str!("../../../../compat-tests/golden/flag_declarations.json");
+    let mut upstream = serde_json::from_str::<BTreeMap<&str, Declarations<'_>>>(recorded).unwrap().remove("agent").unwrap();
+    upstream.extend(OF_OPTIONAL_ISOLATORS.map(|(name, boolean, default)| (name, (None, boolean, default))));
+    assert_eq!(upstream.len(), 150);
     let unset = Loaded::from_defaults("mesos-agent", AgentFlags::defaults(&host()));
-    let mut names = Vec::new();
-    for line in table.lines().skip(1) {
-        let columns: Vec<&str> = line.split('\t').collect();
-        let [name, alias, kind, default, required, ..] = columns.as_slice() else { panic!("{line}") };
-        let spec = specs.get(name).unwrap_or_else(|| panic!("{name} is missing"));
-        assert_eq!(spec.alias.map_or("-", |alias| alias.name), *alias, "{name}");
-        assert_eq!(spec.boolean, *kind == "bool", "{name}");
-        assert_eq!(spec.required, *required == "yes", "{name}");
-        let default = match *name {
-            "launcher" => "linux".to_owned(),
-            "launcher_dir" => "/usr/libexec/mesos".to_owned(),
-            "runtime_dir" => "/var/run/mesos".to_owned(),
-            "frameworks_home" | "work_dir" => String::new(),
-            _ => default.replace("<TMPDIR or /tmp>", "/tmp"),
-        };
-        assert_eq!(unset.default_of(name).unwrap_or("(unset)"), default, "{name}");
-        names.push(*name);
+    for spec in AgentFlags::flags().into_iter().map(|flag| flag.spec) {
+        let ours = (spec.alias.map(|alias| alias.name), spec.boolean, unset.default_of(spec.name));
+        match upstream.remove(spec.name) {
+            Some(theirs) => assert_eq!(ours, theirs, "{}", spec.name),
+            None => assert!(daemon::OWN_FLAGS.contains(&spec.name), "{} is not in OWN_FLAGS", spec.name),
+        }
+        assert_eq!(spec.required, spec.name == "work_dir", "{}", spec.name);
     }
-    let own: Vec<&&str> = specs.keys().filter(|name| !names.contains(name)).collect();
-    assert!(own.iter().all(|name| daemon::OWN_FLAGS.contains(name)), "{own:?}");
-    assert_eq!(names.len(), 150);
+    assert!(upstream.is_empty(), "missing: {upstream:?}");
 }
 
 #[test]

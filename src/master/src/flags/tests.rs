@@ -2,7 +2,6 @@
 
 use super::*;
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use stout::flags::{FlagSet, Support, Warning};
 
 fn load_from(arguments: &[&str], environment: &[(&str, &str)]) -> (Loaded<MasterFlags>, Result<Vec<Warning>, FlagsError>) {
@@ -31,24 +30,9 @@ fn check_error(arguments: &[&str]) -> String {
     load(&[&["--registry=in_memory"], arguments].concat()).check().unwrap_err().to_string()
 }
 
-/// A file of the reference material, or nothing (said loudly) where it is not at hand.
-fn shared(path: &str) -> Option<String> {
-    let root = match std::env::var_os("MESOS_SHARED") {
-        Some(root) => PathBuf::from(root),
-        None if path.starts_with("captures/") => PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests"),
-        None => PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../shared"),
-    };
-    let file = root.join(path);
-    let content = std::fs::read_to_string(&file).ok();
-    if content.is_none() {
-        eprintln!("SKIPPED: {} absent", file.display());
-    }
-    content
-}
-
 #[test]
 fn the_recorded_flags_of_a_master_are_reproduced() {
-    let Some(body) = shared("captures/cluster/http/master_flags.body") else { return };
+    let body = include_str!("../../../../compat-tests/captures/cluster/http/master_flags.body");
     let proto::json::Value::Object(body) = proto::json::parse_value(body.as_bytes()).unwrap() else { panic!("no object") };
     let Some(proto::json::Value::Object(recorded)) = body.get("flags") else { panic!("no flags") };
     let recorded: BTreeMap<String, String> = recorded
@@ -145,24 +129,21 @@ fn values_are_refused_as_a_genuine_master_refuses_them() {
 
 #[test]
 fn every_flag_of_upstream_exists_with_its_alias_type_and_default() {
-    let Some(table) = shared("upstream/master-flags.tsv") else { return };
-    let specs: BTreeMap<_, _> = MasterFlags::flags().into_iter().map(|flag| (flag.spec.name, flag.spec)).collect();
+    type Declarations<'a> = BTreeMap<&'a str, (Option<&'a str>, bool, Option<&'a str>)>;
+    let recorded = include_str!("../../../../compat-tests/golden/flag_declarations.json");
+    let mut upstream = serde_json::from_str::<BTreeMap<&str, Declarations<'_>>>(recorded).unwrap().remove("master").unwrap();
+    // Only builds with the port mapping isolator have this flag, and the recorded build is not one.
+    upstream.insert("max_executors_per_agent", (Some("max_executors_per_slave"), false, None));
+    assert_eq!(upstream.len(), 78);
     let defaults = MasterFlags::unset().effective();
-    let mut names = Vec::new();
-    for line in table.lines().skip(1) {
-        let columns: Vec<&str> = line.split('\t').collect();
-        let [name, alias, kind, default, ..] = columns.as_slice() else { panic!("{line}") };
-        let spec = specs.get(name).unwrap_or_else(|| panic!("{name} is missing"));
-        assert_eq!(spec.alias.map_or("-", |alias| alias.name), *alias, "{name}");
-        assert_eq!(spec.boolean, *kind == "bool", "{name}");
-        let default = if *name == "webui_dir" { "/usr/share/mesos/webui" } else { default };
-        let ours = defaults.get(*name).map_or("(unset)", String::as_str);
-        assert_eq!(ours, default, "{name}");
-        names.push(*name);
+    for spec in MasterFlags::flags().into_iter().map(|flag| flag.spec) {
+        let ours = (spec.alias.map(|alias| alias.name), spec.boolean, defaults.get(spec.name).map(String::as_str));
+        match upstream.remove(spec.name) {
+            Some(theirs) => assert_eq!(ours, theirs, "{}", spec.name),
+            None => assert!(daemon::OWN_FLAGS.contains(&spec.name), "{} is not in OWN_FLAGS", spec.name),
+        }
     }
-    let own: Vec<&&str> = specs.keys().filter(|name| !names.contains(name)).collect();
-    assert!(own.iter().all(|name| daemon::OWN_FLAGS.contains(name)), "{own:?}");
-    assert_eq!(names.len(), 78);
+    assert!(upstream.is_empty(), "missing: {upstream:?}");
 }
 
 #[test]
