@@ -401,9 +401,15 @@ def test_completed_frameworks_of_a_returning_agent_are_taken_without_harm(master
 
 def test_an_update_of_an_unknown_framework_is_dropped(master, agents, schedulers):
     agent, scheduler = running(agents, schedulers)
-    agent.status("nobody", "t", "TASK_FINISHED")
+    since, invalid = scheduler.mark(), lambda: http.get_json(master.address, "/metrics/snapshot")["master/invalid_status_updates"]
+    before = invalid()
+    agent.status("nobody", "t", "TASK_FAILED")
     agent.status(scheduler.framework_id, "t", "TASK_FINISHED")
     scheduler.update("t", "TASK_FINISHED")
+    assert "TASK_FAILED" not in [event["update"]["status"]["state"] for event in scheduler.of_type("UPDATE", since)]
+    shown = framework(master, scheduler)
+    assert [task["state"] for task in shown["tasks"] + shown["completed_tasks"]] == ["TASK_FINISHED"]
+    assert invalid() == before + 1
 
 
 def test_an_update_with_an_unknown_agent_id_is_dropped(agents, schedulers):
