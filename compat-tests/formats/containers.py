@@ -47,7 +47,10 @@ def configure(machine: Machine) -> None:
     files = {"profiles": storage_profiles.PROFILES, "providers/disks.json": plugin("disks", capacity=200),
              "plugins/volumes.json": dict(volumes, type="org.apache.mesos.volumes"),
              "networks/plain": {"name": "plain", "type": "bridge", "bridge": BRIDGE, "isGateway": True,
-                              "dns": {"nameservers": [GATEWAY]}, "ipam": addresses}}
+                              "dns": {"nameservers": [GATEWAY]}, "ipam": addresses},
+             "networks/chained.conflist": {"cniVersion": "1.0.0", "name": "chained", "plugins": [
+                 {"type": "bridge", "bridge": BRIDGE, "isGateway": True, "ipam": dict(addresses, rangeStart="10.77.0.100")},
+                 {"type": "tuning", "sysctl": {"net.core.somaxconn": "77"}, "dataDir": str(AGENT / "tuning")}]}}
     for name, content in files.items():
         file = machine.path(AGENT / name)
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -62,10 +65,10 @@ def start_agent(machine: Machine, **more: Any) -> Any:
     return machine.agent("agent", cgroups_root=ROOT, **more)
 
 
-def remove_groups() -> None:
+def remove_groups(root: str = ROOT) -> None:
     """Agents leave the root of their control groups, and what is in it when they are killed."""
     def removed() -> bool:
-        for group in sorted(matching(f"{ROOT}/**/"), reverse=True):
+        for group in sorted(matching(f"{root}/**/"), reverse=True):
             group.rmdir()
         return True
     eventually(removed, 10, "control groups can be removed")
@@ -85,6 +88,7 @@ def kinds() -> dict[str, dict[str, Any]]:
     own = {"type": "SANDBOX_PATH", "sandbox_path": {"type": "SELF", "path": "own"}}
     return {"image": container(mesos=IMAGE), "image-as-volume": container(volumes=[dict(IMAGE, container_path="files", mode="RO")]),
             "network": container(network_infos=[{"name": "plain"}], hostname="named"), "csi": container(volumes=[csi]),
+            "chained": container(network_infos=[{"name": "chained"}]),
             "driver": container(volumes=[{"container_path": "data", "mode": "RW", "source": by_driver}]),
             "sandbox-path": container(volumes=[{"container_path": "/media", "mode": "RW", "source": own}]),
             "limits": dict(limits={"cpus": {"value": 1.0}, "mem": {"value": 256.0}}),

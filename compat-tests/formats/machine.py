@@ -11,6 +11,7 @@ import signal
 import subprocess
 import sys
 import tarfile
+import tempfile
 from collections.abc import Iterator
 from typing import Any
 
@@ -26,6 +27,8 @@ ENVIRONMENT = {"PATH": f"/usr/sbin:/usr/bin:/sbin:/bin:{TESTS}/volume-driver", "
 #: The address at which containers with a network of their own find their agent.
 BRIDGE, GATEWAY, SUBNET = "sample", "10.77.0.1", "10.77.0.0/24"
 BUSYBOX = pathlib.Path("/bin/busybox")
+#: The prefix of the headers in which an archive keeps extended attributes, in hexadecimal.
+ATTRIBUTE = "MESOS.attribute."
 NEW_NETWORK = 0x40000000
 #: Process ids in the sample are higher than those of the first processes where it is opened: nobody is taken for a task.
 RECORDED_PIDS = 20000
@@ -134,10 +137,12 @@ class Docker(Inhabitant):
 
 
 class Machine:
-    """`flags` of its daemons by their names, which are also those of their directories; `boot` counts how often it was started."""
+    """`flags` of its daemons by their names, which are also those of their directories; `boot` counts how often it was started.
+    `disk` is the file system for its directory, if it needs a special one."""
 
-    def __init__(self, flags: dict[str, dict[str, Any]], boot: int = 1) -> None:
-        self.flags, self.directory = flags, scratch("machine")
+    def __init__(self, flags: dict[str, dict[str, Any]], boot: int = 1, disk: pathlib.Path | None = None) -> None:
+        self.flags, self.directory = flags, pathlib.Path(tempfile.mkdtemp(dir=disk)) if disk else scratch("machine")
+        self.directory.chmod(0o755)
         self.daemons: list[Inhabitant] = []
         self.made_by = ""
         tools = self.directory / TOOLS.name
@@ -192,6 +197,8 @@ class Machine:
             if entry.isfile() and entry.size == BUSYBOX.stat().st_size and filecmp.cmp(path, BUSYBOX, shallow=False):
                 borrowed.append(entry.name)
                 return None
+            for name in os.listxattr(path, follow_symlinks=False):
+                entry.pax_headers = {**entry.pax_headers, ATTRIBUTE + name: os.getxattr(path, name, follow_symlinks=False).hex()}
             # Output of the daemons themselves; and what no archive can bring back.
             output = path.parent.parent == self.directory and path.name.startswith(("stdout", "stderr"))
             return entry if (entry.isfile() or entry.isdir() or entry.issym()) and not output else None
@@ -199,17 +206,23 @@ class Machine:
             for name in sorted(os.listdir(self.directory)):
                 if name not in (TOOLS.name, "docker"):
                     tar.add(self.directory / name, name, filter=kept)
-        manifest = dict(made_by=self.made_by, **about, flags=self.flags, busybox=borrowed)
+        manifest = dict(made_by=self.made_by, **about, flags=self.flags, busybox=borrowed, busybox_size=BUSYBOX.stat().st_size)
         lines = ",\n".join(f'"{key}": {json.dumps(value, default=str)}' for key, value in manifest.items())
         archive.with_name(archive.name.replace(".tar.gz", ".json")).write_text(f"{{\n{lines}\n}}\n")
 
 
-def unpack(archive: pathlib.Path, rebooted: bool = False) -> tuple[Machine, dict[str, Any]]:
+def unpack(archive: pathlib.Path, rebooted: bool = False, disk: pathlib.Path | None = None) -> tuple[Machine, dict[str, Any]]:
     """A machine with the files of a sample, and the sample's manifest. `rebooted`: the machine was started anew since."""
     about = json.loads(archive.with_name(archive.name.replace(".tar.gz", ".json")).read_text())
-    machine = Machine(about["flags"], 2 if rebooted else 1)
+    machine = Machine(about["flags"], 2 if rebooted else 1, disk)
     with tarfile.open(archive) as tar:
-        tar.extractall(machine.directory, filter="fully_trusted")
+        tar.extractall(machine.directory, filter="fully_trusted", numeric_owner=True)
+        for entry in tar:
+            for header, value in entry.pax_headers.items():
+                if header.startswith(ATTRIBUTE):
+                    os.setxattr(machine.directory / entry.name, header.removeprefix(ATTRIBUTE), bytes.fromhex(value), follow_symlinks=False)
     for name in about["busybox"]:
         shutil.copy(BUSYBOX, machine.directory / name)
+        # A layer with fewer bytes than were counted is damaged.
+        os.truncate(machine.directory / name, max(BUSYBOX.stat().st_size, about.get("busybox_size", 0)))
     return machine, about

@@ -1,5 +1,6 @@
 """The limits of a framework's executor in Docker follow its tasks, with either of Docker's cgroup drivers."""
 
+import os
 import pathlib
 import subprocess
 
@@ -8,6 +9,7 @@ import pytest
 from formats.machine import own_network
 from harness import cgroups, dockerd
 from harness.cgroups import V2, disposable
+from harness.cluster import BIN_DIR
 from harness.linux_agent import linux_agent
 from harness.tasks import custom_task
 from harness.waiting import eventually
@@ -19,6 +21,7 @@ pytestmark = [
     pytest.mark.ours_only("1.11.0 cannot raise a memory limit above Docker's swap limit, and does not tell systemd"),
 ]
 DROP_INS = pathlib.Path("/run/systemd/system")
+RELEASED = pathlib.Path(os.environ.get("COMPAT_RELEASED", "/nowhere"))
 
 
 @pytest.fixture(params=["cgroupfs", pytest.param("systemd", marks=disposable)])
@@ -58,12 +61,18 @@ def limits(name):
     return [read(file) for file in ("cpu.shares", "cpu.cfs_quota_us", "memory.limit_in_bytes")]
 
 
-def test_an_executor_grows_with_its_tasks_across_a_restart_of_the_agent_and_a_reload_of_systemd(driver):
+@pytest.mark.parametrize("first", [BIN_DIR] + [RELEASED] * RELEASED.exists(), ids=["this build"] + ["released"] * RELEASED.exists())
+def test_an_executor_grows_with_its_tasks_across_a_restart_of_the_agent_and_a_reload_of_systemd(driver, first):
     flags = {"containerizers": "docker,mesos", "docker_socket": dockerd.SOCKET, "docker_kill_orphans": "false", "cgroups_enable_cfs": "true"}
     with linux_agent(**flags, systemd_enable_support=str(driver == "systemd").lower(), executor_reregistration_timeout="5secs") as node:
+        if first != BIN_DIR:
+            node.agent.program = first / "mesos-agent"
+            node.restart(launcher_dir=first)
         name = add_task(node, "first", 0.4, 96)
         add_task(node, "ends", 1, 32)
-        node.restart()
+        assert driver != "systemd" or list(DROP_INS.glob("docker-*.scope.d"))
+        node.agent.program = BIN_DIR / "mesos-agent"
+        node.restart(launcher_dir=BIN_DIR)
         node.kill("ends")
         add_task(node, "second", 0.5, 512)
         dockerd.docker("run", "--detach", "--name=model", "--cpu-shares=1024", "--cpu-quota=100000", "--memory=640m", dockerd.IMAGE, "sleep", "1000")

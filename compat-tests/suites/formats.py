@@ -1,17 +1,20 @@
 """What released programs left on disk is opened whole, by every later one. `formats/` has the samples, and says how they are made."""
+import os
 import pathlib
 import shutil
 import types
 
 import pytest
 
-from formats import cluster as clusters, containers as boxes
+from formats import access, cluster as clusters, containers as boxes, xfs
 from formats.machine import HOME, own_network, unpack, why_not
 from harness import http
+from harness.cgroups import disposable
 from harness.messages import make
 from harness.pid_scheduler import PidScheduler
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
+from harness.v1_tasks import NO_FILTER
 from harness.waiting import eventually
 from suites.agent_resource_providers import disks, subscribed
 from suites.storage_profiles import find, perform
@@ -164,7 +167,7 @@ def test_containers_of_each_kind_have_ended(containers):
 
 
 def test_nothing_is_left_of_their_images_networks_and_volumes(containers):
-    left = ["work/provisioner/containers/*", "run/isolators/network/cni/*", "addresses/plain/10.*", "run/driver-volumes/*",
+    left = ["work/provisioner/containers/*", "run/isolators/network/cni/*", "addresses/*/10.*", "run/driver-volumes/*",
             "work/isolators/volume/csi/*", "work/csi/org.apache.mesos.volumes/plugin/volumes/*"]
     here = containers.machine.path(boxes.AGENT)
     eventually(lambda: not [path for pattern in left for path in here.glob(pattern)], 20, "nothing is left")
@@ -192,3 +195,99 @@ def test_images_and_volumes_are_of_use_to_new_tasks(containers):
     perform(containers, "MOUNT", launch, "UPDATE")
     ends = {name: containers.scheduler.update_to(f"new-{name}", ["TASK_FINISHED", *ENDS]) for name in commands}
     assert {end["state"] for end in ends.values()} == {"TASK_FINISHED"}, ends
+
+
+def formats_with(name):
+    return [format for format in FORMATS if (pathlib.Path(clusters.__file__).parent / format / f"{name}.json").exists()]
+
+
+def returned(machine, about, start_agent):
+    """Starts the daemons of a sample, and waits until its framework has heard of the end of each task."""
+    scheduler = V1Scheduler(machine.master().address, **about["framework"]).subscribe()
+    agent = start_agent(machine)
+    assert agent.registered_with_master() == about["agent"]
+    ends = {task: scheduler.update_to(task, ["TASK_FINISHED", *ENDS])["state"] for task in about["tasks"]}
+    assert set(ends.values()) <= {"TASK_FAILED", "TASK_GONE"}, ends
+    return types.SimpleNamespace(machine=machine, about=about, scheduler=scheduler, agent=agent, used=[])
+
+
+def run_new(site, make_tasks):
+    """Launches tasks on an offer that has the sample's volume; returns their last statuses."""
+    def offer_with_volume():
+        for offer in (o for event in site.scheduler.of_type("OFFERS") for o in event["offers"]["offers"] if o["id"] not in site.used):
+            site.used.append(offer["id"])
+            if {"cpus", "mem", "disk"} <= {r["name"] for r in offer["resources"] if "disk" not in r} and any("disk" in r for r in offer["resources"]):
+                return offer
+            site.scheduler.decline([offer], **NO_FILTER)
+    offer = eventually(offer_with_volume, 60, "the volume is offered")
+    tasks = make_tasks(offer)
+    site.scheduler.accept([offer], [{"type": "LAUNCH", "launch": {"task_infos": tasks}}], filters=NO_FILTER)
+    return {task["name"]: site.scheduler.update_to(task["name"], ["TASK_FINISHED", "TASK_ERROR", *ENDS]) for task in tasks}
+
+
+@pytest.fixture(scope="module", params=[(format, how) for format in formats_with("access") for how in ("restart", "reboot")], ids="-".join)
+def restricted(request, opened):
+    """The sample `access`, opened. Its registry of images no longer exists."""
+    if boxes.why_not():
+        pytest.skip(boxes.why_not())
+    format, how = request.param
+    machine, about = opened(format, "access", rebooted=how == "reboot")
+    if how == "reboot":
+        shutil.rmtree(machine.path(boxes.AGENT / "run"))
+    try:
+        site = returned(machine, about, access.start_agent)
+        site.rebooted = how == "reboot"
+        yield site
+    finally:
+        machine.kill()
+        boxes.remove_groups(access.ROOT)
+
+
+def test_the_access_sample_holds_references_and_attributes_but_no_secret(opened):
+    machine, _ = opened(FORMATS[-1], "access")
+    paths = [path for part in ("run", "work", "store") for path in machine.path(boxes.AGENT / part).rglob("*") if not path.is_symlink()]
+    for name in ("launch_info", "volume.state"):
+        contents = [path.read_bytes() for path in paths if path.name == name]
+        assert any(b"password" in content for content in contents) and not any(b"hunter2" in content for content in contents), name
+    attributes = {name for path in paths for name in os.listxattr(path)}
+    assert {"user.mesos.crc32c", "system.posix_acl_access"} <= attributes and any(name.startswith("trusted.mesos.entries") for name in attributes)
+
+
+def test_a_persistent_volume_keeps_its_group_and_a_sandbox_volume_loses_it(restricted):
+    (parents,) = (path for path in restricted.about["groups"] if path.endswith("/exchange"))
+    (kept,) = ({path: gid} for path, gid in restricted.about["groups"].items() if path != parents)
+    eventually(lambda: access.groups(restricted.machine) == kept, 30, "only the persistent volume has a group")
+    assert restricted.machine.path(parents).stat().st_gid == 0
+    command = f"test $(cat data/file) = kept && echo more >> data/file && id -G | grep -w {max(kept.values())}"
+    ends = run_new(restricted, lambda offer: [access.task("other-user", offer, command, "group", user="daemon")])
+    assert ends["other-user"]["state"] == "TASK_FINISHED", ends
+
+
+def test_a_volume_and_an_image_that_needed_secrets_serve_new_tasks_that_have_them(restricted):
+    here = restricted.machine.path(boxes.AGENT)
+    eventually(lambda: not list(here.glob("work/csi/org.apache.mesos.volumes/plugin/volumes/*")), 30, "the volume is unpublished")
+    # After a reboot nothing is mounted, and the agent does not mount the volume again without the value of its secret.
+    calls = [call for call in (here / "volumes/calls").read_text().split() if call.endswith("Volume")]
+    assert calls == ["NodeStageVolume", "NodePublishVolume"] + ([] if restricted.rebooted else ["NodeUnpublishVolume", "NodeUnstageVolume"])
+    commands = {"private": 'test "$S" = hunter2', "csi": "test $(cat data/file) = kept", "without-secret": "true"}
+    ends = run_new(restricted, lambda offer: [access.task(f"new-{kind}", offer, text, kind) for kind, text in commands.items()])
+    assert [end["state"] for end in ends.values()] == ["TASK_FINISHED", "TASK_FINISHED", "TASK_FAILED"], ends
+    assert "pulled with a secret that this task does not have" in ends["new-without-secret"]["message"]
+
+
+@disposable
+@pytest.mark.parametrize("format", formats_with("xfs"))
+def test_xfs_projects_keep_their_ids_and_limits(opened, format):
+    with xfs.file_system() as disk:
+        machine, about = opened(format, "xfs", disk=disk)
+        try:
+            xfs.restore(machine, about["projects"])
+            site = returned(machine, about, lambda machine: machine.agent("agent"))
+            assert http.get_json(site.agent.address, "/metrics/snapshot")["containerizer/mesos/disk/project_ids_free"] == 10 - len(about["projects"])
+            ends = run_new(site, lambda offer: [xfs.task("new", offer, "test $(cat data/file) = kept")])
+            assert ends["new"]["state"] == "TASK_FINISHED", ends
+            now = xfs.projects(machine)
+            assert {name: now[name] for name in about["projects"]} == about["projects"]
+            assert len({number for number, _, _ in now.values()}) == len(about["projects"]) + 1
+        finally:
+            machine.kill()
