@@ -28,22 +28,27 @@ pub struct ExecutorSocket {
     pub path: String,
 }
 
-/// What the flags ask for: nothing, a new socket, or one that systemd passes. Errors are upstream's texts.
-pub fn open(flags: &AgentFlags) -> Result<Option<ExecutorSocket>, String> {
+/// The path or `systemd:NAME` that the flags ask for, if any. The error is upstream's text.
+pub fn location(flags: &AgentFlags) -> Result<Option<String>, String> {
     if !flags.executors.http_executor_domain_sockets {
         return Ok(None);
     }
     let default = || format!("{}/{NAME}", flags.directories.runtime_dir);
     let location = flags.executors.domain_socket_location.clone().unwrap_or_else(default);
+    if !location.starts_with("systemd:") && location.len() >= MAX_PATH {
+        return Err(format!("Domain socket location '{location}' must have less than 108 characters."));
+    }
+    Ok(Some(location))
+}
+
+/// Creates the socket at a [`location`], or takes the one that systemd passes. Errors are upstream's texts.
+pub fn open(location: &str) -> Result<ExecutorSocket, String> {
     let socket = match location.strip_prefix("systemd:") {
         Some(name) => passed(name, &std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok())).collect())?,
-        None if location.len() >= MAX_PATH => {
-            return Err(format!("Domain socket location '{location}' must have less than 108 characters."));
-        }
-        None => create(location).map_err(|why| format!("Failed to create domain socket: {why}"))?,
+        None => create(location.to_owned()).map_err(|why| format!("Failed to create domain socket: {why}"))?,
     };
     tracing::info!("Using domain socket at {}", socket.path);
-    Ok(Some(socket))
+    Ok(socket)
 }
 
 /// One that an earlier agent left is replaced; its connections stay.

@@ -1,7 +1,8 @@
-//! The flags of `mesos-agent`: what they are, how they are loaded, and what is refused at start.
+//! The flags of `mesos-agent`: what they are, and how they are loaded.
 //!
 //! Answers for: names, defaults, validation and upstream's error texts; which flags this build honours
-//! ([`stout::flags::Support`]). Does not answer for: what the values do.
+//! ([`stout::flags::Support`]). Does not answer for: what the values do, and whether they fit together
+//! ([`crate::plan`]).
 //!
 //! Flags that upstream has only in some builds exist here always, and are shown only when given.
 //!
@@ -30,7 +31,7 @@ pub(crate) mod tests;
 
 pub use address::AddressFlags;
 pub use cgroups::CgroupsFlags;
-pub use containerizer::{ContainerizerFlags, Isolation};
+pub use containerizer::ContainerizerFlags;
 pub use directories::DirectoryFlags;
 pub use docker::DockerFlags;
 pub use executors::{ExecutorFlags, Reconfiguration, Recover};
@@ -39,6 +40,7 @@ pub use images::ImageFlags;
 pub use linux::LinuxFlags;
 pub use network::NetworkFlags;
 pub use operation::OperationFlags;
+pub(crate) use process::local_source;
 pub use registration::RegistrationFlags;
 pub use resources::ResourceFlags;
 pub use security::SecurityFlags;
@@ -122,7 +124,7 @@ impl AgentFlags {
     ///
     /// On error, print it to standard error followed by an empty line and ``See `mesos-agent --help` for a
     /// list of supported flags.``, and exit with status 1. Otherwise start logging, log the warnings, and call
-    /// [`AgentFlags::check`].
+    /// [`Plan::new`](crate::plan::Plan::new).
     pub fn load(source: &Source<'_>, host: &Host) -> Result<Outcome<Self>, FlagsError> {
         flags::run(Self::defaults(host), source)
     }

@@ -12,53 +12,40 @@ use plugins::{Host, Kind};
 pub(crate) use self::calls::HookCalls;
 pub(crate) use self::startup::decorate_agent;
 use crate::command_modules::CommandHook;
-use crate::flags::AgentFlags;
-use crate::modules;
-use crate::settings::{SettingsError, refuse};
 
-/// `None` for a plug-in if `host` has none, as when flags are only checked.
-fn hook(name: &str, named: &Named, host: &Host) -> Result<Option<Box<dyn Hook>>, String> {
-    match named.built_in.get(name) {
-        Some(_) if name == DOCKERCFG_REMOVER => Ok(Some(Box::new(dockercfg::Remover))),
-        Some(parameters) if is_instance_of(name, COMMAND_HOOK) => {
+fn hook(name: &str, named: &Named, host: &Host) -> Result<Box<dyn Hook>, String> {
+    match (named.built_in.get(name), host.plugin(name, Kind::Hook)) {
+        (Some(_), _) if name == DOCKERCFG_REMOVER => Ok(Box::new(dockercfg::Remover)),
+        (Some(parameters), _) if is_instance_of(name, COMMAND_HOOK) => {
             match CommandHook::new(name, parameters) {
-                Ok(hook) => Ok(Some(Box::new(hook))),
+                Ok(hook) => Ok(Box::new(hook)),
                 Err(error) => Err(format!(
                     "Failed to instantiate hook module '{name}': {error}"
                 )),
             }
         }
-        None if named.programs.contains_key(name) => Ok(host
-            .plugin(name, Kind::Hook)
-            .map(|plugin| Box::new(plugin::PluginHook::new(plugin)) as Box<dyn Hook>)),
+        (None, Some(plugin)) => Ok(Box::new(plugin::PluginHook::new(plugin))),
         _ => Err(format!("No hook module named '{name}' available")),
     }
 }
 
 /// The hooks, in the order of the flag.
-pub(crate) fn create(flags: &AgentFlags, host: &Host) -> Result<Hooks, SettingsError> {
-    let names = flags
-        .operation
-        .hooks
-        .as_deref()
-        .unwrap_or_default()
-        .split(',');
-    let names: Vec<&str> = names
+pub(crate) fn create(flag: &str, named: &Named, host: &Host) -> Result<Hooks, String> {
+    let names: Vec<&str> = flag.split(',')
         .map(str::trim)
         .filter(|name| !name.is_empty())
         .collect();
     if names.is_empty() {
         return Ok(Hooks::default());
     }
-    let named = modules::named(flags);
     let hooks = names.iter().enumerate().map(|(at, name)| {
         if names[..at].contains(name) {
             return Err(format!("Hook module '{name}' already loaded"));
         }
-        hook(name, &named, host)
+        hook(name, named, host)
     });
-    let hooks: Result<Hooks, String> = hooks.filter_map(Result::transpose).collect();
-    hooks.map_err(|error| refuse(format!("Error installing hooks: {error}")))
+    let hooks: Result<Hooks, String> = hooks.collect();
+    hooks.map_err(|error| format!("Error installing hooks: {error}"))
 }
 
 #[cfg(test)]
@@ -73,8 +60,8 @@ mod tests {
             {"key": "hook_slave_remove_executor_hook_timeout", "value": "soon"}]}]}]}"#;
 
     fn names(hooks: &str) -> Result<Vec<String>, String> {
-        let flags = crate::flags::tests::load(&[MODULES, &format!("--hooks={hooks}")]);
-        let hooks = create(&flags, &Host::default()).map_err(|error| error.to_string())?;
+        let flags = crate::flags::tests::load(&[MODULES]);
+        let hooks = create(hooks, &Named::read(flags.operation.modules.as_deref(), None), &Host::default())?;
         Ok(hooks.iter().map(|hook| hook.name().to_owned()).collect())
     }
 

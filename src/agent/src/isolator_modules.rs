@@ -12,17 +12,14 @@ use plugins::{Host, Kind};
 
 use self::plugin::PluginIsolator;
 use crate::command_modules::CommandIsolator;
-use crate::flags::AgentFlags;
-use crate::modules;
-use crate::settings::{SettingsError, refuse};
 
 /// Waits for `future` in a method of an isolator, which may block.
 pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(future))
 }
 
-/// `None` for a name that is not loaded, which the check of the flags reports.
-fn isolator(
+/// `None` for a name that is not loaded, which the plan reports.
+pub(crate) fn create(
     name: &str,
     named: &Named,
     host: &Host,
@@ -46,41 +43,4 @@ fn isolator(
         )?)))),
         (None, None) => Ok(None),
     }
-}
-
-/// Checks the modules' parameters without starting a plug-in.
-pub(crate) fn check(flags: &AgentFlags) -> Result<(), SettingsError> {
-    if flags.containerizer.isolator_modules().is_empty() {
-        return Ok(());
-    }
-    create(
-        flags,
-        &modules::named(flags).host(plugins::Daemon::Agent, None),
-    )
-    .map(drop)
-}
-
-/// The isolators, in the order of the flag.
-pub(crate) fn create(
-    flags: &AgentFlags,
-    host: &Host,
-) -> Result<Vec<IsolatorModule>, SettingsError> {
-    let names = flags.containerizer.isolator_modules();
-    if names.is_empty() {
-        return Ok(Vec::new());
-    }
-    let named = modules::named(flags);
-    let create = |name: &String| {
-        let context = "Failed to create a containerizer: Could not create MesosContainerizer";
-        isolator(name, &named, host, flags.directories.runtime_dir.as_ref()).map_err(|error| {
-            refuse(format!(
-                "{context}: Failed to create isolator '{name}': {error}"
-            ))
-        })
-    };
-    names
-        .iter()
-        .map(create)
-        .filter_map(Result::transpose)
-        .collect()
 }

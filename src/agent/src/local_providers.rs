@@ -20,11 +20,11 @@ use proto::mesos::ResourceProviderInfo;
 use tokio::sync::Mutex;
 use tokio::task::JoinHandle;
 
+pub(crate) use configs::Configs;
 pub use profiles::Profiles;
 pub use validation::validate;
 
 use crate::shell::Handle;
-use configs::Configs;
 use tally::Tally;
 
 /// Why a change is refused.

@@ -6,19 +6,19 @@ use agent_core::Event;
 use daemon::authorization::SharedAuthorizer;
 use daemon::reload::Reload;
 use proto::mesos::Credential;
-use security::{CredentialsError, read_credential};
+use security::read_credential;
 use tokio::sync::watch;
 
 use crate::flags::SecurityFlags;
 use crate::realms::Realms;
 use crate::shell::{Input, Inputs};
 
-/// Reads `--credential`, and follows it.
+/// Follows `--credential`, whose file held `first`.
 pub(crate) fn credential(
     reload: &mut Reload,
     path: &str,
-) -> Result<watch::Receiver<Credential>, CredentialsError> {
-    let first = read_credential(path.as_ref())?;
+    first: Credential,
+) -> watch::Receiver<Credential> {
     let (sender, receiver) = watch::channel(first.clone());
     let read = |path: &str| read_credential(path.as_ref()).map_err(|error| error.to_string());
     reload.file(("credential", path), first, read, move |_, new| {
@@ -28,7 +28,7 @@ pub(crate) fn credential(
             new.principal
         ))
     });
-    Ok(receiver)
+    receiver
 }
 
 /// `--acls`.

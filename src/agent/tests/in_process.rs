@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use agent::flags::{AgentFlags, Host};
+use agent::plan::{Machine, Plan};
 use agent::program::{self, Running};
 use agent::shell::Input;
 use agent_core::event::Signal;
@@ -60,10 +61,10 @@ impl Drop for Place {
 
 /// The port of an agent that was stopped just now may be taken for another moment.
 async fn start(flags: &Loaded<AgentFlags>) -> Running {
-    flags.check().unwrap();
     let deadline = tokio::time::Instant::now() + Duration::from_secs(20);
     loop {
-        match program::start(flags, LogControl { verbosity: Logging::default(), file: None }).await {
+        let plan = Plan::new(flags, &Machine::local()).ok().unwrap();
+        match program::start(flags, plan, LogControl { verbosity: Logging::default(), file: None }).await {
             Ok(running) => return running,
             Err(program::StartError::Bind(_)) if tokio::time::Instant::now() < deadline => {
                 tokio::time::sleep(Duration::from_millis(5)).await;

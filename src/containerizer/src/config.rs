@@ -88,7 +88,9 @@ pub struct Config {
     pub docker_volumes: PathBuf,
     /// Whether these are given to the container's user.
     pub chown_docker_volumes: bool,
-    /// For `volume/csi`.
+    /// Where the plugins of `volume/csi` are configured.
+    pub csi_config_dir: Option<String>,
+    /// Those plugins, once the agent starts.
     pub plugin_volumes: Option<Arc<dyn PluginVolumes>>,
     /// What containers may do that ordinary users may not.
     pub privileges: Privileges,
@@ -106,8 +108,8 @@ pub struct Config {
     pub xfs: Option<crate::XfsSettings>,
     /// Set with `--volume_gid_range`.
     pub volume_groups: Option<crate::VolumeGroupSettings>,
-    /// The names of the isolators to use; those that are implied need not be named.
-    pub isolation: Vec<String>,
+    /// The isolators to use.
+    pub isolation: crate::Isolation,
     /// Hooks, and isolators that are modules.
     pub modules: crate::Modules,
     /// Whether the agent hears of the sandboxes that nested containers leave behind, to remove them some day.

@@ -20,7 +20,7 @@ use crate::launcher::Launcher;
 use crate::provisioner::Provisioner;
 use crate::queues::{Job, Queues};
 use crate::switchboard::Switchboard;
-use crate::{Config, checkpoint, docker, isolators, life, paths, statistics};
+use crate::{Config, checkpoint, docker, isolation, isolators, life, paths, statistics};
 
 /// What to launch.
 #[derive(Debug, Clone)]
@@ -329,7 +329,7 @@ impl Containerizer {
             queues: Queues::new(config.queue_limits),
             timelines: Default::default(),
             launcher: Launcher::new(&config).map_err(|error| failed(format!("Failed to create launcher: {error}")))?,
-            isolators: isolators::create(&config, &provisioner).map_err(failed)?,
+            isolators: isolation::create(&config, &provisioner).map_err(failed)?,
             provisioner,
             config,
             counters: Counters::default(),
@@ -504,7 +504,7 @@ impl Containerizer {
 
     /// Whether containers are isolated with this one of `--isolation`.
     pub fn isolates(&self, name: &str) -> bool {
-        self.shared.config.isolation.iter().any(|isolator| isolator == name)
+        self.shared.config.isolation.has(name)
     }
 
     /// The ids of all containers.

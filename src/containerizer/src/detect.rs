@@ -8,6 +8,8 @@ pub use launch::machine::{cpus, memory};
 use proto::mesos::Resource;
 use resources::Resources;
 
+use crate::Machine;
+
 const MEGABYTE: u64 = 1024 * 1024;
 const GIGABYTE: u64 = 1024 * MEGABYTE;
 
@@ -30,20 +32,20 @@ pub fn disk_usage(path: &Path) -> Option<f64> {
 }
 
 /// The agent's total: what `--resources` says, completed by `cpus`, `mem`, `disk` and `ports`.
-pub fn resources(flag: &str, default_role: &str, work_dir: &Path) -> Result<Vec<Resource>, String> {
+pub fn resources(flag: &str, default_role: &str, machine: &Machine, work_dir: &Path) -> Result<Vec<Resource>, String> {
     let mut text: Resources = Resources::parse_combined(flag, default_role)?;
     let named = Resources::from_string(flag, default_role)?;
     let missing = |name: &str| !named.iter().any(|resource| resource.name == name);
     let mut detected = Vec::new();
     if missing("cpus") {
-        detected.push(format!("cpus:{}", cpus().unwrap_or(1)));
+        detected.push(format!("cpus:{}", machine.cpus.unwrap_or(1)));
     }
     if missing("mem") {
-        let mem = memory().map_or(GIGABYTE, |total| if total >= 2 * GIGABYTE { total - GIGABYTE } else { total / 2 });
+        let mem = machine.memory.map_or(GIGABYTE, |total| if total >= 2 * GIGABYTE { total - GIGABYTE } else { total / 2 });
         detected.push(format!("mem:{}", mem / MEGABYTE));
     }
     if missing("disk") {
-        let disk = disk(work_dir).map_or(10 * GIGABYTE, |(total, _)| {
+        let disk = machine.disk_size(work_dir).map_or(10 * GIGABYTE, |total| {
             if total >= 10 * GIGABYTE { total - 5 * GIGABYTE } else { total / 2 }
         });
         detected.push(format!("disk:{}", disk / MEGABYTE));
@@ -63,12 +65,12 @@ mod tests {
 
     #[test]
     fn what_is_missing_is_detected_and_what_is_zero_stays_away() {
-        let resources = Resources::from_proto(&resources("cpus:0;mem:100", "*", Path::new("/tmp")).unwrap());
+        let resources = Resources::from_proto(&resources("cpus:0;mem:100", "*", &Machine::local(), Path::new("/tmp")).unwrap());
         assert_eq!(resources.cpus(), None);
         assert_eq!(resources.mem().unwrap().value(), 100.0);
         assert!(resources.disk().unwrap().value() > 0.0);
         assert!(resources.ranges("ports").is_some());
-        assert!(super::resources("cpus:x;", "*", Path::new("/tmp")).is_err());
+        assert!(super::resources("cpus:x;", "*", &Machine::unknown(), Path::new("/tmp")).is_err());
     }
 
     #[test]

@@ -61,11 +61,16 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Whether docker is there and new enough. Blocks. The error is upstream's text.
-    pub(crate) fn validate(&self) -> Result<(), String> {
+    /// Checks the flags, without running the client.
+    pub(crate) fn check(&self) -> Result<(), String> {
         if !self.docker.socket.starts_with('/') {
             return Err(format!("Failed to create docker: Invalid Docker socket path: {}", self.docker.socket));
         }
+        Ok(())
+    }
+
+    /// Whether docker is there and new enough. Blocks. The error is upstream's text.
+    pub(crate) fn validate(&self) -> Result<(), String> {
         let words = self.docker.version();
         let failed = |why: String| {
             let command = words.join(" ");

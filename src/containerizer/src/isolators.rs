@@ -1,4 +1,7 @@
-//! The isolators by name. One isolator, one file; what they have in common is in [`crate::isolator`].
+//! The table of isolators. A new one takes a file and a row; [`row`] describes the columns, [`crate::isolation`] applies
+//! them, and [`crate::isolator`] has the trait.
+//!
+//! Upstream: `MesosContainerizer::create` in `src/slave/containerizer/mesos/containerizer.cpp`, and each isolator's `create`.
 
 pub mod cgroups;
 pub mod disk_du;
@@ -23,6 +26,7 @@ pub mod network_cni;
 pub mod network_ports;
 pub mod posix;
 pub mod rootfs;
+pub mod row;
 pub mod volume_csi;
 pub mod volume_groups;
 pub mod volume_image;
@@ -31,125 +35,191 @@ pub mod volume_secret;
 
 use std::sync::Arc;
 
-use crate::config::{Config, LauncherKind};
-use crate::isolator::{Isolator, Isolators};
-use crate::launcher;
-use crate::provisioner::Provisioner;
+use self::filesystem_posix::FilesystemPosix;
+use self::row::Controllers::{self, Available, These};
+use self::row::KernelFeature::{self, AmbientCapabilities, Namespace, SeccompFilters};
+use self::row::Requirement::{self, AnyOf, LinuxLauncher, Root};
+use self::row::{Group, Row, Unnamed, created};
 
-/// Whether this machine has what launcher and isolators need, as far as it can be told without making anything.
-pub fn check(config: &Config) -> Result<(), String> {
-    config.images.check()?;
-    config.xfs.iter().try_for_each(|xfs| xfs.check(&config.work_dir))?;
-    if config.isolation.iter().any(|name| name == "filesystem/shared") {
-        filesystem_shared::check()?;
+const FILESYSTEM_LINUX: Requirement = AnyOf(&["filesystem/linux"]);
+const MOUNT_NAMESPACES: KernelFeature = Namespace { name: "mnt", option: "CONFIG_NAMESPACES" };
+
+const fn cgroup(name: &'static str, controllers: Controllers) -> Row {
+    Row {
+        controllers: Some(controllers),
+        check_flags: cgroups::check_flags,
+        check_machine: cgroups::check,
+        ..Row::new(name, |c| created(cgroups::Cgroups::new(c.config)?))
     }
-    if config.launcher == LauncherKind::Linux && !launcher::available_at(&config.cgroups.hierarchy) {
-        return Err("the Linux launcher needs root, and control groups that can be frozen".to_owned());
-    }
-    if config.isolation.iter().any(|name| name == "docker/volume") {
-        docker_volume::check_dvdcli("docker/volume")?;
-    }
-    gpu_nvidia::check(config)?;
-    if config.isolation.iter().any(|name| name.starts_with("cgroups/")) { cgroups::check(config) } else { Ok(()) }
 }
 
-/// Makes those that `config` names, in the order in which they depend on each other. One of `filesystem/...`
-/// and `environment_secret` are always there.
-pub fn create(config: &Config, provisioner: &Arc<Provisioner>) -> Result<Isolators, String> {
-    let has = |name: &str| config.isolation.iter().any(|isolator| isolator == name);
-    let mut isolators: Vec<Box<dyn Isolator>> = Vec::new();
-    if has("filesystem/linux") {
-        let filesystem = filesystem_linux::FilesystemLinux::new(config);
-        isolators.push(Box::new(filesystem.map_err(|e| format!("Failed to create isolator 'filesystem/linux': {e}"))?));
-    } else if has("filesystem/shared") {
-        filesystem_shared::check()?;
-        isolators.push(Box::new(filesystem_shared::FilesystemShared(filesystem_posix::FilesystemPosix::new(config))));
-    } else {
-        isolators.push(Box::new(filesystem_posix::FilesystemPosix::new(config)));
-    }
-    if let Some(settings) = &config.volume_groups {
-        isolators.push(Box::new(volume_groups::VolumeGroups::new(&config.work_dir, settings, has("filesystem/linux"))?));
-    }
-    if let Some(settings) = &config.xfs {
-        isolators.push(Box::new(disk_xfs::DiskXfs::new(&config.work_dir, settings)?));
-    }
-    if has("posix/cpu") {
-        isolators.push(Box::new(posix::Cpu));
-    }
-    if has("posix/mem") {
-        isolators.push(Box::new(posix::Mem));
-    }
-    if has("filesystem/linux") {
-        let sandbox_directory = config.sandbox_directory.clone();
-        isolators.push(Box::new(volume_image::VolumeImage { provisioner: Arc::clone(provisioner), sandbox_directory }));
-    }
-    if has("docker/runtime") && !config.ignore_docker_runtime {
-        isolators.push(Box::new(docker_runtime::DockerRuntime));
-    }
-    if has("posix/rlimits") {
-        isolators.push(Box::new(launch_only::ResourceLimits));
-    }
-    // With `filesystem/linux` volumes are mounts, which that makes.
-    if has("volume/sandbox_path") && !has("filesystem/linux") {
-        isolators.push(Box::new(volume_sandbox_path::VolumeSandboxPath::new(&config.work_dir)));
-    }
-    if let Some(first) = config.isolation.iter().find(|name| name.starts_with("cgroups/")) {
-        let cgroups = cgroups::Cgroups::new(config);
-        let cgroups = cgroups.map_err(|error| format!("Failed to create isolator '{first}': {error}"))?;
-        isolators.push(Box::new(cgroups));
-    }
-    if has("namespaces/pid") {
-        let (runtime_dir, always) = (config.runtime_dir.clone(), config.always_pid_namespace);
-        isolators.push(Box::new(namespaces_pid::NamespacesPid { runtime_dir, always }));
-    }
-    if has("namespaces/ipc") {
-        isolators.push(Box::new(namespaces_ipc::NamespacesIpc::new(config)));
-    }
-    let docker_volumes = has("docker/volume").then(|| docker_volume::new(config)).transpose();
-    let docker_volumes = docker_volumes.map_err(|e| format!("Failed to create isolator 'docker/volume': {e}"))?;
-    if let Some(volumes) = &docker_volumes {
-        isolators.push(Box::new(volumes.clone()));
-    }
-    if has("volume/csi") {
-        let volumes = volume_csi::new(config);
-        isolators.push(Box::new(volumes.map_err(|e| format!("Failed to create isolator 'volume/csi': {e}"))?));
-    }
-    if has("volume/secret") {
-        let secrets = volume_secret::VolumeSecret::new(config);
-        isolators.push(Box::new(secrets.map_err(|e| format!("Failed to create isolator 'volume/secret': {e}"))?));
-    }
-    if has("disk/du") {
-        let disk = disk_du::DiskDu::new(&config.work_dir, config.disk_watch_interval.to_std(), config.enforce_disk_quota);
-        isolators.push(Box::new(disk.map_err(|error| format!("Failed to create isolator 'disk/du': {error}"))?));
-    }
-    if has("linux/devices") {
-        let devices = linux_devices::LinuxDevices::new(&config.runtime_dir, config.cgroups.allowed_devices.as_ref());
-        isolators.push(Box::new(devices.map_err(|e| format!("Failed to create isolator 'linux/devices': {e}"))?));
-    }
-    if has("linux/capabilities") {
-        let capabilities = linux_capabilities::LinuxCapabilities::new(&config.privileges);
-        isolators.push(Box::new(capabilities.map_err(|e| format!("Failed to create isolator 'linux/capabilities': {e}"))?));
-    }
-    if has("linux/seccomp") {
-        let seccomp = linux_seccomp::LinuxSeccomp::new(&config.privileges);
-        isolators.push(Box::new(seccomp.map_err(|e| format!("Failed to create isolator 'linux/seccomp': {e}"))?));
-    }
-    if has("linux/nnp") {
-        isolators.push(Box::new(launch_only::NoNewPrivileges));
-    }
+/// In the order in which isolators prepare a container. They clean up in the opposite order.
+pub(crate) const TABLE: &[Row] = &[
+    Row {
+        group: Some(Group::Filesystem),
+        unnamed: Unnamed::GroupDefault,
+        ..Row::new("filesystem/posix", |c| created(FilesystemPosix::new(c.config)))
+    },
+    Row {
+        group: Some(Group::Filesystem),
+        implies: &["volume/host_path", "volume/image", "volume/sandbox_path"],
+        requires: &[
+            (Root, "'filesystem/linux' isolator requires root privileges"),
+            (LinuxLauncher, "'filesystem/linux' isolator requires 'linux' launcher"),
+        ],
+        kernel: &[MOUNT_NAMESPACES],
+        ..Row::new("filesystem/linux", |c| created(filesystem_linux::FilesystemLinux::new(c.config)?))
+    },
+    Row {
+        group: Some(Group::Filesystem),
+        requires: &[(Root, "The 'filesystem/shared' isolator requires root privileges")],
+        kernel: &[MOUNT_NAMESPACES],
+        ..Row::new("filesystem/shared", |c| created(filesystem_shared::FilesystemShared(FilesystemPosix::new(c.config))))
+    },
+    Row {
+        unnamed: Unnamed::Internal,
+        ..Row::new("volume_gid_range", |c| {
+            let Some(settings) = &c.config.volume_groups else { return Ok(None) };
+            created(volume_groups::VolumeGroups::new(&c.config.work_dir, settings, c.config.isolation.has("filesystem/linux"))?)
+        })
+    },
+    Row {
+        requires: &[(Root, "The XFS disk isolator requires running as root.")],
+        check_machine: |config| config.xfs.iter().try_for_each(|xfs| xfs.check(&config.work_dir)),
+        ..Row::new("disk/xfs", |c| {
+            created(disk_xfs::DiskXfs::new(&c.config.work_dir, c.config.xfs.as_ref().ok_or("It has no settings")?)?)
+        })
+    },
+    Row { old_names: &["process"], ..Row::new("posix/cpu", |_| created(posix::Cpu)) },
+    Row { old_names: &["process"], ..Row::new("posix/mem", |_| created(posix::Mem)) },
+    Row {
+        requires: &[(FILESYSTEM_LINUX, "'filesystem/linux' must be enabled to create the volume image isolator")],
+        ..Row::new("volume/image", |c| {
+            let (provisioner, sandbox_directory) = (Arc::clone(c.provisioner), c.config.sandbox_directory.clone());
+            created(volume_image::VolumeImage { provisioner, sandbox_directory })
+        })
+    },
+    Row::new("docker/runtime", |c| if c.config.ignore_docker_runtime { Ok(None) } else { created(docker_runtime::DockerRuntime) }),
+    Row::new("posix/rlimits", |_| created(launch_only::ResourceLimits)),
+    // `filesystem/linux` mounts the volumes of these two itself, after the persistent volumes.
+    Row {
+        requires: &[(LinuxLauncher, "'linux' launcher must be used"), (FILESYSTEM_LINUX, "'filesystem/linux' isolator must be used")],
+        ..Row::new("volume/host_path", |_| Ok(None))
+    },
+    Row::new("volume/sandbox_path", |c| {
+        let is_mounted = c.config.isolation.has("filesystem/linux");
+        if is_mounted { Ok(None) } else { created(volume_sandbox_path::VolumeSandboxPath::new(&c.config.work_dir)) }
+    }),
+    cgroup("cgroups/all", Available),
+    cgroup("cgroups/blkio", These(&["blkio"])),
+    Row { old_names: &["cgroups"], ..cgroup("cgroups/cpu", These(&["cpu", "cpuacct"])) },
+    cgroup("cgroups/cpuset", These(&["cpuset"])),
+    cgroup("cgroups/devices", These(&["devices"])),
+    cgroup("cgroups/hugetlb", These(&["hugetlb"])),
+    Row { old_names: &["cgroups"], ..cgroup("cgroups/mem", These(&["memory"])) },
+    cgroup("cgroups/net_cls", These(&["net_cls"])),
+    cgroup("cgroups/net_prio", These(&["net_prio"])),
+    cgroup("cgroups/perf_event", These(&["perf_event"])),
+    cgroup("cgroups/pids", These(&["pids"])),
+    Row {
+        requires: &[
+            (Root, "The pid namespace isolator requires root permissions"),
+            (LinuxLauncher, "'linux' launcher must be used to enable pid namespace"),
+            (FILESYSTEM_LINUX, "'filesystem/linux' must be used to enable pid namespace"),
+        ],
+        kernel: &[Namespace { name: "pid", option: "CONFIG_PID_NS" }],
+        ..Row::new("namespaces/pid", |c| {
+            created(namespaces_pid::NamespacesPid { runtime_dir: c.config.runtime_dir.clone(), always: c.config.always_pid_namespace })
+        })
+    },
+    Row {
+        requires: &[
+            (Root, "The IPC namespace isolator requires root permissions"),
+            (LinuxLauncher, "The 'linux' launcher must be used to enable the IPC namespace"),
+            (FILESYSTEM_LINUX, "'filesystem/linux' must be used to enable IPC namespace"),
+        ],
+        kernel: &[Namespace { name: "ipc", option: "CONFIG_IPC_NS" }],
+        ..Row::new("namespaces/ipc", |c| created(namespaces_ipc::NamespacesIpc::new(c.config)))
+    },
+    Row {
+        requires: &[(Root, "The 'docker/volume' isolator requires root permissions")],
+        kernel: &[MOUNT_NAMESPACES],
+        check_machine: |_| docker_volume::check_dvdcli("docker/volume"),
+        ..Row::new("docker/volume", |c| created(c.docker_volumes.insert(docker_volume::new(c.config)?).clone()))
+    },
+    Row {
+        requires: &[(FILESYSTEM_LINUX, "'filesystem/linux' isolator must be used")],
+        check_flags: volume_csi::check_flags,
+        ..Row::new("volume/csi", |c| created(volume_csi::new(c.config)?))
+    },
+    Row {
+        requires: &[(FILESYSTEM_LINUX, "Volume secret isolation requires filesystem/linux isolator.")],
+        ..Row::new("volume/secret", |c| created(volume_secret::VolumeSecret::new(c.config)?))
+    },
+    Row {
+        old_names: &["posix/disk"],
+        ..Row::new("disk/du", |c| {
+            created(disk_du::DiskDu::new(&c.config.work_dir, c.config.disk_watch_interval.to_std(), c.config.enforce_disk_quota)?)
+        })
+    },
+    Row {
+        requires: &[
+            (Root, "Linux devices isolator requires root permissions"),
+            (LinuxLauncher, "'linux' launcher must be used"),
+            (FILESYSTEM_LINUX, "'filesystem/linux' isolator must be used"),
+        ],
+        check_machine: |config| linux_devices::LinuxDevices::new(config).map(drop),
+        ..Row::new("linux/devices", |c| created(linux_devices::LinuxDevices::new(c.config)?))
+    },
+    Row {
+        requires: &[(Root, "Linux capabilities isolator requires root permissions")],
+        kernel: &[AmbientCapabilities],
+        check_flags: |config| linux_capabilities::LinuxCapabilities::new(&config.privileges).map(drop),
+        ..Row::new("linux/capabilities", |c| created(linux_capabilities::LinuxCapabilities::new(&c.config.privileges)?))
+    },
+    Row {
+        requires: &[(Root, "Linux Seccomp isolator requires root permissions")],
+        kernel: &[SeccompFilters],
+        check_flags: |config| linux_seccomp::directory(&config.privileges).map(drop),
+        check_machine: |config| linux_seccomp::LinuxSeccomp::new(&config.privileges).map(drop),
+        ..Row::new("linux/seccomp", |c| created(linux_seccomp::LinuxSeccomp::new(&c.config.privileges)?))
+    },
+    Row::new("linux/nnp", |_| created(launch_only::NoNewPrivileges)),
     // After the volumes, which must not hide the driver's files.
-    if has("gpu/nvidia") {
-        isolators.push(Box::new(gpu_nvidia::GpuNvidia::new(config)?));
-    }
-    if has("network/cni") {
-        let networks = network_cni::NetworkCni::new(config);
-        isolators.push(Box::new(networks.map_err(|error| format!("Failed to create isolator 'network/cni': {error}"))?));
-    }
-    if has("network/ports") {
-        let ports = network_ports::NetworkPorts::new(config);
-        isolators.push(Box::new(ports.map_err(|error| format!("Failed to create isolator 'network/ports': {error}"))?));
-    }
-    isolators.push(Box::new(environment_secret::EnvironmentSecret));
-    let modules = crate::modules::isolators(config, docker_volumes.as_ref())?;
-    Ok(Isolators::new(isolators, config.runtime_dir.clone()).with_modules(modules))
+    Row {
+        requires: &[
+            (
+                AnyOf(&["cgroups/devices", "cgroups/all"]),
+                "The 'cgroups/devices' or 'cgroups/all' isolator must be enabled in order to use the 'gpu/nvidia' isolator",
+            ),
+            (FILESYSTEM_LINUX, "The 'filesystem/linux' isolator must be enabled in order to use the 'gpu/nvidia' isolator"),
+        ],
+        ..Row::new(crate::gpu::ISOLATOR, |c| created(gpu_nvidia::GpuNvidia::new(c.config)?))
+    },
+    Row {
+        group: Some(Group::Network),
+        unnamed: Unnamed::GroupDefault,
+        check_flags: |config| network_cni::directories(&config.networks).map(drop),
+        check_machine: |config| network_cni::usable_directories(&config.networks).map(drop),
+        ..Row::new("network/cni", |c| created(network_cni::NetworkCni::new(c.config)?))
+    },
+    Row {
+        requires: &[(LinuxLauncher, "The 'network/ports' isolator requires the 'linux' launcher")],
+        ..Row::new("network/ports", |c| created(network_ports::NetworkPorts::new(c.config)?))
+    },
+    Row { unnamed: Unnamed::Always, ..Row::new("environment_secret", |_| created(environment_secret::EnvironmentSecret)) },
+];
+
+/// An isolator that only Apache Mesos has.
+pub(crate) enum Missing {
+    /// Tasks do not notice that it is missing, for this reason.
+    WithoutEffect(&'static str),
+    /// It is refused, with this remedy.
+    Refused(Group, &'static str),
 }
+
+/// By name.
+pub(crate) const MISSING: &[(&str, Missing)] = &[
+    ("appc/runtime", Missing::WithoutEffect("appc images are not built in")),
+    ("network/port_mapping", Missing::Refused(Group::Network, "use network/cni or network/ports")),
+];

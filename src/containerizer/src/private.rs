@@ -55,11 +55,7 @@ pub fn has_closed_directory(config: &Config, path: &Path) -> bool {
 
 /// `filesystem/posix` gives volumes as links, which tasks must be able to follow.
 fn mounts_volumes(config: &Config) -> bool {
-    !config.has_mesos()
-        || config
-            .isolation
-            .iter()
-            .any(|name| name == "filesystem/linux")
+    !config.has_mesos() || config.isolation.has("filesystem/linux")
 }
 
 fn set_mode(directory: &Path, can_be_closed: bool, config: &Config) {

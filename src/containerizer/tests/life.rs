@@ -50,7 +50,6 @@ impl Place {
     }
 
     fn containerizer(&self) -> (Containerizer, UnboundedReceiver<Notice>) {
-        let isolators = ["posix/cpu", "posix/mem"].map(str::to_owned);
         let config = Config {
             containerizers: "mesos".to_owned(),
             docker: None,
@@ -66,13 +65,14 @@ impl Place {
             creatable_volumes: Vec::new(),
             docker_volumes: self.root.join("docker-volumes"),
             chown_docker_volumes: false,
+            csi_config_dir: None,
             plugin_volumes: None,
             privileges: Default::default(),
             gpus: None,
             enforce_disk_quota: false,
             xfs: None,
             volume_groups: None,
-            isolation: isolators.to_vec(),
+            isolation: containerizer::Isolation::resolve("posix/cpu,posix/mem").isolation,
             modules: Default::default(),
             collect_nested_sandboxes: false,
             heartbeat_interval: stout::Duration::from_secs(30),

@@ -33,11 +33,17 @@ struct Known {
 }
 
 impl Server {
-    /// `directory` has the configurations. Must be called on a runtime; the error is upstream's text.
-    pub fn new(directory: &str) -> Result<Self, String> {
+    /// Whether the configuration directory exists.
+    pub fn check(directory: &str) -> Result<(), String> {
         if !Path::new(directory).is_dir() {
             return Err(format!("The CSI plugin configuration directory '{directory}' does not exist"));
         }
+        Ok(())
+    }
+
+    /// `directory` has the configurations. Must be called on a runtime; the error is upstream's text.
+    pub fn new(directory: &str) -> Result<Self, String> {
+        Self::check(directory)?;
         let (site, _) = watch::channel(None);
         Ok(Self { directory: directory.into(), runtime: Handle::current(), site, plugins: Mutex::default() })
     }

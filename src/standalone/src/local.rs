@@ -197,8 +197,8 @@ impl Cluster {
         });
         let mut agents = Vec::new();
         for index in 0..flags.num_slaves {
-            let agent_flags = members::agent_flags(flags, &environment, index, &address)?;
-            let agent = agent::program::start(&agent_flags, log.clone()).await?;
+            let (agent_flags, plan) = members::agent_flags(flags, &environment, index, &address)?;
+            let agent = agent::program::start(&agent_flags, plan, log.clone()).await?;
             agents.push(agent.handle.watch());
             members.spawn(async move {
                 match agent.ended.await {

@@ -33,7 +33,7 @@ stout::flags! {
 }
 
 impl GarbageFlags {
-    pub(super) fn check(&self) -> Result<(), FlagsError> {
+    pub(crate) fn check(&self) -> Result<(), FlagsError> {
         if self.gc_disk_headroom < 0.0 || self.gc_disk_headroom > 1.0 {
             return Err(FlagsError::Invalid(format!(
                 "Invalid value '{}' for --gc_disk_headroom. Must be between 0.0 and 1.0",

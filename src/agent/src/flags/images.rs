@@ -1,11 +1,8 @@
 //! Container images.
 
-use std::collections::BTreeSet;
-
 use super::Host;
-use super::containerizer::refuse;
 use proto::mesos::internal::ImageGcConfig;
-use stout::flags::{FlagsError, JsonObject, TextMessage, Warning};
+use stout::flags::{JsonObject, TextMessage, Warning};
 use stout::strings;
 
 stout::flags! {
@@ -54,27 +51,5 @@ impl ImageFlags {
         let appc = names.into_iter().find(|name| name.eq_ignore_ascii_case("appc"));
         let text = |name| format!("Flag 'image_providers' has no effect for '{name}': appc images are not built in, and tasks that want one fail; use Docker images");
         appc.map(|name| Warning(text(name))).into_iter().collect()
-    }
-
-    pub(super) fn check(&self, isolators: &BTreeSet<String>) -> Result<(), FlagsError> {
-        if self.image_providers.is_some() && !isolators.contains("filesystem/linux") {
-            let text = "The 'filesystem/linux' isolator must be enabled for container image support";
-            return Err(refuse(format!("Could not create MesosContainerizer: {text}")));
-        }
-        for name in strings::tokenize(self.image_providers.as_deref().unwrap_or_default(), ",") {
-            match name.to_uppercase().as_str() {
-                "DOCKER" if !isolators.contains("docker/runtime") => {
-                    let text = "Docker runtime isolator has to be specified if 'DOCKER' is included in 'image_providers'. Please add \
-                                'docker/runtime' to '--isolation' flags";
-                    return Err(FlagsError::Invalid(text.to_owned()));
-                }
-                "DOCKER" | "APPC" => {}
-                _ => {
-                    let text = format!("Failed to create provisioner: Failed to create image stores: Unknown image type '{name}'");
-                    return Err(refuse(format!("Could not create MesosContainerizer: {text}")));
-                }
-            }
-        }
-        Ok(())
     }
 }

@@ -57,7 +57,7 @@ impl RegistrationFlags {
         Ok(master)
     }
 
-    pub(super) fn check(&self) -> Result<(), FlagsError> {
+    pub(crate) fn check(&self) -> Result<(), FlagsError> {
         if self.registration_backoff_factor > REGISTER_RETRY_INTERVAL_MAX {
             return Err(FlagsError::Invalid(format!(
                 "Invalid value '{}' for --registration_backoff_factor: Must be less than {REGISTER_RETRY_INTERVAL_MAX}",

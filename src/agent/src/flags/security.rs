@@ -84,7 +84,7 @@ impl SecurityFlags {
         unused.then(|| Warning(text.to_owned())).into_iter().chain(daemon::authorization::unused_acls(&self.authorizer, self.acls.as_deref())).collect()
     }
 
-    pub(super) fn check(&self) -> Result<(), FlagsError> {
+    pub(crate) fn check(&self) -> Result<(), FlagsError> {
         if self.authenticate_http_executors && self.jwt_secret_key.is_none() {
             return Err(FlagsError::Invalid(
                 "--jwt_secret_key must be specified when --authenticate_http_executors is set to true".to_owned(),

@@ -1,6 +1,7 @@
 //! The flags of the agent against upstream's texts and recorded output.
 
 use super::*;
+use crate::plan::{Machine, Plan};
 use proto::json::Value;
 use std::collections::BTreeMap;
 use stout::flags::{FlagSet, Support, Warning};
@@ -40,8 +41,13 @@ fn load_error(arguments: &[&str]) -> String {
     try_load(arguments).unwrap_err().to_string()
 }
 
+/// The first error of the plan, or its warnings.
+fn check(flags: &AgentFlags) -> Result<Vec<Warning>, String> {
+    Plan::new(flags, &Machine::unknown()).map(|plan| plan.warnings().to_vec()).map_err(|errors| errors[0].to_string())
+}
+
 fn check_error(arguments: &[&str]) -> String {
-    load(&[&["--master=10.0.0.1:5050"], arguments].concat()).check().unwrap_err().to_string()
+    check(&load(&[&["--master=10.0.0.1:5050"], arguments].concat())).unwrap_err()
 }
 
 #[test]
@@ -189,7 +195,7 @@ fn dns_that_is_ambiguous_is_refused_in_upstreams_words() {
 #[test]
 fn what_an_agent_does_not_start_with_is_refused_in_upstreams_words() {
     assert_eq!(
-        load(&[]).check().unwrap_err().to_string(),
+        check(&load(&[])).unwrap_err(),
         "Missing required option `--master` or `--master_detector`"
     );
     let expected = [
@@ -250,7 +256,7 @@ fn what_an_agent_does_not_start_with_is_refused_in_upstreams_words() {
     for (arguments, text) in expected {
         assert_eq!(check_error(arguments), text);
     }
-    assert_eq!(load(&["--master=10.0.0.1:5050"]).check(), Ok(()));
+    assert_eq!(check(&load(&["--master=10.0.0.1:5050"])), Ok(Vec::new()));
 }
 
 #[test]
@@ -273,8 +279,7 @@ fn what_is_not_built_yet_is_refused_by_name() {
 fn what_tasks_would_not_notice_is_taken_with_a_warning() {
     let warnings = |arguments: &[&str]| -> Vec<String> {
         let (flags, warnings) = try_load(&[&["--master=10.0.0.1:5050"], arguments].concat()).unwrap();
-        assert_eq!(flags.check(), Ok(()), "{arguments:?}");
-        warnings.into_iter().chain(flags.warnings()).map(|warning| warning.0).collect()
+        warnings.into_iter().chain(check(&flags).unwrap()).map(|warning| warning.0).collect()
     };
     let appc = "appc images are not built in";
     for (flag, name, absent) in [
@@ -298,10 +303,10 @@ fn what_tasks_would_not_notice_is_taken_with_a_warning() {
 
 #[test]
 fn old_names_of_isolators_are_replaced_with_a_warning() {
-    let flags = load(&["--isolation=process"]);
-    let isolation = flags.containerizer.isolation().unwrap();
-    assert_eq!(Vec::from_iter(&isolation.isolators), ["filesystem/posix", "network/cni", "posix/cpu", "posix/mem"]);
-    let warnings: Vec<String> = isolation.warnings.iter().map(Warning::to_string).collect();
+    let flags = load(&["--master=10.0.0.1:5050", "--isolation=process"]);
+    let plan = Plan::new(&flags, &Machine::unknown()).ok().unwrap();
+    assert!(plan.isolation().has("posix/cpu") && plan.isolation().has("posix/mem"));
+    let warnings: Vec<String> = plan.warnings().iter().map(Warning::to_string).collect();
     assert_eq!(
         warnings,
         ["The 'process' isolation flag is deprecated, please update your flags to '--isolation=posix/cpu,posix/mem'."]
@@ -366,7 +371,7 @@ fn flags_of_living_clusters_are_taken() {
         let Ok(Outcome::Run { flags, .. }) = with_source(&all, environment, |source| AgentFlags::load(source, &host())) else {
             panic!("refused: {arguments:?}")
         };
-        assert_eq!(flags.check(), Ok(()), "{arguments:?}");
+        assert_eq!(check(&flags).err(), None, "{arguments:?}");
         let effective = flags.effective();
         for (name, value) in shown.split_whitespace().filter_map(|pair| pair.split_once('=')) {
             assert_eq!(effective.get(name).map(String::as_str), Some(value), "{name}");

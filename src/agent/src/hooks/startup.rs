@@ -10,8 +10,6 @@ use containerizer::hooks::{Hook, HookError};
 use proto::mesos::{Attribute, Resource, SlaveInfo, value};
 use resources::Resources;
 
-use crate::settings::{SettingsError, refuse};
-
 /// Accepts what `--resources` accepts.
 fn checked_resources(mut list: Vec<Resource>) -> Result<Vec<Resource>, HookError> {
     resources::validate(&list)?;
@@ -84,13 +82,13 @@ pub(crate) async fn decorate_agent(
     hooks: &[Box<dyn Hook>],
     info: &mut SlaveInfo,
     work_dir: &str,
-) -> Result<(), SettingsError> {
+) -> Result<(), String> {
     match decorated(hooks, info.clone()).await {
         Ok(decorated) => *info = decorated,
         Err(error) => {
             let path = Path::new(work_dir).join("meta/slaves/latest/slave.info");
             let Ok(Some(earlier)) = checkpoint::read_message::<SlaveInfo>(&path) else {
-                return Err(refuse(error));
+                return Err(error);
             };
             tracing::warn!(
                 "{error}. Keeping the resources and attributes that the agent had before this start"

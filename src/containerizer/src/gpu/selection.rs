@@ -22,6 +22,13 @@ pub struct Request<'a> {
     pub indexes: Option<&'a [u32]>,
 }
 
+impl Request<'_> {
+    /// Whether the two flags agree, on any machine.
+    pub fn check(self) -> Result<(), SelectionError> {
+        indexes(self, 0).map(drop).map_err(SelectionError::Flags)
+    }
+}
+
 /// The GPUs to offer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Inventory {

@@ -32,21 +32,7 @@ use self::subsystem::Subsystem;
 use crate::error::Error;
 use crate::cgroups::{self, Settings};
 use crate::isolator::{Isolator, Limited, Processes, Recovered, Update};
-use crate::{Config, ContainerId, checkpoint, paths, sandbox};
-
-/// Isolators and the controllers that they stand for.
-const CONTROLLERS: [(&str, &[&str]); 10] = [
-    ("cgroups/blkio", &["blkio"]),
-    ("cgroups/cpu", &["cpu", "cpuacct"]),
-    ("cgroups/cpuset", &["cpuset"]),
-    ("cgroups/devices", &["devices"]),
-    ("cgroups/hugetlb", &["hugetlb"]),
-    ("cgroups/mem", &["memory"]),
-    ("cgroups/net_cls", &["net_cls"]),
-    ("cgroups/net_prio", &["net_prio"]),
-    ("cgroups/perf_event", &["perf_event"]),
-    ("cgroups/pids", &["pids"]),
-];
+use crate::{Config, ContainerId, Isolation, checkpoint, paths, sandbox};
 
 /// One hierarchy and the controllers in it that are used.
 #[derive(Debug)]
@@ -67,28 +53,33 @@ pub struct Cgroups {
     containers: Mutex<HashMap<ContainerId, BTreeSet<&'static str>>>,
 }
 
-fn controllers(isolation: &[String], hierarchies: &Hierarchies) -> Result<BTreeSet<&'static str>, String> {
-    let all = || CONTROLLERS.iter().flat_map(|(_, controllers)| controllers.iter().copied());
-    if isolation.iter().any(|name| name == "cgroups/all") {
-        let found: BTreeSet<&str> = all().filter(|controller| hierarchies.can_have(controller)).collect();
-        return if found.is_empty() { Err("No subsystems are enabled by the kernel".to_owned()) } else { Ok(found) };
+fn controllers(isolation: &Isolation, hierarchies: &Hierarchies) -> Result<BTreeSet<&'static str>, String> {
+    let (required, optional) = isolation.controllers();
+    if optional.is_empty() {
+        return Ok(required);
     }
-    let mut wanted = BTreeSet::new();
-    for name in isolation.iter().filter(|name| name.starts_with("cgroups/")) {
-        let known = CONTROLLERS.iter().find(|(isolator, _)| isolator == name);
-        let (_, controllers) = known.ok_or_else(|| format!("Unknown or unsupported isolator '{name}'"))?;
-        wanted.extend(controllers.iter().copied());
-    }
-    Ok(wanted)
+    let found: BTreeSet<&str> = optional.into_iter().filter(|controller| hierarchies.can_have(controller)).collect();
+    if found.is_empty() { Err("No subsystems are enabled by the kernel".to_owned()) } else { Ok(found) }
+}
+
+/// Whether the flags of the controllers that `isolation` names are valid.
+pub fn check_flags(config: &Config) -> Result<(), String> {
+    let (required, optional) = config.isolation.controllers();
+    // `cgroups/all` may leave a controller out, and its flags with it.
+    let mut certain = required.into_iter().filter(|_| optional.is_empty());
+    certain.try_for_each(|controller| subsystem::check_flags(controller, &config.cgroups))
 }
 
 /// Whether this machine has the controllers that `isolation` names.
 pub fn check(config: &Config) -> Result<(), String> {
     let hierarchies = Hierarchies::at(&config.cgroups.hierarchy);
-    controllers(&config.isolation, &hierarchies)?.into_iter().try_for_each(|controller| match hierarchies.find(controller) {
-        Some(hierarchy) => requirements::check(controller, &hierarchy, &config.cgroups),
-        None if hierarchies.can_have(controller) => Ok(()),
-        None => Err(PrepareError::Absent(controller.to_owned()).to_string()),
+    controllers(&config.isolation, &hierarchies)?.into_iter().try_for_each(|controller| {
+        match hierarchies.find(controller) {
+            Some(hierarchy) => requirements::check(controller, &hierarchy, &config.cgroups)?,
+            None if hierarchies.can_have(controller) => {}
+            None => return Err(PrepareError::Absent(controller.to_owned()).to_string()),
+        }
+        subsystem::check_machine(controller, &config.cgroups)
     })
 }
 

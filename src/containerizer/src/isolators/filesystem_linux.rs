@@ -46,13 +46,12 @@ impl FilesystemLinux {
         std::fs::create_dir_all(&containers).and_then(|()| mounts::allow_devices(&containers)).map_err(|error| {
             format!("Failed to allow devices in '{}': {}", containers.display(), stout::strerror(&error))
         })?;
-        let has = |name: &str| config.isolation.iter().any(|isolator| isolator == name);
         Ok(FilesystemLinux {
             work_dir: work_dir.clone(),
             creatable: Creatable::new(config),
             runtime_dir: config.runtime_dir.clone(),
             sandbox_directory: config.sandbox_directory.clone(),
-            shared_memory: !has("namespaces/ipc"),
+            shared_memory: !config.isolation.has("namespaces/ipc"),
             volume_groups: config.volume_groups.is_some(),
         })
     }

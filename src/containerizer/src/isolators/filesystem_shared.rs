@@ -21,14 +21,6 @@ use crate::{ContainerId, sandbox};
 #[derive(Debug)]
 pub struct FilesystemShared(pub FilesystemPosix);
 
-/// Whether this agent can use it.
-pub fn check() -> Result<(), String> {
-    if nix::unistd::geteuid().is_root() {
-        return Ok(());
-    }
-    Err("Failed to create isolator 'filesystem/shared': The 'filesystem/shared' isolator requires root privileges".to_owned())
-}
-
 /// No volume may hide the sandbox or another volume.
 fn check_overlap(target: &Path, taken: &[&Path]) -> Result<(), String> {
     let mut pairs = taken

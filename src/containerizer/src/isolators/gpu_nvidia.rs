@@ -28,24 +28,13 @@ pub struct GpuNvidia {
     runtime_dir: PathBuf,
 }
 
-/// Checks what the isolator or the Docker containerizer needs for GPUs. Changes nothing.
+/// Checks the devices that the isolator or the Docker containerizer needs for GPUs. Changes nothing.
 pub fn check(config: &Config) -> Result<(), String> {
-    let has = |name: &str| config.isolation.iter().any(|isolator| isolator == name);
-    let checked = if has(ISOLATOR) && !has("cgroups/devices") && !has("cgroups/all") {
-        Err("The 'cgroups/devices' or 'cgroups/all' isolator must be enabled in order to use the 'gpu/nvidia' isolator".to_owned())
-    } else if has(ISOLATOR) && !has("filesystem/linux") {
-        Err("The 'filesystem/linux' isolator must be enabled in order to use the 'gpu/nvidia' isolator".to_owned())
-    } else if config.gpus.is_some() {
-        gpu::nodes::check()
-    } else {
-        Ok(())
-    };
-    checked.map_err(failed)
+    config.gpus.iter().try_for_each(|_| gpu::nodes::check()).map_err(failed)
 }
 
 /// Prepares the machine for GPUs, before any containerizer uses them. Blocks.
 pub fn set_up(config: &Config) -> Result<(), String> {
-    check(config)?;
     config
         .gpus
         .as_ref()
@@ -75,8 +64,8 @@ impl GpuNvidia {
             gpus: config
                 .gpus
                 .clone()
-                .ok_or_else(|| failed("NVML is not available".to_owned()))?,
-            access: DeviceAccess::new(&config.cgroups).map_err(failed)?,
+                .ok_or("NVML is not available")?,
+            access: DeviceAccess::new(&config.cgroups)?,
             runtime_dir: config.runtime_dir.clone(),
         })
     }

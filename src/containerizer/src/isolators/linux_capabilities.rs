@@ -39,9 +39,6 @@ fn allow(what: &str, wanted: &CapabilityInfo, allowed: &CapabilityInfo) -> Resul
 impl LinuxCapabilities {
     /// With what `--effective_capabilities` and `--bounding_capabilities` say.
     pub fn new(privileges: &Privileges) -> Result<LinuxCapabilities, String> {
-        if !nix::unistd::geteuid().is_root() {
-            return Err("Linux capabilities isolator requires root permissions".to_owned());
-        }
         let Privileges { effective, bounding, .. } = privileges.clone();
         if let (Some(effective), Some(bounding)) = (&effective, &bounding)
             && !set(effective).is_subset(&set(bounding))

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use nix::sys::stat::{Mode, SFlag, mknod};
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerMountInfo};
-use proto::mesos::{DeviceAccess, DeviceWhitelist};
+use proto::mesos::{DeviceAccess};
 
 use super::rootfs;
 use crate::isolator::Isolator;
@@ -47,9 +47,9 @@ fn device(allowed: &DeviceAccess) -> Result<Device, String> {
 
 impl LinuxDevices {
     /// Looks the devices up.
-    pub fn new(runtime_dir: &Path, allowed: Option<&DeviceWhitelist>) -> Result<LinuxDevices, String> {
-        let devices = allowed.iter().flat_map(|list| &list.allowed_devices).map(device).collect::<Result<_, _>>()?;
-        Ok(LinuxDevices { runtime_dir: runtime_dir.to_owned(), devices })
+    pub fn new(config: &crate::Config) -> Result<LinuxDevices, String> {
+        let devices = config.cgroups.allowed_devices.iter().flat_map(|list| &list.allowed_devices).map(device).collect::<Result<_, _>>()?;
+        Ok(LinuxDevices { runtime_dir: config.runtime_dir.clone(), devices })
     }
 }
 

@@ -38,13 +38,15 @@ fn inside(name: &str) -> Result<&Path, String> {
     if stays { Ok(path) } else { Err(format!("Seccomp profile '{name}' is not in the directory of profiles")) }
 }
 
+/// `--seccomp_config_dir`, which the isolator requires.
+pub fn directory(privileges: &Privileges) -> Result<PathBuf, String> {
+    privileges.seccomp_directory.clone().ok_or_else(|| "Missing required `--seccomp_config_dir` flag".to_owned())
+}
+
 impl LinuxSeccomp {
     /// Reads the usual profile.
     pub fn new(privileges: &Privileges) -> Result<LinuxSeccomp, String> {
-        if !nix::unistd::geteuid().is_root() {
-            return Err("Linux Seccomp isolator requires root permissions".to_owned());
-        }
-        let directory = privileges.seccomp_directory.clone().ok_or("Missing required `--seccomp_config_dir` flag")?;
+        let directory = directory(privileges)?;
         let usual = privileges.seccomp_profile.as_ref().map(|name| read(&directory.join(name))).transpose()?;
         Ok(LinuxSeccomp { directory, usual })
     }

@@ -79,27 +79,38 @@ pub struct NetworkCni {
     containers: Mutex<HashMap<ContainerId, Container>>,
 }
 
-fn attachable(config: &Config) -> Result<Option<Attachable>, String> {
-    let NetworkSettings { plugins_dir, config_dir, persist, .. } = &config.networks;
+/// The directories of plugins and of configurations; `None` if neither flag is set.
+pub fn directories(settings: &NetworkSettings) -> Result<Option<(String, String)>, String> {
+    let NetworkSettings { plugins_dir, config_dir, .. } = settings;
     if plugins_dir.is_none() && config_dir.is_none() {
         return Ok(None);
     }
+    let given = |value: &Option<String>, flag: &str| {
+        value.clone().filter(|value| !value.is_empty()).ok_or_else(|| format!("Missing required '--{flag}' flag"))
+    };
+    Ok(Some((given(plugins_dir, "network_cni_plugins_dir")?, given(config_dir, "network_cni_config_dir")?)))
+}
+
+/// [`directories`], if this machine can attach containers to networks. Changes nothing.
+pub fn usable_directories(settings: &NetworkSettings) -> Result<Option<(String, String)>, String> {
+    let Some((plugins, directory)) = directories(settings)? else { return Ok(None) };
+    if !Path::new(&directory).exists() {
+        return Err(format!("The CNI network configuration directory '{directory}' does not exist"));
+    }
+    networks::list(Path::new(&directory)).map_err(|error| format!("Unable to load CNI config: {error}"))?;
     if !nix::unistd::geteuid().is_root() {
         return Err("The 'network/cni' isolator requires root permissions".to_owned());
     }
     if !["mnt", "net", "uts"].iter().all(|name| Path::new("/proc/self/ns").join(name).exists()) {
         return Err("The 'network/cni' isolator requires network, mount and UTS namespace support".to_owned());
     }
-    let given = |value: &Option<String>, flag: &str| {
-        value.clone().filter(|value| !value.is_empty()).ok_or_else(|| format!("Missing required '--{flag}' flag"))
-    };
-    let plugins = given(plugins_dir, "network_cni_plugins_dir")?;
-    let directory = given(config_dir, "network_cni_config_dir")?;
-    if !Path::new(&directory).exists() {
-        return Err(format!("The CNI network configuration directory '{directory}' does not exist"));
-    }
+    Ok(Some((plugins, directory)))
+}
+
+fn attachable(config: &Config) -> Result<Option<Attachable>, String> {
+    let Some((plugins, directory)) = usable_directories(&config.networks)? else { return Ok(None) };
     let networks = Networks::new(plugins, directory.into()).map_err(|error| format!("Unable to load CNI config: {error}"))?;
-    let root = if *persist { &config.work_dir } else { &config.runtime_dir }.join(ROOT);
+    let root = if config.networks.persist { &config.work_dir } else { &config.runtime_dir }.join(ROOT);
     let made = std::fs::create_dir_all(&root).and_then(|()| mounts::share(&root)).and_then(|()| root.canonicalize());
     let root = made.map_err(|error| {
         let root = root.display();

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use crate::error::Error;
 use crate::ContainerId;
 use crate::cgroups;
-use crate::config::{Config, LauncherKind, PortSettings};
+use crate::config::{Config, PortSettings};
 use crate::isolator::{Isolator, Limited, Recovered, Update};
 
 #[derive(Debug, Default)]
@@ -54,9 +54,6 @@ pub struct NetworkPorts(Arc<Shared>);
 impl NetworkPorts {
     /// Needs the Linux launcher.
     pub fn new(config: &Config) -> Result<NetworkPorts, String> {
-        if config.launcher != LauncherKind::Linux {
-            return Err("The 'network/ports' isolator requires the 'linux' launcher".to_owned());
-        }
         let (settings, root) = (&config.cgroups, &config.cgroups.root);
         let freezer = Hierarchies::at(&settings.hierarchy).prepare(&settings.hierarchy, "freezer", root);
         let shared = Arc::new(Shared {

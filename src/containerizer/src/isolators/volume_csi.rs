@@ -34,12 +34,16 @@ pub fn is_csi_volume(volume: &Volume) -> bool {
     volume.source.as_ref().is_some_and(|source| source.r#type() == Type::CsiVolume)
 }
 
+const NO_SERVER: &str = "No CSI server is provided";
+
+/// The isolator needs `--csi_plugin_config_dir`.
+pub fn check_flags(config: &Config) -> Result<(), String> {
+    config.csi_config_dir.as_ref().map(drop).ok_or_else(|| NO_SERVER.to_owned())
+}
+
 /// `volume/csi`
 pub fn new(config: &Config) -> Result<DriverVolumes<Plugins>, String> {
-    if !config.isolation.iter().any(|name| name == "filesystem/linux") {
-        return Err("'filesystem/linux' isolator must be used".to_owned());
-    }
-    let plugins = config.plugin_volumes.clone().ok_or("No CSI server is provided")?;
+    let plugins = config.plugin_volumes.clone().ok_or(NO_SERVER)?;
     DriverVolumes::new(Plugins(plugins), config.work_dir.join("isolators/volume/csi"), &config.sandbox_directory)
 }
 

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use agent::flags::{AgentFlags, Host};
+use agent::plan::{Machine, Plan};
 use master::flags::MasterFlags;
 use stout::flags::{FlagsError, Loaded, Outcome, Source};
 
@@ -76,13 +77,13 @@ pub fn master_flags(
     Ok(loaded)
 }
 
-/// An agent's flags; its directories are made.
+/// An agent's flags and plan; its directories are made.
 pub fn agent_flags(
     flags: &ClusterFlags,
     environment: &BTreeMap<String, String>,
     index: i32,
     master: &str,
-) -> Result<Loaded<AgentFlags>, LocalError> {
+) -> Result<(Loaded<AgentFlags>, Plan), LocalError> {
     let [work_dir, runtime_dir] =
         ["work", "run"].map(|name| format!("{}/agents/{index}/{name}", flags.work_dir));
     create(&work_dir)?;
@@ -114,8 +115,11 @@ pub fn agent_flags(
     let load_agent = |source: &Source<'_>| AgentFlags::load(source, &Host::detect());
     let loaded =
         load("mesos-agent", &arguments, environment, load_agent).map_err(LocalError::AgentFlags)?;
-    loaded.check().map_err(LocalError::AgentFlags)?;
-    Ok(loaded)
+    let plan = Plan::new(&loaded, &Machine::local()).map_err(|errors| {
+        let errors: Vec<FlagsError> = errors.into_iter().map(FlagsError::from).collect();
+        LocalError::AgentFlags(FlagsError::Invalid(daemon::obstacles::together(&errors)))
+    })?;
+    Ok((loaded, plan))
 }
 
 /// In a build directory the helper programs are where this program is.
@@ -155,7 +159,7 @@ mod tests {
             (1, Some("c"))
         );
         let agents =
-            [0, 1].map(|index| agent_flags(&flags, &environment, index, "127.0.0.1:1").unwrap());
+            [0, 1].map(|index| agent_flags(&flags, &environment, index, "127.0.0.1:1").unwrap().0);
         assert_ne!(
             agents[0].directories.work_dir,
             agents[1].directories.work_dir

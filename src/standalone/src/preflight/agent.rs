@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use agent::flags::AgentFlags;
-use agent::{launcher_dir, program, recovery, settings};
+use agent::plan::{self, CorePlan};
+use agent::{launcher_dir, recovery};
 use agent_core::recovered::RecoveredState;
 use agent_core::{Agent, Effect, Event, Time};
 use libprocess::Address;
@@ -16,17 +17,16 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     if let Some(target) = rollback_to {
         rollback::check_flags(&argv, release::AGENT_FLAGS, target, report);
     }
-    let Some(flags) = flags::tell(AgentFlags::examine(&argv, &flags::environment()), report) else { return };
-    let running = agent::kernel::Kernel::probe();
-    report.fine(agent::kernel::summary(&running));
-    agent::kernel::warnings(&flags, &running).iter().for_each(|warning| report.warn(warning));
+    let (examined, core) = plan::examine(&argv, &flags::environment());
+    let Some(flags) = flags::tell(examined, report) else { return };
+    plan::Machine::local().kernel.iter().for_each(|kernel| report.fine(plan::kernel::summary(kernel)));
     let launcher_dir = launcher_dir::find(&flags);
     let missing = launcher_dir::missing(&launcher_dir);
     match missing.as_slice() {
         [] => report.fine(format!("the executors and helpers are in {}", launcher_dir.display())),
         _ => report.problem(format!("{} has no {} (see --launcher_dir)", launcher_dir.display(), missing.join(", "))),
     }
-    let place = match upgrade::Place::of(program::listen(&flags.address)).await {
+    let place = match upgrade::Place::of(flags.address.listen()).await {
         Ok(place) => place,
         Err(text) => return report.problem(text),
     };
@@ -49,14 +49,14 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     match recovery::inspect(work_dir, &flags.directories.runtime_dir) {
         Ok(found) => {
             rollback::check_drain(&found, rollback_to, report);
-            check_recovery(&flags, address, found, report);
+            check_recovery(&flags, core, address, found, report);
         }
         Err(text) => report.problem(format!("what the agent left in {work_dir} cannot be read: {text}")),
     }
 }
 
 /// Lets an agent decide about what was found, without doing what it decides.
-fn check_recovery(flags: &AgentFlags, address: Address, found: RecoveredState, report: &mut Report) {
+fn check_recovery(flags: &AgentFlags, core: Option<CorePlan>, address: Address, found: RecoveredState, report: &mut Report) {
     let work_dir = &flags.directories.work_dir;
     if let Some(agent) = &found.slave {
         let executors = || agent.frameworks.iter().flat_map(|framework| &framework.executors);
@@ -74,7 +74,9 @@ fn check_recovery(flags: &AgentFlags, address: Address, found: RecoveredState, r
     if found.rebooted {
         report.warn("the machine was started anew since: no task can be running");
     }
-    let config = match settings::config(flags, address) {
+    // Without it, the errors that have been reported keep the agent from getting this far.
+    let Some(core) = core else { return };
+    let config = match core.config(flags, address) {
         Ok(config) => config,
         Err(error) => return report.problem(error),
     };

@@ -131,18 +131,22 @@ fn keep_sampling(shared: &Weak<Shared>, sampling: &PerfSampling) {
     }
 }
 
+/// A sample must end before the next one begins.
+pub fn check_times(sampling: &crate::cgroups::PerfSampling) -> Result<(), String> {
+    let (duration, interval) = (sampling.duration, sampling.interval);
+    if duration > interval {
+        return Err(format!("Sampling perf for duration ({duration:?}) > interval ({interval:?}) is not supported."));
+    }
+    Ok(())
+}
+
 impl PerfEvent {
     /// Tries the events that the operator wants.
     pub fn new(settings: &Settings) -> Result<PerfEvent, String> {
         let shared = Arc::new(Shared::default());
         if let Some(sampling) = settings.perf.clone() {
             perf(&["--version".to_owned()]).map_err(|_| "Perf is not supported")?;
-            if sampling.duration > sampling.interval {
-                let (duration, interval) = (sampling.duration, sampling.interval);
-                return Err(format!(
-                    "Sampling perf for duration ({duration:?}) > interval ({interval:?}) is not supported."
-                ));
-            }
+            check_times(&sampling)?;
             let events = sampling.events.iter().flat_map(|event| ["--event".to_owned(), event.clone()]);
             let trial: Vec<String> = ["stat".to_owned()].into_iter().chain(events).chain(["true".to_owned()]).collect();
             perf(&trial).map_err(|_| format!("Invalid perf events: {{ {} }}", sampling.events.join(", ")))?;

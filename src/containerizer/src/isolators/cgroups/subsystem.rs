@@ -78,6 +78,28 @@ impl Subsystem for Plain {
     }
 }
 
+fn failed(controller: &str, error: &str) -> String {
+    format!("Failed to create subsystem '{controller}': {error}")
+}
+
+/// What [`create`] would refuse on any machine.
+pub fn check_flags(controller: &str, settings: &Settings) -> Result<(), String> {
+    let checked = match controller {
+        "net_cls" => net_cls::NetCls::new(settings).map(drop),
+        "perf_event" => settings.perf.iter().try_for_each(perf_event::check_times),
+        _ => Ok(()),
+    };
+    checked.map_err(|error| failed(controller, &error))
+}
+
+/// What [`create`] would refuse on this machine. Runs no program.
+pub fn check_machine(controller: &str, settings: &Settings) -> Result<(), String> {
+    match controller {
+        "devices" => devices::Devices::new(settings).map(drop).map_err(|error| failed(controller, &error)),
+        _ => check_flags(controller, settings),
+    }
+}
+
 /// Makes one, and checks that the kernel can do what it needs; `root` is the cgroup of all containers.
 pub fn create(controller: &'static str, settings: &Settings, root: &Cgroup) -> Result<Box<dyn Subsystem>, String> {
     Ok(match controller {

@@ -41,18 +41,12 @@ impl XfsSettings {
 
     /// Changes nothing. A directory that does not exist yet is judged by the one in which it would be created.
     pub(crate) fn check(&self, work_dir: &Path) -> Result<(), String> {
-        let failed = |why: String| format!("Failed to create isolator 'disk/xfs': {why}");
         for root in self.roots(work_dir) {
             let existing = root
                 .ancestors()
                 .find(|path| path.exists())
                 .unwrap_or(Path::new("."));
-            Filesystem::of(existing).map_err(|error| failed(error.to_string()))?;
-        }
-        if !nix::unistd::geteuid().is_root() {
-            return Err(failed(
-                "The XFS disk isolator requires running as root.".to_owned(),
-            ));
+            Filesystem::of(existing).map_err(|error| error.to_string())?;
         }
         Ok(())
     }

@@ -82,16 +82,21 @@ pub fn read(path: &Path, name: &str) -> Result<Configuration, String> {
     }
 }
 
-/// The file of each network; the first one counts, in the order of names.
-fn load(directory: &Path, plugins: &str) -> Result<BTreeMap<String, PathBuf>, String> {
+/// The files in the directory, in the order of names.
+pub fn list(directory: &Path) -> Result<Vec<PathBuf>, String> {
     let entries = std::fs::read_dir(directory).map_err(|error| {
         let path = directory.display();
         format!("Unable to list the CNI network configuration directory '{path}': {}", stout::strerror(&error))
     })?;
     let mut paths: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).filter(|path| !path.is_dir()).collect();
     paths.sort_unstable();
+    Ok(paths)
+}
+
+/// The file of each network; the first one counts, in the order of names.
+fn load(directory: &Path, plugins: &str) -> Result<BTreeMap<String, PathBuf>, String> {
     let mut files = BTreeMap::new();
-    for path in paths {
+    for path in list(directory)? {
         let shown = path.display();
         match check(&path, plugins) {
             Ok(name) if files.contains_key(&name) => tracing::error!(

@@ -2,36 +2,22 @@
 
 use std::path::PathBuf;
 
-use containerizer::{IdRange, VolumeGroupSettings, XfsEnforcement, XfsSettings};
+use containerizer::{IdRange, Machine, VolumeGroupSettings, XfsEnforcement, XfsSettings};
 use proto::mesos::Resource;
 
+use super::error::{ErrorKind, PlanError};
+use super::resources::path_disks;
 use crate::flags::AgentFlags;
-use crate::settings::{SettingsError, refuse};
 
 /// For an agent that has `disk/xfs`, and these resources.
-pub(crate) fn xfs(
+pub(super) fn xfs(
     flags: &AgentFlags,
     resources: &[Resource],
-) -> Result<XfsSettings, SettingsError> {
+) -> Result<XfsSettings, PlanError> {
     let garbage = &flags.garbage;
     let projects = IdRange::parse(&garbage.xfs_project_range).map_err(|error| {
-        refuse(format!(
-            "Failed to create a containerizer: Could not create MesosContainerizer: Failed to create isolator 'disk/xfs': \
-             Failed to parse XFS project range '{}': {error}",
-            garbage.xfs_project_range
-        ))
+        PlanError::flag(format!("Failed to parse XFS project range '{}': {error}", garbage.xfs_project_range)).of_isolator("disk/xfs")
     })?;
-    let roots = resources.iter().filter_map(|resource| {
-        resource
-            .disk
-            .as_ref()?
-            .source
-            .as_ref()?
-            .path
-            .as_ref()?
-            .root
-            .as_ref()
-    });
     Ok(XfsSettings {
         projects,
         enforcement: match (
@@ -44,23 +30,23 @@ pub(crate) fn xfs(
         },
         watch_interval: garbage.container_disk_watch_interval.to_std(),
         reclaim_interval: garbage.disk_watch_interval.to_std(),
-        path_disks: roots.map(PathBuf::from).collect(),
+        path_disks: path_disks(resources).map(PathBuf::from).collect(),
     })
 }
 
 /// `None` without `--volume_gid_range`.
-pub(crate) fn groups(flags: &AgentFlags) -> Result<Option<VolumeGroupSettings>, SettingsError> {
+pub(super) fn groups(flags: &AgentFlags, machine: &Machine) -> Result<Option<VolumeGroupSettings>, PlanError> {
     let Some(text) = &flags.containerizer.volume_gid_range else {
         return Ok(None);
     };
-    let failed = |why: &str| refuse(format!("Failed to initialize volume gid manager: {why}"));
+    let failed = |kind, why: &str| PlanError::new(kind, format!("Failed to initialize volume gid manager: {why}"));
     let gids = IdRange::parse(text).map_err(|error| {
-        failed(&format!(
+        failed(ErrorKind::Flag, &format!(
             "Failed to parse volume gid range '{text}': {error}"
         ))
     })?;
-    if !nix::unistd::geteuid().is_root() {
-        return Err(failed("Volume gid manager requires root privileges"));
+    if machine.is_root == Some(false) {
+        return Err(failed(ErrorKind::Machine, "Volume gid manager requires root privileges"));
     }
     Ok(Some(VolumeGroupSettings {
         gids,

@@ -3,6 +3,8 @@
 
 use std::path::Path;
 
+use containerizer::Machine;
+
 /// The same resources in decimal; `None` if none of them is hexadecimal.
 fn in_decimal(text: &str) -> Option<String> {
     let mut found = false;
@@ -23,9 +25,9 @@ fn in_decimal(text: &str) -> Option<String> {
     found.then_some(text)
 }
 
-/// What an agent that left its state in `work_dir` made of these resources, where it is not what they say.
-pub fn as_checkpointed(text: &str, work_dir: &Path) -> Option<String> {
-    in_decimal(text).filter(|_| work_dir.join("meta/slaves/latest").exists())
+/// What an agent that left its state in `work_dir` made of these resources, where it is not what they say. Another machine may have such state.
+pub fn as_checkpointed(text: &str, work_dir: &Path, machine: &Machine) -> Option<String> {
+    in_decimal(text).filter(|_| !machine.is_local() || work_dir.join("meta/slaves/latest").exists())
 }
 
 #[cfg(test)]
@@ -39,6 +41,6 @@ mod tests {
             Some("cpus:4;x(role):16;ports:[1-2]".to_owned())
         );
         assert_eq!(in_decimal("cpus:4;set:{0x10,0x11}"), None);
-        assert_eq!(as_checkpointed("x:0x10", Path::new("/nowhere")), None);
+        assert_eq!(as_checkpointed("x:0x10", Path::new("/nowhere"), &Machine::local()), None);
     }
 }

@@ -39,7 +39,7 @@ fn known(module: &str) -> Option<Vec<String>> {
 }
 
 /// One warning for each ignored parameter.
-pub(crate) fn warnings(named: &Named) -> Vec<String> {
+pub(super) fn warnings(named: &Named) -> Vec<String> {
     let mut warnings = Vec::new();
     for (module, parameters) in &named.built_in {
         let Some(known) = known(module) else { continue };

@@ -2,19 +2,14 @@
 //!
 //! NVML is loaded only if `--isolation` has `gpu/nvidia`. That also applies to an agent with only the Docker containerizer.
 
+use containerizer::Machine;
 use containerizer::gpu::{self, ISOLATOR, Inventory, Request, SelectionError};
 use proto::mesos::Resource;
 use resources::Resources;
 
+use super::error::{ErrorKind, PlanError};
+use super::selection::Selection;
 use crate::flags::AgentFlags;
-
-fn is_enabled(flags: &AgentFlags) -> bool {
-    flags
-        .containerizer
-        .isolation
-        .split(',')
-        .any(|name| name == ISOLATOR)
-}
 
 /// The amount of `gpus` among the `configured` resources, if the operator chose one.
 fn amount(flags: &AgentFlags, configured: &[Resource]) -> Option<f64> {
@@ -31,52 +26,42 @@ fn amount(flags: &AgentFlags, configured: &[Resource]) -> Option<f64> {
     })
 }
 
-/// The GPUs to manage; `None` if `gpus` is only a number to this agent. `configured` is the result of `--resources`.
-pub fn inventory(
-    flags: &AgentFlags,
-    configured: &[Resource],
-) -> Result<Option<Inventory>, SelectionError> {
-    let indexes = flags.linux.nvidia_gpu_devices.as_deref();
-    if !is_enabled(flags) {
+/// The GPUs to manage; `None` if `gpus` is only a number to this agent, or the machine is another one.
+fn inventory(request: Request<'_>, selection: &Selection, machine: &Machine) -> Result<Option<Inventory>, SelectionError> {
+    if !selection.gpus {
         let unused = SelectionError::Flags(
             "'--nvidia_gpu_devices' can only be specified if the `--isolation` flag contains 'gpu/nvidia'",
         );
-        return indexes.map_or(Ok(None), |_| Err(unused));
+        return request.indexes.map_or(Ok(None), |_| Err(unused));
     }
-    let only_docker = !flags
-        .containerizer
-        .containerizers
-        .split(',')
-        .any(|name| name == "mesos");
+    if !machine.is_local() {
+        return request.check().map(|()| None);
+    }
     match gpu::driver() {
-        Err(SelectionError::NoLibrary(_)) if only_docker => Ok(None),
-        driver => gpu::select(
-            Request {
-                amount: amount(flags, configured),
-                indexes,
-            },
-            driver?,
-        )
-        .map(Some),
+        Err(SelectionError::NoLibrary(_)) if !selection.mesos => Ok(None),
+        driver => gpu::select(request, driver?).map(Some),
     }
 }
 
-/// Adds the GPUs that were discovered to the `configured` resources.
-pub fn complete(
+/// Adds the GPUs that were discovered to the result of `--resources`, and returns the GPUs to manage.
+pub(super) fn complete(
     flags: &AgentFlags,
+    selection: &Selection,
     mut configured: Vec<Resource>,
-) -> Result<Vec<Resource>, String> {
-    let inventory = inventory(flags, &configured)
-        .map_err(|error| format!("Failed to obtain GPU resources: {error}"))?;
-    match (inventory, amount(flags, &configured)) {
+    machine: &Machine,
+) -> Result<(Vec<Resource>, Option<Inventory>), PlanError> {
+    let request = Request { amount: amount(flags, &configured), indexes: flags.linux.nvidia_gpu_devices.as_deref() };
+    let inventory = inventory(request, selection, machine).map_err(|error| {
+        let kind = if matches!(error, SelectionError::Flags(_)) { ErrorKind::Flag } else { ErrorKind::Machine };
+        PlanError::new(kind, format!("Failed to obtain GPU resources: {error}"))
+    })?;
+    match (&inventory, request.amount) {
         (Some(inventory), None) => {
-            let discovered = Resources::parse_combined(
-                &format!("gpus:{}", inventory.minors.len()),
-                &flags.resources.default_role,
-            )?;
-            configured.extend(discovered.to_proto());
+            let discovered = Resources::parse_combined(&format!("gpus:{}", inventory.minors.len()), &flags.resources.default_role);
+            configured.extend(discovered.map_err(PlanError::flag)?.to_proto());
         }
-        (None, _) if is_enabled(flags) => {
+        (None, _) if !machine.is_local() => {}
+        (None, _) if selection.gpus => {
             tracing::warn!(
                 "'{ISOLATOR}' has no effect, because NVML (libnvidia-ml.so.1) is not installed"
             );
@@ -88,5 +73,5 @@ pub fn complete(
         }
         _ => {}
     }
-    Ok(configured)
+    Ok((configured, inventory))
 }

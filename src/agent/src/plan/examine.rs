@@ -1,0 +1,42 @@
+//! Loads the flags of a command line on this machine, and reports the errors of loading and planning together.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+
+use stout::flags::{Examined, FlagsError, Outcome};
+
+use super::{CorePlan, Machine, draft};
+use crate::flags::{AgentFlags, Host, local_source};
+
+/// The flags of this process. If they cannot be loaded, the errors include those of their plan.
+pub fn flags_of_process() -> Result<Outcome<AgentFlags>, Vec<FlagsError>> {
+    let text = |text: OsString| text.to_string_lossy().into_owned();
+    let argv: Vec<String> = std::env::args_os().map(text).collect();
+    let environment = std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect();
+    let all_errors = || examine(&argv, &environment).0.errors;
+    match AgentFlags::load(&local_source(&argv, &environment), &Host::detect()) {
+        // Without a valid level there is no log to report errors in.
+        Ok(Outcome::Run { flags, .. }) if flags.logging.level().is_err() => Err(all_errors()),
+        loaded => loaded.map_err(|_| all_errors()),
+    }
+}
+
+/// The errors and warnings that `mesos-agent` would report here with these arguments, the first of which is its name. Logs nothing.
+///
+/// The core's part of the plan is returned even if other parts have errors.
+pub fn examine(argv: &[String], environment: &BTreeMap<String, String>) -> (Examined<AgentFlags>, Option<CorePlan>) {
+    let (mut warnings, mut core) = (Vec::new(), None);
+    let source = local_source(argv, environment);
+    let mut examined = daemon::obstacles::examine(AgentFlags::defaults(&Host::detect()), &source, |flags| {
+        let draft = draft(flags, &Machine::local());
+        (warnings, core) = (draft.warnings, draft.core);
+        draft.errors.into_iter().map(FlagsError::from).collect()
+    });
+    examined.warnings.extend(warnings);
+    if examined.errors.iter().any(|error| error.flag() == Some("work_dir")) {
+        // The flag has its empty default, which is not a second error.
+        let follows = super::core_config::work_dir(&examined.flags, &Machine::local()).err().map(FlagsError::from);
+        examined.errors.retain(|error| Some(error) != follows.as_ref());
+    }
+    (examined, core)
+}

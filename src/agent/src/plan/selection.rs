@@ -1,0 +1,94 @@
+//! Which containerizers, launcher and isolators the flags select, and whether they fit together.
+//!
+//! Upstream: `Containerizer::create`, `MesosContainerizer::create`, `Store::create`.
+
+use std::collections::BTreeSet;
+
+use containerizer::{Isolation, LauncherKind, Machine};
+use daemon::modules::Named;
+
+use super::error::{Errors, PlanError};
+use crate::flags::AgentFlags;
+
+/// The only reading of `--containerizers`, `--launcher` and `--isolation`.
+pub(super) struct Selection {
+    pub mesos: bool,
+    pub docker: bool,
+    pub launcher: LauncherKind,
+    /// The isolators that run.
+    pub isolation: Isolation,
+    /// The modules in `--isolation` that run, in order.
+    pub isolator_modules: Vec<String>,
+    /// Whether `--isolation` has `gpu/nvidia`, which also applies to the Docker containerizer.
+    pub gpus: bool,
+    /// Whether it has `volume/csi`, even if the Mesos containerizer is not used.
+    pub csi: bool,
+    pub warnings: Vec<String>,
+}
+
+impl Selection {
+    /// Without the Mesos containerizer, its flags are not checked. `named` is `None` if the modules are unknown.
+    pub fn new(flags: &AgentFlags, named: Option<&Named>, machine: &Machine, errors: &mut Errors) -> Selection {
+        let given = &flags.containerizer;
+        let names: Vec<&str> = given.containerizers.split(',').collect();
+        let distinct: BTreeSet<&str> = names.iter().copied().collect();
+        if distinct.len() != names.len() {
+            errors.push(PlanError::flag(format!("Duplicate entries found in --containerizer flag '{}'", given.containerizers)).of_containerizer());
+        }
+        for name in distinct.iter().filter(|name| !["mesos", "docker"].contains(name)) {
+            errors.push(PlanError::flag(format!("Unknown or unsupported containerizer: {name}")).of_containerizer());
+        }
+        let resolved = Isolation::resolve(&given.isolation);
+        let mut selection = Selection {
+            mesos: distinct.contains("mesos"),
+            docker: distinct.contains("docker"),
+            launcher: LauncherKind::Posix,
+            isolation: Isolation::default(),
+            isolator_modules: Vec::new(),
+            gpus: resolved.isolation.has(containerizer::gpu::ISOLATOR),
+            csi: resolved.isolation.has("volume/csi"),
+            warnings: resolved.warnings,
+        };
+        if selection.mesos {
+            errors.extend(resolved.errors);
+            errors.keep(check_images(flags, &resolved.isolation));
+            selection.launcher = errors.keep(launcher(&given.launcher)).unwrap_or(LauncherKind::Posix);
+            errors.extend(resolved.isolation.unmet_requirements(selection.launcher, machine));
+            let is_missing = |name: &&String| named.is_some_and(|named| !named.built_in.contains_key(*name) && !named.programs.contains_key(*name));
+            errors.extend(resolved.modules.iter().filter(is_missing).map(|name| Isolation::unknown(name)));
+            (selection.isolation, selection.isolator_modules) = (resolved.isolation, resolved.modules);
+        }
+        selection
+    }
+}
+
+fn launcher(name: &str) -> Result<LauncherKind, PlanError> {
+    match name {
+        "posix" => Ok(LauncherKind::Posix),
+        "linux" => Ok(LauncherKind::Linux),
+        other => Err(PlanError::flag(format!("Failed to create launcher: Unknown or unsupported launcher: {other}")).of_mesos()),
+    }
+}
+
+/// What `--image_providers` requires.
+fn check_images(flags: &AgentFlags, isolation: &Isolation) -> Result<(), PlanError> {
+    let Some(providers) = &flags.images.image_providers else { return Ok(()) };
+    let refused = |text: &str| Err(PlanError::flag(text).of_mesos());
+    if !isolation.has("filesystem/linux") {
+        return refused("The 'filesystem/linux' isolator must be enabled for container image support");
+    }
+    if flags.containerizer.launcher != "linux" {
+        return refused("The 'linux' launcher must be used for container image support");
+    }
+    let is_known = |name: &&str| ["docker", "appc"].iter().any(|known| name.eq_ignore_ascii_case(known));
+    if let Some(name) = stout::strings::tokenize(providers, ",").into_iter().find(|name| !is_known(name)) {
+        return refused(&format!("Failed to create provisioner: Failed to create image stores: Unknown image type '{name}'"));
+    }
+    if flags.images.docker() && !isolation.has("docker/runtime") {
+        return Err(PlanError::flag(
+            "Docker runtime isolator has to be specified if 'DOCKER' is included in 'image_providers'. Please add \
+             'docker/runtime' to '--isolation' flags",
+        ));
+    }
+    Ok(())
+}
