@@ -31,7 +31,8 @@ fn hook(name: &str, named: &Named, host: &Host) -> Result<Box<dyn Hook>, String>
 
 /// The hooks, in the order of the flag.
 pub(crate) fn create(flag: &str, named: &Named, host: &Host) -> Result<Hooks, String> {
-    let names: Vec<&str> = flag.split(',')
+    let names: Vec<&str> = flag
+        .split(',')
         .map(str::trim)
         .filter(|name| !name.is_empty())
         .collect();
@@ -61,7 +62,11 @@ mod tests {
 
     fn names(hooks: &str) -> Result<Vec<String>, String> {
         let flags = crate::flags::tests::load(&[MODULES]);
-        let hooks = create(hooks, &Named::read(flags.operation.modules.as_deref(), None), &Host::default())?;
+        let hooks = create(
+            hooks,
+            &Named::read(flags.operation.modules.as_deref(), None),
+            &Host::default(),
+        )?;
         Ok(hooks.iter().map(|hook| hook.name().to_owned()).collect())
     }
 

@@ -24,22 +24,39 @@ impl LoadLimits {
     /// Reads the module's parameters. `interval` is `--qos_correction_interval_min`.
     pub fn new(parameters: Parameters, interval: Duration) -> Result<LoadLimits, String> {
         let interval = interval.max(LOAD_INTERVAL);
-        let mut limits = LoadLimits { five: None, fifteen: None, interval };
+        let mut limits = LoadLimits {
+            five: None,
+            fifteen: None,
+            interval,
+        };
         for (key, value) in parameters {
             let limit = match key.as_str() {
                 "load_threshold_5min" => &mut limits.five,
                 "load_threshold_15min" => &mut limits.fifteen,
                 _ => continue,
             };
-            *limit = Some(value.parse().map_err(|_| format!("'{value}' of '{key}' is no number"))?);
+            *limit = Some(
+                value
+                    .parse()
+                    .map_err(|_| format!("'{value}' of '{key}' is no number"))?,
+            );
         }
         Ok(limits)
     }
 
     /// Whether what `/proc/loadavg` says is too much.
     fn exceeded(&self, load: &str) -> bool {
-        let averages: Vec<f64> = load.split_whitespace().take(3).filter_map(|average| average.parse().ok()).collect();
-        let above = |at: usize, limit: Option<f64>| averages.get(at).zip(limit).is_some_and(|(load, limit)| *load > limit);
+        let averages: Vec<f64> = load
+            .split_whitespace()
+            .take(3)
+            .filter_map(|average| average.parse().ok())
+            .collect();
+        let above = |at: usize, limit: Option<f64>| {
+            averages
+                .get(at)
+                .zip(limit)
+                .is_some_and(|(load, limit)| *load > limit)
+        };
         above(1, self.five) || above(2, self.fifteen)
     }
 
@@ -50,11 +67,16 @@ impl LoadLimits {
             interval.tick().await;
             match std::fs::read_to_string("/proc/loadavg") {
                 Ok(load) if self.exceeded(&load) => {
-                    tracing::info!("The load average {} exceeds a threshold of the QoS controller", load.trim());
+                    tracing::info!(
+                        "The load average {} exceeds a threshold of the QoS controller",
+                        load.trim()
+                    );
                     let _ = agent.send(Input::Event(Event::Overloaded)).await;
                 }
                 Ok(_) => {}
-                Err(error) => tracing::error!("Failed to fetch system load: {}", stout::strerror(&error)),
+                Err(error) => {
+                    tracing::error!("Failed to fetch system load: {}", stout::strerror(&error))
+                }
             }
         }
     }
@@ -66,7 +88,11 @@ mod tests {
 
     #[test]
     fn one_average_above_its_limit_is_too_much() {
-        let limits = LoadLimits::new(vec![("load_threshold_5min".to_owned(), "3.5".to_owned())], Duration::ZERO).unwrap();
+        let limits = LoadLimits::new(
+            vec![("load_threshold_5min".to_owned(), "3.5".to_owned())],
+            Duration::ZERO,
+        )
+        .unwrap();
         assert!(limits.exceeded("0.00 3.51 0.00 1/234 5678"));
         assert!(!limits.exceeded("9.99 3.50 9.99 1/234 5678"));
         assert!(!limits.exceeded("nonsense"));

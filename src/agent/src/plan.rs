@@ -93,21 +93,50 @@ fn draft(flags: &AgentFlags, machine: &Machine) -> Draft {
     errors.add(ErrorKind::Flag, listen_errors(flags, machine));
 
     let (modules, of_containers) = modules::plan(flags, named.as_ref(), &selection, errors);
-    errors.add(ErrorKind::Machine, machine.kernel.iter().flat_map(|kernel| kernel::errors(flags, &selection, kernel)));
+    errors.add(
+        ErrorKind::Machine,
+        machine
+            .kernel
+            .iter()
+            .flat_map(|kernel| kernel::errors(flags, &selection, kernel)),
+    );
     let work_dir = errors.keep(core_config::work_dir(flags, machine));
     let directory = work_dir.as_ref().unwrap_or(&flags.directories.work_dir);
     let offer = resources::plan(flags, &selection, directory, machine, errors);
     let ip6 = errors.keep(core_config::ip6(flags));
-    let containers = containers::plan(flags, &selection, directory, offer.as_ref(), of_containers, machine, errors);
+    let containers = containers::plan(
+        flags,
+        &selection,
+        directory,
+        offer.as_ref(),
+        of_containers,
+        machine,
+        errors,
+    );
     errors.extend(containerizer::check(&containers, machine));
-    let security = security::plan(flags, named.as_ref().map(|_| &modules.host), machine, errors);
+    let security = security::plan(
+        flags,
+        named.as_ref().map(|_| &modules.host),
+        machine,
+        errors,
+    );
     errors.keep(master.map_or(Ok(()), check_election));
     errors.keep(containers::check_csi(flags, &selection, machine));
     errors.keep(check_providers(flags, machine));
     let executor_socket = errors.keep(executor_socket::location(flags).map_err(PlanError::flag));
 
-    let of_kernel = machine.kernel.iter().flat_map(|kernel| kernel::warnings(&selection.isolation, kernel));
-    let warnings: Vec<Warning> = selection.warnings.iter().cloned().chain(of_kernel).map(Warning).chain(flags.warnings()).collect();
+    let of_kernel = machine
+        .kernel
+        .iter()
+        .flat_map(|kernel| kernel::warnings(&selection.isolation, kernel));
+    let warnings: Vec<Warning> = selection
+        .warnings
+        .iter()
+        .cloned()
+        .chain(of_kernel)
+        .map(Warning)
+        .chain(flags.warnings())
+        .collect();
     let core = (|| {
         let offer = offer?;
         Some(CorePlan {
@@ -124,14 +153,30 @@ fn draft(flags: &AgentFlags, machine: &Machine) -> Draft {
     let plan = (|| {
         errors.is_empty().then_some(())?;
         let (master, machine, warnings) = (master?.to_owned(), machine.clone(), warnings.clone());
-        Some(Plan { machine, warnings, master, core: core.clone()?, containers, modules, security: security?, executor_socket: executor_socket? })
+        Some(Plan {
+            machine,
+            warnings,
+            master,
+            core: core.clone()?,
+            containers,
+            modules,
+            security: security?,
+            executor_socket: executor_socket?,
+        })
     })();
-    Draft { errors, warnings, core, plan }
+    Draft {
+        errors,
+        warnings,
+        core,
+        plan,
+    }
 }
 
 /// The `LIBPROCESS_*` variables of this process say nothing about another machine.
 fn listen_errors(flags: &AgentFlags, machine: &Machine) -> Vec<String> {
-    let of_environment = libprocess::Config::from_env().err().map(|error| error.to_string());
+    let of_environment = libprocess::Config::from_env()
+        .err()
+        .map(|error| error.to_string());
     let mut errors = flags.address.listen().errors();
     errors.retain(|error| machine.is_local() || Some(error) != of_environment.as_ref());
     errors
@@ -139,13 +184,27 @@ fn listen_errors(flags: &AgentFlags, machine: &Machine) -> Vec<String> {
 
 fn check_election(master: &str) -> Result<(), PlanError> {
     if master.starts_with("zk://") {
-        zookeeper::Url::for_election(master).map_err(|error| PlanError::flag(format!("Failed to create a master detector: {error}")))?;
+        zookeeper::Url::for_election(master).map_err(|error| {
+            PlanError::flag(format!("Failed to create a master detector: {error}"))
+        })?;
     }
     Ok(())
 }
 
 fn check_providers(flags: &AgentFlags, machine: &Machine) -> Result<(), PlanError> {
-    let directory = flags.resources.resource_provider_config_dir.as_deref().filter(|_| machine.is_local());
-    let failed = |error| PlanError::file(format!("Failed to create local resource provider daemon: {error}"));
-    directory.map_or(Ok(()), |directory| local_providers::Configs::open(directory).map(drop).map_err(failed))
+    let directory = flags
+        .resources
+        .resource_provider_config_dir
+        .as_deref()
+        .filter(|_| machine.is_local());
+    let failed = |error| {
+        PlanError::file(format!(
+            "Failed to create local resource provider daemon: {error}"
+        ))
+    };
+    directory.map_or(Ok(()), |directory| {
+        local_providers::Configs::open(directory)
+            .map(drop)
+            .map_err(failed)
+    })
 }

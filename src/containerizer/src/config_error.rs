@@ -27,11 +27,17 @@ impl ConfigError {
 
     /// An error of the Mesos containerizer.
     pub(crate) fn of_mesos(kind: ConfigErrorKind, cause: &str) -> ConfigError {
-        ConfigError::new(kind, format!("Could not create MesosContainerizer: {cause}"))
+        ConfigError::new(
+            kind,
+            format!("Could not create MesosContainerizer: {cause}"),
+        )
     }
 
     /// An error of one isolator.
     pub(crate) fn of_isolator(kind: ConfigErrorKind, name: &str, cause: &str) -> ConfigError {
-        ConfigError::of_mesos(kind, &format!("Failed to create isolator '{name}': {cause}"))
+        ConfigError::of_mesos(
+            kind,
+            &format!("Failed to create isolator '{name}': {cause}"),
+        )
     }
 }

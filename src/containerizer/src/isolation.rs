@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use crate::config_error::{ConfigError, ConfigErrorKind as Kind};
 use crate::isolator::Isolators;
-use crate::isolators::row::{Context, Controllers, Group, KernelFeature, Requirement, Row, Unnamed};
+use crate::isolators::row::{
+    Context, Controllers, Group, KernelFeature, Requirement, Row, Unnamed,
+};
 use crate::isolators::{MISSING, Missing, TABLE, gpu_nvidia};
 use crate::provisioner::Provisioner;
 use crate::{Config, LauncherKind, Machine, launcher};
@@ -43,7 +45,9 @@ impl Default for Isolation {
 
 /// The rows that a name in `--isolation` stands for.
 fn rows_named(name: &str) -> impl Iterator<Item = &'static Row> {
-    TABLE.iter().filter(move |row| row.unnamed != Unnamed::Internal && (row.name == name || row.old_names.contains(&name)))
+    TABLE.iter().filter(move |row| {
+        row.unnamed != Unnamed::Internal && (row.name == name || row.old_names.contains(&name))
+    })
 }
 
 impl Resolved {
@@ -73,22 +77,47 @@ impl Resolved {
 impl Isolation {
     /// Reads `--isolation`.
     pub fn resolve(flag: &str) -> Resolved {
-        let isolation = Isolation { enabled: BTreeSet::new(), implied: BTreeSet::new() };
-        let mut resolved = Resolved { isolation, modules: Vec::new(), errors: Vec::new(), warnings: Vec::new() };
+        let isolation = Isolation {
+            enabled: BTreeSet::new(),
+            implied: BTreeSet::new(),
+        };
+        let mut resolved = Resolved {
+            isolation,
+            modules: Vec::new(),
+            errors: Vec::new(),
+            warnings: Vec::new(),
+        };
         let names = stout::strings::tokenize(flag, ",");
         let mut seen = BTreeSet::new();
-        let groups: Vec<Group> = names.iter().filter(|name| seen.insert(**name)).filter_map(|name| resolved.add(name)).collect();
+        let groups: Vec<Group> = names
+            .iter()
+            .filter(|name| seen.insert(**name))
+            .filter_map(|name| resolved.add(name))
+            .collect();
 
         let mut conflicts = Vec::new();
         if seen.len() != names.len() {
-            conflicts.push(format!("Duplicate entries found in --isolation flag '[ {} ]'", names.join(", ")));
+            conflicts.push(format!(
+                "Duplicate entries found in --isolation flag '[ {} ]'",
+                names.join(", ")
+            ));
         }
-        for (group, what) in [(Group::Filesystem, "filesystem"), (Group::Network, "network")] {
+        for (group, what) in [
+            (Group::Filesystem, "filesystem"),
+            (Group::Network, "network"),
+        ] {
             if groups.iter().filter(|named| **named == group).count() > 1 {
-                conflicts.push(format!("Using multiple {what} isolators simultaneously is disallowed"));
+                conflicts.push(format!(
+                    "Using multiple {what} isolators simultaneously is disallowed"
+                ));
             }
         }
-        resolved.errors.splice(..0, conflicts.iter().map(|text| ConfigError::of_mesos(Kind::Flag, text)));
+        resolved.errors.splice(
+            ..0,
+            conflicts
+                .iter()
+                .map(|text| ConfigError::of_mesos(Kind::Flag, text)),
+        );
 
         let Isolation { enabled, implied } = &mut resolved.isolation;
         let defaults = TABLE.iter().filter(|row| match row.unnamed {
@@ -97,7 +126,10 @@ impl Isolation {
             Unnamed::Always | Unnamed::Internal => true,
         });
         enabled.extend(defaults.map(|row| row.name));
-        let implications = TABLE.iter().filter(|row| enabled.contains(row.name)).flat_map(|row| row.implies);
+        let implications = TABLE
+            .iter()
+            .filter(|row| enabled.contains(row.name))
+            .flat_map(|row| row.implies);
         implied.extend(implications.filter(|name| !enabled.contains(*name)));
         enabled.extend(implied.iter());
         resolved
@@ -105,18 +137,31 @@ impl Isolation {
 
     /// The error for a name that is neither an isolator nor a loaded module.
     pub fn unknown(name: &str) -> ConfigError {
-        let remedy = if name.contains('_') && !name.contains('/') { ": modules must be listed in --modules or --modules_dir" } else { "" };
-        ConfigError::of_mesos(Kind::Flag, &format!("Unknown or unsupported isolator '{name}'{remedy}"))
+        let remedy = if name.contains('_') && !name.contains('/') {
+            ": modules must be listed in --modules or --modules_dir"
+        } else {
+            ""
+        };
+        ConfigError::of_mesos(
+            Kind::Flag,
+            &format!("Unknown or unsupported isolator '{name}'{remedy}"),
+        )
     }
 
     /// All names of built-in isolators that `--isolation` accepts, without the deprecated ones.
     pub fn known_names() -> impl Iterator<Item = &'static str> {
-        TABLE.iter().filter(|row| row.unnamed != Unnamed::Internal).map(|row| row.name)
+        TABLE
+            .iter()
+            .filter(|row| row.unnamed != Unnamed::Internal)
+            .map(|row| row.name)
     }
 
     /// Whether this built-in isolator is enabled.
     pub fn has(&self, name: &str) -> bool {
-        debug_assert!(TABLE.iter().any(|row| row.name == name), "there is no isolator '{name}'");
+        debug_assert!(
+            TABLE.iter().any(|row| row.name == name),
+            "there is no isolator '{name}'"
+        );
         self.enabled.contains(name)
     }
 
@@ -131,8 +176,12 @@ impl Isolation {
 
     /// The enabled rows, with only the first of those that share the cgroups isolator.
     fn distinct_rows(&self) -> impl Iterator<Item = &'static Row> {
-        let first = self.rows().find(|row| row.controllers.is_some()).map(|row| row.name);
-        self.rows().filter(move |row| row.controllers.is_none() || Some(row.name) == first)
+        let first = self
+            .rows()
+            .find(|row| row.controllers.is_some())
+            .map(|row| row.name);
+        self.rows()
+            .filter(move |row| row.controllers.is_none() || Some(row.name) == first)
     }
 
     /// The cgroup controllers that are named, and those that `cgroups/all` adds if the kernel has them.
@@ -141,13 +190,19 @@ impl Isolation {
             Some(Controllers::These(controllers)) => controllers.iter().copied(),
             _ => [].iter().copied(),
         };
-        let all = self.rows().any(|row| row.controllers == Some(Controllers::Available));
-        (self.rows().flat_map(listed).collect(), TABLE.iter().filter(|_| all).flat_map(listed).collect())
+        let all = self
+            .rows()
+            .any(|row| row.controllers == Some(Controllers::Available));
+        (
+            self.rows().flat_map(listed).collect(),
+            TABLE.iter().filter(|_| all).flat_map(listed).collect(),
+        )
     }
 
     /// What each isolator needs of the kernel.
     pub fn kernel_needs(&self) -> impl Iterator<Item = (&'static str, KernelFeature)> {
-        self.rows().flat_map(|row| row.kernel.iter().map(|feature| (row.name, *feature)))
+        self.rows()
+            .flat_map(|row| row.kernel.iter().map(|feature| (row.name, *feature)))
     }
 
     fn unmet(&self, row: &Row, launcher: LauncherKind, machine: &Machine) -> Option<ConfigError> {
@@ -162,9 +217,15 @@ impl Isolation {
     }
 
     /// For each isolator, the first requirement that the other flags or the agent's user do not meet.
-    pub fn unmet_requirements(&self, launcher: LauncherKind, machine: &Machine) -> Vec<ConfigError> {
+    pub fn unmet_requirements(
+        &self,
+        launcher: LauncherKind,
+        machine: &Machine,
+    ) -> Vec<ConfigError> {
         let named = self.rows().filter(|row| !self.implied.contains(row.name));
-        named.filter_map(|row| self.unmet(row, launcher, machine)).collect()
+        named
+            .filter_map(|row| self.unmet(row, launcher, machine))
+            .collect()
     }
 }
 
@@ -172,35 +233,73 @@ impl Isolation {
 /// runs no program.
 pub fn check(config: &Config, machine: &Machine) -> Vec<ConfigError> {
     let mut errors = Vec::new();
-    let docker = config.docker.as_ref().and_then(|docker| docker.check().err());
-    errors.extend(docker.map(|error| ConfigError::new(Kind::Flag, format!("Could not create DockerContainerizer: {error}"))));
-    errors.extend(config.images.check().err().map(|error| ConfigError::new(Kind::Flag, error)));
+    let docker = config
+        .docker
+        .as_ref()
+        .and_then(|docker| docker.check().err());
+    errors.extend(docker.map(|error| {
+        ConfigError::new(
+            Kind::Flag,
+            format!("Could not create DockerContainerizer: {error}"),
+        )
+    }));
+    errors.extend(
+        config
+            .images
+            .check()
+            .err()
+            .map(|error| ConfigError::new(Kind::Flag, error)),
+    );
     if machine.is_local() {
-        if config.launcher == LauncherKind::Linux && !launcher::available_at(&config.cgroups.hierarchy) {
-            errors.push(ConfigError::new(Kind::Machine, "the Linux launcher needs root, and control groups that can be frozen".to_owned()));
+        if config.launcher == LauncherKind::Linux
+            && !launcher::available_at(&config.cgroups.hierarchy)
+        {
+            errors.push(ConfigError::new(
+                Kind::Machine,
+                "the Linux launcher needs root, and control groups that can be frozen".to_owned(),
+            ));
         }
-        errors.extend(gpu_nvidia::check(config).err().map(|error| ConfigError::new(Kind::Machine, error)));
+        errors.extend(
+            gpu_nvidia::check(config)
+                .err()
+                .map(|error| ConfigError::new(Kind::Machine, error)),
+        );
     }
     let isolation = &config.isolation;
-    for row in isolation.distinct_rows().filter(|row| isolation.unmet(row, config.launcher, machine).is_none()) {
+    for row in isolation
+        .distinct_rows()
+        .filter(|row| isolation.unmet(row, config.launcher, machine).is_none())
+    {
         let checked = match (row.check_flags)(config) {
-            Ok(()) if machine.is_local() => (row.check_machine)(config).map_err(|error| (Kind::Machine, error)),
+            Ok(()) if machine.is_local() => {
+                (row.check_machine)(config).map_err(|error| (Kind::Machine, error))
+            }
             checked => checked.map_err(|error| (Kind::Flag, error)),
         };
-        errors.extend(checked.err().map(|(kind, error)| ConfigError::of_isolator(kind, row.name, &error)));
+        errors.extend(
+            checked
+                .err()
+                .map(|(kind, error)| ConfigError::of_isolator(kind, row.name, &error)),
+        );
     }
     errors
 }
 
 /// Creates the built-in isolators in the order of the table, and then the modules.
 pub(crate) fn create(config: &Config, provisioner: &Arc<Provisioner>) -> Result<Isolators, String> {
-    let mut context = Context { config, provisioner, docker_volumes: None };
+    let mut context = Context {
+        config,
+        provisioner,
+        docker_volumes: None,
+    };
     let mut isolators = Vec::new();
     for row in config.isolation.distinct_rows() {
-        isolators.extend((row.create)(&mut context).map_err(|error| match row.unnamed {
-            Unnamed::Internal => error,
-            _ => format!("Failed to create isolator '{}': {error}", row.name),
-        })?);
+        isolators.extend(
+            (row.create)(&mut context).map_err(|error| match row.unnamed {
+                Unnamed::Internal => error,
+                _ => format!("Failed to create isolator '{}': {error}", row.name),
+            })?,
+        );
     }
     let modules = crate::modules::isolators(config, context.docker_volumes.as_ref())?;
     Ok(Isolators::new(isolators, config.runtime_dir.clone()).with_modules(modules))
@@ -211,11 +310,17 @@ mod tests {
     use super::*;
 
     fn names(flag: &str) -> String {
-        Isolation::resolve(flag).isolation.names().collect::<Vec<_>>().join(" ")
+        Isolation::resolve(flag)
+            .isolation
+            .names()
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     fn unmet(flag: &str, launcher: LauncherKind, machine: &Machine) -> Vec<Kind> {
-        let errors = Isolation::resolve(flag).isolation.unmet_requirements(launcher, machine);
+        let errors = Isolation::resolve(flag)
+            .isolation
+            .unmet_requirements(launcher, machine);
         errors.iter().map(|error| error.kind).collect()
     }
 
@@ -224,13 +329,27 @@ mod tests {
         let names: BTreeSet<&str> = TABLE.iter().map(|row| row.name).collect();
         assert_eq!(names.len(), TABLE.len());
         for row in TABLE {
-            let required = row.requires.iter().flat_map(|(requirement, _)| match requirement {
-                Requirement::AnyOf(names) => *names,
-                _ => &[],
-            });
-            assert!(required.chain(row.implies).all(|name| names.contains(name)), "{}", row.name);
+            let required = row
+                .requires
+                .iter()
+                .flat_map(|(requirement, _)| match requirement {
+                    Requirement::AnyOf(names) => *names,
+                    _ => &[],
+                });
+            assert!(
+                required.chain(row.implies).all(|name| names.contains(name)),
+                "{}",
+                row.name
+            );
             // Implications are followed one step.
-            assert!(row.implies.iter().flat_map(|name| rows_named(name)).all(|implied| implied.implies.is_empty()), "{}", row.name);
+            assert!(
+                row.implies
+                    .iter()
+                    .flat_map(|name| rows_named(name))
+                    .all(|implied| implied.implies.is_empty()),
+                "{}",
+                row.name
+            );
         }
     }
 
@@ -241,15 +360,23 @@ mod tests {
             names("network/ports,filesystem/linux"),
             "filesystem/linux volume/image volume/host_path volume/sandbox_path network/cni network/ports environment_secret"
         );
-        assert_eq!(Isolation::default().names().collect::<Vec<_>>(), ["filesystem/posix", "environment_secret"]);
+        assert_eq!(
+            Isolation::default().names().collect::<Vec<_>>(),
+            ["filesystem/posix", "environment_secret"]
+        );
     }
 
     #[test]
     fn an_old_name_is_replaced_with_a_warning() {
-        assert_eq!(names("process,posix/cpu"), "filesystem/posix posix/cpu posix/mem network/cni environment_secret");
+        assert_eq!(
+            names("process,posix/cpu"),
+            "filesystem/posix posix/cpu posix/mem network/cni environment_secret"
+        );
         assert_eq!(
             Isolation::resolve("process").warnings,
-            ["The 'process' isolation flag is deprecated, please update your flags to '--isolation=posix/cpu,posix/mem'."]
+            [
+                "The 'process' isolation flag is deprecated, please update your flags to '--isolation=posix/cpu,posix/mem'."
+            ]
         );
     }
 
@@ -264,8 +391,14 @@ mod tests {
     fn root_is_required_only_of_a_user_who_is_known() {
         let mut machine = Machine::unknown();
         assert_eq!(unmet("filesystem/linux", LauncherKind::Linux, &machine), []);
-        assert_eq!(unmet("filesystem/linux", LauncherKind::Posix, &machine), [Kind::Flag]);
+        assert_eq!(
+            unmet("filesystem/linux", LauncherKind::Posix, &machine),
+            [Kind::Flag]
+        );
         machine.is_root = Some(false);
-        assert_eq!(unmet("filesystem/linux", LauncherKind::Linux, &machine), [Kind::Machine]);
+        assert_eq!(
+            unmet("filesystem/linux", LauncherKind::Linux, &machine),
+            [Kind::Machine]
+        );
     }
 }

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use containerizer::{
     ExternalLogger, FileResolver, JournaldFlags, Logger, SecretResolver, VaultResolver,
 };
-use daemon::modules::{EXTERNAL_LOGGER, FILE_SECRETS, JOURNALD_LOGGER, LOGROTATE, Named, Parameters, VAULT_SECRETS};
+use daemon::modules::{
+    EXTERNAL_LOGGER, FILE_SECRETS, JOURNALD_LOGGER, LOGROTATE, Named, Parameters, VAULT_SECRETS,
+};
 use plugins::{Host, Kind};
 
 use super::error::PlanError;
@@ -19,9 +21,15 @@ pub(super) fn create<T>(
     make: impl FnOnce(Parameters) -> Result<T, String>,
 ) -> Result<Option<T>, PlanError> {
     let Some(name) = given else { return Ok(None) };
-    let failed = |error: &str| PlanError::module(format!("Failed to create {what}: Failed to create {what} module '{name}': {error}"));
+    let failed = |error: &str| {
+        PlanError::module(format!(
+            "Failed to create {what}: Failed to create {what} module '{name}': {error}"
+        ))
+    };
     let parameters = named.built_in.get(name).cloned();
-    let parameters = parameters.ok_or_else(|| failed("Module is not built in, or not named by --modules or --modules_dir"))?;
+    let parameters = parameters.ok_or_else(|| {
+        failed("Module is not built in, or not named by --modules or --modules_dir")
+    })?;
     if name != known {
         return Err(failed(&format!("It is no {what}")));
     }
@@ -56,7 +64,8 @@ pub(super) fn logger(flags: &AgentFlags, named: &Named, host: &Host) -> Result<L
 /// `--secret_resolver`.
 pub(super) fn secret_resolver(
     flags: &AgentFlags,
-    named: &Named, host: &Host,
+    named: &Named,
+    host: &Host,
 ) -> Result<Option<SecretResolver>, PlanError> {
     let name = flags.containerizer.secret_resolver.as_ref();
     if let Some(plugin) = name.and_then(|name| host.plugin(name, Kind::SecretResolver)) {

@@ -29,29 +29,48 @@ pub(super) fn plan(
 ) -> containerizer::Config {
     let directories = &flags.directories;
     let resources = offer.map_or(&[][..], |offer| &offer.resources);
-    let images = selection.mesos.then(|| errors.keep(images(flags))).flatten().unwrap_or_default();
+    let images = selection
+        .mesos
+        .then(|| errors.keep(images(flags)))
+        .flatten()
+        .unwrap_or_default();
     let host_ports = Resources::from_proto(resources).ports().unwrap_or_default();
-    let isolated = selection.isolation.has("network/ports").then(|| errors.keep(isolated_ports(&flags.network, &host_ports)));
+    let isolated = selection
+        .isolation
+        .has("network/ports")
+        .then(|| errors.keep(isolated_ports(&flags.network, &host_ports)));
     let ports = PortSettings {
         watch_interval: flags.network.container_ports_watch_interval.to_std(),
         enforce: flags.network.enforce_container_ports,
         isolated: isolated.flatten().flatten(),
     };
-    let runtime_dir = errors.keep(absolute(&directories.runtime_dir)).unwrap_or_default();
-    let xfs = selection.isolation.has("disk/xfs").then(|| errors.keep(volumes::xfs(flags, resources))).flatten();
+    let runtime_dir = errors
+        .keep(absolute(&directories.runtime_dir))
+        .unwrap_or_default();
+    let xfs = selection
+        .isolation
+        .has("disk/xfs")
+        .then(|| errors.keep(volumes::xfs(flags, resources)))
+        .flatten();
     let volume_groups = errors.keep(volumes::groups(flags, machine)).flatten();
-    let fetcher_cache_dir = errors.keep(absolute(&directories.fetcher_cache_dir)).unwrap_or_default();
+    let fetcher_cache_dir = errors
+        .keep(absolute(&directories.fetcher_cache_dir))
+        .unwrap_or_default();
     containerizer::Config {
         containerizers: flags.containerizer.containerizers.clone(),
         docker: selection.docker.then(|| docker(flags)),
         launcher: selection.launcher,
         networks: networks(&flags.network, host_ports),
         ports,
-        gpus: offer.and_then(|offer| offer.gpus.clone()).map(|inventory| Arc::new(Gpus::new(inventory, &runtime_dir))),
+        gpus: offer
+            .and_then(|offer| offer.gpus.clone())
+            .map(|inventory| Arc::new(Gpus::new(inventory, &runtime_dir))),
         images,
         ignore_docker_runtime: flags.images.docker_ignore_runtime,
         sandbox_directory: PathBuf::from(&directories.sandbox_directory),
-        systemd: flags.linux.systemd_enable_support && machine.is_local() && Path::new(&flags.linux.systemd_runtime_directory).is_dir(),
+        systemd: flags.linux.systemd_enable_support
+            && machine.is_local()
+            && Path::new(&flags.linux.systemd_runtime_directory).is_dir(),
         cgroups: cgroups(&flags.cgroups),
         disk_watch_interval: flags.garbage.container_disk_watch_interval,
         always_pid_namespace: flags.linux.disallow_sharing_agent_pid_namespace,
@@ -63,8 +82,16 @@ pub(super) fn plan(
         csi_config_dir: flags.resources.csi_plugin_config_dir.clone(),
         plugin_volumes: None,
         privileges: Privileges {
-            effective: flags.linux.effective_capabilities.as_ref().map(|info| (**info).clone()),
-            bounding: flags.linux.bounding_capabilities.as_ref().map(|info| (**info).clone()),
+            effective: flags
+                .linux
+                .effective_capabilities
+                .as_ref()
+                .map(|info| (**info).clone()),
+            bounding: flags
+                .linux
+                .bounding_capabilities
+                .as_ref()
+                .map(|info| (**info).clone()),
             seccomp_directory: flags.linux.seccomp_config_dir.as_ref().map(PathBuf::from),
             seccomp_profile: flags.linux.seccomp_profile_name.clone(),
         },
@@ -77,7 +104,11 @@ pub(super) fn plan(
         heartbeat_interval: flags.executors.http_heartbeat_interval,
         logger: modules.logger,
         secret_resolver: modules.secret_resolver,
-        launcher_dir: if machine.is_local() { launcher_dir::find(flags) } else { PathBuf::from(&directories.launcher_dir) },
+        launcher_dir: if machine.is_local() {
+            launcher_dir::find(flags)
+        } else {
+            PathBuf::from(&directories.launcher_dir)
+        },
         runtime_dir,
         work_dir: PathBuf::from(work_dir),
         frameworks_home: directories.frameworks_home.clone(),
@@ -90,23 +121,38 @@ pub(super) fn plan(
 }
 
 fn absolute(path: &str) -> Result<PathBuf, PlanError> {
-    std::path::absolute(path).map_err(|error| PlanError::flag(format!("Failed to use '{path}': {}", stout::strerror(&error))).of_containerizer())
+    std::path::absolute(path).map_err(|error| {
+        PlanError::flag(format!(
+            "Failed to use '{path}': {}",
+            stout::strerror(&error)
+        ))
+        .of_containerizer()
+    })
 }
 
 fn images(flags: &AgentFlags) -> Result<provisioner::Settings, PlanError> {
     let images = &flags.images;
     let docker = || {
-        let credentials = images.docker_config.as_ref().map(|config| Credentials::parse(&config.0)).transpose();
+        let credentials = images
+            .docker_config
+            .as_ref()
+            .map(|config| Credentials::parse(&config.0))
+            .transpose();
         Ok::<_, PlanError>(provisioner::docker::Settings {
             registry: images.docker_registry.clone(),
             hadoop_home: flags.directories.hadoop_home.clone(),
-            credentials: credentials.map_err(|error| PlanError::flag(error.to_string()).of_containerizer())?.unwrap_or_default(),
+            credentials: credentials
+                .map_err(|error| PlanError::flag(error.to_string()).of_containerizer())?
+                .unwrap_or_default(),
             store_dir: absolute(&images.docker_store_dir)?,
             stall_timeout: flags.directories.fetcher_stall_timeout,
             pulls: tokio::sync::broadcast::Sender::new(64),
         })
     };
-    Ok(provisioner::Settings { backend: images.image_provisioner_backend.clone(), docker: images.docker().then(docker).transpose()? })
+    Ok(provisioner::Settings {
+        backend: images.image_provisioner_backend.clone(),
+        docker: images.docker().then(docker).transpose()?,
+    })
 }
 
 fn cgroups(flags: &CgroupsFlags) -> Settings {
@@ -120,9 +166,15 @@ fn cgroups(flags: &CgroupsFlags) -> Settings {
         revocable_low_priority: flags.revocable_cpu_low_priority,
         net_cls_primary: flags.cgroups_net_cls_primary_handle.clone(),
         net_cls_secondary: flags.cgroups_net_cls_secondary_handles.clone(),
-        allowed_devices: flags.allowed_devices.as_ref().map(|devices| (**devices).clone()),
+        allowed_devices: flags
+            .allowed_devices
+            .as_ref()
+            .map(|devices| (**devices).clone()),
         perf: flags.perf_events.as_ref().map(|events| PerfSampling {
-            events: stout::strings::tokenize(events, ",").into_iter().map(str::to_owned).collect(),
+            events: stout::strings::tokenize(events, ",")
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
             interval: flags.perf_interval.to_std(),
             duration: flags.perf_duration.to_std(),
         }),
@@ -132,8 +184,15 @@ fn cgroups(flags: &CgroupsFlags) -> Settings {
 fn docker(flags: &AgentFlags) -> containerizer::docker::Settings {
     let docker = &flags.docker;
     containerizer::docker::Settings {
-        docker: containerizer::docker::Docker { path: docker.docker.clone(), socket: docker.docker_socket.clone() },
-        config: flags.images.docker_config.as_ref().map(stout::flags::FlagValue::stringify),
+        docker: containerizer::docker::Docker {
+            path: docker.docker.clone(),
+            socket: docker.docker_socket.clone(),
+        },
+        config: flags
+            .images
+            .docker_config
+            .as_ref()
+            .map(stout::flags::FlagValue::stringify),
         remove_delay: docker.docker_remove_delay,
         stop_timeout: docker.docker_stop_timeout,
         unprivileged: docker.docker_unprivileged,
@@ -143,7 +202,11 @@ fn docker(flags: &AgentFlags) -> containerizer::docker::Settings {
         systemd_directory: PathBuf::from(&flags.linux.systemd_runtime_directory),
         calls: containerizer::program::Limiter::default(),
         pulls: tokio::sync::broadcast::Sender::new(64),
-        default_dns: flags.network.default_container_dns.as_ref().map(|dns| (**dns).clone()),
+        default_dns: flags
+            .network
+            .default_container_dns
+            .as_ref()
+            .map(|dns| (**dns).clone()),
     }
 }
 
@@ -154,30 +217,53 @@ fn networks(flags: &NetworkFlags, host_ports: Ranges) -> NetworkSettings {
         config_dir: flags.network_cni_config_dir.clone(),
         persist: flags.network_cni_root_dir_persist,
         metrics: flags.network_cni_metrics,
-        dns: flags.default_container_dns.as_ref().map(|dns| (**dns).clone()).unwrap_or_default(),
+        dns: flags
+            .default_container_dns
+            .as_ref()
+            .map(|dns| (**dns).clone())
+            .unwrap_or_default(),
     }
 }
 
 /// For `network/ports`: `None` if all ports matter, else those that the agent offers or that the operator names.
 fn isolated_ports(flags: &NetworkFlags, offered: &Ranges) -> Result<Option<Ranges>, PlanError> {
     let refused = |text: &str| PlanError::flag(text).of_isolator("network/ports");
-    match (&flags.container_ports_isolated_range, flags.check_agent_port_range_only) {
-        (Some(_), true) => Err(refused("Only one of `--check_agent_port_range_only` or '--container_ports_isolated_range` should be specified")),
+    match (
+        &flags.container_ports_isolated_range,
+        flags.check_agent_port_range_only,
+    ) {
+        (Some(_), true) => Err(refused(
+            "Only one of `--check_agent_port_range_only` or '--container_ports_isolated_range` should be specified",
+        )),
         (Some(range), false) => {
-            let named = Resources::parse_combined(&format!("ports:{range}"), "*").ok().and_then(|named| named.ports());
-            named.map(Some).ok_or_else(|| refused(&format!("Failed to parse isolated ports range '{range}'")))
+            let named = Resources::parse_combined(&format!("ports:{range}"), "*")
+                .ok()
+                .and_then(|named| named.ports());
+            named
+                .map(Some)
+                .ok_or_else(|| refused(&format!("Failed to parse isolated ports range '{range}'")))
         }
         (None, only_offered) => Ok(only_offered.then(|| offered.clone())),
     }
 }
 
 /// `--csi_plugin_config_dir` needs `volume/csi`.
-pub(super) fn check_csi(flags: &AgentFlags, selection: &Selection, machine: &Machine) -> Result<(), PlanError> {
+pub(super) fn check_csi(
+    flags: &AgentFlags,
+    selection: &Selection,
+    machine: &Machine,
+) -> Result<(), PlanError> {
     let failed = |why: &str| format!("Failed to initialize the CSI server: {why}");
     match flags.resources.csi_plugin_config_dir.as_deref() {
-        Some(_) if !selection.csi => Err(PlanError::flag(failed("Missing required isolator 'volume/csi'"))),
-        Some("") => Err(PlanError::flag(failed("Missing required '--csi_plugin_config_dir' flag"))),
-        Some(directory) if machine.is_local() => csi::Server::check(directory).map_err(|why| PlanError::file(failed(&why))),
+        Some(_) if !selection.csi => Err(PlanError::flag(failed(
+            "Missing required isolator 'volume/csi'",
+        ))),
+        Some("") => Err(PlanError::flag(failed(
+            "Missing required '--csi_plugin_config_dir' flag",
+        ))),
+        Some(directory) if machine.is_local() => {
+            csi::Server::check(directory).map_err(|why| PlanError::file(failed(&why)))
+        }
         _ => Ok(()),
     }
 }

@@ -33,7 +33,10 @@ impl PlanError {
     }
 
     pub(super) fn new(kind: ErrorKind, message: impl Into<String>) -> PlanError {
-        PlanError { kind, message: message.into() }
+        PlanError {
+            kind,
+            message: message.into(),
+        }
     }
 
     pub(super) fn flag(message: impl Into<String>) -> PlanError {
@@ -50,24 +53,45 @@ impl PlanError {
 
     /// The same, as an error of either containerizer.
     pub(super) fn of_containerizer(self) -> PlanError {
-        PlanError::new(self.kind, format!("Failed to create a containerizer: {self}"))
+        PlanError::new(
+            self.kind,
+            format!("Failed to create a containerizer: {self}"),
+        )
     }
 
     /// The same, as an error of the Mesos containerizer.
     pub(super) fn of_mesos(self) -> PlanError {
-        PlanError::new(self.kind, format!("Could not create MesosContainerizer: {self}")).of_containerizer()
+        PlanError::new(
+            self.kind,
+            format!("Could not create MesosContainerizer: {self}"),
+        )
+        .of_containerizer()
     }
 
     /// The same, as an error of one isolator.
     pub(super) fn of_isolator(self, name: &str) -> PlanError {
-        PlanError::new(self.kind, format!("Failed to create isolator '{name}': {self}")).of_mesos()
+        PlanError::new(
+            self.kind,
+            format!("Failed to create isolator '{name}': {self}"),
+        )
+        .of_mesos()
     }
 }
 
 impl From<FlagsError> for PlanError {
     fn from(error: FlagsError) -> PlanError {
-        let is_unsupported = matches!(error, FlagsError::Unsupported { .. } | FlagsError::UnsupportedValue { .. });
-        PlanError::new(if is_unsupported { ErrorKind::Unsupported } else { ErrorKind::Flag }, error.to_string())
+        let is_unsupported = matches!(
+            error,
+            FlagsError::Unsupported { .. } | FlagsError::UnsupportedValue { .. }
+        );
+        PlanError::new(
+            if is_unsupported {
+                ErrorKind::Unsupported
+            } else {
+                ErrorKind::Flag
+            },
+            error.to_string(),
+        )
     }
 }
 
@@ -81,8 +105,12 @@ impl From<ConfigError> for PlanError {
     fn from(error: ConfigError) -> PlanError {
         match error.kind {
             ConfigErrorKind::Flag => PlanError::flag(error.to_string()).of_containerizer(),
-            ConfigErrorKind::Machine => PlanError::new(ErrorKind::Machine, error.to_string()).of_containerizer(),
-            ConfigErrorKind::Unsupported => PlanError::new(ErrorKind::Unsupported, error.to_string()),
+            ConfigErrorKind::Machine => {
+                PlanError::new(ErrorKind::Machine, error.to_string()).of_containerizer()
+            }
+            ConfigErrorKind::Unsupported => {
+                PlanError::new(ErrorKind::Unsupported, error.to_string())
+            }
         }
     }
 }
@@ -106,7 +134,11 @@ impl Errors {
     }
 
     pub fn add(&mut self, kind: ErrorKind, messages: impl IntoIterator<Item = String>) {
-        self.extend(messages.into_iter().map(|message| PlanError::new(kind, message)));
+        self.extend(
+            messages
+                .into_iter()
+                .map(|message| PlanError::new(kind, message)),
+        );
     }
 
     pub fn take(&mut self) -> Vec<PlanError> {

@@ -12,7 +12,9 @@ use crate::flags::{AgentFlags, Host, local_source};
 pub fn flags_of_process() -> Result<Outcome<AgentFlags>, Vec<FlagsError>> {
     let text = |text: OsString| text.to_string_lossy().into_owned();
     let argv: Vec<String> = std::env::args_os().map(text).collect();
-    let environment = std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect();
+    let environment = std::env::vars_os()
+        .map(|(name, value)| (text(name), text(value)))
+        .collect();
     let all_errors = || examine(&argv, &environment).0.errors;
     match AgentFlags::load(&local_source(&argv, &environment), &Host::detect()) {
         // Without a valid level there is no log to report errors in.
@@ -24,19 +26,31 @@ pub fn flags_of_process() -> Result<Outcome<AgentFlags>, Vec<FlagsError>> {
 /// The errors and warnings that `mesos-agent` would report here with these arguments, the first of which is its name. Logs nothing.
 ///
 /// The core's part of the plan is returned even if other parts have errors.
-pub fn examine(argv: &[String], environment: &BTreeMap<String, String>) -> (Examined<AgentFlags>, Option<CorePlan>) {
+pub fn examine(
+    argv: &[String],
+    environment: &BTreeMap<String, String>,
+) -> (Examined<AgentFlags>, Option<CorePlan>) {
     let (mut warnings, mut core) = (Vec::new(), None);
     let source = local_source(argv, environment);
-    let mut examined = daemon::obstacles::examine(AgentFlags::defaults(&Host::detect()), &source, |flags| {
-        let draft = draft(flags, &Machine::local());
-        (warnings, core) = (draft.warnings, draft.core);
-        draft.errors.into_iter().map(FlagsError::from).collect()
-    });
+    let mut examined =
+        daemon::obstacles::examine(AgentFlags::defaults(&Host::detect()), &source, |flags| {
+            let draft = draft(flags, &Machine::local());
+            (warnings, core) = (draft.warnings, draft.core);
+            draft.errors.into_iter().map(FlagsError::from).collect()
+        });
     examined.warnings.extend(warnings);
-    if examined.errors.iter().any(|error| error.flag() == Some("work_dir")) {
+    if examined
+        .errors
+        .iter()
+        .any(|error| error.flag() == Some("work_dir"))
+    {
         // The flag has its empty default, which is not a second error.
-        let follows = super::core_config::work_dir(&examined.flags, &Machine::local()).err().map(FlagsError::from);
-        examined.errors.retain(|error| Some(error) != follows.as_ref());
+        let follows = super::core_config::work_dir(&examined.flags, &Machine::local())
+            .err()
+            .map(FlagsError::from);
+        examined
+            .errors
+            .retain(|error| Some(error) != follows.as_ref());
     }
     (examined, core)
 }

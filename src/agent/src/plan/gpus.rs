@@ -27,7 +27,11 @@ fn amount(flags: &AgentFlags, configured: &[Resource]) -> Option<f64> {
 }
 
 /// The GPUs to manage; `None` if `gpus` is only a number to this agent, or the machine is another one.
-fn inventory(request: Request<'_>, selection: &Selection, machine: &Machine) -> Result<Option<Inventory>, SelectionError> {
+fn inventory(
+    request: Request<'_>,
+    selection: &Selection,
+    machine: &Machine,
+) -> Result<Option<Inventory>, SelectionError> {
     if !selection.gpus {
         let unused = SelectionError::Flags(
             "'--nvidia_gpu_devices' can only be specified if the `--isolation` flag contains 'gpu/nvidia'",
@@ -50,14 +54,24 @@ pub(super) fn complete(
     mut configured: Vec<Resource>,
     machine: &Machine,
 ) -> Result<(Vec<Resource>, Option<Inventory>), PlanError> {
-    let request = Request { amount: amount(flags, &configured), indexes: flags.linux.nvidia_gpu_devices.as_deref() };
+    let request = Request {
+        amount: amount(flags, &configured),
+        indexes: flags.linux.nvidia_gpu_devices.as_deref(),
+    };
     let inventory = inventory(request, selection, machine).map_err(|error| {
-        let kind = if matches!(error, SelectionError::Flags(_)) { ErrorKind::Flag } else { ErrorKind::Machine };
+        let kind = if matches!(error, SelectionError::Flags(_)) {
+            ErrorKind::Flag
+        } else {
+            ErrorKind::Machine
+        };
         PlanError::new(kind, format!("Failed to obtain GPU resources: {error}"))
     })?;
     match (&inventory, request.amount) {
         (Some(inventory), None) => {
-            let discovered = Resources::parse_combined(&format!("gpus:{}", inventory.minors.len()), &flags.resources.default_role);
+            let discovered = Resources::parse_combined(
+                &format!("gpus:{}", inventory.minors.len()),
+                &flags.resources.default_role,
+            );
             configured.extend(discovered.map_err(PlanError::flag)?.to_proto());
         }
         (None, _) if !machine.is_local() => {}

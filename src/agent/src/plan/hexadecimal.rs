@@ -41,6 +41,9 @@ mod tests {
             Some("cpus:4;x(role):16;ports:[1-2]".to_owned())
         );
         assert_eq!(in_decimal("cpus:4;set:{0x10,0x11}"), None);
-        assert_eq!(as_checkpointed("x:0x10", Path::new("/nowhere"), &Machine::local()), None);
+        assert_eq!(
+            as_checkpointed("x:0x10", Path::new("/nowhere"), &Machine::local()),
+            None
+        );
     }
 }

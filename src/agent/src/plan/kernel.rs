@@ -29,13 +29,24 @@ pub(super) fn errors(flags: &AgentFlags, selection: &Selection, kernel: &Kernel)
     };
     for (isolator, feature) in selection.isolation.kernel_needs() {
         let missing = match feature {
-            KernelFeature::Namespace { name, option } if !kernel.namespaces.contains(&name) => format!("{name} namespaces ({option})"),
-            KernelFeature::SeccompFilters if !kernel.seccomp_filters => "seccomp filters (CONFIG_SECCOMP_FILTER)".to_owned(),
+            KernelFeature::Namespace { name, option } if !kernel.namespaces.contains(&name) => {
+                format!("{name} namespaces ({option})")
+            }
+            KernelFeature::SeccompFilters if !kernel.seccomp_filters => {
+                "seccomp filters (CONFIG_SECCOMP_FILTER)".to_owned()
+            }
             _ => continue,
         };
-        lacks(&format!("Isolator '{isolator}'"), &missing, "remove it from --isolation");
+        lacks(
+            &format!("Isolator '{isolator}'"),
+            &missing,
+            "remove it from --isolation",
+        );
     }
-    if selection.mesos && flags.images.image_provisioner_backend.as_deref() == Some("overlay") && !kernel.overlay {
+    if selection.mesos
+        && flags.images.image_provisioner_backend.as_deref() == Some("overlay")
+        && !kernel.overlay
+    {
         lacks(
             "Provisioner backend 'overlay'",
             "overlayfs with several lower layers (Linux 4.0)",
@@ -58,7 +69,9 @@ pub(super) fn errors(flags: &AgentFlags, selection: &Selection, kernel: &Kernel)
 
 /// What works differently on this kernel.
 pub(super) fn warnings(isolation: &Isolation, kernel: &Kernel) -> Vec<String> {
-    let affected = isolation.kernel_needs().filter(|(_, feature)| *feature == KernelFeature::AmbientCapabilities && !kernel.ambient_capabilities);
+    let affected = isolation.kernel_needs().filter(|(_, feature)| {
+        *feature == KernelFeature::AmbientCapabilities && !kernel.ambient_capabilities
+    });
     let warning = |(isolator, _)| {
         format!(
             "This kernel ({}) lacks ambient capabilities (Linux 4.3): with '{isolator}', a task that does not run as root \
@@ -85,8 +98,16 @@ mod tests {
     use crate::plan::error::Errors;
 
     fn refused(isolation: &str, containerizers: &str) -> Vec<String> {
-        let flags = crate::flags::tests::load(&[&format!("--isolation={isolation}"), &format!("--containerizers={containerizers}")]);
-        let selection = Selection::new(&flags, None, &containerizer::Machine::unknown(), &mut Errors::default());
+        let flags = crate::flags::tests::load(&[
+            &format!("--isolation={isolation}"),
+            &format!("--containerizers={containerizers}"),
+        ]);
+        let selection = Selection::new(
+            &flags,
+            None,
+            &containerizer::Machine::unknown(),
+            &mut Errors::default(),
+        );
         errors(&flags, &selection, &bare())
     }
 

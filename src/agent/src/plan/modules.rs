@@ -41,45 +41,109 @@ pub(super) struct ContainerModules {
 
 /// What `--modules` or `--modules_dir` name. `None` if that depends on the files of another machine.
 pub(super) fn named(flags: &AgentFlags, machine: &Machine) -> Option<Named> {
-    let (modules, directory) = (flags.operation.modules.as_deref(), flags.operation.modules_dir.as_deref());
+    let (modules, directory) = (
+        flags.operation.modules.as_deref(),
+        flags.operation.modules_dir.as_deref(),
+    );
     // With neither flag or with both, no file is read.
-    (machine.is_local() || modules.is_some() == directory.is_some()).then(|| Named::read(modules, directory))
+    (machine.is_local() || modules.is_some() == directory.is_some())
+        .then(|| Named::read(modules, directory))
 }
 
 /// A module that has an error is left out.
-pub(super) fn plan(flags: &AgentFlags, named: Option<&Named>, selection: &Selection, errors: &mut Errors) -> (ModulePlan, ContainerModules) {
-    let Some(named) = named else { return Default::default() };
+pub(super) fn plan(
+    flags: &AgentFlags,
+    named: Option<&Named>,
+    selection: &Selection,
+    errors: &mut Errors,
+) -> (ModulePlan, ContainerModules) {
+    let Some(named) = named else {
+        return Default::default();
+    };
     errors.add(ErrorKind::Module, named.errors.iter().cloned());
     let host = named.host(plugins::Daemon::Agent, Some(&flags.directories.work_dir));
-    let logger = errors.keep(container_modules::logger(flags, named, &host)).unwrap_or_default();
-    let secret_resolver = errors.keep(container_modules::secret_resolver(flags, named, &host)).flatten();
-    let oversubscribed = errors.keep(oversubscribed(flags, named)).unwrap_or_default();
-    let adaptor = ("disk profile adaptor", flags.resources.disk_profile_adaptor.as_ref());
-    let disk_profiles = errors.keep(create(named, adaptor, URI_PROFILES, profiles::Source::new)).flatten();
-    let hooks = hooks::create(flags.operation.hooks.as_deref().unwrap_or_default(), named, &host);
-    let hooks = errors.keep(hooks.map_err(PlanError::module)).unwrap_or_default();
+    let logger = errors
+        .keep(container_modules::logger(flags, named, &host))
+        .unwrap_or_default();
+    let secret_resolver = errors
+        .keep(container_modules::secret_resolver(flags, named, &host))
+        .flatten();
+    let oversubscribed = errors
+        .keep(oversubscribed(flags, named))
+        .unwrap_or_default();
+    let adaptor = (
+        "disk profile adaptor",
+        flags.resources.disk_profile_adaptor.as_ref(),
+    );
+    let disk_profiles = errors
+        .keep(create(named, adaptor, URI_PROFILES, profiles::Source::new))
+        .flatten();
+    let hooks = hooks::create(
+        flags.operation.hooks.as_deref().unwrap_or_default(),
+        named,
+        &host,
+    );
+    let hooks = errors
+        .keep(hooks.map_err(PlanError::module))
+        .unwrap_or_default();
     let isolators = selection.isolator_modules.iter().filter_map(|name| {
-        let created = isolator_modules::create(name, named, &host, flags.directories.runtime_dir.as_ref());
-        errors.keep(created.map_err(|error| PlanError::module(error).of_isolator(name))).flatten()
+        let created =
+            isolator_modules::create(name, named, &host, flags.directories.runtime_dir.as_ref());
+        errors
+            .keep(created.map_err(|error| PlanError::module(error).of_isolator(name)))
+            .flatten()
     });
-    let modules = Modules { hooks, isolators: isolators.collect() };
-    let controller = ("QoS Controller", unless_plugin(named, &flags.resources.qos_controller));
+    let modules = Modules {
+        hooks,
+        isolators: isolators.collect(),
+    };
+    let controller = (
+        "QoS Controller",
+        unless_plugin(named, &flags.resources.qos_controller),
+    );
     let interval = flags.resources.qos_correction_interval_min.to_std();
-    let load_limits = errors.keep(create(named, controller, LOAD, |parameters| LoadLimits::new(parameters, interval))).flatten();
-    let warnings = unknown_parameters::warnings(named).into_iter().map(Warning).collect();
-    (ModulePlan { host, oversubscribed, disk_profiles, load_limits, warnings }, ContainerModules { logger, secret_resolver, modules })
+    let load_limits = errors
+        .keep(create(named, controller, LOAD, |parameters| {
+            LoadLimits::new(parameters, interval)
+        }))
+        .flatten();
+    let warnings = unknown_parameters::warnings(named)
+        .into_iter()
+        .map(Warning)
+        .collect();
+    (
+        ModulePlan {
+            host,
+            oversubscribed,
+            disk_profiles,
+            load_limits,
+            warnings,
+        },
+        ContainerModules {
+            logger,
+            secret_resolver,
+            modules,
+        },
+    )
 }
 
 /// The module that a flag names, unless it is a plug-in program: see [`crate::oversubscription`].
 fn unless_plugin<'a>(named: &Named, name: &'a Option<String>) -> Option<&'a String> {
-    name.as_ref().filter(|name| !named.programs.contains_key(*name))
+    name.as_ref()
+        .filter(|name| !named.programs.contains_key(*name))
 }
 
 /// `--resource_estimator`: what can be oversubscribed.
 fn oversubscribed(flags: &AgentFlags, named: &Named) -> Result<Vec<mesos::Resource>, PlanError> {
-    let given = ("resource estimator", unless_plugin(named, &flags.resources.resource_estimator));
+    let given = (
+        "resource estimator",
+        unless_plugin(named, &flags.resources.resource_estimator),
+    );
     let resources = create(named, given, FIXED, |parameters| {
-        let text = parameters.into_iter().rev().find(|(key, _)| key == "resources");
+        let text = parameters
+            .into_iter()
+            .rev()
+            .find(|(key, _)| key == "resources");
         let (_, text) = text.ok_or("The parameter 'resources' is missing")?;
         let mut resources = Resources::parse(&text, "*")?;
         for resource in &mut resources {
@@ -103,27 +167,72 @@ mod tests {
     fn planned(arguments: &[&str]) -> (ModulePlan, Logger, Vec<String>) {
         let (flags, machine, mut errors) = (load(arguments), Machine::local(), Errors::default());
         let selection = Selection::new(&flags, None, &machine, &mut errors);
-        let (own, of_containers) = plan(&flags, named(&flags, &machine).as_ref(), &selection, &mut errors);
-        (own, of_containers.logger, errors.take().iter().map(ToString::to_string).collect())
+        let (own, of_containers) = plan(
+            &flags,
+            named(&flags, &machine).as_ref(),
+            &selection,
+            &mut errors,
+        );
+        (
+            own,
+            of_containers.logger,
+            errors.take().iter().map(ToString::to_string).collect(),
+        )
     }
 
     #[test]
     fn the_modules_of_apache_mesos_are_built_in() {
         let named = "--container_logger=org_apache_mesos_LogrotateContainerLogger";
-        assert!(matches!(planned(&[MANIFEST, named]).1, Logger::Logrotate(_)));
-        assert!(matches!(planned(&[MANIFEST]).1, Logger::Sandbox), "loaded, but not used");
+        assert!(matches!(
+            planned(&[MANIFEST, named]).1,
+            Logger::Logrotate(_)
+        ));
+        assert!(
+            matches!(planned(&[MANIFEST]).1, Logger::Sandbox),
+            "loaded, but not used"
+        );
         assert!(planned(&[named]).2[0].ends_with("not named by --modules or --modules_dir"));
-        assert!(planned(&[&MANIFEST.replace("1MB", "1B"), named]).2[0].contains("at least 4096 bytes"));
+        assert!(
+            planned(&[&MANIFEST.replace("1MB", "1B"), named]).2[0].contains("at least 4096 bytes")
+        );
         let errors = planned(&[&MANIFEST.replace("Logrotate", "Other"), named]).2;
-        assert!(errors.len() == 2 && errors[0].contains("cannot be loaded") && errors[1].contains("container logger"), "{errors:?}");
-        assert!(planned(&[MANIFEST, "--container_logger=org_apache_mesos_LoadQoSController"]).2[0].ends_with("It is no container logger"));
-        assert!(planned(&[MANIFEST, "--qos_controller=org_apache_mesos_LoadQoSController"]).0.load_limits.is_some());
+        assert!(
+            errors.len() == 2
+                && errors[0].contains("cannot be loaded")
+                && errors[1].contains("container logger"),
+            "{errors:?}"
+        );
+        assert!(
+            planned(&[
+                MANIFEST,
+                "--container_logger=org_apache_mesos_LoadQoSController"
+            ])
+            .2[0]
+                .ends_with("It is no container logger")
+        );
+        assert!(
+            planned(&[
+                MANIFEST,
+                "--qos_controller=org_apache_mesos_LoadQoSController"
+            ])
+            .0
+            .load_limits
+            .is_some()
+        );
     }
 
     #[test]
     fn what_can_be_oversubscribed_is_revocable() {
-        let resources = planned(&[MANIFEST, "--resource_estimator=org_apache_mesos_FixedResourceEstimator"]).0.oversubscribed;
-        assert_eq!(Resources::from_proto(&resources).revocable().to_string(), "cpus{REV}:2");
+        let resources = planned(&[
+            MANIFEST,
+            "--resource_estimator=org_apache_mesos_FixedResourceEstimator",
+        ])
+        .0
+        .oversubscribed;
+        assert_eq!(
+            Resources::from_proto(&resources).revocable().to_string(),
+            "cpus{REV}:2"
+        );
         assert!(planned(&[MANIFEST]).0.oversubscribed.is_empty());
     }
 }

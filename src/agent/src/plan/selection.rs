@@ -28,15 +28,32 @@ pub(super) struct Selection {
 
 impl Selection {
     /// Without the Mesos containerizer, its flags are not checked. `named` is `None` if the modules are unknown.
-    pub fn new(flags: &AgentFlags, named: Option<&Named>, machine: &Machine, errors: &mut Errors) -> Selection {
+    pub fn new(
+        flags: &AgentFlags,
+        named: Option<&Named>,
+        machine: &Machine,
+        errors: &mut Errors,
+    ) -> Selection {
         let given = &flags.containerizer;
         let names: Vec<&str> = given.containerizers.split(',').collect();
         let distinct: BTreeSet<&str> = names.iter().copied().collect();
         if distinct.len() != names.len() {
-            errors.push(PlanError::flag(format!("Duplicate entries found in --containerizer flag '{}'", given.containerizers)).of_containerizer());
+            errors.push(
+                PlanError::flag(format!(
+                    "Duplicate entries found in --containerizer flag '{}'",
+                    given.containerizers
+                ))
+                .of_containerizer(),
+            );
         }
-        for name in distinct.iter().filter(|name| !["mesos", "docker"].contains(name)) {
-            errors.push(PlanError::flag(format!("Unknown or unsupported containerizer: {name}")).of_containerizer());
+        for name in distinct
+            .iter()
+            .filter(|name| !["mesos", "docker"].contains(name))
+        {
+            errors.push(
+                PlanError::flag(format!("Unknown or unsupported containerizer: {name}"))
+                    .of_containerizer(),
+            );
         }
         let resolved = Isolation::resolve(&given.isolation);
         let mut selection = Selection {
@@ -52,11 +69,28 @@ impl Selection {
         if selection.mesos {
             errors.extend(resolved.errors);
             errors.keep(check_images(flags, &resolved.isolation));
-            selection.launcher = errors.keep(launcher(&given.launcher)).unwrap_or(LauncherKind::Posix);
-            errors.extend(resolved.isolation.unmet_requirements(selection.launcher, machine));
-            let is_missing = |name: &&String| named.is_some_and(|named| !named.built_in.contains_key(*name) && !named.programs.contains_key(*name));
-            errors.extend(resolved.modules.iter().filter(is_missing).map(|name| Isolation::unknown(name)));
-            (selection.isolation, selection.isolator_modules) = (resolved.isolation, resolved.modules);
+            selection.launcher = errors
+                .keep(launcher(&given.launcher))
+                .unwrap_or(LauncherKind::Posix);
+            errors.extend(
+                resolved
+                    .isolation
+                    .unmet_requirements(selection.launcher, machine),
+            );
+            let is_missing = |name: &&String| {
+                named.is_some_and(|named| {
+                    !named.built_in.contains_key(*name) && !named.programs.contains_key(*name)
+                })
+            };
+            errors.extend(
+                resolved
+                    .modules
+                    .iter()
+                    .filter(is_missing)
+                    .map(|name| Isolation::unknown(name)),
+            );
+            (selection.isolation, selection.isolator_modules) =
+                (resolved.isolation, resolved.modules);
         }
         selection
     }
@@ -66,23 +100,39 @@ fn launcher(name: &str) -> Result<LauncherKind, PlanError> {
     match name {
         "posix" => Ok(LauncherKind::Posix),
         "linux" => Ok(LauncherKind::Linux),
-        other => Err(PlanError::flag(format!("Failed to create launcher: Unknown or unsupported launcher: {other}")).of_mesos()),
+        other => Err(PlanError::flag(format!(
+            "Failed to create launcher: Unknown or unsupported launcher: {other}"
+        ))
+        .of_mesos()),
     }
 }
 
 /// What `--image_providers` requires.
 fn check_images(flags: &AgentFlags, isolation: &Isolation) -> Result<(), PlanError> {
-    let Some(providers) = &flags.images.image_providers else { return Ok(()) };
+    let Some(providers) = &flags.images.image_providers else {
+        return Ok(());
+    };
     let refused = |text: &str| Err(PlanError::flag(text).of_mesos());
     if !isolation.has("filesystem/linux") {
-        return refused("The 'filesystem/linux' isolator must be enabled for container image support");
+        return refused(
+            "The 'filesystem/linux' isolator must be enabled for container image support",
+        );
     }
     if flags.containerizer.launcher != "linux" {
         return refused("The 'linux' launcher must be used for container image support");
     }
-    let is_known = |name: &&str| ["docker", "appc"].iter().any(|known| name.eq_ignore_ascii_case(known));
-    if let Some(name) = stout::strings::tokenize(providers, ",").into_iter().find(|name| !is_known(name)) {
-        return refused(&format!("Failed to create provisioner: Failed to create image stores: Unknown image type '{name}'"));
+    let is_known = |name: &&str| {
+        ["docker", "appc"]
+            .iter()
+            .any(|known| name.eq_ignore_ascii_case(known))
+    };
+    if let Some(name) = stout::strings::tokenize(providers, ",")
+        .into_iter()
+        .find(|name| !is_known(name))
+    {
+        return refused(&format!(
+            "Failed to create provisioner: Failed to create image stores: Unknown image type '{name}'"
+        ));
     }
     if flags.images.docker() && !isolation.has("docker/runtime") {
         return Err(PlanError::flag(

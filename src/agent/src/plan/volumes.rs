@@ -10,13 +10,14 @@ use super::resources::path_disks;
 use crate::flags::AgentFlags;
 
 /// For an agent that has `disk/xfs`, and these resources.
-pub(super) fn xfs(
-    flags: &AgentFlags,
-    resources: &[Resource],
-) -> Result<XfsSettings, PlanError> {
+pub(super) fn xfs(flags: &AgentFlags, resources: &[Resource]) -> Result<XfsSettings, PlanError> {
     let garbage = &flags.garbage;
     let projects = IdRange::parse(&garbage.xfs_project_range).map_err(|error| {
-        PlanError::flag(format!("Failed to parse XFS project range '{}': {error}", garbage.xfs_project_range)).of_isolator("disk/xfs")
+        PlanError::flag(format!(
+            "Failed to parse XFS project range '{}': {error}",
+            garbage.xfs_project_range
+        ))
+        .of_isolator("disk/xfs")
     })?;
     Ok(XfsSettings {
         projects,
@@ -35,18 +36,30 @@ pub(super) fn xfs(
 }
 
 /// `None` without `--volume_gid_range`.
-pub(super) fn groups(flags: &AgentFlags, machine: &Machine) -> Result<Option<VolumeGroupSettings>, PlanError> {
+pub(super) fn groups(
+    flags: &AgentFlags,
+    machine: &Machine,
+) -> Result<Option<VolumeGroupSettings>, PlanError> {
     let Some(text) = &flags.containerizer.volume_gid_range else {
         return Ok(None);
     };
-    let failed = |kind, why: &str| PlanError::new(kind, format!("Failed to initialize volume gid manager: {why}"));
+    let failed = |kind, why: &str| {
+        PlanError::new(
+            kind,
+            format!("Failed to initialize volume gid manager: {why}"),
+        )
+    };
     let gids = IdRange::parse(text).map_err(|error| {
-        failed(ErrorKind::Flag, &format!(
-            "Failed to parse volume gid range '{text}': {error}"
-        ))
+        failed(
+            ErrorKind::Flag,
+            &format!("Failed to parse volume gid range '{text}': {error}"),
+        )
     })?;
     if machine.is_root == Some(false) {
-        return Err(failed(ErrorKind::Machine, "Volume gid manager requires root privileges"));
+        return Err(failed(
+            ErrorKind::Machine,
+            "Volume gid manager requires root privileges",
+        ));
     }
     Ok(Some(VolumeGroupSettings {
         gids,

@@ -23,8 +23,15 @@ pub enum StartError {
     #[error("{0}")]
     Cgroups(String),
     /// The work directory or the directory of a PATH disk.
-    #[error("Failed to create {what} directory '{path}': {}", stout::strerror(source))]
-    Directory { what: &'static str, path: String, source: std::io::Error },
+    #[error(
+        "Failed to create {what} directory '{path}': {}",
+        stout::strerror(source)
+    )]
+    Directory {
+        what: &'static str,
+        path: String,
+        source: std::io::Error,
+    },
     /// The work directory cannot be locked.
     #[error("{0}")]
     WorkDirLock(String),

@@ -31,19 +31,43 @@ pub(super) struct Began {
 
 impl Began {
     pub fn now() -> Began {
-        let epoch_seconds = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
-        Began { epoch_seconds, instant: Instant::now() }
+        let epoch_seconds = SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .unwrap_or_default()
+            .as_secs_f64();
+        Began {
+            epoch_seconds,
+            instant: Instant::now(),
+        }
     }
 }
 
 /// The durations of image pulls, by the name of their metric.
-pub(super) struct Pulls([(&'static str, Option<broadcast::Receiver<std::time::Duration>>); 2]);
+pub(super) struct Pulls(
+    [(
+        &'static str,
+        Option<broadcast::Receiver<std::time::Duration>>,
+    ); 2],
+);
 
 impl Pulls {
     pub fn of(containers: &containerizer::Config) -> Pulls {
         Pulls([
-            ("containerizer/docker/image_pull", containers.docker.as_ref().map(|docker| docker.pulls.subscribe())),
-            ("containerizer/mesos/provisioner/docker_store/image_pull", containers.images.docker.as_ref().map(|docker| docker.pulls.subscribe())),
+            (
+                "containerizer/docker/image_pull",
+                containers
+                    .docker
+                    .as_ref()
+                    .map(|docker| docker.pulls.subscribe()),
+            ),
+            (
+                "containerizer/mesos/provisioner/docker_store/image_pull",
+                containers
+                    .images
+                    .docker
+                    .as_ref()
+                    .map(|docker| docker.pulls.subscribe()),
+            ),
         ])
     }
 }
@@ -61,21 +85,39 @@ pub(super) struct Services<'a> {
 }
 
 impl Services<'_> {
-    pub fn start(self, modules: ModulePlan, pulls: Pulls, csi: Option<Arc<csi::Server>>, files: Files, socket: Option<ExecutorSocket>) -> Result<(), StartError> {
+    pub fn start(
+        self,
+        modules: ModulePlan,
+        pulls: Pulls,
+        csi: Option<Arc<csi::Server>>,
+        files: Files,
+        socket: Option<ExecutorSocket>,
+    ) -> Result<(), StartError> {
         oversubscription::start(self.flags, &modules.host, self.handle, &self.containerizer);
         if let Some(limits) = modules.load_limits {
             tokio::spawn(limits.watch(self.handle.inputs().clone()));
         }
         let metrics = self.measure(&modules.host, pulls)?;
-        if let Some(config) = self.image_gc().filter(|_| self.flags.images.docker() && self.containerizer.isolates("docker/runtime")) {
-            tokio::spawn(image_gc::run(config, self.flags.images.docker_store_dir.clone().into(), self.containerizer.clone()));
+        if let Some(config) = self
+            .image_gc()
+            .filter(|_| self.flags.images.docker() && self.containerizer.isolates("docker/runtime"))
+        {
+            tokio::spawn(image_gc::run(
+                config,
+                self.flags.images.docker_store_dir.clone().into(),
+                self.containerizer.clone(),
+            ));
         }
         let providers = self.start_storage(modules.disk_profiles, csi, &metrics)?;
         self.serve(providers, metrics, files, socket)
     }
 
     fn image_gc(&self) -> Option<ImageGcConfig> {
-        self.flags.images.image_gc_config.as_ref().map(|config| (**config).clone())
+        self.flags
+            .images
+            .image_gc_config
+            .as_ref()
+            .map(|config| (**config).clone())
     }
 
     /// Installs the metrics and the processes that every daemon has.
@@ -84,14 +126,28 @@ impl Services<'_> {
         daemon::requests::measure(&all);
         daemon::modules::measure(&all, plugins);
         let follower = self.handle.clone();
-        daemon::vitals::serve(self.node, Some(self.work_dir.clone().into()), move |asker| {
-            let leader = follower.state().master.as_ref()?.pid.to_string();
-            leader.ends_with(&format!("@{asker}")).then(Default::default)
-        })?;
-        metrics::install(&all, self.handle, &self.containerizer, self.flags.directories.fetcher_cache_size, self.began.instant);
+        daemon::vitals::serve(
+            self.node,
+            Some(self.work_dir.clone().into()),
+            move |asker| {
+                let leader = follower.state().master.as_ref()?.pid.to_string();
+                leader
+                    .ends_with(&format!("@{asker}"))
+                    .then(Default::default)
+            },
+        )?;
+        metrics::install(
+            &all,
+            self.handle,
+            &self.containerizer,
+            self.flags.directories.fetcher_cache_size,
+            self.began.instant,
+        );
         series::install(&all, self.handle, &self.containerizer, &self.authorizer);
         for (name, pulls) in pulls.0 {
-            pulls.into_iter().for_each(|pulls| metrics::measure_pulls(&all, name, pulls));
+            pulls
+                .into_iter()
+                .for_each(|pulls| metrics::measure_pulls(&all, name, pulls));
         }
         let standard = Standard {
             readonly_realm: Some(http::READONLY.to_owned()),
@@ -106,7 +162,12 @@ impl Services<'_> {
     }
 
     /// The plugins of `volume/csi`, and the agent's own resource providers. They run once the agent has an ID.
-    fn start_storage(&self, profiles: Option<profiles::Source>, csi: Option<Arc<csi::Server>>, all: &Metrics) -> Result<Arc<LocalProviders>, StartError> {
+    fn start_storage(
+        &self,
+        profiles: Option<profiles::Source>,
+        csi: Option<Arc<csi::Server>>,
+        all: &Metrics,
+    ) -> Result<Arc<LocalProviders>, StartError> {
         let surroundings = Surroundings {
             handle: self.handle.clone(),
             containerizer: self.containerizer.clone(),
@@ -122,18 +183,37 @@ impl Services<'_> {
                 }
             });
         }
-        let providers = LocalProviders::start(self.flags.resources.resource_provider_config_dir.as_deref(), surroundings);
+        let providers = LocalProviders::start(
+            self.flags.resources.resource_provider_config_dir.as_deref(),
+            surroundings,
+        );
         let providers = providers.map_err(StartError::LocalProviders)?;
         let counted = providers.clone();
-        metrics::install_plugins(all, move || counted.metrics().into_iter().chain(csi.iter().flat_map(|csi| csi.metrics())).collect());
+        metrics::install_plugins(all, move || {
+            counted
+                .metrics()
+                .into_iter()
+                .chain(csi.iter().flat_map(|csi| csi.metrics()))
+                .collect()
+        });
         Ok(providers)
     }
 
     /// Installs the agent's endpoints.
-    fn serve(self, providers: Arc<LocalProviders>, metrics: Metrics, files: Files, socket: Option<ExecutorSocket>) -> Result<(), StartError> {
+    fn serve(
+        self,
+        providers: Arc<LocalProviders>,
+        metrics: Metrics,
+        files: Files,
+        socket: Option<ExecutorSocket>,
+    ) -> Result<(), StartError> {
         let mut effective = self.flags.effective();
         // As in Apache Mesos, `/flags` shows the path that is in use.
-        effective.extend(socket.as_ref().map(|socket| ("domain_socket_location".to_owned(), socket.path.clone())));
+        effective.extend(
+            socket
+                .as_ref()
+                .map(|socket| ("domain_socket_location".to_owned(), socket.path.clone())),
+        );
         let context = Context {
             providers,
             handle: self.handle.clone(),

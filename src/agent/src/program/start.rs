@@ -36,13 +36,29 @@ pub struct Running {
 
 /// Starts an agent on the current runtime, with the plan of these flags. A program may start several, each with its own port,
 /// work directory and runtime directory.
-pub async fn start(flags: &Loaded<AgentFlags>, plan: Plan, log: LogControl) -> Result<Running, StartError> {
+pub async fn start(
+    flags: &Loaded<AgentFlags>,
+    plan: Plan,
+    log: LogControl,
+) -> Result<Running, StartError> {
     let began = Began::now();
-    let Plan { machine, warnings, master, core, containers, modules, security, executor_socket } = plan;
+    let Plan {
+        machine,
+        warnings,
+        master,
+        core,
+        containers,
+        modules,
+        security,
+        executor_socket,
+    } = plan;
     if !machine.is_local() {
         return Err(StartError::RemotePlan);
     }
-    warnings.iter().chain(&modules.warnings).for_each(|warning| tracing::warn!("{}", warning.0));
+    warnings
+        .iter()
+        .chain(&modules.warnings)
+        .for_each(|warning| tracing::warn!("{}", warning.0));
     daemon::hardening::disable_guards(flags.security.disabled_guards.as_deref());
 
     let (node, discovered_ip) = listen(flags).await?;
@@ -50,20 +66,35 @@ pub async fn start(flags: &Loaded<AgentFlags>, plan: Plan, log: LogControl) -> R
     let access = protect(&node, flags, security, &mut reload)?;
     let lock = claim_directories(flags, &core).await?;
     modules.host.start();
-    let socket = executor_socket.as_deref().map(executor_socket::open).transpose().map_err(StartError::ExecutorSocket)?;
+    let socket = executor_socket
+        .as_deref()
+        .map(executor_socket::open)
+        .transpose()
+        .map_err(StartError::ExecutorSocket)?;
 
     let hooks = containers.modules.hooks.clone();
     let mut config = core.config(flags, node.address())?;
     config.authorizer = access.authorizer.current();
-    config.libprocess_ip = discovered_ip.map(|ip| ip.to_string()).or(config.libprocess_ip);
+    config.libprocess_ip = discovered_ip
+        .map(|ip| ip.to_string())
+        .or(config.libprocess_ip);
     config.domain_socket = socket.as_ref().map(|socket| socket.path.clone());
     decorate(&mut config, &hooks).await?;
-    machine.kernel.iter().for_each(|running| tracing::info!("{}", kernel::summary(running)));
-    let detector = MasterDetector::create(&master, flags.registration.zk_session_timeout.to_std()).await?;
+    machine
+        .kernel
+        .iter()
+        .for_each(|running| tracing::info!("{}", kernel::summary(running)));
+    let detector =
+        MasterDetector::create(&master, flags.registration.zk_session_timeout.to_std()).await?;
 
     let pulls = Pulls::of(&containers);
     let (containerizer, notices, csi) = create_containerizer(containers, &config)?;
-    let files = daemon::files(&node, http::READONLY, log.file.as_deref().map(|path| (path, "/slave/log")), &access.authorizer);
+    let files = daemon::files(
+        &node,
+        http::READONLY,
+        log.file.as_deref().map(|path| (path, "/slave/log")),
+        &access.authorizer,
+    );
     let first = recover(&config, flags).await?;
     let mailbox = node.spawn_process(PROCESS_ID)?;
     let (shell, handle) = Shell::new(Parts {
@@ -79,23 +110,44 @@ pub async fn start(flags: &Loaded<AgentFlags>, plan: Plan, log: LogControl) -> R
         hooks,
         first,
     })?;
-    reload::acls(&mut reload, &flags.security, &access.authorizer, handle.inputs().clone());
+    reload::acls(
+        &mut reload,
+        &flags.security,
+        &access.authorizer,
+        handle.inputs().clone(),
+    );
     intake::forward(mailbox, handle.inputs().clone());
 
-    let services = Services { flags, node: &node, handle: &handle, containerizer, authorizer: access.authorizer, work_dir: core.work_dir, began, log };
+    let services = Services {
+        flags,
+        node: &node,
+        handle: &handle,
+        containerizer,
+        authorizer: access.authorizer,
+        work_dir: core.work_dir,
+        began,
+        log,
+    };
     services.start(modules, pulls, csi, files, socket)?;
     let ended = tokio::spawn(async move {
         let _lock = lock;
         shell.run().await
     });
-    Ok(Running { node, handle, reload, ended })
+    Ok(Running {
+        node,
+        handle,
+        reload,
+        ended,
+    })
 }
 
 /// Binds the port. Also returns the result of `--ip_discovery_command`.
 async fn listen(flags: &Loaded<AgentFlags>) -> Result<(Node, Option<Ipv4Addr>), StartError> {
     let security = &flags.security;
     let config = flags.address.listen().config()?;
-    let discovered_ip = config.ip.filter(|_| flags.address.ip_discovery_command.is_some());
+    let discovered_ip = config
+        .ip
+        .filter(|_| flags.address.ip_discovery_command.is_some());
     let node = Node::bind(config).await?;
     node.verify_senders(daemon::senders::of_agent(security.require_verified_master));
     tracing::info!("Mesos agent started on ({})@{}", 1, node.address());
@@ -103,7 +155,8 @@ async fn listen(flags: &Loaded<AgentFlags>) -> Result<(Node, Option<Ipv4Addr>), 
     tracing::info!("Flags at startup: {flags}");
     let audit_log = security.audit_log.as_ref().map(|path| path.0.as_str());
     // Tasks may be running: the agent starts all the same.
-    daemon::requests::observe(&node, audit_log, security.audit_reads).unwrap_or_else(logging::audit::failed);
+    daemon::requests::observe(&node, audit_log, security.audit_reads)
+        .unwrap_or_else(logging::audit::failed);
     daemon::warn_of_loopback(node.address(), "Agent", "master(s)");
     if security.legacy_json_endpoints {
         daemon::legacy_endpoints::serve(&node, "slave(1)", daemon::legacy_endpoints::OF_AGENT);
@@ -119,49 +172,96 @@ struct Access {
 }
 
 /// Installs the firewall, the authenticators and the authorizer, and has SIGHUP reload their files.
-fn protect(node: &Node, flags: &AgentFlags, plan: SecurityPlan, reload: &mut Reload) -> Result<Access, StartError> {
+fn protect(
+    node: &Node,
+    flags: &AgentFlags,
+    plan: SecurityPlan,
+    reload: &mut Reload,
+) -> Result<Access, StartError> {
     if let Some(rules) = &flags.security.firewall_rules {
         let disabled = rules.disabled_endpoints.as_ref();
-        node.disable_endpoints(disabled.map(|endpoints| endpoints.paths.clone()).unwrap_or_default());
+        node.disable_endpoints(
+            disabled
+                .map(|endpoints| endpoints.paths.clone())
+                .unwrap_or_default(),
+        );
     }
     let credential = flags.registration.credential.as_ref().zip(plan.credential);
     let credential = credential.map(|(path, first)| reload::credential(reload, &path.0, first));
-    plan.realms.protect(node, plan.http_credentials.as_ref()).map_err(StartError::Authentication)?;
+    plan.realms
+        .protect(node, plan.http_credentials.as_ref())
+        .map_err(StartError::Authentication)?;
     reload::http_credentials(reload, &flags.security, plan.http_credentials, plan.realms);
     reload.firewall(flags.security.firewall_rules.as_ref());
     let authorizer = SharedAuthorizer::new(plan.authorizer, plan.authorizer_plugin);
-    authorizer.fetch_before(node, &[http::READONLY, http::READWRITE, http::RESOURCE_PROVIDER]);
+    authorizer.fetch_before(
+        node,
+        &[http::READONLY, http::READWRITE, http::RESOURCE_PROVIDER],
+    );
     authorization::guard(node, &authorizer);
-    Ok(Access { credential, executor_key: plan.executor_key, authorizer })
+    Ok(Access {
+        credential,
+        executor_key: plan.executor_key,
+        authorizer,
+    })
 }
 
 /// Creates the work directory and those of PATH disks. The result locks the work directory.
 async fn claim_directories(flags: &AgentFlags, core: &CorePlan) -> Result<File, StartError> {
     let disks = core.path_disks().map(|path| ("DiskInfo path", path));
-    for (what, path) in [("agent work", flags.directories.work_dir.as_str())].into_iter().chain(disks) {
-        std::fs::create_dir_all(path).map_err(|source| StartError::Directory { what, path: path.to_owned(), source })?;
+    for (what, path) in [("agent work", flags.directories.work_dir.as_str())]
+        .into_iter()
+        .chain(disks)
+    {
+        std::fs::create_dir_all(path).map_err(|source| StartError::Directory {
+            what,
+            path: path.to_owned(),
+            source,
+        })?;
     }
-    work_dir_lock::take(&core.work_dir).await.map_err(StartError::WorkDirLock)
+    work_dir_lock::take(&core.work_dir)
+        .await
+        .map_err(StartError::WorkDirLock)
 }
 
 /// Lets the hooks change the agent's resources and attributes.
-async fn decorate(config: &mut Config, hooks: &containerizer::hooks::Hooks) -> Result<(), StartError> {
+async fn decorate(
+    config: &mut Config,
+    hooks: &containerizer::hooks::Hooks,
+) -> Result<(), StartError> {
     config.hooks = !hooks.is_empty();
-    hooks::decorate_agent(hooks, &mut config.info, &config.work_dir).await.map_err(StartError::Hook)?;
-    tracing::info!("Agent resources: {}", record::words::resources(&config.info.resources));
+    hooks::decorate_agent(hooks, &mut config.info, &config.work_dir)
+        .await
+        .map_err(StartError::Hook)?;
+    tracing::info!(
+        "Agent resources: {}",
+        record::words::resources(&config.info.resources)
+    );
     tracing::info!("Agent hostname: {}", config.info.hostname);
     Ok(())
 }
 
-type Created = (Containerizer, mpsc::UnboundedReceiver<Notice>, Option<Arc<csi::Server>>);
+type Created = (
+    Containerizer,
+    mpsc::UnboundedReceiver<Notice>,
+    Option<Arc<csi::Server>>,
+);
 
 /// Also creates the server for the plugins of `volume/csi`.
-fn create_containerizer(mut containers: containerizer::Config, config: &Config) -> Result<Created, StartError> {
-    let csi = containers.csi_config_dir.as_deref().map(csi::Server::new).transpose();
+fn create_containerizer(
+    mut containers: containerizer::Config,
+    config: &Config,
+) -> Result<Created, StartError> {
+    let csi = containers
+        .csi_config_dir
+        .as_deref()
+        .map(csi::Server::new)
+        .transpose();
     let csi = csi.map_err(StartError::PluginVolumes)?.map(Arc::new);
     containers.plugin_volumes = csi.clone().map(|server| server as Arc<dyn PluginVolumes>);
     containerizer::close_disks(&containers, &config.info.resources);
-    let (containerizer, notices) = Containerizer::new(containers).map_err(StartError::Containerizer)?;
+    let (containerizer, notices) =
+        Containerizer::new(containers).map_err(StartError::Containerizer)?;
     Ok((containerizer, notices, csi))
 }
 
@@ -170,10 +270,13 @@ async fn recover(config: &Config, flags: &AgentFlags) -> Result<Event, StartErro
     let (own, runtime_dir) = (config.clone(), flags.directories.runtime_dir.clone());
     match tokio::task::spawn_blocking(move || recovery::recover(&own, runtime_dir.as_ref())).await {
         Ok(Ok(state)) => {
-            launcher_dir::check(config.launcher_dir.as_ref(), recovery::tasks_run(&state)).map_err(StartError::LauncherDir)?;
+            launcher_dir::check(config.launcher_dir.as_ref(), recovery::tasks_run(&state))
+                .map_err(StartError::LauncherDir)?;
             Ok(Event::Recovered(Box::new(state)))
         }
         Ok(Err(message)) => Ok(Event::RecoveryFailed { message }),
-        Err(error) => Ok(Event::RecoveryFailed { message: error.to_string() }),
+        Err(error) => Ok(Event::RecoveryFailed {
+            message: error.to_string(),
+        }),
     }
 }

@@ -30,7 +30,11 @@ pub struct GpuNvidia {
 
 /// Checks the devices that the isolator or the Docker containerizer needs for GPUs. Changes nothing.
 pub fn check(config: &Config) -> Result<(), String> {
-    config.gpus.iter().try_for_each(|_| gpu::nodes::check()).map_err(failed)
+    config
+        .gpus
+        .iter()
+        .try_for_each(|_| gpu::nodes::check())
+        .map_err(failed)
 }
 
 /// Prepares the machine for GPUs, before any containerizer uses them. Blocks.
@@ -61,10 +65,7 @@ impl GpuNvidia {
     /// Call [`set_up`] first.
     pub fn new(config: &Config) -> Result<GpuNvidia, String> {
         Ok(GpuNvidia {
-            gpus: config
-                .gpus
-                .clone()
-                .ok_or("NVML is not available")?,
+            gpus: config.gpus.clone().ok_or("NVML is not available")?,
             access: DeviceAccess::new(&config.cgroups)?,
             runtime_dir: config.runtime_dir.clone(),
         })

@@ -158,8 +158,11 @@ mod tests {
             (master.address.port, master.operation.cluster.as_deref()),
             (1, Some("c"))
         );
-        let agents =
-            [0, 1].map(|index| agent_flags(&flags, &environment, index, "127.0.0.1:1").unwrap().0);
+        let agents = [0, 1].map(|index| {
+            agent_flags(&flags, &environment, index, "127.0.0.1:1")
+                .unwrap()
+                .0
+        });
         assert_ne!(
             agents[0].directories.work_dir,
             agents[1].directories.work_dir

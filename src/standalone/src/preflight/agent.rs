@@ -18,26 +18,46 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         rollback::check_flags(&argv, release::AGENT_FLAGS, target, report);
     }
     let (examined, core) = plan::examine(&argv, &flags::environment());
-    let Some(flags) = flags::tell(examined, report) else { return };
-    plan::Machine::local().kernel.iter().for_each(|kernel| report.fine(plan::kernel::summary(kernel)));
+    let Some(flags) = flags::tell(examined, report) else {
+        return;
+    };
+    plan::Machine::local()
+        .kernel
+        .iter()
+        .for_each(|kernel| report.fine(plan::kernel::summary(kernel)));
     let launcher_dir = launcher_dir::find(&flags);
     let missing = launcher_dir::missing(&launcher_dir);
     match missing.as_slice() {
-        [] => report.fine(format!("the executors and helpers are in {}", launcher_dir.display())),
-        _ => report.problem(format!("{} has no {} (see --launcher_dir)", launcher_dir.display(), missing.join(", "))),
+        [] => report.fine(format!(
+            "the executors and helpers are in {}",
+            launcher_dir.display()
+        )),
+        _ => report.problem(format!(
+            "{} has no {} (see --launcher_dir)",
+            launcher_dir.display(),
+            missing.join(", ")
+        )),
     }
     let place = match upgrade::Place::of(flags.address.listen()).await {
         Ok(place) => place,
         Err(text) => return report.problem(text),
     };
     let address = place.advertised;
-    if let Some((_, version)) = upgrade::check_predecessor(&place, upgrade::OF_AGENT, report).await {
-        report.warn(format!("version {version} serves {address}: it has to end first; its tasks go on"));
+    if let Some((_, version)) = upgrade::check_predecessor(&place, upgrade::OF_AGENT, report).await
+    {
+        report.warn(format!(
+            "version {version} serves {address}: it has to end first; its tasks go on"
+        ));
     }
     match flags.registration.master_address() {
         Ok(place) => {
-            let leader = peers::leader(place).await.map_err(|text| report.warn(text)).ok();
-            leader.iter().for_each(|leader| report.fine(format!("the leading master is {leader}")));
+            let leader = peers::leader(place)
+                .await
+                .map_err(|text| report.warn(text))
+                .ok();
+            leader
+                .iter()
+                .for_each(|leader| report.fine(format!("the leading master is {leader}")));
             upgrade::check_masters(place, leader, report).await;
         }
         Err(error) => report.problem(error),
@@ -51,17 +71,34 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
             rollback::check_drain(&found, rollback_to, report);
             check_recovery(&flags, core, address, found, report);
         }
-        Err(text) => report.problem(format!("what the agent left in {work_dir} cannot be read: {text}")),
+        Err(text) => report.problem(format!(
+            "what the agent left in {work_dir} cannot be read: {text}"
+        )),
     }
 }
 
 /// Lets an agent decide about what was found, without doing what it decides.
-fn check_recovery(flags: &AgentFlags, core: Option<CorePlan>, address: Address, found: RecoveredState, report: &mut Report) {
+fn check_recovery(
+    flags: &AgentFlags,
+    core: Option<CorePlan>,
+    address: Address,
+    found: RecoveredState,
+    report: &mut Report,
+) {
     let work_dir = &flags.directories.work_dir;
     if let Some(agent) = &found.slave {
-        let executors = || agent.frameworks.iter().flat_map(|framework| &framework.executors);
-        let running = executors().flat_map(|executor| &executor.runs).filter(|run| !run.completed);
-        let (runs, tasks) = running.fold((0, 0), |(runs, tasks), run| (runs + 1, tasks + run.tasks.len()));
+        let executors = || {
+            agent
+                .frameworks
+                .iter()
+                .flat_map(|framework| &framework.executors)
+        };
+        let running = executors()
+            .flat_map(|executor| &executor.runs)
+            .filter(|run| !run.completed);
+        let (runs, tasks) = running.fold((0, 0), |(runs, tasks), run| {
+            (runs + 1, tasks + run.tasks.len())
+        });
         report.fine(format!(
             "{work_dir} holds agent {}: {} frameworks, {runs} running executors with {tasks} tasks",
             agent.id,
@@ -69,7 +106,10 @@ fn check_recovery(flags: &AgentFlags, core: Option<CorePlan>, address: Address, 
         ));
     }
     if found.errors > 0 {
-        report.warn(format!("{} checkpoints in {work_dir} are damaged: the agent names them when it starts", found.errors));
+        report.warn(format!(
+            "{} checkpoints in {work_dir} are damaged: the agent names them when it starts",
+            found.errors
+        ));
     }
     if found.rebooted {
         report.warn("the machine was started anew since: no task can be running");
@@ -81,7 +121,13 @@ fn check_recovery(flags: &AgentFlags, core: Option<CorePlan>, address: Address, 
         Err(error) => return report.problem(error),
     };
     let effects = Agent::new(config).handle(Time::default(), Event::Recovered(Box::new(found)));
-    match effects.into_iter().find_map(|effect| if let Effect::Exit { text, .. } = effect { Some(text) } else { None }) {
+    match effects.into_iter().find_map(|effect| {
+        if let Effect::Exit { text, .. } = effect {
+            Some(text)
+        } else {
+            None
+        }
+    }) {
         Some(text) => report.problem(text),
         None => report.fine("the agent would take over what is there"),
     }
