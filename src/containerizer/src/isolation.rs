@@ -287,6 +287,12 @@ pub fn check(config: &Config, machine: &Machine) -> Vec<ConfigError> {
 
 /// Creates the built-in isolators in the order of the table, and then the modules.
 pub(crate) fn create(config: &Config, provisioner: &Arc<Provisioner>) -> Result<Isolators, String> {
+    if config.has_mesos() {
+        tracing::info!(
+            "Using isolation {{ {} }}",
+            Vec::from_iter(config.isolation.names()).join(", ")
+        );
+    }
     let mut context = Context {
         config,
         provisioner,
