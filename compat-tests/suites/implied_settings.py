@@ -177,10 +177,12 @@ def test_flags_of_what_is_not_used_are_not_checked(target, leader, brief, case):
 
 def test_filesystem_linux_alone_gives_volumes_and_secret_variables(target, tmp_path):
     (tmp_path / "file").write_text("host\n")
-    volumes = [{"mode": "RO", "container_path": "outside", "host_path": str(tmp_path)}, {"mode": "RW", "container_path": "inside", "host_path": "own"}]
+    inside = tmp_path / "inside"
+    inside.mkdir()
+    volumes = [{"mode": "RO", "container_path": "outside", "host_path": str(tmp_path)}, {"mode": "RW", "container_path": str(inside), "host_path": "own"}]
     variables = [{"name": "WORD", "type": "SECRET", "secret": secret("secret")}]
     with linux_agent(target=target) as site:
-        command = "cat outside/file; echo sandbox >inside/file; cat own/file; echo $WORD"
+        command = f"cat outside/file; echo sandbox >{inside}/file; cat own/file; echo $WORD"
         assert site.run(command, {"type": "MESOS", "volumes": volumes}, environment={"variables": variables}) == "host\nsandbox\nsecret\n"
 
 

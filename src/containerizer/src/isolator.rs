@@ -7,6 +7,7 @@
 //!
 //! Isolators are asked in the order of [`Isolators`], and cleaned up in the opposite one. `cleanup` comes also after a
 //! `prepare` that failed or never was. Every method but `watch`, `exceeded` and `status` may block.
+//! Errors have a [kind](crate::ErrorKind).
 //!
 //! Upstream: `include/mesos/slave/isolator.hpp`, `src/slave/containerizer/mesos/isolator.hpp`.
 
@@ -82,17 +83,17 @@ pub trait Isolator: Debug + Send + Sync {
     }
 
     /// Takes containers over after a restart. Orphans are cleaned up later, as if they had been running.
-    fn recover(&self, _containers: &[Recovered<'_>], _orphans: &[ContainerId]) -> Result<(), String> {
+    fn recover(&self, _containers: &[Recovered<'_>], _orphans: &[ContainerId]) -> Result<(), Error> {
         Ok(())
     }
 
     /// Makes what the container needs, and says how it is to be launched.
-    fn prepare(&self, _id: &ContainerId, _config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, _id: &ContainerId, _config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         Ok(ContainerLaunchInfo::default())
     }
 
     /// Puts the container's first process, which has done nothing yet, where it belongs.
-    fn isolate(&self, _id: &ContainerId, _pid: i32) -> Result<(), String> {
+    fn isolate(&self, _id: &ContainerId, _pid: i32) -> Result<(), Error> {
         Ok(())
     }
 
@@ -113,7 +114,7 @@ pub trait Isolator: Debug + Send + Sync {
     }
 
     /// What the container uses; only the fields that this isolator knows.
-    fn usage(&self, _id: &ContainerId, _pid: i32, _processes: &Processes) -> Result<ResourceStatistics, String> {
+    fn usage(&self, _id: &ContainerId, _pid: i32, _processes: &Processes) -> Result<ResourceStatistics, Error> {
         Ok(ResourceStatistics::default())
     }
 
@@ -123,7 +124,7 @@ pub trait Isolator: Debug + Send + Sync {
     }
 
     /// What there is to say about the container.
-    fn status(&self, _id: &ContainerId) -> Result<ContainerStatus, String> {
+    fn status(&self, _id: &ContainerId) -> Result<ContainerStatus, Error> {
         Ok(ContainerStatus::default())
     }
 
@@ -133,7 +134,7 @@ pub trait Isolator: Debug + Send + Sync {
     }
 
     /// Removes everything; an unknown container is no error. All its processes are gone.
-    fn cleanup(&self, _id: &ContainerId) -> Result<(), String> {
+    fn cleanup(&self, _id: &ContainerId) -> Result<(), Error> {
         Ok(())
     }
 }
@@ -174,7 +175,7 @@ impl Isolators {
     }
 
     /// See [`Isolator::recover`].
-    pub fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), String> {
+    pub fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
         self.all.iter().try_for_each(|isolator| {
             let alone = |id: &ContainerId| !isolator.stands_alone() && self.is_standalone(id);
             let ours = |id: &ContainerId| (id.parent.is_none() || isolator.nests()) && !alone(id);
@@ -185,7 +186,7 @@ impl Isolators {
     }
 
     /// What all isolators say about the launch. `resolved` is `config` with the values of its secrets.
-    pub fn prepare(&self, id: &ContainerId, config: &ContainerConfig, resolved: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    pub fn prepare(&self, id: &ContainerId, config: &ContainerConfig, resolved: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let mut info = ContainerLaunchInfo::default();
         for isolator in self.of(id) {
             merge(&mut info, &isolator.prepare(id, if isolator.reads_secrets() { resolved } else { config })?);
@@ -198,9 +199,9 @@ impl Isolators {
     }
 
     /// See [`Isolator::isolate`]. The error is worded as frameworks know it.
-    pub fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), String> {
+    pub fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), Error> {
         let isolated = self.of(id).try_for_each(|isolator| isolator.isolate(id, pid));
-        isolated.map_err(|error| format!("Collect failed: {error}"))
+        isolated.map_err(|error| Error::wrap("Collect failed", error))
     }
 
     /// Completes with the first limit.
@@ -257,9 +258,8 @@ impl Isolators {
     }
 
     /// Asks all, and gives the errors together.
-    pub fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
-        let errors: Vec<String> = self.of(id).rev().filter_map(|isolator| isolator.cleanup(id).err()).collect();
-        if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }
+    pub fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
+        Error::join("", self.of(id).rev().map(|isolator| isolator.cleanup(id)))
     }
 }
 

@@ -120,7 +120,7 @@ async fn isolate(shared: &Arc<Shared>, container: &Arc<Container>, pid: i32) -> 
         return Err("Container is being destroyed during preparing".to_owned());
     }
     container.facts().state = State::Isolating;
-    blocking(shared, container, move |shared, container| shared.isolators.isolate(container.name(), pid)).await
+    blocking(shared, container, move |shared, container| Ok(shared.isolators.isolate(container.name(), pid)?)).await
 }
 
 /// A launch that failed: ends what there is and tells the agent, also of the end if that was asked for.

@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use containerizer::ContainerId;
+use containerizer::Error;
 use containerizer::isolator::{Isolator, Limited, Processes, Recovered, launched_with};
 use daemon::modules::Parameters;
 use proto::json::{Sorted, object};
@@ -74,10 +75,10 @@ impl CommandIsolator {
         Some((script, input))
     }
 
-    fn in_turn<T>(&self, run: impl Future<Output = Result<T, ScriptError>>) -> Result<T, String> {
+    fn in_turn<T>(&self, run: impl Future<Output = Result<T, ScriptError>>) -> Result<T, Error> {
         block_on(async {
             let _turn = self.turn.lock().await;
-            run.await.map_err(|error| error.to_string())
+            run.await.map_err(Error::from)
         })
     }
 }
@@ -91,7 +92,7 @@ impl Isolator for CommandIsolator {
         false
     }
 
-    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), String> {
+    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
         let ids = containers.iter().map(|one| one.id).chain(orphans);
         self.configs()
             .extend(ids.filter_map(|id| Some((id.clone(), launched_with(&self.runtime_dir, id)?))));
@@ -102,7 +103,7 @@ impl Isolator for CommandIsolator {
         &self,
         id: &ContainerId,
         config: &ContainerConfig,
-    ) -> Result<ContainerLaunchInfo, String> {
+    ) -> Result<ContainerLaunchInfo, Error> {
         self.configs().insert(id.clone(), config.clone());
         let call = self.call(self.prepare.as_ref(), id, None);
         Ok(call
@@ -110,7 +111,7 @@ impl Isolator for CommandIsolator {
             .unwrap_or_default())
     }
 
-    fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), String> {
+    fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), Error> {
         let call = self.call(self.isolate.as_ref(), id, Some(pid));
         call.map_or(Ok(()), |(script, input)| {
             self.in_turn(script.run(&input)).map(drop)
@@ -143,15 +144,13 @@ impl Isolator for CommandIsolator {
         id: &ContainerId,
         _pid: i32,
         _processes: &Processes,
-    ) -> Result<ResourceStatistics, String> {
+    ) -> Result<ResourceStatistics, Error> {
         let call = self.call(self.usage.as_ref(), id, None);
         let statistics = call.map_or(Ok(None), |(script, input)| block_on(script.ask(&input)));
-        Ok(statistics
-            .map_err(|error| error.to_string())?
-            .unwrap_or_default())
+        Ok(statistics.map_err(Error::from)?.unwrap_or_default())
     }
 
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         let call = self.call(self.cleanup.as_ref(), id, None);
         self.configs().remove(id);
         call.map_or(Ok(()), |(script, input)| {

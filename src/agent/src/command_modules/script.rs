@@ -36,6 +36,18 @@ pub(super) enum ScriptError {
     Output(String, String),
 }
 
+impl From<ScriptError> for containerizer::Error {
+    fn from(error: ScriptError) -> Self {
+        match &error {
+            ScriptError::Io { source, .. } => Self::new(error.to_string(), source),
+            ScriptError::Timeout(_) => {
+                Self::of_kind(containerizer::ErrorKind::TimedOut, error.to_string())
+            }
+            _ => Self::of_kind(containerizer::ErrorKind::Program, error.to_string()),
+        }
+    }
+}
+
 fn parameter<'a>(parameters: &'a Parameters, key: &str) -> Option<&'a str> {
     let last = parameters.iter().rev().find(|(other, _)| other == key);
     last.map(|(_, value)| value.trim())

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use containerizer::Error;
 use containerizer::isolator::{Isolator, Limited, Processes, Recovered, Update, launched_with};
 use containerizer::{ContainerId, checkpoint, paths};
 use plugins::v1::{self, isolator};
@@ -104,7 +105,7 @@ impl Isolator for PluginIsolator {
         self.standalone
     }
 
-    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), String> {
+    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
         let all = containers
             .iter()
             .map(|one| (one.id, false))
@@ -120,7 +121,7 @@ impl Isolator for PluginIsolator {
         &self,
         id: &ContainerId,
         config: &ContainerConfig,
-    ) -> Result<ContainerLaunchInfo, String> {
+    ) -> Result<ContainerLaunchInfo, Error> {
         if is_debug(config) {
             return Ok(ContainerLaunchInfo::default());
         }
@@ -134,12 +135,12 @@ impl Isolator for PluginIsolator {
             process.call(isolator::PREPARE, &request, DEADLINE).await
         });
         Ok(prepared
-            .map_err(|error| error.to_string())?
+            .map_err(Error::from)?
             .launch_info
             .unwrap_or_default())
     }
 
-    fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), String> {
+    fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), Error> {
         if self
             .session
             .with(id, |container| container.pid = Some(pid))
@@ -161,7 +162,7 @@ impl Isolator for PluginIsolator {
                 .await?;
             self.session.fetch_status(&process, id).await
         });
-        isolated.map_err(|error| error.to_string())
+        isolated.map_err(Error::from)
     }
 
     fn watch(&self, id: &ContainerId) -> Limited {
@@ -209,7 +210,7 @@ impl Isolator for PluginIsolator {
         id: &ContainerId,
         _pid: i32,
         _processes: &Processes,
-    ) -> Result<ResourceStatistics, String> {
+    ) -> Result<ResourceStatistics, Error> {
         let timed_out = || {
             self.usage_timed_out
                 .lock()
@@ -230,24 +231,24 @@ impl Isolator for PluginIsolator {
                 .await
         }) {
             Ok(response) => without_nan(reinterpret(&response.statistics.unwrap_or_default()))
-                .map_err(|why| self.session.plugin.invalid(why).to_string()),
+                .map_err(|why| self.session.plugin.invalid(why).into()),
             Err(error) => {
                 if error.kind() == ErrorKind::Timeout {
                     *timed_out() = Some(Instant::now());
                 }
-                Err(error.to_string())
+                Err(error.into())
             }
         }
     }
 
-    fn status(&self, id: &ContainerId) -> Result<ContainerStatus, String> {
+    fn status(&self, id: &ContainerId) -> Result<ContainerStatus, Error> {
         Ok(self
             .session
             .with(id, |container| container.status.clone())
             .unwrap_or_default())
     }
 
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
-        block_on(self.session.clean_up(id)).map_err(|error| error.to_string())
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
+        block_on(self.session.clean_up(id)).map_err(Error::from)
     }
 }

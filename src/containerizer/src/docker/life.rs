@@ -200,7 +200,7 @@ pub(super) async fn clean_up(shared: &Arc<Shared>, container: &Arc<Container>) {
             let _ = std::fs::remove_file(link);
         }
         container.docker.iter().for_each(super::scope::forget);
-        volumes(shared).cleanup(container.name())
+        Ok(volumes(shared).cleanup(container.name())?)
     });
     if let Err(error) = cleaned.await {
         shared.counters.destroy_errors.fetch_add(1, Ordering::Relaxed);

@@ -94,8 +94,8 @@ fn is_check(id: &ContainerId, config: &ContainerConfig) -> bool {
 }
 
 /// All errors, or none.
-fn together(what: &str, separator: &str, errors: Vec<String>) -> Result<(), String> {
-    if errors.is_empty() { Ok(()) } else { Err(format!("{what}: {}", errors.join(separator))) }
+fn together(what: &str, separator: &str, errors: Vec<Error>) -> Result<(), Error> {
+    if errors.is_empty() { Ok(()) } else { Err(Error::wrap(what, Error::joined(separator, errors))) }
 }
 
 impl Cgroups {
@@ -176,18 +176,18 @@ impl Cgroups {
     }
 
     /// Earlier releases gave other CPU weights. The agent updates the containers of executors when these reconnect.
-    fn reweigh_standalone(&self, id: &ContainerId) -> Result<(), String> {
+    fn reweigh_standalone(&self, id: &ContainerId) -> Result<(), Error> {
         let runtime = paths::container(&self.runtime_dir, &id.to_string());
         if self.unified().is_none() || !runtime.join(paths::STANDALONE).exists() {
             return Ok(());
         }
-        let config: Option<ContainerConfig> = checkpoint::read_message(&runtime.join(paths::CONFIG)).map_err(|error| error.to_string())?;
+        let config: Option<ContainerConfig> = checkpoint::read_message(&runtime.join(paths::CONFIG)).map_err(Error::from)?;
         let cpu = self.subsystems(id).unwrap_or_default().into_iter().find(|(subsystem, _)| subsystem.name() == "cpu");
         let (Some(config), Some((cpu, cgroup))) = (config, cpu) else { return Ok(()) };
         Ok(cpu.update(id, &cgroup, &Resources::from_proto(&config.resources), &config.limits)?)
     }
 
-    fn recover_one(&self, id: &ContainerId) -> Result<(), String> {
+    fn recover_one(&self, id: &ContainerId) -> Result<(), Error> {
         let mut names = BTreeSet::new();
         let mut errors = Vec::new();
         for Mounted { hierarchy, subsystems } in &self.mounted {
@@ -207,11 +207,11 @@ impl Cgroups {
     }
 
     /// Cgroups that belong to nobody that the agent or the launcher knows.
-    fn unknown(&self) -> Result<BTreeSet<PathBuf>, String> {
+    fn unknown(&self) -> Result<BTreeSet<PathBuf>, Error> {
         let mut unknown = BTreeSet::new();
         for Mounted { hierarchy, .. } in &self.mounted {
             let found = hierarchy.cgroup(&self.settings.root).descendants();
-            let found = found.map_err(|e| format!("Failed to list cgroups under '{}': {e}", hierarchy.path.display()))?;
+            let found = found.map_err(|e| Error::wrap(format!("Failed to list cgroups under '{}'", hierarchy.path.display()), e))?;
             unknown.extend(found.into_iter().filter(|path| {
                 let id = cgroups::container(path).filter(|_| path.as_os_str() != cgroups::AGENT);
                 id.is_some_and(|id| self.owner(&id).is_none())
@@ -231,10 +231,10 @@ fn owner_of(config: &ContainerConfig) -> Option<&str> {
 }
 
 /// Lets that user make cgroups below the container's, and move the container's processes there.
-fn delegate(cgroup: &Cgroup, config: &ContainerConfig) -> Result<(), String> {
+fn delegate(cgroup: &Cgroup, config: &ContainerConfig) -> Result<(), Error> {
     let Some(user) = owner_of(config) else { return Ok(()) };
-    let delegated = sandbox::ids(user).and_then(|(uid, gid)| cgroup.delegate(uid, gid).map_err(|error| stout::strerror(&error)));
-    delegated.map_err(|error| format!("Failed to chown the cgroup at '{}' to user '{user}': {error}", cgroup.path().display()))
+    let delegated = sandbox::ids(user).map_err(Error::refused).and_then(|(uid, gid)| cgroup.delegate(uid, gid).map_err(Error::from));
+    delegated.map_err(|error| Error::wrap(format!("Failed to chown the cgroup at '{}' to user '{user}'", cgroup.path().display()), error))
 }
 
 impl Isolator for Cgroups {
@@ -242,14 +242,14 @@ impl Isolator for Cgroups {
         "cgroups"
     }
 
-    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), String> {
+    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
         let own = containers.iter().filter(|container| !shares_cgroups(container.id, container.info));
-        let errors: Vec<String> = own.filter_map(|container| self.recover_one(container.id).err()).collect();
+        let errors: Vec<Error> = own.filter_map(|container| self.recover_one(container.id).err()).collect();
         together("Failed to recover active containers", ";", errors)?;
         for Recovered { id, .. } in containers {
             self.reweigh_standalone(id).unwrap_or_else(|error| tracing::warn!("Container {id} keeps its CPU weight: {error}"));
         }
-        let errors: Vec<String> = orphans.iter().filter_map(|id| self.recover_one(id).err()).collect();
+        let errors: Vec<Error> = orphans.iter().filter_map(|id| self.recover_one(id).err()).collect();
         together("Failed to recover orphan containers", ";", errors)?;
         for path in self.unknown()? {
             let Some(id) = cgroups::container(&path) else { continue };
@@ -260,7 +260,7 @@ impl Isolator for Cgroups {
         Ok(())
     }
 
-    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         if shares_cgroups(id, config.container_info.as_ref()) {
             if !is_check(id, config) {
                 self.nest(id).unwrap_or_else(|error| tracing::warn!("Container {id} cannot see the limits that it shares: {error}"));
@@ -270,18 +270,18 @@ impl Isolator for Cgroups {
             return self.view(id, config);
         }
         if self.containers().insert(id.clone(), BTreeSet::new()).is_some() {
-            return Err("Container has already been prepared".to_owned());
+            return Err(Error::system("Container has already been prepared"));
         }
-        self.nest(id).map_err(|error| format!("Failed to enable controllers in the cgroup of the parent container: {error}"))?;
+        self.nest(id).map_err(|error| Error::wrap("Failed to enable controllers in the cgroup of the parent container", error))?;
         let mut errors = Vec::new();
         for Mounted { hierarchy, subsystems } in &self.mounted {
             let path = self.path(id);
             let cgroup = hierarchy.cgroup(&path);
             let shown = cgroup.path().display();
             if cgroup.exists() {
-                return Err(format!("The cgroup at '{shown}' already exists"));
+                return Err(Error::system(format!("The cgroup at '{shown}' already exists")));
             }
-            hierarchy.create(&path).map_err(|error| format!("Failed to create the cgroup at '{shown}': {error}"))?;
+            hierarchy.create(&path).map_err(|error| Error::wrap(format!("Failed to create the cgroup at '{shown}'"), error))?;
             for subsystem in subsystems {
                 self.containers().entry(id.clone()).or_default().insert(subsystem.name());
                 errors.extend(subsystem.prepare(id, &cgroup, config).err());
@@ -299,11 +299,11 @@ impl Isolator for Cgroups {
         self.view(id, config)
     }
 
-    fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), String> {
+    fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), Error> {
         let own = self.subsystems(id).unwrap_or_default();
         let errors = own.iter().filter_map(|(subsystem, cgroup)| subsystem.isolate(id, cgroup, pid).err()).collect();
         together("Failed to isolate subsystems", ";", errors)?;
-        let owner = self.owner(id).ok_or_else(|| format!("Failed to find cgroup for container {}", id))?;
+        let owner = self.owner(id).ok_or_else(|| Error::unknown_container(format!("Failed to find cgroup for container {}", id)))?;
         for Mounted { hierarchy, .. } in &self.mounted {
             let own = Some(hierarchy.cgroup(self.path(id))).filter(|own| hierarchy.version == Version::V2 && own.exists());
             let cgroup = own.unwrap_or_else(|| hierarchy.cgroup(self.path(owner))).home();
@@ -312,11 +312,9 @@ impl Isolator for Cgroups {
                 continue;
             }
             cgroup.add(pid).map_err(|error| {
-                format!(
-                    "Failed to assign container {} pid {pid} to cgroup at '{}': {error}",
+                Error::wrap(format!("Failed to assign container {} pid {pid} to cgroup at '{}'",
                     id,
-                    cgroup.path().display()
-                )
+                    cgroup.path().display()), error)
             })?;
         }
         Ok(())
@@ -335,7 +333,7 @@ impl Isolator for Cgroups {
     }
 
     fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), Error> {
-        let subsystems = self.subsystems(id).ok_or("Unknown container")?;
+        let subsystems = self.subsystems(id).ok_or_else(|| Error::unknown_container("Unknown container"))?;
         let requests = Resources::from_proto(update.resources);
         let updates = subsystems.iter().map(|(subsystem, cgroup)| subsystem.update(id, cgroup, &requests, update.limits));
         Error::join("Failed to update subsystems: ", updates)?;
@@ -343,11 +341,11 @@ impl Isolator for Cgroups {
         self.copy_limits(id).map_err(|error| Error::caused("Failed to update subsystems", &error))
     }
 
-    fn usage(&self, id: &ContainerId, _: i32, _: &Processes) -> Result<ResourceStatistics, String> {
+    fn usage(&self, id: &ContainerId, _: i32, _: &Processes) -> Result<ResourceStatistics, Error> {
         let mut all = ResourceStatistics::default();
         let unified = self.unified().map(|unified| unified.hierarchy.cgroup(self.path(id)));
         let below = unified.map(|cgroup| self.sharers(id, &cgroup)).unwrap_or_default();
-        for (subsystem, cgroup) in self.subsystems(id).ok_or("Unknown container")? {
+        for (subsystem, cgroup) in self.subsystems(id).ok_or_else(|| Error::unknown_container("Unknown container"))? {
             let sharers = if cgroup.version() == Version::V2 { below.as_slice() } else { &[] };
             match subsystem.usage(id, &cgroup, sharers) {
                 // What was just encoded can be decoded.
@@ -360,23 +358,23 @@ impl Isolator for Cgroups {
         Ok(all)
     }
 
-    fn status(&self, id: &ContainerId) -> Result<ContainerStatus, String> {
-        let owner = self.owner(id).ok_or("Unknown container")?;
+    fn status(&self, id: &ContainerId) -> Result<ContainerStatus, Error> {
+        let owner = self.owner(id).ok_or_else(|| Error::unknown_container("Unknown container"))?;
         let subsystems = self.subsystems(owner).unwrap_or_default();
         Ok(subsystems.iter().find_map(|(subsystem, _)| subsystem.status(owner)).unwrap_or_default())
     }
 
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         let Some(subsystems) = self.subsystems(id) else {
             // In cgroups v2, a container that shares has a cgroup too.
             let Some(unified) = self.unified().filter(|_| id.parent.is_some()) else { return Ok(()) };
-            return destroy(&unified.hierarchy.cgroup(self.path(id)), self.settings.destroy_timeout).map_err(|error| error.to_string());
+            return destroy(&unified.hierarchy.cgroup(self.path(id)), self.settings.destroy_timeout).map_err(Error::from);
         };
         let mut errors = Vec::new();
         for (subsystem, cgroup) in subsystems {
             subsystem.cleanup(id);
             // Several controllers may share one cgroup: the first one removes it.
-            errors.extend(destroy(&cgroup, self.settings.destroy_timeout).err().map(|error| error.to_string()));
+            errors.extend(destroy(&cgroup, self.settings.destroy_timeout).err().map(Error::from));
         }
         together("Failed to destroy cgroups", ";", errors)?;
         self.containers().remove(id);

@@ -138,16 +138,16 @@ fn measure(shared: &Shared, id: &ContainerId, path: &Path, enforce: bool) {
 }
 
 /// Blocks that are used below `path`, which may be a link to a directory, and below `more`.
-fn disk_usage(path: &Path, more: &[PathBuf], excluded: &[PathBuf]) -> Result<Bytes, String> {
+fn disk_usage(path: &Path, more: &[PathBuf], excluded: &[PathBuf]) -> Result<Bytes, Error> {
     let mut call = crate::program::call("du").args(["-k", "-s", "-0"]);
     for path in excluded {
         call = call.args(["--exclude"]).args([path]);
     }
-    let output = call.args(["--"]).args([path.join("")]).args(more).run().map_err(|error| error.to_string())?;
+    let output = call.args(["--"]).args([path.join("")]).args(more).run().map_err(Error::from)?;
     let text = output.text();
     // Files that vanish meanwhile make `du` fail, but it gives a number all the same.
     let kilobytes = text.split('\0').filter_map(|line| line.split_once('\t')?.0.parse().ok()).reduce(u64::saturating_add);
-    kilobytes.map(Bytes::kilobytes).ok_or_else(|| output.stderr.trim().to_owned())
+    kilobytes.map(Bytes::kilobytes).ok_or_else(|| Error::program(output.stderr.trim()))
 }
 
 /// Where the disk resources of a container are used: in the sandbox, or in the volume that they are for.
@@ -195,9 +195,9 @@ impl Isolator for DiskDu {
         Ok(())
     }
 
-    fn usage(&self, id: &ContainerId, _: i32, _: &Processes) -> Result<ResourceStatistics, String> {
+    fn usage(&self, id: &ContainerId, _: i32, _: &Processes) -> Result<ResourceStatistics, Error> {
         let containers = self.0.containers();
-        let container = containers.get(id).ok_or("Unknown container")?;
+        let container = containers.get(id).ok_or_else(|| Error::unknown_container("Unknown container"))?;
         let mut usage = ResourceStatistics::default();
         for (_, quota) in container.paths.iter().filter(|(path, _)| **path != container.sandbox) {
             let disk = quota.resources.first().and_then(|resource| resource.disk.clone()).unwrap_or_default();
@@ -220,7 +220,7 @@ impl Isolator for DiskDu {
         Ok(usage)
     }
 
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         self.0.containers().remove(id);
         Ok(())
     }

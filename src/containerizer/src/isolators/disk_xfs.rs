@@ -187,7 +187,7 @@ impl Isolator for DiskXfs {
         false
     }
 
-    fn recover(&self, containers: &[Recovered<'_>], _: &[ContainerId]) -> Result<(), String> {
+    fn recover(&self, containers: &[Recovered<'_>], _: &[ContainerId]) -> Result<(), Error> {
         let sandboxes = directories(&self.work_dir, "slaves/*/frameworks/*/executors/*/runs/*");
         let sandboxes = sandboxes
             .iter()
@@ -212,7 +212,7 @@ impl Isolator for DiskXfs {
         &self,
         id: &ContainerId,
         config: &ContainerConfig,
-    ) -> Result<ContainerLaunchInfo, String> {
+    ) -> Result<ContainerLaunchInfo, Error> {
         let sandbox = self.projects.assign(Path::new(&config.directory))?;
         // They are deleted with the container, and thus before the sandbox that keeps the ID in use.
         config
@@ -243,7 +243,7 @@ impl Isolator for DiskXfs {
         self.set_quotas(id, update.resources)
     }
 
-    fn usage(&self, id: &ContainerId, _: i32, _: &Processes) -> Result<ResourceStatistics, String> {
+    fn usage(&self, id: &ContainerId, _: i32, _: &Processes) -> Result<ResourceStatistics, Error> {
         let statistics = self
             .containers
             .quotas(id)
@@ -251,7 +251,7 @@ impl Isolator for DiskXfs {
             .transpose();
         statistics
             .map(Option::unwrap_or_default)
-            .map_err(|error| format!("Failed to get disk usage: {}", stout::strerror(&error)))
+            .map_err(|error| Error::io("Failed to get disk usage", &error))
     }
 
     fn metrics(&self) -> Vec<(&'static str, u64)> {
@@ -262,7 +262,7 @@ impl Isolator for DiskXfs {
         ]
     }
 
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         self.containers.lock().remove(id);
         Ok(())
     }

@@ -13,6 +13,7 @@ use proto::mesos::environment::Variable;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::{CommandInfo, Environment};
 
+use crate::error::Error;
 use crate::ContainerId;
 use crate::isolator::Isolator;
 
@@ -25,7 +26,7 @@ impl Isolator for DockerRuntime {
         "docker/runtime"
     }
 
-    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let Some(manifest) = config.docker.as_ref().and_then(|docker| docker.manifest.as_ref()) else {
             return Ok(ContainerLaunchInfo::default());
         };
@@ -36,7 +37,7 @@ impl Isolator for DockerRuntime {
         let environment = Some(environment(&image)).filter(|environment| !environment.variables.is_empty());
         let directory = image.working_dir.clone().filter(|directory| !directory.is_empty());
         let own = config.task_info.as_ref().and_then(|task| task.command.as_ref()).unwrap_or(&config.command_info);
-        let command = command(own, &image).map_err(|error| format!("Failed to determine the launch command: {error}"))?;
+        let command = command(own, &image).map_err(|error| Error::wrap("Failed to determine the launch command", error))?;
         if config.task_info.is_none() {
             let working_directory = directory;
             return Ok(ContainerLaunchInfo { environment, working_directory, command, ..ContainerLaunchInfo::default() });
@@ -67,17 +68,17 @@ fn environment(image: &ImageConfig) -> Environment {
 }
 
 /// The command to run, if it is not the task's own.
-fn command(own: &CommandInfo, image: &ImageConfig) -> Result<Option<CommandInfo>, String> {
+fn command(own: &CommandInfo, image: &ImageConfig) -> Result<Option<CommandInfo>, Error> {
     if own.value.is_some() {
         return Ok(None);
     }
     if own.shell() {
-        return Err("Shell specified but no command value provided".to_owned());
+        return Err(Error::refused("Shell specified but no command value provided"));
     }
     let (program, fixed, default) = match (image.entrypoint.as_slice(), image.cmd.as_slice()) {
         ([program, ..], default) => (program, image.entrypoint.as_slice(), default),
         ([], [program, default @ ..]) => (program, std::slice::from_ref(program), default),
-        ([], []) => return Err("No executable is found".to_owned()),
+        ([], []) => return Err(Error::refused("No executable is found")),
     };
     let more = if own.arguments.is_empty() { default } else { own.arguments.as_slice() };
     Ok(Some(CommandInfo { value: Some(program.clone()), arguments: [fixed, more].concat(), ..own.clone() }))

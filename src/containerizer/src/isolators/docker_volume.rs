@@ -9,6 +9,7 @@ use proto::mesos::Volume;
 use proto::mesos::volume::source::{self, Type};
 
 use super::driver_volumes::{Driver, DriverVolumes, Key};
+use crate::error::Error;
 use crate::program::{self, Limiter};
 use crate::{Config, ContainerId};
 
@@ -35,7 +36,7 @@ pub fn program() -> Option<std::path::PathBuf> {
 }
 
 /// Mounts a driver's volume on the host, and returns the mount point.
-pub fn mount(by: &Dvdcli, volume: (&str, &str), arguments: &[String]) -> Result<String, String> {
+pub fn mount(by: &Dvdcli, volume: (&str, &str), arguments: &[String]) -> Result<String, Error> {
     dvdcli(&by.calls, "mount", 120, volume, arguments)
 }
 
@@ -52,20 +53,20 @@ pub fn new(config: &Config) -> Result<Volumes, String> {
 }
 
 /// Calls the driver; a call that takes longer than `seconds` is killed.
-fn dvdcli(calls: &Limiter, call: &str, seconds: u64, (driver, name): (&str, &str), options: &[String]) -> Result<String, String> {
+fn dvdcli(calls: &Limiter, call: &str, seconds: u64, (driver, name): (&str, &str), options: &[String]) -> Result<String, Error> {
     let arguments = [call, &format!("--volumedriver={driver}"), &format!("--volumename={name}")];
     let _slot = calls.enter_blocking(&format!("{call} {driver}"));
     match program::call("dvdcli").args(arguments).args(options).timeout(Duration::from_secs(seconds)).run() {
         Ok(output) if output.status.success() => Ok(output.text().trim().to_owned()),
-        Ok(output) => Err(format!("Unexpected termination of the subprocess: {}", output.stderr)),
-        Err(program::Error::TimedOut(_)) => Err(format!("'{call}' timed out in {seconds}secs")),
-        Err(error) => Err(format!("Failed to execute 'dvdcli': {error}")),
+        Ok(output) => Err(Error::program(format!("Unexpected termination of the subprocess: {}", output.stderr))),
+        Err(program::Error::TimedOut(_)) => Err(Error::timed_out(format!("'{call}' timed out in {seconds}secs"))),
+        Err(error) => Err(Error::wrap("Failed to execute 'dvdcli'", error)),
     }
 }
 
-fn asked(volume: &Volume) -> Result<&source::DockerVolume, String> {
+fn asked(volume: &Volume) -> Result<&source::DockerVolume, Error> {
     let asked = volume.source.as_ref().and_then(|source| source.docker_volume.as_ref());
-    asked.ok_or_else(|| "Invalid volume: 'source.docker_volume' is not set for DOCKER_VOLUME volume".to_owned())
+    asked.ok_or_else(|| Error::refused("Invalid volume: 'source.docker_volume' is not set for DOCKER_VOLUME volume"))
 }
 
 impl Driver for Dvdcli {
@@ -73,17 +74,17 @@ impl Driver for Dvdcli {
     const KIND: &'static str = "docker";
     const KEY: [&'static str; 2] = ["driver", "name"];
 
-    fn key(&self, id: &ContainerId, volume: &Volume) -> Result<Option<Key>, String> {
+    fn key(&self, id: &ContainerId, volume: &Volume) -> Result<Option<Key>, Error> {
         if !is_docker_volume(volume) {
             return Ok(None);
         }
         let asked = asked(volume)?;
         let name = asked.name.clone();
-        let unnamed = || format!("The volume driver is not specified for volume '{name}' with container {id}");
+        let unnamed = || Error::refused(format!("The volume driver is not specified for volume '{name}' with container {id}"));
         Ok(Some((asked.driver.clone().ok_or_else(unnamed)?, name)))
     }
 
-    fn mount(&self, volume: &Volume) -> Result<String, String> {
+    fn mount(&self, volume: &Volume) -> Result<String, Error> {
         let asked = asked(volume)?;
         let options = asked.driver_options.iter().flat_map(|options| &options.parameter);
         let options: std::collections::BTreeMap<&str, &str> = options.map(|one| (one.key.as_str(), one.value.as_str())).collect();
@@ -91,7 +92,7 @@ impl Driver for Dvdcli {
         mount(self, (asked.driver(), &asked.name), &options)
     }
 
-    fn unmount(&self, (driver, name): &Key) -> Result<(), String> {
+    fn unmount(&self, (driver, name): &Key) -> Result<(), Error> {
         dvdcli(&self.calls, "unmount", 600, (driver, name), &[]).map(drop)
     }
 

@@ -13,6 +13,7 @@ use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerMountIn
 use proto::mesos::volume::Mode;
 
 use super::volume_secret;
+use crate::error::Error;
 use crate::isolator::{Isolator, Recovered};
 use crate::{ContainerId, checkpoint, sandbox};
 
@@ -29,13 +30,13 @@ pub trait Driver: Debug + Send + Sync + 'static {
     const KEY: [&'static str; 2];
 
     /// Which volume is asked for; `None` if it is another isolator's.
-    fn key(&self, id: &ContainerId, volume: &Volume) -> Result<Option<Key>, String>;
+    fn key(&self, id: &ContainerId, volume: &Volume) -> Result<Option<Key>, Error>;
 
     /// Mounts it, if it is not; returns where.
-    fn mount(&self, volume: &Volume) -> Result<String, String>;
+    fn mount(&self, volume: &Volume) -> Result<String, Error>;
 
     /// Nobody has it any more.
-    fn unmount(&self, key: &Key) -> Result<(), String>;
+    fn unmount(&self, key: &Key) -> Result<(), Error>;
 
     /// Whether a user who is not root gets the volume for its own. `shared`: other containers have it, too.
     fn gives_away(&self, shared: bool) -> bool;
@@ -122,7 +123,7 @@ impl<D: Driver> DriverVolumes<D> {
     }
 
     /// Calls `mount` unless an earlier call has mounted the volume. Drivers that count calls need one mount for each unmount.
-    pub fn mount_once(&self, key: &Key, mount: impl FnOnce() -> Result<String, String>) -> Result<String, String> {
+    pub fn mount_once(&self, key: &Key, mount: impl FnOnce() -> Result<String, Error>) -> Result<String, Error> {
         self.exclusively(key, || {
             let known = lock(&self.mounted).get(key).cloned().filter(|source| Path::new(source).exists());
             let source = known.map_or_else(mount, Ok)?;
@@ -132,7 +133,7 @@ impl<D: Driver> DriverVolumes<D> {
     }
 
     /// Records that a container uses these volumes too, before they are mounted. Returns those that others use.
-    pub fn claim(&self, id: &ContainerId, keys: &[Key]) -> Result<Vec<Key>, String> {
+    pub fn claim(&self, id: &ContainerId, keys: &[Key]) -> Result<Vec<Key>, Error> {
         let mut all = lock(&self.containers).get(id).cloned().unwrap_or_default();
         let new: Vec<Key> = keys.iter().filter(|key| !all.contains(key)).cloned().collect();
         if new.is_empty() {
@@ -141,14 +142,14 @@ impl<D: Driver> DriverVolumes<D> {
         all.extend(new);
         let path = self.of(id).join("volumes");
         checkpoint::write_synced(&path, &self.driver.encode(&all))
-            .map_err(|error| format!("Failed to checkpoint {} volumes at '{}': {}", D::KIND, path.display(), stout::strerror(&error)))?;
+            .map_err(|error| Error::io(format!("Failed to checkpoint {} volumes at '{}'", D::KIND, path.display()), &error))?;
         let mut containers = lock(&self.containers);
         containers.insert(id.clone(), all);
         let others = containers.iter().filter(|(other, _)| *other != id).flat_map(|(_, theirs)| theirs);
         Ok(others.filter(|key| keys.contains(key)).cloned().collect())
     }
 
-    fn wanted<'a>(&self, id: &ContainerId, config: &'a ContainerConfig) -> Result<Vec<Wanted<'a>>, String> {
+    fn wanted<'a>(&self, id: &ContainerId, config: &'a ContainerConfig) -> Result<Vec<Wanted<'a>>, Error> {
         let mut all = Vec::new();
         for volume in config.container_info.iter().flat_map(|info| &info.volumes) {
             if let Some(key) = self.driver.key(id, volume)? {
@@ -159,12 +160,12 @@ impl<D: Driver> DriverVolumes<D> {
         Ok(all)
     }
 
-    fn mount(&self, id: &ContainerId, config: &ContainerConfig, wanted: &Wanted<'_>) -> Result<ContainerMountInfo, String> {
+    fn mount(&self, id: &ContainerId, config: &ContainerConfig, wanted: &Wanted<'_>) -> Result<ContainerMountInfo, Error> {
         let source = self.exclusively(&wanted.key, || self.driver.mount(wanted.volume))?;
         let shared = lock(&self.containers).iter().any(|(other, keys)| other != id && keys.contains(&wanted.key));
         if let Some(user) = config.user.as_deref().filter(|user| *user != "root" && self.driver.gives_away(shared)) {
             sandbox::chown_to_user(Path::new(&source), user)
-                .map_err(|error| format!("Failed to set '{user}' as the {} volume '{source}' owner: {error}", D::KIND))?;
+                .map_err(|error| Error::wrap(format!("Failed to set '{user}' as the {} volume '{source}' owner", D::KIND), error))?;
         }
         let read_only = if wanted.volume.mode() == Mode::Ro { libc::MS_RDONLY } else { 0 };
         Ok(ContainerMountInfo {
@@ -176,7 +177,7 @@ impl<D: Driver> DriverVolumes<D> {
     }
 
     /// Unless another container has it, too.
-    fn unmount(&self, key: &Key) -> Result<(), String> {
+    fn unmount(&self, key: &Key) -> Result<(), Error> {
         let call = self.call(key);
         let _one = lock(&call);
         // Only now: who wants the volume says so before it waits for its turn.
@@ -187,7 +188,7 @@ impl<D: Driver> DriverVolumes<D> {
         self.driver.unmount(key)
     }
 
-    fn read(&self, id: &ContainerId) -> Result<(), String> {
+    fn read(&self, id: &ContainerId) -> Result<(), Error> {
         let path = self.of(id).join("volumes");
         let written = match std::fs::read(&path) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
@@ -217,11 +218,11 @@ impl<D: Driver> Isolator for DriverVolumes<D> {
         true
     }
 
-    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), String> {
+    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
         containers.iter().map(|one| one.id).chain(orphans).try_for_each(|id| self.read(id))?;
         let entries = std::fs::read_dir(&self.directory).map_err(|error| {
             let shown = self.directory.display();
-            format!("Unable to list {} volume checkpoint directory '{shown}': {}", D::KIND, stout::strerror(&error))
+            Error::io(format!("Unable to list {} volume checkpoint directory '{shown}'", D::KIND), &error)
         })?;
         for name in entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()) {
             if lock(&self.containers).keys().any(|id| self.driver.directory_name(id) == name) {
@@ -236,12 +237,12 @@ impl<D: Driver> Isolator for DriverVolumes<D> {
                 let cleaned = this.cleanup(&id);
                 cleaned.unwrap_or_else(|error| tracing::error!("Failed to clean up {} volumes of container {id}: {error}", D::KIND));
             });
-            started.map_err(|error| format!("Failed to start a thread: {}", stout::strerror(&error)))?;
+            started.map_err(|error| Error::io("Failed to start a thread", &error))?;
         }
         Ok(())
     }
 
-    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let all = self.wanted(id, config)?;
         if all.is_empty() {
             return Ok(ContainerLaunchInfo::default());
@@ -249,28 +250,28 @@ impl<D: Driver> Isolator for DriverVolumes<D> {
         let keys: Vec<Key> = all.iter().map(|one| one.key.clone()).collect();
         if let Some((driver, name)) = keys.iter().enumerate().find_map(|(n, key)| keys.iter().take(n).find(|one| *one == key)) {
             let [first, second] = D::KEY;
-            return Err(format!("Found duplicate {} volume with {first} '{driver}' and {second} '{name}'", D::KIND));
+            return Err(Error::refused(format!("Found duplicate {} volume with {first} '{driver}' and {second} '{name}'", D::KIND)));
         }
         self.claim(id, &keys)?;
         // All are tried, so that all errors are told.
         let (mounts, errors): (Vec<_>, Vec<_>) = all.iter().map(|one| self.mount(id, config, one)).partition(Result::is_ok);
         if !errors.is_empty() {
-            return Err(errors.into_iter().filter_map(Result::err).collect::<Vec<_>>().join("\n"));
+            return Err(Error::joined("\n", errors.into_iter().filter_map(Result::err).collect()));
         }
         let clone_namespaces = vec![libc::CLONE_NEWNS];
         Ok(ContainerLaunchInfo { clone_namespaces, mounts: mounts.into_iter().flatten().collect(), ..Default::default() })
     }
 
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         let Some(keys) = lock(&self.containers).remove(id) else { return Ok(()) };
-        let errors: Vec<String> = keys.iter().filter_map(|key| self.unmount(key).err()).collect();
+        let errors: Vec<Error> = keys.iter().filter_map(|key| self.unmount(key).err()).collect();
         if !errors.is_empty() {
             // What is written down is tried again when the agent starts.
-            return Err(errors.join("\n"));
+            return Err(Error::joined("\n", errors));
         }
         let directory = self.of(id);
         std::fs::remove_dir_all(&directory).map_err(|error| {
-            format!("Failed to remove the checkpoint directory at '{}': {}", directory.display(), stout::strerror(&error))
+            Error::io(format!("Failed to remove the checkpoint directory at '{}'", directory.display()), &error)
         })
     }
 }

@@ -12,6 +12,7 @@ use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerMountIn
 use super::docker_volume::{self, Volumes};
 use super::driver_volumes::Key;
 use super::host_volumes;
+use crate::error::Error;
 use crate::isolator::{Isolator, Recovered};
 use crate::{Config, ContainerId, LauncherKind, confinement, recovery};
 
@@ -37,7 +38,7 @@ struct Request {
     program: Option<String>,
 }
 
-fn request(settings: &BTreeMap<&str, &str>) -> Result<Option<Request>, String> {
+fn request(settings: &BTreeMap<&str, &str>) -> Result<Option<Request>, Error> {
     let get = |setting: &str| {
         settings
             .get(setting)
@@ -52,18 +53,18 @@ fn request(settings: &BTreeMap<&str, &str>) -> Result<Option<Request>, String> {
         .into_iter()
         .find(|word| word.contains(|c: char| c == '/' || c.is_control()))
     {
-        return Err(format!(
+        return Err(Error::refused(format!(
             "Invalid volume or driver name {wrong:?} in {PREFIX}*"
-        ));
+        )));
     }
     let container_path = get("CONTAINERPATH");
     let is_plain = |path: &Path| {
         path.is_absolute() && path.components().all(|part| part != Component::ParentDir)
     };
     if let Some(path) = container_path.filter(|path| !is_plain(Path::new(path))) {
-        return Err(format!(
+        return Err(Error::refused(format!(
             "{PREFIX}CONTAINERPATH must be absolute and without '..': {path:?}"
-        ));
+        )));
     }
     let options = get("OPTS")
         .unwrap_or_default()
@@ -84,7 +85,7 @@ fn request(settings: &BTreeMap<&str, &str>) -> Result<Option<Request>, String> {
 }
 
 /// The variables of one volume share a suffix: none, or one digit.
-fn requests(config: &ContainerConfig) -> Result<Vec<Request>, String> {
+fn requests(config: &ContainerConfig) -> Result<Vec<Request>, Error> {
     let command = config
         .executor_info
         .iter()
@@ -104,10 +105,10 @@ fn requests(config: &ContainerConfig) -> Result<Vec<Request>, String> {
             continue;
         };
         if !matches!(suffix.as_bytes(), [] | [b'1'..=b'9']) {
-            return Err(format!(
+            return Err(Error::refused(format!(
                 "Invalid variable {:?}: only one digit from 1 to 9 may follow {PREFIX}{setting}",
                 variable.name
-            ));
+            )));
         }
         volumes
             .entry(suffix)
@@ -123,10 +124,10 @@ fn requests(config: &ContainerConfig) -> Result<Vec<Request>, String> {
         if all.iter().all(|other| other.key != one.key) {
             all.push(one);
         } else if one.container_path.is_some() {
-            return Err(format!(
+            return Err(Error::refused(format!(
                 "Volume '{}' is requested a second time, with a container path",
                 one.key.1
-            ));
+            )));
         }
     }
     Ok(all)
@@ -165,7 +166,7 @@ impl Dvdi {
         &self,
         config: &ContainerConfig,
         request: &Request,
-    ) -> Result<Option<PathBuf>, String> {
+    ) -> Result<Option<PathBuf>, Error> {
         // It would run as root.
         let is_ours = |program: &str| {
             Path::new(program).canonicalize().ok()
@@ -176,15 +177,17 @@ impl Dvdi {
             .as_deref()
             .filter(|program| !is_ours(program))
         {
-            return Err(format!(
+            return Err(Error::refused(format!(
                 "{PREFIX}DVDCLI may only name the dvdcli on the agent's PATH, not {program:?}"
-            ));
+            )));
         }
         let Some(path) = &request.container_path else {
             return Ok(None);
         };
         if !self.has_namespaces {
-            return Err(format!("{PREFIX}CONTAINERPATH requires --launcher=linux"));
+            return Err(Error::refused(format!(
+                "{PREFIX}CONTAINERPATH requires --launcher=linux"
+            )));
         }
         if let Some(below) = path
             .strip_prefix("/tmp/")
@@ -193,10 +196,7 @@ impl Dvdi {
             let made = Held::trusted("/tmp")
                 .and_then(|tmp| tmp.make_directories(below.trim_start_matches('/')));
             made.map_err(|error| {
-                format!(
-                    "Failed to create container path '{path}': {}",
-                    stout::strerror(&error)
-                )
+                Error::io(format!("Failed to create container path '{path}'"), &error)
             })?;
         }
         host_volumes::mount_point(config, &self.sandbox_directory, path, true).map(Some)
@@ -224,7 +224,7 @@ impl Isolator for Dvdi {
         false
     }
 
-    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), String> {
+    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
         // The C++ module kept records of its own. The variables of its containers say the same.
         let claim = |id: &ContainerId| {
             let requests = recovery::launched_with(&self.runtime_dir, id)
@@ -253,7 +253,7 @@ impl Isolator for Dvdi {
         &self,
         id: &ContainerId,
         config: &ContainerConfig,
-    ) -> Result<ContainerLaunchInfo, String> {
+    ) -> Result<ContainerLaunchInfo, Error> {
         let requests = requests(config)?;
         let targets = requests
             .iter()
@@ -265,26 +265,26 @@ impl Isolator for Dvdi {
         for (request, target) in requests.iter().zip(targets) {
             let (driver, name) = &request.key;
             if target.is_some() && in_use.contains(&request.key) {
-                return Err(format!(
+                return Err(Error::refused(format!(
                     "Volume '{name}' is in use by another container, so it cannot have a container path"
-                ));
+                )));
             }
             let source = self.volumes.mount_once(&request.key, || {
                 docker_volume::mount(self.volumes.driver(), (driver, name), &request.arguments)
             });
-            let source =
-                source.map_err(|error| format!("Failed to mount volume '{name}': {error}"))?;
+            let source = source
+                .map_err(|error| Error::wrap(format!("Failed to mount volume '{name}'"), error))?;
             if source.is_empty() {
-                return Err(format!(
+                return Err(Error::program(format!(
                     "Failed to mount volume '{name}': dvdcli printed no mount point"
-                ));
+                )));
             }
             let Some(target) = target else { continue };
             if config.rootfs.is_none() {
                 copy_permissions(&target, &source).map_err(|error| {
-                    format!(
-                        "Failed to set the permissions of volume '{name}': {}",
-                        stout::strerror(&error)
+                    Error::io(
+                        format!("Failed to set the permissions of volume '{name}'"),
+                        &error,
                     )
                 })?;
                 info.no_new_privileges = (Guard::VolumeSetuid.is_on()
@@ -302,7 +302,7 @@ impl Isolator for Dvdi {
         Ok(info)
     }
 
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         if self.shared {
             Ok(())
         } else {

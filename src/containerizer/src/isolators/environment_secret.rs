@@ -9,6 +9,7 @@ use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::{Environment, Secret};
 use validation::command;
 
+use crate::error::Error;
 use crate::ContainerId;
 use crate::isolator::Isolator;
 
@@ -25,7 +26,7 @@ impl Isolator for EnvironmentSecret {
         true
     }
 
-    fn prepare(&self, _: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, _: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let variables = prepare(config)?;
         let environment = (!variables.is_empty()).then_some(Environment { variables });
         Ok(ContainerLaunchInfo { environment, ..ContainerLaunchInfo::default() })
@@ -33,14 +34,14 @@ impl Isolator for EnvironmentSecret {
 }
 
 /// The resolved variables of the command.
-fn prepare(config: &ContainerConfig) -> Result<Vec<Variable>, String> {
-    command::validate(&config.command_info).map_err(|error| format!("Invalid environment specified: {error}"))?;
+fn prepare(config: &ContainerConfig) -> Result<Vec<Variable>, Error> {
+    command::validate(&config.command_info).map_err(|error| Error::wrap("Invalid environment specified", error))?;
     let variables = config.command_info.environment.iter().flat_map(|environment| &environment.variables);
     variables.filter(|variable| variable.r#type() == Type::Secret).map(resolve).collect()
 }
 
-fn resolve(variable: &Variable) -> Result<Variable, String> {
-    let secret = variable.secret.as_ref().ok_or_else(|| format!("Environment variable '{}' has no secret", variable.name))?;
+fn resolve(variable: &Variable) -> Result<Variable, Error> {
+    let secret = variable.secret.as_ref().ok_or_else(|| Error::refused(format!("Environment variable '{}' has no secret", variable.name)))?;
     Ok(Variable {
         name: variable.name.clone(),
         r#type: Some(Type::Value as i32),

@@ -57,7 +57,7 @@ impl FilesystemLinux {
     }
 
     /// Whether a container and all around it share the processes of the agent.
-    fn is_privileged(&self, id: &ContainerId, config: &ContainerConfig) -> Result<bool, String> {
+    fn is_privileged(&self, id: &ContainerId, config: &ContainerConfig) -> Result<bool, Error> {
         let shares = |config: &ContainerConfig| {
             let info = config.container_info.as_ref().and_then(|info| info.linux_info.as_ref());
             info.is_some_and(|info| info.share_pid_namespace())
@@ -66,14 +66,14 @@ impl FilesystemLinux {
         let mut next = id.parent.as_deref();
         while let Some(id) = next.filter(|_| privileged) {
             let path = paths::container(&self.runtime_dir, &id.to_string()).join(paths::CONFIG);
-            let found: Option<ContainerConfig> = checkpoint::read_message(&path).map_err(|error| error.to_string())?;
-            privileged = shares(&found.ok_or_else(|| format!("Failed to find config for parent container {id}"))?);
+            let found: Option<ContainerConfig> = checkpoint::read_message(&path).map_err(Error::from)?;
+            privileged = shares(&found.ok_or_else(|| Error::system(format!("Failed to find config for parent container {id}")))?);
             next = id.parent.as_deref();
         }
         Ok(privileged)
     }
 
-    fn furnish(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn furnish(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let Some(rootfs) = &config.rootfs else { return Ok(ContainerLaunchInfo::default()) };
         let devices = paths::container(&self.runtime_dir, &id.to_string()).join(paths::DEVICES);
         rootfs::make_devices_directory(&devices)?;
@@ -101,7 +101,7 @@ impl FilesystemLinux {
             return Ok(());
         }
         let Some(source) = volume_path(&self.work_dir, volume) else {
-            return Err(format!("Unsupported disk source of persistent volume '{}'", persistence_id(volume)).into());
+            return Err(Error::refused(format!("Unsupported disk source of persistent volume '{}'", persistence_id(volume))).into());
         };
         let is_source = |path: &Path| Held::trusted(path).and_then(|held| held.is(&Held::trusted(&source)?)).unwrap_or(false);
         if !(self.volume_groups && volume_groups::manages(volume)) {
@@ -164,13 +164,13 @@ impl Isolator for FilesystemLinux {
         "filesystem/linux"
     }
 
-    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         if config.container_class() == ContainerClass::Debug {
             if config.rootfs.is_some() {
-                return Err("A 'rootfs' cannot be set for DEBUG containers".to_owned());
+                return Err(Error::refused("A 'rootfs' cannot be set for DEBUG containers"));
             }
             if config.container_info.as_ref().is_some_and(|info| !info.volumes.is_empty()) {
-                return Err("Volumes not supported for DEBUG containers".to_owned());
+                return Err(Error::refused("Volumes not supported for DEBUG containers"));
             }
             return Ok(ContainerLaunchInfo { enter_namespaces: vec![libc::CLONE_NEWNS], ..ContainerLaunchInfo::default() });
         }
@@ -192,8 +192,8 @@ impl Isolator for FilesystemLinux {
         self.change(new.directory, new.before, new.resources)
     }
 
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
-        sandbox::detach(|target| is_of(target, id)).map_err(|error| format!("Failed to unmount volume: {}", stout::strerror(&error)))
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
+        sandbox::detach(|target| is_of(target, id)).map_err(|error| Error::io("Failed to unmount volume", &error))
     }
 }
 

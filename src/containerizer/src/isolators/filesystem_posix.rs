@@ -59,7 +59,7 @@ impl Isolator for FilesystemPosix {
         false
     }
 
-    fn prepare(&self, _: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, _: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         prepare(self, config)?;
         Ok(ContainerLaunchInfo::default())
     }
@@ -70,14 +70,14 @@ impl Isolator for FilesystemPosix {
 }
 
 /// Refuses what links cannot give, and links the executor's volumes.
-fn prepare(places: &FilesystemPosix, config: &ContainerConfig) -> Result<(), String> {
+fn prepare(places: &FilesystemPosix, config: &ContainerConfig) -> Result<(), Error> {
     let info = config.executor_info.as_ref();
     if let Some(container) = info.and_then(|info| info.container.as_ref()) {
         if container.mesos.as_ref().is_some_and(|mesos| mesos.image.is_some()) {
-            return Err("Container root filesystems not supported".to_owned());
+            return Err(Error::refused("Container root filesystems not supported"));
         }
         if !container.volumes.is_empty() {
-            return Err("Volumes in ContainerInfo is not supported".to_owned());
+            return Err(Error::refused("Volumes in ContainerInfo is not supported"));
         }
     }
     let resources = info.map(|info| info.resources.as_slice()).unwrap_or_default();
@@ -85,17 +85,17 @@ fn prepare(places: &FilesystemPosix, config: &ContainerConfig) -> Result<(), Str
 }
 
 /// Brings the links of a sandbox from what `before` asks for to what `now` asks for.
-fn update(places: &FilesystemPosix, directory: &Path, before: &[Resource], now: &[Resource]) -> Result<(), String> {
+fn update(places: &FilesystemPosix, directory: &Path, before: &[Resource], now: &[Resource]) -> Result<(), Error> {
     let same = |one: &Resource, other: &Resource| persistence_id(one) == persistence_id(other);
     for volume in volumes(before).filter(|volume| !volumes(now).any(|kept| same(volume.0, kept.0))) {
         let link = directory.join(volume.1);
         sandbox::hold(directory).and_then(|sandbox| sandbox.remove(volume.1)).map_err(|_| {
-            format!("Failed to remove the symlink for the unneeded persistent volume at '{}'", link.display())
+            Error::system(format!("Failed to remove the symlink for the unneeded persistent volume at '{}'", link.display()))
         })?;
     }
     for (volume, container_path) in volumes(now).filter(|volume| !volumes(before).any(|old| same(volume.0, old.0))) {
         let Some(original) = volume_path(&places.work_dir, volume) else {
-            return Err(format!("Unsupported disk source of persistent volume '{}'", persistence_id(volume)));
+            return Err(Error::refused(format!("Unsupported disk source of persistent volume '{}'", persistence_id(volume))));
         };
         let _alone = one_at_a_time(volume);
         if !(places.volume_groups && volume_groups::manages(volume)) {
@@ -153,9 +153,9 @@ pub(super) fn one_at_a_time(volume: &Resource) -> Option<MutexGuard<'static, ()>
 }
 
 /// A container that does not run as root gets the volume for its own, unless others use it.
-pub(super) fn own(directory: &Path, volume: &Resource, original: &Path, in_use: impl FnOnce() -> bool) -> Result<(), String> {
+pub(super) fn own(directory: &Path, volume: &Resource, original: &Path, in_use: impl FnOnce() -> bool) -> Result<(), Error> {
     let sandbox = std::fs::metadata(directory).map_err(|error| {
-        format!("Failed to get ownership for '{}': {}", directory.display(), stout::strerror(&error))
+        Error::io(format!("Failed to get ownership for '{}'", directory.display()), &error)
     })?;
     let (uid, gid) = (sandbox.uid(), sandbox.gid());
     if uid == 0 || std::fs::metadata(original).is_ok_and(|volume| volume.uid() == uid && volume.gid() == gid) {
@@ -166,26 +166,23 @@ pub(super) fn own(directory: &Path, volume: &Resource, original: &Path, in_use: 
         return Ok(());
     }
     lchown(original, Some(uid), Some(gid)).map_err(|error| {
-        format!(
-            "Failed to change the ownership of the persistent volume at '{}' with uid {uid} and gid {gid}: {}",
-            original.display(),
-            stout::strerror(&error)
-        )
+        Error::io(format!("Failed to change the ownership of the persistent volume at '{}' with uid {uid} and gid {gid}",
+            original.display()), &error)
     })
 }
 
-fn add_link(original: &Path, directory: &Path, name: &str) -> Result<(), String> {
+fn add_link(original: &Path, directory: &Path, name: &str) -> Result<(), Error> {
     let link = directory.join(name);
     if link.symlink_metadata().is_ok() {
         // Known from before the agent was restarted.
         let (here, there) = (link.canonicalize(), original.canonicalize());
         return match (here, there) {
             (Ok(here), Ok(there)) if here == there => Ok(()),
-            _ => Err(format!("The existing symlink '{}' does not point to '{}'", link.display(), original.display())),
+            _ => Err(Error::system(format!("The existing symlink '{}' does not point to '{}'", link.display(), original.display()))),
         };
     }
     sandbox::hold(directory).and_then(|sandbox| sandbox.link(name, original)).map_err(|_| {
-        format!("Failed to symlink persistent volume from '{}' to '{}'", original.display(), link.display())
+        Error::system(format!("Failed to symlink persistent volume from '{}' to '{}'", original.display(), link.display()))
     })
 }
 

@@ -22,28 +22,28 @@ use crate::{ContainerId, sandbox};
 pub struct FilesystemShared(pub FilesystemPosix);
 
 /// No volume may hide the sandbox or another volume.
-fn check_overlap(target: &Path, taken: &[&Path]) -> Result<(), String> {
+fn check_overlap(target: &Path, taken: &[&Path]) -> Result<(), Error> {
     let mut pairs = taken
         .iter()
         .flat_map(|other| [(target, *other), (*other, target)]);
     match pairs.find(|(inner, outer)| inner.starts_with(outer)) {
-        Some((inner, outer)) => Err(format!(
+        Some((inner, outer)) => Err(Error::refused(format!(
             "Cannot mount volume to '{}' because it is under volume '{}'",
             inner.display(),
             outer.display()
-        )),
+        ))),
         None => Ok(()),
     }
 }
 
 /// What to mount at a volume's container path. A relative host path is created in the sandbox.
-fn source(volume: &Volume, directory: &Path) -> Result<PathBuf, String> {
+fn source(volume: &Volume, directory: &Path) -> Result<PathBuf, Error> {
     let target = Path::new(&volume.container_path);
     let unmet = |demand: &str| {
-        format!(
+        Error::refused(format!(
             "Volume with container path '{}' must {demand} for shared filesystem isolator",
             target.display()
-        )
+        ))
     };
     if !target.is_absolute() || !target.exists() {
         return Err(unmet("exist on host"));
@@ -62,17 +62,19 @@ fn source(volume: &Volume, directory: &Path) -> Result<PathBuf, String> {
         };
     }
     if path.split('/').any(|name| matches!(name, "." | "..")) {
-        return Err(format!(
+        return Err(Error::refused(format!(
             "Relative host path '{}' cannot contain relative components",
             source.display()
-        ));
+        )));
     }
     create_like(directory, path, target).map_err(|error| {
-        format!(
-            "Failed to create host_path '{}' for mount to '{}': {}",
-            source.display(),
-            target.display(),
-            stout::strerror(&error)
+        Error::io(
+            format!(
+                "Failed to create host_path '{}' for mount to '{}'",
+                source.display(),
+                target.display()
+            ),
+            &error,
         )
     })?;
     Ok(source)
@@ -105,7 +107,7 @@ impl Isolator for FilesystemShared {
         &self,
         id: &ContainerId,
         config: &ContainerConfig,
-    ) -> Result<ContainerLaunchInfo, String> {
+    ) -> Result<ContainerLaunchInfo, Error> {
         let directory = Path::new(&config.directory);
         let (mut info, mut taken) = (ContainerLaunchInfo::default(), vec![directory]);
         for volume in config

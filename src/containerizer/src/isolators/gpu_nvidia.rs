@@ -97,10 +97,10 @@ impl GpuNvidia {
     }
 
     /// `None` for a container that was started without device control, which is left as it is.
-    fn find_allocation(&self, id: &ContainerId) -> Result<Option<Minors>, String> {
-        self.access
-            .granted(id)
-            .map_err(|error| format!("Failed to find the GPUs of container {id}: {error}"))
+    fn find_allocation(&self, id: &ContainerId) -> Result<Option<Minors>, Error> {
+        self.access.granted(id).map_err(|error| {
+            Error::wrap(format!("Failed to find the GPUs of container {id}"), error)
+        })
     }
 }
 
@@ -109,7 +109,7 @@ impl Isolator for GpuNvidia {
         ISOLATOR
     }
 
-    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), String> {
+    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
         for container in containers
             .iter()
             .filter(|container| !shares_cgroups(container.id, container.info))
@@ -135,7 +135,7 @@ impl Isolator for GpuNvidia {
         &self,
         id: &ContainerId,
         config: &ContainerConfig,
-    ) -> Result<ContainerLaunchInfo, String> {
+    ) -> Result<ContainerLaunchInfo, Error> {
         if !shares_cgroups(id, config.container_info.as_ref()) {
             self.resize(
                 &mut self.gpus.allocator(),
@@ -155,7 +155,7 @@ impl Isolator for GpuNvidia {
         self.resize(&mut allocator, id, gpu::count(update.resources)?)
     }
 
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         let mut allocator = self.gpus.allocator();
         let source = allocator
             .release(id)

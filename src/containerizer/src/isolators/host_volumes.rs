@@ -14,6 +14,7 @@ use proto::mesos::volume::Mode;
 use proto::mesos::volume::source::{Type, sandbox_path};
 
 use super::{docker_volume, rootfs, volume_csi, volume_secret};
+use crate::error::Error;
 use crate::host_paths::Creatable;
 use crate::{ContainerId, sandbox};
 
@@ -28,18 +29,18 @@ enum Source {
     Parent(PathBuf),
 }
 
-fn source(volume: &Volume, nested: bool) -> Result<Source, String> {
+fn source(volume: &Volume, nested: bool) -> Result<Source, Error> {
     // The old way: a relative path is in the sandbox.
     if let Some(path) = &volume.host_path {
         let path = PathBuf::from(path);
         return Ok(if path.is_absolute() { Source::Host(path) } else { Source::Sandbox(path) });
     }
-    let source = volume.source.as_ref().ok_or("Invalid volume: 'source' is not set")?;
+    let source = volume.source.as_ref().ok_or_else(|| Error::refused("Invalid volume: 'source' is not set"))?;
     match source.r#type() {
         Type::HostPath => {
-            let host = source.host_path.as_ref().ok_or("Invalid volume: 'source.host_path' is not set for HOST_PATH volume")?;
+            let host = source.host_path.as_ref().ok_or_else(|| Error::refused("Invalid volume: 'source.host_path' is not set for HOST_PATH volume"))?;
             if !host.path.starts_with('/') {
-                return Err(format!("Path '{}' in HOST_PATH volume is not absolute", host.path));
+                return Err(Error::refused(format!("Path '{}' in HOST_PATH volume is not absolute", host.path)));
             }
             let both_ways = host.mount_propagation.as_ref().is_some_and(|one| one.mode() == Propagation::Bidirectional);
             let path = PathBuf::from(&host.path);
@@ -47,34 +48,34 @@ fn source(volume: &Volume, nested: bool) -> Result<Source, String> {
         }
         Type::SandboxPath => {
             let sandbox = source.sandbox_path.as_ref();
-            let sandbox = sandbox.ok_or("Invalid volume: 'source.sandbox_path' is not set for SANDBOX_PATH volume")?;
+            let sandbox = sandbox.ok_or_else(|| Error::refused("Invalid volume: 'source.sandbox_path' is not set for SANDBOX_PATH volume"))?;
             match sandbox.r#type() {
-                _ if sandbox.path.starts_with('/') => Err(format!("Path '{}' in SANDBOX_PATH volume is absolute", sandbox.path)),
+                _ if sandbox.path.starts_with('/') => Err(Error::refused(format!("Path '{}' in SANDBOX_PATH volume is absolute", sandbox.path))),
                 sandbox_path::Type::Self_ => Ok(Source::Sandbox(PathBuf::from(&sandbox.path))),
                 sandbox_path::Type::Parent if nested => Ok(Source::Parent(PathBuf::from(&sandbox.path))),
-                sandbox_path::Type::Parent => Err("SANDBOX_PATH volume PARENT type only works for nested container".to_owned()),
-                sandbox_path::Type::Unknown => Err("Unknown SANDBOX_PATH volume type".to_owned()),
+                sandbox_path::Type::Parent => Err(Error::refused("SANDBOX_PATH volume PARENT type only works for nested container")),
+                sandbox_path::Type::Unknown => Err(Error::refused("Unknown SANDBOX_PATH volume type")),
             }
         }
-        other => Err(format!("Volumes of type {} are not supported by this build yet", other.as_str_name())),
+        other => Err(Error::refused(format!("Volumes of type {} are not supported by this build yet", other.as_str_name()))),
     }
 }
 
 /// What is made in a sandbox must not leave it.
-fn inside(path: &Path) -> Result<&Path, String> {
+fn inside(path: &Path) -> Result<&Path, Error> {
     let leaves = path.components().any(|part| matches!(part, Component::ParentDir));
-    if leaves { Err(format!("Path '{}' of a volume leaves the sandbox", path.display())) } else { Ok(path) }
+    if leaves { Err(Error::refused(format!("Path '{}' of a volume leaves the sandbox", path.display()))) } else { Ok(path) }
 }
 
 /// Makes a mount point below `base`, which is a sandbox or a root file system.
-fn create(base: &Path, path: &Path, directory: bool) -> Result<Held, String> {
+fn create(base: &Path, path: &Path, directory: bool) -> Result<Held, Error> {
     let inside = path.strip_prefix(base).unwrap_or(path);
     let made = sandbox::hold(base).and_then(|held| held.make_mount_point(held.resolve(inside, &[])?, directory));
-    made.map_err(|error| format!("Failed to create the mount point at '{}': {}", path.display(), stout::strerror(&error)))
+    made.map_err(|error| Error::io(format!("Failed to create the mount point at '{}'", path.display()), &error))
 }
 
 /// Creates the directory if nothing is there. The helper checks the path again when it mounts it.
-fn from_sandbox(directory: &Path, path: &Path) -> Result<PathBuf, String> {
+fn from_sandbox(directory: &Path, path: &Path) -> Result<PathBuf, Error> {
     let source = directory.join(inside(path)?);
     let found = sandbox::hold(directory).and_then(|held| Ok((held.follow(path)?.location()?, held.location()?)));
     if let Some(real) = found.as_ref().ok().and_then(|(real, base)| real.strip_prefix(base).ok()) {
@@ -85,39 +86,39 @@ fn from_sandbox(directory: &Path, path: &Path) -> Result<PathBuf, String> {
 }
 
 /// A path of the host. One that does not exist is made if it is below one of `creatable`.
-fn from_host(path: PathBuf, creatable: &Creatable) -> Result<PathBuf, String> {
+fn from_host(path: PathBuf, creatable: &Creatable) -> Result<PathBuf, Error> {
     if path.exists() {
         return Ok(path);
     }
     let shown = path.display();
     if creatable.directories.is_empty() {
-        return Err(format!("Path '{shown}' in HOST_PATH volume does not exist"));
+        return Err(Error::refused(format!("Path '{shown}' in HOST_PATH volume does not exist")));
     }
     let leaves = path.components().any(|part| matches!(part, Component::ParentDir));
     if leaves || !creatable.directories.iter().any(|allowed| path.starts_with(allowed)) {
-        return Err(format!(
+        return Err(Error::refused(format!(
             "Path '{shown}' in HOST_PATH volume does not exist and is not whitelisted for creation: Path '{shown}' is not \
              whitelisted"
-        ));
+        )));
     }
     let allowed = creatable.directories.iter().filter(|allowed| path.starts_with(allowed)).max().unwrap_or(&path);
     creatable
         .create(allowed, &path)
-        .map_err(|error| format!("Failed to create the host path at '{shown}': {}", stout::strerror(&error)))?;
+        .map_err(|error| Error::io(format!("Failed to create the host path at '{shown}'"), &error))?;
     Ok(path)
 }
 
 /// Says that the mount which a path of the host is in stays shared with the container.
-fn shared(path: &Path) -> Result<ContainerMountInfo, String> {
+fn shared(path: &Path) -> Result<ContainerMountInfo, Error> {
     let shown = path.display();
-    let table = mounts::table().map_err(|error| format!("Failed to read mount table: {}", stout::strerror(&error)))?;
+    let table = mounts::table().map_err(|error| Error::io("Failed to read mount table", &error))?;
     let real = path.canonicalize().map_err(|error| {
-        format!("Cannot find the mount containing host path '{shown}': {}", stout::strerror(&error))
+        Error::io(format!("Cannot find the mount containing host path '{shown}'"), &error)
     })?;
     let around = mounts::around(&table, &real).filter(|around| around.shared).ok_or_else(|| {
-        format!(
+        Error::refused(format!(
             "Cannot setup bidirectional mount propagation for host path '{shown}' because it is not under a shared mount"
-        )
+        ))
     })?;
     let target = around.target.to_string_lossy().into_owned();
     Ok(ContainerMountInfo { target, flags: u32::try_from(libc::MS_SHARED).ok(), ..ContainerMountInfo::default() })
@@ -125,7 +126,7 @@ fn shared(path: &Path) -> Result<ContainerMountInfo, String> {
 
 /// Where on the host a volume has to be mounted so that the container sees it at `path`. Makes the mount point, but for
 /// absolute paths on the host's file system, where it must be.
-pub fn mount_point(config: &ContainerConfig, sandbox_directory: &Path, path: &str, directory: bool) -> Result<PathBuf, String> {
+pub fn mount_point(config: &ContainerConfig, sandbox_directory: &Path, path: &str, directory: bool) -> Result<PathBuf, Error> {
     let at = Path::new(path);
     let rootfs = config.rootfs.as_deref().map(Path::new);
     if at.is_absolute() {
@@ -134,7 +135,7 @@ pub fn mount_point(config: &ContainerConfig, sandbox_directory: &Path, path: &st
                 Ok(at.to_owned())
             } else {
                 let at = at.display();
-                Err(format!("Mount point '{at}' is an absolute path. It must exist if the container shares the host filesystem"))
+                Err(Error::refused(format!("Mount point '{at}' is an absolute path. It must exist if the container shares the host filesystem")))
             };
         };
         let target = rootfs::within(rootfs, at)?;
@@ -163,7 +164,7 @@ fn mount(
     sandbox_directory: &Path,
     nested: bool,
     creatable: &Creatable,
-) -> Result<Vec<ContainerMountInfo>, String> {
+) -> Result<Vec<ContainerMountInfo>, Error> {
     let (at, sandbox) = (Path::new(&volume.container_path), Path::new(&config.directory));
     let mut mounts = Vec::new();
     let (mut source, mut read_only) = (source(volume, nested)?, volume.mode() == Mode::Ro);
@@ -181,13 +182,13 @@ fn mount(
             path
         }
         Source::Sandbox(_) if !at.is_absolute() => {
-            return Err("'container_path' is relative for SANDBOX_PATH volume SELF type".to_owned());
+            return Err(Error::refused("'container_path' is relative for SANDBOX_PATH volume SELF type"));
         }
         Source::Sandbox(path) => from_sandbox(sandbox, &path)?,
         Source::Parent(path) => {
             // A nested sandbox is <parent's>/containers/<id>.
             let parent = sandbox.parent().and_then(Path::parent);
-            from_sandbox(parent.ok_or("Failed to locate the sandbox for the parent container")?, &path)?
+            from_sandbox(parent.ok_or_else(|| Error::system("Failed to locate the sandbox for the parent container"))?, &path)?
         }
     };
     let target = mount_point(config, sandbox_directory, &volume.container_path, source.is_dir())?;
@@ -205,7 +206,7 @@ pub fn mounts(
     config: &ContainerConfig,
     sandbox_directory: &Path,
     creatable: &Creatable,
-) -> Result<Vec<ContainerMountInfo>, String> {
+) -> Result<Vec<ContainerMountInfo>, Error> {
     let volumes = config.container_info.iter().flat_map(|info| &info.volumes);
     let elsewhere = |volume: &Volume| {
         let of_others = [volume_secret::is_secret, docker_volume::is_docker_volume, volume_csi::is_csi_volume];

@@ -4,6 +4,7 @@
 
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 
+use crate::error::Error;
 use crate::ContainerId;
 use crate::isolator::Isolator;
 
@@ -20,7 +21,7 @@ impl Isolator for ResourceLimits {
         "posix/rlimits"
     }
 
-    fn prepare(&self, _: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, _: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let rlimits = config.container_info.as_ref().and_then(|info| info.rlimit_info.clone());
         Ok(ContainerLaunchInfo { rlimits, ..ContainerLaunchInfo::default() })
     }
@@ -31,7 +32,7 @@ impl Isolator for NoNewPrivileges {
         "linux/nnp"
     }
 
-    fn prepare(&self, _: &ContainerId, _: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, _: &ContainerId, _: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         Ok(ContainerLaunchInfo { no_new_privileges: Some(true), ..ContainerLaunchInfo::default() })
     }
 }

@@ -8,6 +8,7 @@ use proto::mesos::capability_info::Capability;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::{CapabilityInfo, CommandInfo};
 
+use crate::error::Error;
 use crate::isolator::Isolator;
 use crate::{ContainerId, Privileges};
 
@@ -29,11 +30,11 @@ fn shown(info: &CapabilityInfo) -> String {
     format!("{{ {} }}", names.join(", "))
 }
 
-fn allow(what: &str, wanted: &CapabilityInfo, allowed: &CapabilityInfo) -> Result<(), String> {
+fn allow(what: &str, wanted: &CapabilityInfo, allowed: &CapabilityInfo) -> Result<(), Error> {
     if set(wanted).is_subset(&set(allowed)) {
         return Ok(());
     }
-    Err(format!("{what} capabilities '{}', but only '{}' are allowed", shown(wanted), shown(allowed)))
+    Err(Error::refused(format!("{what} capabilities '{}', but only '{}' are allowed", shown(wanted), shown(allowed))))
 }
 
 impl LinuxCapabilities {
@@ -50,10 +51,10 @@ impl LinuxCapabilities {
 
     /// What a container begins with, and the most that it can get; `None` if nobody says anything.
     #[allow(deprecated, reason = "frameworks still send `capability_info`")]
-    fn of(&self, config: &ContainerConfig) -> Result<Option<(Option<CapabilityInfo>, CapabilityInfo)>, String> {
+    fn of(&self, config: &ContainerConfig) -> Result<Option<(Option<CapabilityInfo>, CapabilityInfo)>, Error> {
         let linux = config.container_info.as_ref().and_then(|info| info.linux_info.clone()).unwrap_or_default();
         if linux.capability_info.is_some() && linux.effective_capabilities.is_some() {
-            return Err("Only one of 'capability_info' or 'effective_capabilities' is allowed".to_owned());
+            return Err(Error::refused("Only one of 'capability_info' or 'effective_capabilities' is allowed"));
         }
         let effective = linux.effective_capabilities.or(linux.capability_info).or_else(|| self.effective.clone());
         if let (Some(wanted), Some(allowed)) = (&linux.bounding_capabilities, &self.bounding) {
@@ -72,7 +73,7 @@ impl Isolator for LinuxCapabilities {
         "linux/capabilities"
     }
 
-    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let Some((effective, bounding)) = self.of(config)? else { return Ok(ContainerLaunchInfo::default()) };
         for number in set(&bounding).into_iter().filter(|number| Capability::try_from(*number).is_err()) {
             tracing::warn!("Ignoring the capability {number} of container {id}: the API has no such number");

@@ -11,6 +11,7 @@ use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerMountIn
 use proto::mesos::{DeviceAccess};
 
 use super::rootfs;
+use crate::error::Error;
 use crate::isolator::Isolator;
 use crate::{ContainerId, paths};
 
@@ -55,17 +56,17 @@ impl LinuxDevices {
 
 impl Device {
     /// Makes it in `directory`, from where it gets into the image.
-    fn make(&self, directory: &Path, rootfs: &Path) -> Result<ContainerMountInfo, String> {
+    fn make(&self, directory: &Path, rootfs: &Path) -> Result<ContainerMountInfo, Error> {
         let path = directory.join(&self.path);
         let shown = path.display();
         std::fs::create_dir_all(path.parent().unwrap_or(directory)).map_err(|error| {
-            format!("Failed to create parent directory for device '{shown}': {}", stout::strerror(&error))
+            Error::io(format!("Failed to create parent directory for device '{shown}'"), &error)
         })?;
         mknod(&path, self.kind, Mode::from_bits_truncate(self.permissions), self.number)
             .map_err(|errno| format!("Failed to create device '{shown}': {}", errno.desc()))?;
         // `mknod` leaves out what the agent's umask has.
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(self.permissions))
-            .map_err(|error| format!("Failed to chmod device '{shown}': {}", stout::strerror(&error)))?;
+            .map_err(|error| Error::io(format!("Failed to chmod device '{shown}'"), &error))?;
         Ok(ContainerMountInfo {
             source: Some(path.to_string_lossy().into_owned()),
             target: rootfs::within(rootfs, Path::new("/dev"))?.join(&self.path).to_string_lossy().into_owned(),
@@ -80,7 +81,7 @@ impl Isolator for LinuxDevices {
         "linux/devices"
     }
 
-    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let Some(rootfs) = &config.rootfs else { return Ok(ContainerLaunchInfo::default()) };
         let directory = paths::container(&self.runtime_dir, &id.to_string()).join(paths::DEVICES);
         let mounts = self.devices.iter().map(|device| device.make(&directory, Path::new(rootfs)));

@@ -9,6 +9,7 @@ use std::path::{Component, Path, PathBuf};
 use proto::mesos::seccomp::ContainerSeccompProfile;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 
+use crate::error::Error;
 use crate::isolator::Isolator;
 use crate::{ContainerId, Privileges};
 
@@ -32,10 +33,10 @@ fn read(path: &Path) -> Result<ContainerSeccompProfile, String> {
 }
 
 /// A framework must not learn from an error what is in other files.
-fn inside(name: &str) -> Result<&Path, String> {
+fn inside(name: &str) -> Result<&Path, Error> {
     let path = Path::new(name);
     let stays = path.components().all(|part| matches!(part, Component::Normal(_)));
-    if stays { Ok(path) } else { Err(format!("Seccomp profile '{name}' is not in the directory of profiles")) }
+    if stays { Ok(path) } else { Err(Error::refused(format!("Seccomp profile '{name}' is not in the directory of profiles"))) }
 }
 
 /// `--seccomp_config_dir`, which the isolator requires.
@@ -57,22 +58,21 @@ impl Isolator for LinuxSeccomp {
         "linux/seccomp"
     }
 
-    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let linux = config.container_info.as_ref().and_then(|info| info.linux_info.as_ref());
         let seccomp_profile = match linux.and_then(|linux| linux.seccomp.as_ref()) {
             None => self.usual.clone(),
             Some(asked) => match (&asked.profile_name, asked.unconfined()) {
                 (Some(_), true) => {
-                    return Err("Invalid Seccomp configuration: 'profile_name' given even though 'unconfined' Seccomp \
-                                setting is enabled"
-                        .to_owned());
+                    return Err(Error::refused("Invalid Seccomp configuration: 'profile_name' given even though 'unconfined' Seccomp \
+                                setting is enabled"));
                 }
                 (Some(name), false) => Some(read(&self.directory.join(inside(name)?))?),
                 (None, true) => {
                     tracing::info!("Seccomp is not applied to container {id}");
                     None
                 }
-                (None, false) => return Err("Missing Seccomp profile name".to_owned()),
+                (None, false) => return Err(Error::refused("Missing Seccomp profile name")),
             },
         };
         Ok(ContainerLaunchInfo { seccomp_profile, ..ContainerLaunchInfo::default() })

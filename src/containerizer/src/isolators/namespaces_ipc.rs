@@ -18,6 +18,7 @@ use proto::mesos::LinuxInfo;
 use stout::Bytes;
 
 use super::rootfs;
+use crate::error::Error;
 use crate::isolator::Isolator;
 use crate::{Config, ContainerId, checkpoint, paths};
 
@@ -53,40 +54,40 @@ impl NamespacesIpc {
         paths::container(&self.runtime_dir, &id.to_string()).join(paths::SHARED_MEMORY)
     }
 
-    fn size(&self, config: &ContainerConfig) -> Result<Option<Bytes>, String> {
+    fn size(&self, config: &ContainerConfig) -> Result<Option<Bytes>, Error> {
         let Some(linux) = linux_info(config) else { return Ok(None) };
         match linux.shm_size {
             None => Ok(self.size),
             Some(size) if mode(config) == Some(IpcMode::Private) => Ok(Some(Bytes::megabytes(u64::from(size)))),
-            Some(_) => Err("Only support specifying the size of /dev/shm when the IPC mode is `PRIVATE`".to_owned()),
+            Some(_) => Err(Error::refused("Only support specifying the size of /dev/shm when the IPC mode is `PRIVATE`")),
         }
     }
 
     /// Mounts the container's own `/dev/shm` outside of it, where containers in it find it.
-    fn make(&self, id: &ContainerId, size: Option<Bytes>) -> Result<PathBuf, String> {
+    fn make(&self, id: &ContainerId, size: Option<Bytes>) -> Result<PathBuf, Error> {
         let path = self.path(id);
         std::fs::create_dir_all(&path)
-            .map_err(|error| format!("Failed to create container shared memory directory: {}", stout::strerror(&error)))?;
+            .map_err(|error| Error::io("Failed to create container shared memory directory", &error))?;
         mounts::memory(&path, size.map(Bytes::bytes))
-            .map_err(|error| format!("Failed to mount '{}': {}", path.display(), stout::strerror(&error)))?;
+            .map_err(|error| Error::io(format!("Failed to mount '{}'", path.display()), &error))?;
         Ok(path)
     }
 
     /// What a container that shares with its parent has as `/dev/shm`.
-    fn of_parent(&self, id: &ContainerId) -> Result<PathBuf, String> {
-        let failed = |why: String| format!("Failed to get parent shared memory path: {why}");
+    fn of_parent(&self, id: &ContainerId) -> Result<PathBuf, Error> {
+        let failed = |why: Error| Error::wrap("Failed to get parent shared memory path", why);
         let Some(parent) = &id.parent else { return Ok(AGENT_SHARED_MEMORY.into()) };
         let directory = paths::container(&self.runtime_dir, &parent.to_string());
         let config: Option<ContainerConfig> =
-            checkpoint::read_message(&directory.join(paths::CONFIG)).map_err(|error| failed(error.to_string()))?;
-        let config = config.ok_or_else(|| failed(format!("Failed to find config for container {parent}")))?;
+            checkpoint::read_message(&directory.join(paths::CONFIG)).map_err(|error| failed(error.into()))?;
+        let config = config.ok_or_else(|| failed(Error::system(format!("Failed to find config for container {parent}"))))?;
         match mode(&config) {
             Some(IpcMode::Private) => Ok(self.path(parent)),
             Some(_) => self.of_parent(parent),
-            None if config.rootfs.is_some() => Err(failed(format!(
+            None if config.rootfs.is_some() => Err(failed(Error::refused(format!(
                 "The shared memory of container {parent} cannot be shared with any other containers because it is only in \
                  the container's own mount namespace"
-            ))),
+            )))),
             None => Ok(AGENT_SHARED_MEMORY.into()),
         }
     }
@@ -124,7 +125,7 @@ impl Isolator for NamespacesIpc {
         "namespaces/ipc"
     }
 
-    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let size = self.size(config)?;
         let (nested, image) = (id.parent.is_some(), config.rootfs.is_some());
         let own = |mounts| ContainerLaunchInfo { clone_namespaces: vec![libc::CLONE_NEWIPC], mounts, ..Default::default() };
@@ -133,21 +134,21 @@ impl Isolator for NamespacesIpc {
         let shared = |mounts| ContainerLaunchInfo { enter_namespaces, mounts, ..Default::default() };
         if nested && config.container_class() == ContainerClass::Debug {
             return match mode(config) {
-                Some(IpcMode::Private) => Err("Private IPC mode is not supported for DEBUG containers".to_owned()),
+                Some(IpcMode::Private) => Err(Error::refused("Private IPC mode is not supported for DEBUG containers")),
                 _ => Ok(shared(Vec::new())),
             };
         }
         match mode(config) {
             Some(IpcMode::Private) => Ok(own(vec![bind(&self.make(id, size)?, config)])),
             Some(IpcMode::ShareParent) if !nested && self.always => {
-                Err("Sharing agent IPC namespace with top-level container is not allowed".to_owned())
+                Err(Error::refused("Sharing agent IPC namespace with top-level container is not allowed"))
             }
             Some(IpcMode::ShareParent) => {
                 let path = self.of_parent(id)?;
                 let mounted = image || path != Path::new(AGENT_SHARED_MEMORY);
                 Ok(shared(mounted.then(|| bind(&path, config)).into_iter().collect()))
             }
-            Some(IpcMode::Unknown) => Err("Unknown IPC mode".to_owned()),
+            Some(IpcMode::Unknown) => Err(Error::refused("Unknown IPC mode")),
             None => {
                 let mounts = image.then(|| hidden(config)).into_iter().collect();
                 Ok(if nested { shared(mounts) } else { own(mounts) })
@@ -155,11 +156,11 @@ impl Isolator for NamespacesIpc {
         }
     }
 
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         let path = self.path(id);
         mounts::detach_below(&path, true).map_err(|error| {
             let shown = path.display();
-            format!("Failed to unmount container shared memory directory '{shown}': {}", stout::strerror(&error))
+            Error::io(format!("Failed to unmount container shared memory directory '{shown}'"), &error)
         })
     }
 }

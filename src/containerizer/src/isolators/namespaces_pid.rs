@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo, ContainerMountInfo};
 
+use crate::error::Error;
 use crate::isolator::Isolator;
 use crate::{ContainerId, paths};
 
@@ -35,7 +36,7 @@ impl Isolator for NamespacesPid {
         "namespaces/pid"
     }
 
-    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let linux = config.container_info.as_ref().and_then(|info| info.linux_info.as_ref());
         let shares = linux.is_some_and(|linux| linux.share_pid_namespace());
         let nested = id.parent.is_some();
@@ -54,7 +55,7 @@ impl Isolator for NamespacesPid {
             let aside = paths::container(&self.runtime_dir, &id.to_string()).join(paths::AGENT_PROC);
             std::fs::create_dir_all(&aside).map_err(|error| {
                 let shown = aside.display();
-                format!("Failed to create host proc mount point at '{shown}': {}", stout::strerror(&error))
+                Error::io(format!("Failed to create host proc mount point at '{shown}'"), &error)
             })?;
             let moved = ContainerMountInfo {
                 source: Some("/proc".to_owned()),
@@ -64,7 +65,7 @@ impl Isolator for NamespacesPid {
             };
             info.mounts.extend([moved, proc()]);
         } else if self.always {
-            return Err("Sharing agent pid namespace with top-level container is not allowed".to_owned());
+            return Err(Error::refused("Sharing agent pid namespace with top-level container is not allowed"));
         }
         Ok(info)
     }

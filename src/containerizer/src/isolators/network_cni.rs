@@ -26,6 +26,7 @@ use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::{ContainerInfo, ContainerStatus, Environment, NetworkInfo, ResourceStatistics, container_info};
 use resources::Ranges;
 
+use crate::error::Error;
 use crate::ContainerId;
 use crate::config::{Config, NetworkSettings};
 use crate::isolator::{Isolator, Processes, Recovered};
@@ -145,36 +146,36 @@ impl NetworkCni {
         self.containers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn attachment<'a>(&'a self, id: &'a ContainerId) -> Result<Attachment<'a>, String> {
-        let Attachable { networks, root } = self.attachable.as_ref().ok_or("There are no CNI networks")?;
+    fn attachment<'a>(&'a self, id: &'a ContainerId) -> Result<Attachment<'a>, Error> {
+        let Attachable { networks, root } = self.attachable.as_ref().ok_or_else(|| Error::system("There are no CNI networks"))?;
         Ok(Attachment { networks, id, directory: root.join(id.to_string()) })
     }
 
     /// A mapping takes a port from whoever listens there, the agent included.
-    fn check_ports(&self, network: &networks::Configuration, asked: &NetworkInfo) -> Result<(), String> {
+    fn check_ports(&self, network: &networks::Configuration, asked: &NetworkInfo) -> Result<(), Error> {
         let offered = |port: u64| self.host_ports.iter().any(|range| (range.begin..=range.end).contains(&port));
         match asked.port_mappings.iter().map(|mapping| mapping.host_port).find(|port| !offered(u64::from(*port))) {
             Some(port) if Guard::HostPorts.is_on() && chain::plugins(network)?.iter().any(chain::maps_ports) => {
-                Err(Guard::HostPorts.refusal(format!("Host port {port} is not among the agent's ports")))
+                Err(Error::refused(Guard::HostPorts.refusal(format!("Host port {port} is not among the agent's ports"))))
             }
             _ => Ok(()),
         }
     }
 
     /// The networks that a container names.
-    fn named(&self, info: &ContainerInfo) -> Result<Vec<Network>, String> {
+    fn named(&self, info: &ContainerInfo) -> Result<Vec<Network>, Error> {
         if info.r#type() != container_info::Type::Mesos {
-            return Err("Can only prepare CNI networks for a MESOS container".to_owned());
+            return Err(Error::refused("Can only prepare CNI networks for a MESOS container"));
         }
         let mut found: Vec<Network> = Vec::new();
         for asked in &info.network_infos {
             let Some(name) = &asked.name else { continue };
             match &self.attachable {
                 Some(Attachable { networks, .. }) => self.check_ports(&networks.configuration(name)?, asked)?,
-                None => return Err(networks::unknown(name)),
+                None => return Err(Error::refused(networks::unknown(name))),
             };
             if found.iter().any(|network| network.name == *name) {
-                return Err(format!("Attempted to join CNI network '{name}' multiple times"));
+                return Err(Error::refused(format!("Attempted to join CNI network '{name}' multiple times")));
             }
             let interface = format!("eth{}", found.len());
             found.push(Network { name: name.clone(), interface, asked: asked.clone(), result: None });
@@ -183,7 +184,7 @@ impl NetworkCni {
     }
 
     /// Attaches a container to its networks, all of which are tried.
-    fn attach(&self, id: &ContainerId, container: &mut Container, pid: i32) -> Result<(), String> {
+    fn attach(&self, id: &ContainerId, container: &mut Container, pid: i32) -> Result<(), Error> {
         let attachment = self.attachment(id)?;
         attachment.hold_namespace(pid)?;
         let mut errors = Vec::new();
@@ -194,13 +195,13 @@ impl NetworkCni {
             }
         }
         if !errors.is_empty() {
-            return Err(errors.join("\n"));
+            return Err(Error::joined("\n", errors));
         }
         self.containers().insert(id.clone(), container.clone());
         let hostname = container.hostname.as_ref().unwrap_or(&id.value);
         let write = |name: &str, text: &str| {
             let path = attachment.directory.join(name);
-            let failed = |error| format!("Failed to write the '{name}' file at '{}': {}", path.display(), stout::strerror(&error));
+            let failed = |error| Error::io(format!("Failed to write the '{name}' file at '{}'", path.display()), &error);
             std::fs::write(&path, text).map_err(failed)
         };
         write("hostname", hostname)?;
@@ -208,14 +209,14 @@ impl NetworkCni {
         match names::resolvers(&container.networks, &self.dns) {
             Some(dns) => write("resolv.conf", &names::resolv_conf(&dns))?,
             None if Path::new("/etc/resolv.conf").exists() => {}
-            None => return Err("Cannot find host's /etc/resolv.conf".to_owned()),
+            None => return Err(Error::system("Cannot find host's /etc/resolv.conf")),
         }
         let name = format!("--hostname={hostname}");
         self.set_up(container, pid, &attachment.directory, &[&name, "--bind_host_files"])
     }
 
     /// Shows a container the files of `directory` as those in its `/etc`; without resolvers, a copy of the host's.
-    fn set_up(&self, container: &Container, pid: i32, directory: &Path, more: &[&str]) -> Result<(), String> {
+    fn set_up(&self, container: &Container, pid: i32, directory: &Path, more: &[&str]) -> Result<(), Error> {
         let mut command = program::command(&self.helper);
         command.arg("network-cni-setup").arg(format!("--pid={pid}")).args(more);
         if let Some(rootfs) = &container.rootfs {
@@ -225,7 +226,7 @@ impl NetworkCni {
             let path = directory.join(name);
             if name == "resolv.conf" && !path.exists() {
                 let copied = std::fs::copy("/etc/resolv.conf", &path);
-                copied.map_err(|error| format!("Failed to copy host's /etc/resolv.conf: {}", stout::strerror(&error)))?;
+                copied.map_err(|error| Error::io("Failed to copy host's /etc/resolv.conf", &error))?;
             } else if !path.exists() {
                 continue;
             }
@@ -233,21 +234,21 @@ impl NetworkCni {
         }
         let _slot = self.set_ups.enter_blocking("network-cni-setup");
         let output = Call::from(command).run();
-        let output = output.map_err(|error| format!("Failed to execute the setup helper subprocess: {error}"))?;
+        let output = output.map_err(|error| Error::wrap("Failed to execute the setup helper subprocess", error))?;
         if output.status.success() {
             return Ok(());
         }
-        Err(format!("Failed to setup hostname and network files: {}", output.stderr))
+        Err(Error::program(format!("Failed to setup hostname and network files: {}", output.stderr)))
     }
 }
 
 /// The addresses in a network, as frameworks are told.
-fn describe(network: &Network) -> Result<Option<NetworkInfo>, String> {
+fn describe(network: &Network) -> Result<Option<NetworkInfo>, Error> {
     let Some(result) = &network.result else { return Ok(None) };
     let mut ip_addresses = Vec::new();
     if let Some(ip4) = &result.ip4 {
         let address = cni::address(&ip4.ip);
-        let address = address.map_err(|error| format!("Unable to parse the IP address {} for the container: {error}", ip4.ip))?;
+        let address = address.map_err(|error| Error::wrap(format!("Unable to parse the IP address {} for the container", ip4.ip), error))?;
         ip_addresses.push(IpAddress { protocol: Some(Protocol::IPv4 as i32), ip_address: Some(address.to_string()) });
     }
     if let Some(ip6) = &result.ip6 {
@@ -282,11 +283,11 @@ impl Isolator for NetworkCni {
         false
     }
 
-    fn recover(&self, known: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), String> {
+    fn recover(&self, known: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
         let Some(Attachable { root, .. }) = &self.attachable else { return Ok(()) };
         let entries = std::fs::read_dir(root).map_err(|error| {
             let root = root.display();
-            format!("Unable to list CNI network information root directory '{root}': {}", stout::strerror(&error))
+            Error::io(format!("Unable to list CNI network information root directory '{root}'"), &error)
         })?;
         for entry in entries.flatten() {
             let Ok(name) = entry.file_name().into_string() else { continue };
@@ -305,7 +306,7 @@ impl Isolator for NetworkCni {
         Ok(())
     }
 
-    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let info = config.container_info.as_ref();
         let session = config.container_class() == ContainerClass::Debug;
         let shares = id.parent.is_some() && (session || info.is_none_or(|info| info.network_infos.is_empty()));
@@ -340,7 +341,7 @@ impl Isolator for NetworkCni {
         Ok(ContainerLaunchInfo { environment, clone_namespaces, enter_namespaces, ..ContainerLaunchInfo::default() })
     }
 
-    fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), String> {
+    fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), Error> {
         let Some(mut container) = self.containers().get(id).cloned() else { return Ok(()) };
         if container.networks.is_empty() {
             return self.set_up(&container, pid, Path::new("/etc"), &["--bind_readonly"]);
@@ -353,30 +354,30 @@ impl Isolator for NetworkCni {
         self.set_up(&container, pid, &directory, &["--bind_host_files"])
     }
 
-    fn usage(&self, id: &ContainerId, pid: i32, _: &Processes) -> Result<ResourceStatistics, String> {
+    fn usage(&self, id: &ContainerId, pid: i32, _: &Processes) -> Result<ResourceStatistics, Error> {
         let containers = self.containers();
         let container = containers.get(id).filter(|container| self.metrics && !container.shares && !container.networks.is_empty());
         let Some(container) = container else { return Ok(ResourceStatistics::default()) };
         let interfaces = container.networks.iter().map(|network| network.interface.as_str()).collect();
-        let table = linux::network::interfaces(pid).map_err(|error| stout::strerror(&error))?;
+        let table = linux::network::interfaces(pid).map_err(Error::from)?;
         Ok(traffic(&table, &interfaces))
     }
 
-    fn status(&self, id: &ContainerId) -> Result<ContainerStatus, String> {
+    fn status(&self, id: &ContainerId) -> Result<ContainerStatus, Error> {
         let containers = self.containers();
         let Some(container) = containers.get(owner(&containers, id)) else { return Ok(ContainerStatus::default()) };
         let network_infos = container.networks.iter().filter_map(|network| describe(network).transpose());
         Ok(ContainerStatus { network_infos: network_infos.collect::<Result<_, _>>()?, ..ContainerStatus::default() })
     }
 
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         let Some(container) = self.containers().get(id).cloned() else { return Ok(()) };
         if self.attachable.is_some() && !container.shares {
             let attachment = self.attachment(id)?;
             let detached = container.networks.iter().filter_map(|network| attachment.detach(network).err());
-            let errors: Vec<String> = detached.collect();
+            let errors: Vec<Error> = detached.collect();
             if !errors.is_empty() {
-                return Err(errors.join("\n"));
+                return Err(Error::joined("\n", errors));
             }
             attachment.remove()?;
         }

@@ -149,14 +149,14 @@ impl Isolator for NetworkPorts {
         false
     }
 
-    fn recover(&self, known: &[Recovered<'_>], _: &[ContainerId]) -> Result<(), String> {
+    fn recover(&self, known: &[Recovered<'_>], _: &[ContainerId]) -> Result<(), Error> {
         let on_host = |id: &ContainerId| known.iter().any(|one| one.id == id && !has_own_network(one.info));
         let ids = known.iter().filter(|one| on_host(one.id.root())).map(|one| one.id.clone());
         self.0.containers().extend(ids.map(|id| (id, Container::default())));
         Ok(())
     }
 
-    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let mut containers = self.0.containers();
         let allocated = match &id.parent {
             Some(_) if !containers.contains_key(id.root()) => return Ok(ContainerLaunchInfo::default()),
@@ -188,7 +188,7 @@ impl Isolator for NetworkPorts {
         Ok(())
     }
 
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         self.0.containers().remove(id);
         Ok(())
     }

@@ -4,6 +4,7 @@
 
 use proto::mesos::ResourceStatistics;
 
+use crate::error::Error;
 use crate::ContainerId;
 use crate::isolator::{Isolator, Processes};
 use crate::process;
@@ -29,7 +30,7 @@ impl Isolator for Cpu {
         false
     }
 
-    fn usage(&self, _: &ContainerId, pid: i32, processes: &Processes) -> Result<ResourceStatistics, String> {
+    fn usage(&self, _: &ContainerId, pid: i32, processes: &Processes) -> Result<ResourceStatistics, Error> {
         let usage = process::usage(processes.all(), pid);
         Ok(ResourceStatistics {
             cpus_user_time_secs: usage.map(|usage| usage.user_secs),
@@ -52,7 +53,7 @@ impl Isolator for Mem {
         false
     }
 
-    fn usage(&self, _: &ContainerId, pid: i32, processes: &Processes) -> Result<ResourceStatistics, String> {
+    fn usage(&self, _: &ContainerId, pid: i32, processes: &Processes) -> Result<ResourceStatistics, Error> {
         let mem_rss_bytes = process::usage(processes.all(), pid).map(|usage| usage.rss_bytes);
         Ok(ResourceStatistics { mem_rss_bytes, ..ResourceStatistics::default() })
     }

@@ -3,6 +3,7 @@
 //! Upstream: the part with `rootfs` of `src/slave/containerizer/mesos/isolators/filesystem/linux.cpp`,
 //! `copyDeviceNode` in `src/linux/fs.cpp`.
 
+use crate::error::Error;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
@@ -33,20 +34,20 @@ pub struct Places<'a> {
 
 /// How a container's root file system is completed. `shared_memory`: whether nobody else mounts `/dev/shm`;
 /// `privileged`: whether it may know everything.
-pub fn furnish(places: &Places<'_>, shared_memory: bool, privileged: bool) -> Result<ContainerLaunchInfo, String> {
+pub fn furnish(places: &Places<'_>, shared_memory: bool, privileged: bool) -> Result<ContainerLaunchInfo, Error> {
     let rootfs = places.rootfs;
     let [proc, sys, dev] = ["/proc", "/sys", "/dev"].map(|path| within(rootfs, Path::new(path)));
     let (proc, sys, dev) = (proc?, sys?, dev?);
     let mut mounts = system_files::mounts(rootfs, [&proc, &sys, &dev], shared_memory);
     for name in DEVICES {
         copy_device(&Path::new("/dev").join(name), &places.devices.join(name))
-            .map_err(|error| format!("Failed to prepare standard devices: Failed to import device '{name}': {}", stout::strerror(&error)))?;
+            .map_err(|error| Error::io(format!("Failed to prepare standard devices: Failed to import device '{name}'"), &error))?;
         mounts.push(bind(&places.devices.join(name), &dev.join(name), 0));
     }
     let sandbox = within(rootfs, places.sandbox_directory)?;
     let inside = sandbox.strip_prefix(rootfs).unwrap_or(&sandbox);
     Held::trusted(rootfs).and_then(|image| image.make_directories(inside)).map_err(|error| {
-        format!("Failed to create sandbox mount point at '{}': {}", sandbox.display(), stout::strerror(&error))
+        Error::io(format!("Failed to create sandbox mount point at '{}'", sandbox.display()), &error)
     })?;
     mounts.push(bind(places.sandbox, &sandbox, MS_REC));
     let masked = MASKED.iter().filter(|_| !privileged).filter_map(|path| {
@@ -62,10 +63,10 @@ pub fn furnish(places: &Places<'_>, shared_memory: bool, privileged: bool) -> Re
 }
 
 /// Makes the directory for devices, for root alone: the container gets each by a mount.
-pub fn make_devices_directory(directory: &Path) -> Result<(), String> {
+pub fn make_devices_directory(directory: &Path) -> Result<(), Error> {
     std::fs::create_dir_all(directory)
         .and_then(|()| std::fs::set_permissions(directory, std::fs::Permissions::from_mode(0o700)))
-        .map_err(|error| format!("Failed to create container devices directory: {}", stout::strerror(&error)))
+        .map_err(|error| Error::io("Failed to create container devices directory", &error))
 }
 
 #[cfg(test)]

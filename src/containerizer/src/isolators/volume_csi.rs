@@ -14,6 +14,7 @@ use proto::mesos::volume::source::Type;
 use proto::mesos::volume::source::csi_volume::volume_capability::access_mode::Mode as Access;
 
 use super::driver_volumes::{Driver, DriverVolumes, Key};
+use crate::error::Error;
 use crate::{Config, ContainerId, checkpoint};
 
 /// Who knows the plugins. Its methods may block.
@@ -52,27 +53,27 @@ impl Driver for Plugins {
     const KIND: &'static str = "CSI";
     const KEY: [&'static str; 2] = ["plugin", "volume ID"];
 
-    fn key(&self, _id: &ContainerId, volume: &Volume) -> Result<Option<Key>, String> {
+    fn key(&self, _id: &ContainerId, volume: &Volume) -> Result<Option<Key>, Error> {
         if !is_csi_volume(volume) {
             return Ok(None);
         }
         let asked = volume.source.as_ref().and_then(|source| source.csi_volume.as_ref());
-        let asked = asked.ok_or("Invalid volume: 'source.csi_volume' is not set for CSI_VOLUME volume")?;
+        let asked = asked.ok_or_else(|| Error::refused("Invalid volume: 'source.csi_volume' is not set for CSI_VOLUME volume"))?;
         let there = asked.static_provisioning.as_ref();
-        let there = there.ok_or("Invalid volume: 'source.csi_volume.static_provisioning' is not set")?;
+        let there = there.ok_or_else(|| Error::refused("Invalid volume: 'source.csi_volume.static_provisioning' is not set"))?;
         let access = there.volume_capability.access_mode.mode();
         if matches!(access, Access::SingleNodeReaderOnly | Access::MultiNodeReaderOnly) && volume.mode() == Mode::Rw {
-            return Err(format!("Cannot use the read-only volume '{}' in read-write mode", there.volume_id));
+            return Err(Error::refused(format!("Cannot use the read-only volume '{}' in read-write mode", there.volume_id)));
         }
         Ok(Some((asked.plugin_name.clone(), there.volume_id.clone())))
     }
 
-    fn mount(&self, volume: &Volume) -> Result<String, String> {
-        self.0.publish(volume).map(|path| path.to_string_lossy().into_owned())
+    fn mount(&self, volume: &Volume) -> Result<String, Error> {
+        self.0.publish(volume).map(|path| path.to_string_lossy().into_owned()).map_err(Error::program)
     }
 
-    fn unmount(&self, (plugin, volume): &Key) -> Result<(), String> {
-        self.0.unpublish(plugin, volume)
+    fn unmount(&self, (plugin, volume): &Key) -> Result<(), Error> {
+        self.0.unpublish(plugin, volume).map_err(Error::program)
     }
 
     fn gives_away(&self, shared: bool) -> bool {

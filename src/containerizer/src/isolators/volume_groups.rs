@@ -82,12 +82,14 @@ impl VolumeGroups {
         })
     }
 
-    fn share(&self, volume: &Held, path: &Path, kind: Type) -> Result<u32, String> {
+    fn share(&self, volume: &Held, path: &Path, kind: Type) -> Result<u32, Error> {
         let failed = |error: io::Error| {
-            format!(
-                "Failed to set the owner group of the volume path '{}': {}",
-                path.display(),
-                stout::strerror(&error)
+            Error::io(
+                format!(
+                    "Failed to set the owner group of the volume path '{}'",
+                    path.display()
+                ),
+                &error,
             )
         };
         let allocation =
@@ -101,7 +103,7 @@ impl VolumeGroups {
         Ok(allocation.gid)
     }
 
-    fn share_persistent(&self, path: &Path) -> Result<u32, String> {
+    fn share_persistent(&self, path: &Path) -> Result<u32, Error> {
         self.share(
             &Held::trusted(path).map_err(|error| not_found(path, &error))?,
             path,
@@ -121,7 +123,7 @@ impl VolumeGroups {
         id: &ContainerId,
         directory: &Path,
         resources: &[Resource],
-    ) -> Result<BTreeSet<u32>, String> {
+    ) -> Result<BTreeSet<u32>, Error> {
         let managed = volumes(resources).filter(|(volume, _)| manages(volume));
         let paths = managed.filter_map(|(volume, name)| {
             Some((name.to_owned(), volume_path(&self.work_dir, volume)?))
@@ -156,7 +158,7 @@ impl VolumeGroups {
         &self,
         parent: &ContainerId,
         config: &ContainerConfig,
-    ) -> Result<BTreeSet<u32>, String> {
+    ) -> Result<BTreeSet<u32>, Error> {
         let mut gids = BTreeSet::new();
         let user = config
             .user
@@ -220,12 +222,8 @@ impl VolumeGroups {
     }
 }
 
-fn not_found(path: &Path, error: &io::Error) -> String {
-    format!(
-        "Failed to stat '{}': {}",
-        path.display(),
-        stout::strerror(error)
-    )
+fn not_found(path: &Path, error: &io::Error) -> Error {
+    Error::io(format_args!("Failed to stat '{}'", path.display()), error)
 }
 
 fn parent_volumes(config: &ContainerConfig) -> impl Iterator<Item = &str> {
@@ -282,7 +280,7 @@ impl Isolator for VolumeGroups {
         "volume_gid_manager"
     }
 
-    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), String> {
+    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
         let ids = containers
             .iter()
             .map(|container| container.id)
@@ -303,7 +301,7 @@ impl Isolator for VolumeGroups {
         &self,
         id: &ContainerId,
         config: &ContainerConfig,
-    ) -> Result<ContainerLaunchInfo, String> {
+    ) -> Result<ContainerLaunchInfo, Error> {
         let gids = match &id.parent {
             None => {
                 self.share_with_executor(id, Path::new(&config.directory), &config.resources)?
@@ -340,7 +338,7 @@ impl Isolator for VolumeGroups {
         ]
     }
 
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         self.persistent().remove(id);
         self.release(|path| {
             let outermost = self

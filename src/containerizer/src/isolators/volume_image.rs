@@ -9,6 +9,7 @@ use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
 use proto::mesos::volume::Mode;
 
 use super::{host_volumes, rootfs};
+use crate::error::Error;
 use crate::ContainerId;
 use crate::isolator::Isolator;
 use crate::provisioner::Provisioner;
@@ -31,12 +32,12 @@ impl Isolator for VolumeImage {
         true
     }
 
-    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let mut mounts = Vec::new();
         for volume in config.container_info.iter().flat_map(|info| &info.volumes) {
             let Some(image) = &volume.image else { continue };
             if config.container_class() == ContainerClass::Debug {
-                return Err("Image volume is not supported for DEBUG containers".to_owned());
+                return Err(Error::refused("Image volume is not supported for DEBUG containers"));
             }
             let target = host_volumes::mount_point(config, &self.sandbox_directory, &volume.container_path, true)?;
             // A container that is being prepared may wait for this: it is on a thread for that.

@@ -53,7 +53,7 @@ impl Isolator for VolumeSandboxPath {
         "volume/sandbox_path"
     }
 
-    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         self.remember(id, &config.resources);
         for volume in config.container_info.iter().flat_map(|info| &info.volumes) {
             if let Some(path) = sandbox_path(volume)? {
@@ -68,17 +68,17 @@ impl Isolator for VolumeSandboxPath {
         Ok(())
     }
 
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         self.resources().remove(id);
         Ok(())
     }
 }
 
 /// What a volume wants of a sandbox, said in the old way or in the new one.
-fn sandbox_path(volume: &Volume) -> Result<Option<SandboxPath>, String> {
+fn sandbox_path(volume: &Volume) -> Result<Option<SandboxPath>, Error> {
     let path = match &volume.source {
         Some(source) if source.r#type() == source::Type::SandboxPath => {
-            source.sandbox_path.clone().ok_or("Invalid volume: 'source.sandbox_path' is not set for SANDBOX_PATH volume")?
+            source.sandbox_path.clone().ok_or_else(|| Error::refused("Invalid volume: 'source.sandbox_path' is not set for SANDBOX_PATH volume"))?
         }
         _ => match &volume.host_path {
             Some(path) if !path.starts_with('/') => {
@@ -88,7 +88,7 @@ fn sandbox_path(volume: &Volume) -> Result<Option<SandboxPath>, String> {
         },
     };
     if path.path.starts_with('/') {
-        return Err(format!("Path '{}' in SANDBOX_PATH volume is absolute", path.path));
+        return Err(Error::refused(format!("Path '{}' in SANDBOX_PATH volume is absolute", path.path)));
     }
     Ok(Some(path))
 }
@@ -98,32 +98,31 @@ fn stays_inside(path: &str) -> bool {
     Path::new(path).components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
 }
 
-fn link(isolator: &VolumeSandboxPath, id: &ContainerId, config: &ContainerConfig, volume: &Volume, wanted: &SandboxPath) -> Result<(), String> {
+fn link(isolator: &VolumeSandboxPath, id: &ContainerId, config: &ContainerConfig, volume: &Volume, wanted: &SandboxPath) -> Result<(), Error> {
     if config.container_class() == ContainerClass::Debug {
-        return Err("SANDBOX_PATH volume is not supported for DEBUG containers".to_owned());
+        return Err(Error::refused("SANDBOX_PATH volume is not supported for DEBUG containers"));
     }
     if volume.container_path.starts_with('/') {
-        return Err("The 'linux' launcher and 'filesystem/linux' isolator must be enabled to support SANDBOX_PATH \
-                    volume with absolute container path"
-            .to_owned());
+        return Err(Error::refused("The 'linux' launcher and 'filesystem/linux' isolator must be enabled to support SANDBOX_PATH \
+                    volume with absolute container path"));
     }
     match wanted.r#type() {
-        _ if wanted.r#type.is_none() => return Err("Unknown SANDBOX_PATH volume type".to_owned()),
-        sandbox_path::Type::Unknown => return Err("Unknown SANDBOX_PATH volume type".to_owned()),
+        _ if wanted.r#type.is_none() => return Err(Error::refused("Unknown SANDBOX_PATH volume type")),
+        sandbox_path::Type::Unknown => return Err(Error::refused("Unknown SANDBOX_PATH volume type")),
         sandbox_path::Type::Self_ => {
-            return Err("'container_path' is relative for SANDBOX_PATH volume SELF type".to_owned());
+            return Err(Error::refused("'container_path' is relative for SANDBOX_PATH volume SELF type"));
         }
         sandbox_path::Type::Parent if id.parent.is_none() => {
-            return Err("SANDBOX_PATH volume PARENT type only works for nested container".to_owned());
+            return Err(Error::refused("SANDBOX_PATH volume PARENT type only works for nested container"));
         }
         sandbox_path::Type::Parent => {}
     }
     if let Some(outside) = [&wanted.path, &volume.container_path].into_iter().find(|path| !stays_inside(path)) {
-        return Err(format!("Path '{outside}' in SANDBOX_PATH volume leaves the sandbox"));
+        return Err(Error::refused(format!("Path '{outside}' in SANDBOX_PATH volume leaves the sandbox")));
     }
     let own = Path::new(&config.directory);
     // A nested sandbox is <parent's>/containers/<id>.
-    let parent = own.parent().and_then(Path::parent).ok_or("Failed to locate the sandbox for the parent container")?;
+    let parent = own.parent().and_then(Path::parent).ok_or_else(|| Error::system("Failed to locate the sandbox for the parent container"))?;
     let source = parent.join(&wanted.path);
     // It may be a link, as a persistent volume is: the task follows it with its own rights.
     if !source.exists() {
@@ -136,7 +135,7 @@ fn link(isolator: &VolumeSandboxPath, id: &ContainerId, config: &ContainerConfig
     }
     let target = own.join(&volume.container_path);
     sandbox::hold(own).and_then(|own| own.link(&volume.container_path, &source)).map_err(|error| {
-        format!("Failed to symlink '{}' -> '{}': {}", source.display(), target.display(), stout::strerror(&error))
+        Error::io(format!("Failed to symlink '{}' -> '{}'", source.display(), target.display()), &error)
     })
 }
 

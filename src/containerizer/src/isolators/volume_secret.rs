@@ -16,6 +16,7 @@ use proto::mesos::Volume;
 use proto::mesos::volume::{Mode, source::Type};
 
 use super::{environment_secret, host_volumes};
+use crate::error::Error;
 use crate::isolator::Isolator;
 use crate::{Config, ContainerId, paths, sandbox};
 
@@ -31,9 +32,9 @@ pub fn is_secret(volume: &Volume) -> bool {
     volume.source.as_ref().is_some_and(|source| source.r#type() == Type::Secret)
 }
 
-fn failed(what: &str, path: &Path) -> impl FnOnce(std::io::Error) -> String {
+fn failed(what: &str, path: &Path) -> impl FnOnce(std::io::Error) -> Error {
     let text = format!("{what} '{}'", path.display());
-    move |error| format!("{text}: {}", stout::strerror(&error))
+    move |error| Error::io(text, &error)
 }
 
 /// For root alone.
@@ -57,10 +58,10 @@ fn mount(source: &Path, target: &Path, kind: Option<&str>, flags: libc::c_ulong)
 }
 
 /// Where the container has the volume; makes a file or directory there that it can be mounted on.
-pub fn target(config: &ContainerConfig, sandbox_directory: &Path, volume: &Volume, directory: bool) -> Result<PathBuf, String> {
+pub fn target(config: &ContainerConfig, sandbox_directory: &Path, volume: &Volume, directory: bool) -> Result<PathBuf, Error> {
     let at = Path::new(&volume.container_path);
     if config.rootfs.is_none() && at.is_absolute() && !at.exists() {
-        return Err(format!("Absolute container path '{}' does not exist", at.display()));
+        return Err(Error::refused(format!("Absolute container path '{}' does not exist", at.display())));
     }
     host_volumes::mount_point(config, sandbox_directory, &volume.container_path, directory)
 }
@@ -118,7 +119,7 @@ impl Isolator for VolumeSecret {
         false
     }
 
-    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, String> {
+    fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let volumes = config.container_info.iter().flat_map(|info| &info.volumes);
         let mut volumes = volumes.filter(|volume| is_secret(volume)).peekable();
         if volumes.peek().is_none() || config.container_class() == ContainerClass::Debug {
@@ -140,7 +141,7 @@ impl Isolator for VolumeSecret {
     }
 
     /// Secrets of a container that never started are still there.
-    fn cleanup(&self, id: &ContainerId) -> Result<(), String> {
+    fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         let directory = self.of(id);
         match std::fs::remove_dir_all(&directory) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {

@@ -13,6 +13,7 @@ use proto::mesos::{ResourceStatistics, device};
 
 use super::subsystem::Subsystem;
 
+use crate::error::Error;
 use crate::ContainerId;
 
 /// The controller.
@@ -39,9 +40,9 @@ fn number(device: Option<Device>) -> Option<device::Number> {
 /// The totals, which have no device, come last.
 fn by_device<S: Default>(
     files: &[(&str, fn(&mut S, &Counter))],
-    read: impl Fn(&str) -> Result<Vec<Counter>, String>,
+    read: impl Fn(&str) -> Result<Vec<Counter>, Error>,
     set_device: fn(&mut S, Option<device::Number>),
-) -> Result<Vec<S>, String> {
+) -> Result<Vec<S>, Error> {
     let (mut devices, mut total): (BTreeMap<Device, S>, S) = Default::default();
     for (file, add) in files {
         for counter in read(file)? {
@@ -75,8 +76,8 @@ const CFQ: [(&str, fn(&mut cfq::Statistics, &Counter)); 8] = [
     ("io_queued", |all, counter| all.io_queued.push(value(counter))),
 ];
 
-fn statistics(cgroup: &Cgroup) -> Result<Statistics, String> {
-    let read = |file: &str| cgroups::Blkio(cgroup).counters(file).map_err(|error| error.to_string());
+fn statistics(cgroup: &Cgroup) -> Result<Statistics, Error> {
+    let read = |file: &str| cgroups::Blkio(cgroup).counters(file).map_err(Error::from);
     let scheduler = |suffix: &str| {
         by_device(&CFQ, |name| read(&format!("blkio.{name}{suffix}")), |all, device| all.device = device)
     };
@@ -93,7 +94,7 @@ impl Subsystem for Blkio {
         "blkio"
     }
 
-    fn usage(&self, _: &ContainerId, cgroup: &Cgroup, _: &[Cgroup]) -> Result<ResourceStatistics, String> {
+    fn usage(&self, _: &ContainerId, cgroup: &Cgroup, _: &[Cgroup]) -> Result<ResourceStatistics, Error> {
         let blkio_statistics = Some(statistics(cgroup)?);
         Ok(ResourceStatistics { blkio_statistics, ..ResourceStatistics::default() })
     }

@@ -58,7 +58,7 @@ impl Subsystem for Cpu {
     }
 
     fn update(&self, id: &ContainerId, cgroup: &Cgroup, requests: &Resources, limits: &Limits) -> Result<(), Error> {
-        let cpus = requests.cpus().ok_or("Failed to update subsystem 'cpu': No cpus resource given")?.value();
+        let cpus = requests.cpus().ok_or_else(|| Error::system("Failed to update subsystem 'cpu': No cpus resource given"))?.value();
         let shares = self.shares(requests, cpus);
         let cpu = cgroups::Cpu(cgroup);
         cpu.set_shares(shares).map_err(|error| Error::caused("Failed to update 'cpu.shares'", &error))?;
@@ -70,7 +70,7 @@ impl Subsystem for Cpu {
         Ok(())
     }
 
-    fn usage(&self, _: &ContainerId, cgroup: &Cgroup, sharers: &[Cgroup]) -> Result<ResourceStatistics, String> {
+    fn usage(&self, _: &ContainerId, cgroup: &Cgroup, sharers: &[Cgroup]) -> Result<ResourceStatistics, Error> {
         if !self.enable_cfs {
             return Ok(ResourceStatistics::default());
         }
@@ -81,8 +81,8 @@ impl Subsystem for Cpu {
 }
 
 /// How often the hard limit was reached.
-pub fn throttling(cgroup: &Cgroup) -> Result<ResourceStatistics, String> {
-    let throttling = cgroups::Cpu(cgroup).throttling().map_err(|error| error.to_string())?;
+pub fn throttling(cgroup: &Cgroup) -> Result<ResourceStatistics, Error> {
+    let throttling = cgroups::Cpu(cgroup).throttling().map_err(Error::from)?;
     let count = |count: Option<u64>| count.map(|count| u32::try_from(count).unwrap_or(u32::MAX));
     Ok(ResourceStatistics {
         cpus_nr_periods: count(throttling.periods),

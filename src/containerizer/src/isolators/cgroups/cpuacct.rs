@@ -7,6 +7,7 @@ use proto::mesos::ResourceStatistics;
 
 use super::subsystem::Subsystem;
 
+use crate::error::Error;
 use crate::ContainerId;
 
 /// The controller.
@@ -39,7 +40,7 @@ impl Subsystem for Cpuacct {
         "cpuacct"
     }
 
-    fn usage(&self, _: &ContainerId, cgroup: &Cgroup, sharers: &[Cgroup]) -> Result<ResourceStatistics, String> {
-        measure(cgroup, sharers, self.count_processes).map_err(|error| error.to_string())
+    fn usage(&self, _: &ContainerId, cgroup: &Cgroup, sharers: &[Cgroup]) -> Result<ResourceStatistics, Error> {
+        measure(cgroup, sharers, self.count_processes).map_err(Error::from)
     }
 }

@@ -9,6 +9,7 @@ use proto::mesos::slave::ContainerConfig;
 use proto::mesos::DeviceAccess;
 
 use super::subsystem::Subsystem;
+use crate::error::Error;
 use crate::ContainerId;
 use crate::cgroups::Settings;
 
@@ -69,14 +70,14 @@ impl Subsystem for Devices {
         "devices"
     }
 
-    fn prepare(&self, _: &ContainerId, cgroup: &Cgroup, _: &ContainerConfig) -> Result<(), String> {
+    fn prepare(&self, _: &ContainerId, cgroup: &Cgroup, _: &ContainerConfig) -> Result<(), Error> {
         let devices = cgroups::Devices(cgroup);
         if cgroup.version() == cgroups::Version::V2 {
-            return devices.allow_only(&self.allowed).map_err(|error| error.to_string());
+            return devices.allow_only(&self.allowed).map_err(Error::from);
         }
-        devices.deny(&Rule::ALL).map_err(|error| format!("Failed to deny all devices: {error}"))?;
+        devices.deny(&Rule::ALL).map_err(|error| Error::wrap("Failed to deny all devices", error))?;
         self.allowed.iter().try_for_each(|rule| {
-            devices.allow(rule).map_err(|error| format!("Failed to whitelist device '{rule}': {error}"))
+            devices.allow(rule).map_err(|error| Error::wrap(format!("Failed to whitelist device '{rule}'"), error))
         })
     }
 }

@@ -80,9 +80,9 @@ impl Memory {
         }
     }
 
-    fn begin(&self, id: &ContainerId, cgroup: &Cgroup, limited: bool, command_task: bool) -> Result<(), String> {
+    fn begin(&self, id: &ContainerId, cgroup: &Cgroup, limited: bool, command_task: bool) -> Result<(), Error> {
         let events = OomEvents::listen(cgroup)
-            .map_err(|error| format!("Failed to listen for OOM events for container {}: {error}", id))?;
+            .map_err(|error| Error::wrap(format!("Failed to listen for OOM events for container {}", id), error))?;
         let mut pressure = Vec::new();
         for level in PressureLevel::ALL {
             match Pressure::listen(cgroup, level) {
@@ -161,7 +161,7 @@ impl Subsystem for Memory {
         "memory"
     }
 
-    fn recover(&self, id: &ContainerId, cgroup: &Cgroup) -> Result<(), String> {
+    fn recover(&self, id: &ContainerId, cgroup: &Cgroup) -> Result<(), Error> {
         // An orphan that shared its parent's cgroups, or a nested container from before this controller was used.
         if cgroup.version() == Version::V2 && id.parent.is_some() && !cgroup.has("memory.events") {
             return Ok(());
@@ -171,23 +171,23 @@ impl Subsystem for Memory {
         Ok(())
     }
 
-    fn prepare(&self, id: &ContainerId, cgroup: &Cgroup, config: &ContainerConfig) -> Result<(), String> {
+    fn prepare(&self, id: &ContainerId, cgroup: &Cgroup, config: &ContainerConfig) -> Result<(), Error> {
         self.exceeded.forget(id);
         self.begin(id, cgroup, false, config.task_info.is_some())
     }
 
-    fn isolate(&self, id: &ContainerId, cgroup: &Cgroup, pid: i32) -> Result<(), String> {
+    fn isolate(&self, id: &ContainerId, cgroup: &Cgroup, pid: i32) -> Result<(), Error> {
         let memory = cgroups::Memory(cgroup);
-        let (soft, hard) = (memory.soft_limit().map_err(text)?, memory.limit().map_err(text)?);
+        let (soft, hard) = (memory.soft_limit().map_err(Error::from)?, memory.limit().map_err(Error::from)?);
         let command_task = self.containers().get(id).is_some_and(|container| container.command_task);
         // Who may use more than was asked for is the first to go. Other executors are spared: their tasks have
         // containers of their own.
         if soft >= hard || !(command_task || id.parent.is_some()) {
             return Ok(());
         }
-        let total = detect::memory().ok_or("Failed to auto-detect the size of main memory")?;
+        let total = detect::memory().ok_or_else(|| Error::system("Failed to auto-detect the size of main memory"))?;
         std::fs::write(format!("/proc/{pid}/oom_score_adj"), oom_score(soft, total).to_string())
-            .map_err(|error| format!("Failed to set OOM score adjustment: {}", stout::strerror(&error)))
+            .map_err(|error| Error::io("Failed to set OOM score adjustment", &error))
     }
 
     fn watch(&self, id: &ContainerId) -> Option<Limited> {
@@ -206,7 +206,7 @@ impl Subsystem for Memory {
     }
 
     fn update(&self, id: &ContainerId, cgroup: &Cgroup, requests: &Resources, limits: &Limits) -> Result<(), Error> {
-        let requested = requests.mem().ok_or("Failed to update subsystem 'memory': No memory resource given")?;
+        let requested = requests.mem().ok_or_else(|| Error::system("Failed to update subsystem 'memory': No memory resource given"))?;
         let requested = Bytes::megabytes(requested.whole()).max(MIN_MEMORY);
         let memory = cgroups::Memory(cgroup);
         memory
@@ -240,12 +240,12 @@ impl Subsystem for Memory {
         Ok(())
     }
 
-    fn usage(&self, id: &ContainerId, cgroup: &Cgroup, _: &[Cgroup]) -> Result<ResourceStatistics, String> {
+    fn usage(&self, id: &ContainerId, cgroup: &Cgroup, _: &[Cgroup]) -> Result<ResourceStatistics, Error> {
         let memory = cgroups::Memory(cgroup);
-        let stat = memory.stat().map_err(text)?;
+        let stat = memory.stat().map_err(Error::from)?;
         let mut usage = ResourceStatistics {
-            mem_total_bytes: Some(memory.usage().map_err(text)?),
-            mem_total_memsw_bytes: self.limit_swap.then(|| memory.usage_with_swap()).transpose().map_err(text)?,
+            mem_total_bytes: Some(memory.usage().map_err(Error::from)?),
+            mem_total_memsw_bytes: self.limit_swap.then(|| memory.usage_with_swap()).transpose().map_err(Error::from)?,
             mem_file_bytes: stat.cache,
             mem_cache_bytes: stat.cache,
             mem_anon_bytes: stat.rss,

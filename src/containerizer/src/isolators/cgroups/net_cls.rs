@@ -11,6 +11,7 @@ use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{CgroupInfo, ContainerStatus, cgroup_info};
 
 use super::subsystem::Subsystem;
+use crate::error::Error;
 use crate::ContainerId;
 use crate::cgroups::Settings;
 
@@ -65,13 +66,13 @@ impl NetCls {
     }
 
     /// The smallest free handle.
-    fn give(&self, id: &ContainerId) -> Result<(), String> {
+    fn give(&self, id: &ContainerId) -> Result<(), Error> {
         let Some(Handles { primary, secondary }) = self.handles.clone() else { return Ok(()) };
         let mut given = self.given();
         let handle = |secondary: u16| u32::from(primary) << 16 | u32::from(secondary);
         let free = secondary.map(handle).find(|handle| !given.values().any(|taken| taken == handle));
         let free = free.ok_or_else(|| {
-            format!("Failed to allocate a net_cls handle: No free handles remaining for primary handle {primary:#x}")
+            Error::system(format!("Failed to allocate a net_cls handle: No free handles remaining for primary handle {primary:#x}"))
         })?;
         given.insert(id.clone(), free);
         Ok(())
@@ -83,10 +84,10 @@ impl Subsystem for NetCls {
         "net_cls"
     }
 
-    fn recover(&self, id: &ContainerId, cgroup: &Cgroup) -> Result<(), String> {
+    fn recover(&self, id: &ContainerId, cgroup: &Cgroup) -> Result<(), Error> {
         if self.handles.is_some() {
             let handle = cgroups::NetCls(cgroup).class_id();
-            let handle = handle.map_err(|error| format!("Failed to recover the net_cls handle: {error}"))?;
+            let handle = handle.map_err(|error| Error::wrap("Failed to recover the net_cls handle", error))?;
             if handle != 0 {
                 self.given().insert(id.clone(), handle);
             }
@@ -94,15 +95,15 @@ impl Subsystem for NetCls {
         Ok(())
     }
 
-    fn prepare(&self, id: &ContainerId, _: &Cgroup, _: &ContainerConfig) -> Result<(), String> {
+    fn prepare(&self, id: &ContainerId, _: &Cgroup, _: &ContainerConfig) -> Result<(), Error> {
         self.give(id)
     }
 
-    fn isolate(&self, id: &ContainerId, cgroup: &Cgroup, _: i32) -> Result<(), String> {
+    fn isolate(&self, id: &ContainerId, cgroup: &Cgroup, _: i32) -> Result<(), Error> {
         let Some(handle) = self.given().get(id).copied() else { return Ok(()) };
         cgroups::NetCls(cgroup)
             .set_class_id(handle)
-            .map_err(|error| format!("Failed to assign a net_cls handle to the cgroup: {error}"))
+            .map_err(|error| Error::wrap("Failed to assign a net_cls handle to the cgroup", error))
     }
 
     fn status(&self, id: &ContainerId) -> Option<ContainerStatus> {

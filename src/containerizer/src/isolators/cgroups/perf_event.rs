@@ -14,6 +14,7 @@ use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{PerfStatistics, ResourceStatistics};
 
 use super::subsystem::Subsystem;
+use crate::error::Error;
 use crate::ContainerId;
 use crate::cgroups::{PerfSampling, Settings, path};
 
@@ -170,18 +171,18 @@ impl Subsystem for PerfEvent {
         "perf_event"
     }
 
-    fn recover(&self, id: &ContainerId, _: &Cgroup) -> Result<(), String> {
+    fn recover(&self, id: &ContainerId, _: &Cgroup) -> Result<(), Error> {
         self.begin(id);
         Ok(())
     }
 
-    fn prepare(&self, id: &ContainerId, _: &Cgroup, _: &ContainerConfig) -> Result<(), String> {
+    fn prepare(&self, id: &ContainerId, _: &Cgroup, _: &ContainerConfig) -> Result<(), Error> {
         self.begin(id);
         Ok(())
     }
 
-    fn usage(&self, id: &ContainerId, _: &Cgroup, _: &[Cgroup]) -> Result<ResourceStatistics, String> {
-        let perf = self.shared.samples().get(id).map(|(_, last)| last.clone()).ok_or("Unknown container")?;
+    fn usage(&self, id: &ContainerId, _: &Cgroup, _: &[Cgroup]) -> Result<ResourceStatistics, Error> {
+        let perf = self.shared.samples().get(id).map(|(_, last)| last.clone()).ok_or_else(|| Error::unknown_container("Unknown container"))?;
         Ok(ResourceStatistics { perf: Some(perf), ..ResourceStatistics::default() })
     }
 

@@ -25,17 +25,17 @@ pub trait Subsystem: Debug + Send + Sync {
     fn name(&self) -> &'static str;
 
     /// The container was there before the agent.
-    fn recover(&self, _id: &ContainerId, _cgroup: &Cgroup) -> Result<(), String> {
+    fn recover(&self, _id: &ContainerId, _cgroup: &Cgroup) -> Result<(), Error> {
         Ok(())
     }
 
     /// The cgroup was just made.
-    fn prepare(&self, _id: &ContainerId, _cgroup: &Cgroup, _config: &ContainerConfig) -> Result<(), String> {
+    fn prepare(&self, _id: &ContainerId, _cgroup: &Cgroup, _config: &ContainerConfig) -> Result<(), Error> {
         Ok(())
     }
 
     /// The container's first process is about to get into the cgroup.
-    fn isolate(&self, _id: &ContainerId, _cgroup: &Cgroup, _pid: i32) -> Result<(), String> {
+    fn isolate(&self, _id: &ContainerId, _cgroup: &Cgroup, _pid: i32) -> Result<(), Error> {
         Ok(())
     }
 
@@ -55,7 +55,7 @@ pub trait Subsystem: Debug + Send + Sync {
     }
 
     /// The fields that this controller knows. See [`super::sharing::sharers`].
-    fn usage(&self, _id: &ContainerId, _cgroup: &Cgroup, _sharers: &[Cgroup]) -> Result<ResourceStatistics, String> {
+    fn usage(&self, _id: &ContainerId, _cgroup: &Cgroup, _sharers: &[Cgroup]) -> Result<ResourceStatistics, Error> {
         Ok(ResourceStatistics::default())
     }
 

@@ -8,6 +8,7 @@ use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 
 use super::{Cgroups, Mounted};
 use crate::ContainerId;
+use crate::error::Error;
 use crate::isolators::rootfs;
 
 impl Cgroups {
@@ -16,13 +17,13 @@ impl Cgroups {
         &self,
         id: &ContainerId,
         config: &ContainerConfig,
-    ) -> Result<ContainerLaunchInfo, String> {
+    ) -> Result<ContainerLaunchInfo, Error> {
         let Some(rootfs) = &config.rootfs else {
             return Ok(ContainerLaunchInfo::default());
         };
-        let owner = self
-            .owner(id)
-            .ok_or_else(|| format!("Failed to find cgroup for container {id}"))?;
+        let owner = self.owner(id).ok_or_else(|| {
+            Error::unknown_container(format!("Failed to find cgroup for container {id}"))
+        })?;
         let directory = rootfs::within(Path::new(rootfs), Path::new("/sys"))?.join("fs/cgroup");
         let mut info = ContainerLaunchInfo {
             clone_namespaces: vec![libc::CLONE_NEWNS],

@@ -9,6 +9,7 @@ use launch::container::system_files::copy_device;
 use proto::mesos::Environment;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerMountInfo};
 
+use crate::error::Error;
 use crate::gpu::image::{COMPATIBILITY_LINK, ImageConfig, LABEL};
 use crate::gpu::nodes;
 use crate::gpu::volume::{DriverVolume, MOUNT_POINT};
@@ -20,7 +21,7 @@ pub fn launch_info(
     config: &ContainerConfig,
     devices: &Path,
     volume: &DriverVolume,
-) -> Result<ContainerLaunchInfo, String> {
+) -> Result<ContainerLaunchInfo, Error> {
     let Some(rootfs) = config.rootfs.as_deref().map(Path::new) else {
         return Ok(ContainerLaunchInfo::default());
     };
@@ -48,10 +49,12 @@ pub fn launch_info(
     Held::trusted(rootfs)
         .and_then(|root| root.make_directories(inside))
         .map_err(|error| {
-            format!(
-                "Failed to create the container directory at '{}': {}",
-                target.display(),
-                stout::strerror(&error)
+            Error::io(
+                format!(
+                    "Failed to create the container directory at '{}'",
+                    target.display()
+                ),
+                &error,
             )
         })?;
     info.mounts.push(bind(
@@ -75,21 +78,19 @@ pub fn launch_info(
 }
 
 /// All nodes are present, because the allocation can grow later. The cgroup decides which ones can be opened.
-fn device_mounts(rootfs: &Path, directory: &Path) -> Result<Vec<ContainerMountInfo>, String> {
+fn device_mounts(rootfs: &Path, directory: &Path) -> Result<Vec<ContainerMountInfo>, Error> {
     make_devices_directory(directory)?;
     let dev = within(rootfs, Path::new("/dev"))?;
-    let nodes = nodes::all()
-        .map_err(|error| format!("Failed to list '/dev': {}", stout::strerror(&error)))?;
+    let nodes = nodes::all().map_err(|error| Error::io("Failed to list '/dev'", &error))?;
     let mounts = nodes.iter().map(|node| {
         let name = node.file_name().unwrap_or_default();
         let copy = directory.join(name);
         copy_device(node, &copy)
             .and_then(|()| std::fs::set_permissions(&copy, Permissions::from_mode(0o666)))
             .map_err(|error| {
-                format!(
-                    "Failed to copy device '{}': {}",
-                    node.display(),
-                    stout::strerror(&error)
+                Error::io(
+                    format!("Failed to copy device '{}'", node.display()),
+                    &error,
                 )
             })?;
         Ok(bind(&copy, &dev.join(name), 0))

@@ -21,6 +21,7 @@ use proto::mesos::internal::slave::cni::spec;
 
 use super::networks::{self, Configuration, Networks};
 use super::{Network, chain, version};
+use crate::error::Error;
 use crate::{ContainerId, checkpoint};
 
 const CONFIGURATION: &str = "network.conf";
@@ -35,8 +36,8 @@ pub struct Attachment<'a> {
     pub directory: PathBuf,
 }
 
-fn with(what: String) -> impl FnOnce(std::io::Error) -> String {
-    move |error| format!("{what}: {}", stout::strerror(&error))
+fn with(what: String) -> impl FnOnce(std::io::Error) -> Error {
+    move |error| Error::io(what, &error)
 }
 
 impl Attachment<'_> {
@@ -45,7 +46,7 @@ impl Attachment<'_> {
     }
 
     /// Keeps the network namespace of a process, so that it is there when the container is detached.
-    pub fn hold_namespace(&self, pid: i32) -> Result<(), String> {
+    pub fn hold_namespace(&self, pid: i32) -> Result<(), Error> {
         let directory = self.directory.display();
         std::fs::create_dir_all(&self.directory).map_err(with(format!("Failed to create the container directory at '{directory}'")))?;
         let (source, target) = (PathBuf::from(format!("/proc/{pid}/ns/net")), self.namespace());
@@ -65,23 +66,22 @@ impl Attachment<'_> {
     }
 
     /// The configurations of the network's plugins, as its file is now.
-    fn configurations(&self, Network { name, asked, .. }: &Network) -> Result<Vec<Configuration>, String> {
+    fn configurations(&self, Network { name, asked, .. }: &Network) -> Result<Vec<Configuration>, Error> {
         let network = self.networks.configuration(name).and_then(|network| version::select(network, self.networks));
         let plugins = network.and_then(|network| chain::plugins(&network)).map_err(|error| {
-            format!("Could not get valid CNI configuration for network '{name}': {error}")
+            Error::wrap(format!("Could not get valid CNI configuration for network '{name}'"), error)
         })?;
         plugins.into_iter().map(|plugin| Self::configuration(plugin, name, asked)).collect()
     }
 
     /// The configuration for the plugin, with what it is to know about the container.
-    fn configuration(mut configuration: Configuration, name: &str, asked: &NetworkInfo) -> Result<Configuration, String> {
+    fn configuration(mut configuration: Configuration, name: &str, asked: &NetworkInfo) -> Result<Configuration, Error> {
         chain::add_port_mappings(&mut configuration, &asked.port_mappings);
         let arguments = cni::object(&configuration, "args");
-        let arguments = arguments.map_err(|e| format!("Invalid 'args' found in the configuration of CNI network '{name}': {e}"))?;
+        let arguments = arguments.map_err(|e| Error::wrap(format!("Invalid 'args' found in the configuration of CNI network '{name}'"), e))?;
         let mut arguments = arguments.cloned().unwrap_or_default();
         if arguments.contains_key(cni::MESOS_ARGS) {
-            return Err("'org.apache.mesos' in 'args' should not be set in CNI network configuration file. It is reserved by Mesos"
-                .to_owned());
+            return Err(Error::refused("'org.apache.mesos' in 'args' should not be set in CNI network configuration file. It is reserved by Mesos"));
         }
         let info = proto::json::parse_value(proto::json::to_string(asked).as_bytes())?;
         let mesos = Value::Object([("network_info".to_owned(), info)].into());
@@ -90,14 +90,14 @@ impl Attachment<'_> {
         Ok(configuration)
     }
 
-    fn plugin(&self, configuration: &Configuration, name: &str, purpose: &str) -> Result<PathBuf, String> {
+    fn plugin(&self, configuration: &Configuration, name: &str, purpose: &str) -> Result<PathBuf, Error> {
         let kind = cni::text(configuration, "type").ok().flatten();
-        let kind = kind.ok_or_else(|| format!("Could not find the CNI plugin to use for network '{name}'"))?;
+        let kind = kind.ok_or_else(|| Error::program(format!("Could not find the CNI plugin to use for network '{name}'")))?;
         let found = cni::find(kind, &self.networks.plugins);
-        found.ok_or_else(|| format!("Unable to find the plugin {kind} required to {purpose} network '{name}'"))
+        found.ok_or_else(|| Error::program(format!("Unable to find the plugin {kind} required to {purpose} network '{name}'")))
     }
 
-    fn run(&self, plugin: &Path, action: Action, network: &Network, configuration: &str) -> Result<String, String> {
+    fn run(&self, plugin: &Path, action: Action, network: &Network, configuration: &str) -> Result<String, Error> {
         let namespace = self.namespace();
         let call = Call {
             action,
@@ -109,20 +109,20 @@ impl Attachment<'_> {
         };
         let shown = plugin.display();
         let ended = self.networks.run(plugin, &call, configuration);
-        let ended = ended.map_err(|error| format!("Failed to execute the CNI plugin '{shown}': {error}"))?;
+        let ended = ended.map_err(|error| Error::wrap(format!("Failed to execute the CNI plugin '{shown}'"), error))?;
         if ended.status.success() {
             return Ok(ended.text());
         }
         let (what, name) = (if action == Action::Add { "attach" } else { "detach" }, &network.name);
         let to = if action == Action::Add { "to" } else { "from" };
-        Err(format!(
+        Err(Error::program(format!(
             "The CNI plugin '{shown}' failed to {what} container {} {to} CNI network '{name}': stdout='{}', stderr='{}'",
             self.id, ended.excerpt(), ended.stderr
-        ))
+        )))
     }
 
     /// Gives the container an interface in a network.
-    pub fn attach(&self, network: &Network) -> Result<spec::NetworkInfo, String> {
+    pub fn attach(&self, network: &Network) -> Result<spec::NetworkInfo, Error> {
         let name = &network.name;
         let configurations = self.configurations(network)?;
         let directory = self.directory.join(name);
@@ -145,7 +145,7 @@ impl Attachment<'_> {
             tracing::info!("Invoking CNI plugin '{}' to attach container {} to network '{name}'", plugin.display(), self.id);
             output = self.run(plugin, Action::Add, network, &chain::input(configuration, &output))?;
             result = cni::parse_result(&output)
-                .map_err(|error| format!("Failed to parse the output of the CNI plugin '{}': {error}", plugin.display()))?;
+                .map_err(|error| Error::wrap(format!("Failed to parse the output of the CNI plugin '{}'", plugin.display()), error))?;
             checkpoint::write(&interface.join(RESULT), output.as_bytes())
                 .map_err(with(format!("Failed to checkpoint the output of CNI plugin '{output}'")))?;
         }
@@ -156,7 +156,7 @@ impl Attachment<'_> {
     }
 
     /// Undoes that, with the configuration that it was done with. A container that was not attached is no error.
-    pub fn detach(&self, network: &Network) -> Result<(), String> {
+    pub fn detach(&self, network: &Network) -> Result<(), Error> {
         let name = &network.name;
         let directory = self.directory.join(name);
         let path = directory.join(CONFIGURATION);
@@ -177,9 +177,9 @@ impl Attachment<'_> {
             self.run(&plugin, Action::Del, network, &chain::input(configuration, previous))
         };
         // All are called: the first one frees the address.
-        let errors: Vec<String> = configurations.iter().rev().filter_map(|configuration| detach(configuration).err()).collect();
+        let errors: Vec<Error> = configurations.iter().rev().filter_map(|configuration| detach(configuration).err()).collect();
         if !errors.is_empty() {
-            return Err(errors.join("\n"));
+            return Err(Error::joined("\n", errors));
         }
         match std::fs::remove_dir_all(&interface) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
@@ -190,7 +190,7 @@ impl Attachment<'_> {
     }
 
     /// Lets go of the namespace and forgets the container, which must be detached from all networks.
-    pub fn remove(&self) -> Result<(), String> {
+    pub fn remove(&self) -> Result<(), Error> {
         if self.holds_namespace() {
             let namespace = self.namespace();
             let what = || format!("Failed to unmount the network namespace handle '{}'", namespace.display());

@@ -9,6 +9,7 @@ use proto::mesos::internal::slave::volume_gid_info::Type;
 use proto::mesos::internal::slave::{VolumeGidInfo, VolumeGidInfos};
 
 use crate::checkpoint::{self, ReadError};
+use crate::error::Error;
 use crate::id_range::IdRange;
 
 const CHECKPOINT: &str = "meta/volume_gid_manager/volume_gids";
@@ -133,7 +134,7 @@ impl Allocations {
         path: &Path,
         kind: Type,
         current: u32,
-    ) -> Result<Arc<Allocation>, String> {
+    ) -> Result<Arc<Allocation>, Error> {
         if self.total_and_free().1 == 0 {
             self.reclaim();
         }
@@ -147,15 +148,15 @@ impl Allocations {
             .into_iter()
             .chain(self.range.iter());
         let gid = candidates.find(|gid| !used.contains(gid)).ok_or_else(|| {
-            format!("Failed to allocate gid to the volume path '{}' because the free gid range is exhausted", path.display())
+            Error::system(format!("Failed to allocate gid to the volume path '{}' because the free gid range is exhausted", path.display()))
         })?;
         let allocation = Allocation::new(gid, kind);
         table.insert(path.to_owned(), Arc::clone(&allocation));
         if let Err(error) = self.save(&table) {
             table.remove(path);
-            return Err(format!(
-                "Failed to save state of volume gid infos: {}",
-                stout::strerror(&error)
+            return Err(Error::io(
+                "Failed to save state of volume gid infos",
+                &error,
             ));
         }
         tracing::info!(
