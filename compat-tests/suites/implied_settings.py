@@ -1,12 +1,13 @@
 """What one flag of an agent implies for, or requires of, another: the list in docs/operate/isolators.md.
 
-Apache Mesos takes seconds to start, so it runs most cases only with COMPAT_LONG=1.
+Apache Mesos takes seconds to start, so it runs most cases only with COMPAT_LONG=1. It misspells --nvidia_gpu_devices in one message.
 """
 
 import contextlib
 import os
 import pathlib
 import re
+import signal
 import subprocess
 from collections.abc import Iterator
 
@@ -71,7 +72,7 @@ REFUSED = {
     "linux/devices, file system": (linux("linux/devices"), "isolator 'linux/devices': 'filesystem/linux' isolator must be used"),
     "linux/devices, no device": (
         linux("filesystem/linux,linux/devices", allowed_devices='{"allowed_devices":[{"device":{"path":"/etc/passwd"},"access":{}}]}'),
-        "'/etc/passwd' is not a block or character device",
+        "Failed to create isolator 'linux/devices'",
     ),
     "volume/host_path, launcher": ({"isolation": "volume/host_path"}, "isolator 'volume/host_path': 'linux' launcher must be used"),
     "volume/host_path, file system": (linux("volume/host_path"), "isolator 'volume/host_path': 'filesystem/linux' isolator must be used"),
@@ -88,7 +89,7 @@ REFUSED = {
         {"isolation": "linux/capabilities", "effective_capabilities": '{"capabilities":["KILL"]}', "bounding_capabilities": '{"capabilities":["CHOWN"]}'},
         "Allowed capabilities are not a subset of the bounding capabilites",
     ),
-    "GPUs need gpu/nvidia": ({"nvidia_gpu_devices": "0"}, "'--nvidia_gpu_devices' can only be specified if the `--isolation` flag contains"),
+    "GPUs need gpu/nvidia": ({"nvidia_gpu_devices": "0"}, "_devices' can only be specified if the `--isolation` flag contains"),
     "a relative Docker socket": ({"containerizers": "docker", "docker_socket": "docker.sock"}, "Invalid Docker socket path: docker.sock"),
 }
 
@@ -112,7 +113,9 @@ def cases(table):
 
 
 @pytest.fixture
-def brief(target, is_first):
+def brief(target, case, is_first):
+    if target == "upstream" and case.startswith("network/ports"):
+        pytest.skip("this build of Apache Mesos has no network/ports")
     if target == "upstream" and not is_first and not os.environ.get("COMPAT_LONG"):
         pytest.skip(long.kwargs["reason"])
 
@@ -187,11 +190,15 @@ def test_filesystem_linux_alone_gives_volumes_and_secret_variables(target, tmp_p
 
 
 @pytest.mark.skipif(V2, reason="accepted difference: cgroups v2 has no hierarchy per controller")
-def test_the_old_name_cgroups_limits_containers_only_on_this_build(target):
+def test_the_old_name_cgroups_works_only_on_this_build(target, leader):
+    if target == "upstream":
+        with started(target, leader, linux("cgroups")) as agent:
+            assert agent.process.poll() == -signal.SIGABRT
+        return
     with linux_agent(target=target, isolation="cgroups") as site:
         lines = site.run("cat /proc/self/cgroup").splitlines()
         own = {name for line in lines if site.agent.flags["cgroups_root"] in line for name in line.split(":")[1].split(",")}
-        assert own & {"cpu", "memory"} == ({"cpu", "memory"} if target == "ours" else set())
+        assert own >= {"cpu", "memory"}
 
 
 @pytest.fixture

@@ -41,6 +41,15 @@ impl Failure {
     }
 }
 
+impl From<Failure> for containerizer::Error {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Plugin(error) => error.into(),
+            other => Self::of_kind(containerizer::ErrorKind::Program, other.to_string()),
+        }
+    }
+}
+
 pub(super) fn wire_id(id: &ContainerId) -> mesos::v1::ContainerId {
     reinterpret(&id.to_proto())
 }

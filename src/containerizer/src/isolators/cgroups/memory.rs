@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::os::fd::OwnedFd;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use linux::cgroups::{self, Cgroup, CgroupError, OomEvents, Pressure, PressureLevel, Version};
+use linux::cgroups::{self, Cgroup, OomEvents, Pressure, PressureLevel, Version};
 use proto::mesos::slave::{ContainerConfig, ContainerLimitation};
 use proto::mesos::task_status::Reason;
 use proto::mesos::ResourceStatistics;
@@ -49,10 +49,6 @@ pub struct Memory {
     root: Cgroup,
     containers: Arc<Mutex<HashMap<ContainerId, Container>>>,
     exceeded: Arc<Exceeded>,
-}
-
-fn text(error: CgroupError) -> String {
-    error.to_string()
 }
 
 impl Memory {
