@@ -86,7 +86,11 @@ REFUSED = {
     "network/cni, plugins": ({"network_cni_config_dir": "/bin"}, "Missing required '--network_cni_plugins_dir' flag"),
     "linux/seccomp": ({"isolation": "linux/seccomp"}, "Missing required `--seccomp_config_dir` flag"),
     "linux/capabilities": (
-        {"isolation": "linux/capabilities", "effective_capabilities": '{"capabilities":["KILL"]}', "bounding_capabilities": '{"capabilities":["CHOWN"]}'},
+        {
+            "isolation": "linux/capabilities",
+            "effective_capabilities": '{"capabilities":["KILL"]}',
+            "bounding_capabilities": '{"capabilities":["CHOWN"]}',
+        },
         "Allowed capabilities are not a subset of the bounding capabilites",
     ),
     "GPUs need gpu/nvidia": ({"nvidia_gpu_devices": "0"}, "_devices' can only be specified if the `--isolation` flag contains"),
@@ -168,7 +172,9 @@ def test_a_combination_is_refused_with_the_same_first_error(target, leader, brie
         assert agent.process.poll() == 1
         assert message in next(line for line in agent.log().splitlines() if "EXIT with status 1" in line)
         if target == "ours":
-            preflight = subprocess.run([clusters.BIN_DIR / "mesos-preflight", "agent", *agent.arguments()], capture_output=True, text=True, check=False)
+            preflight = subprocess.run(
+                [clusters.BIN_DIR / "mesos-preflight", "agent", *agent.arguments()], capture_output=True, text=True, check=False
+            )
             assert preflight.returncode == 1 and message in preflight.stdout, preflight.stdout
 
 
@@ -182,7 +188,10 @@ def test_filesystem_linux_alone_gives_volumes_and_secret_variables(target, tmp_p
     (tmp_path / "file").write_text("host\n")
     inside = tmp_path / "inside"
     inside.mkdir()
-    volumes = [{"mode": "RO", "container_path": "outside", "host_path": str(tmp_path)}, {"mode": "RW", "container_path": str(inside), "host_path": "own"}]
+    volumes = [
+        {"mode": "RO", "container_path": "outside", "host_path": str(tmp_path)},
+        {"mode": "RW", "container_path": str(inside), "host_path": "own"},
+    ]
     variables = [{"name": "WORD", "type": "SECRET", "secret": secret("secret")}]
     with linux_agent(target=target) as site:
         command = f"cat outside/file; echo sandbox >{inside}/file; cat own/file; echo $WORD"

@@ -107,7 +107,7 @@ mod tests {
         assert_eq!(run("ls", "sh -c", "env").unwrap(), "sh -c ls");
         assert_eq!(run("", "", "sh -c env").unwrap(), "sh -c env");
         assert_eq!(run("-x", "", "sh -c env").unwrap(), "sh -x");
-        assert_eq!(run("", "", "").unwrap_err(), "No executable is found");
+        assert_eq!(run("", "", "").unwrap_err().to_string(), "No executable is found");
     }
 
     #[test]
@@ -117,6 +117,6 @@ mod tests {
             let own = CommandInfo { shell: Some(shell), value: Some("b".to_owned()), ..CommandInfo::default() };
             assert_eq!(command(&own, &image), Ok(None));
         }
-        assert_eq!(command(&CommandInfo::default(), &image).unwrap_err(), "Shell specified but no command value provided");
+        assert_eq!(command(&CommandInfo::default(), &image).unwrap_err().to_string(), "Shell specified but no command value provided");
     }
 }

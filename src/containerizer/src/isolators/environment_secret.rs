@@ -77,10 +77,10 @@ mod tests {
         let reference = secret::Reference { name: "x".to_owned(), key: None };
         let secret = Secret { r#type: Some(secret::Type::Reference as i32), reference: Some(reference), ..Secret::default() };
         let refused = prepare(&config(secret)).unwrap_err();
-        assert_eq!(refused, "Collect failed: Default secret resolver cannot resolve references");
-        assert_eq!(prepare(&config(Secret::default())).unwrap_err(), "Collect failed: Secret has no value");
+        assert_eq!(refused.to_string(), "Collect failed: Default secret resolver cannot resolve references");
+        assert_eq!(prepare(&config(Secret::default())).unwrap_err().to_string(), "Collect failed: Secret has no value");
         let without = Secret { r#type: Some(secret::Type::Value as i32), ..Secret::default() };
         let refused = prepare(&config(without)).unwrap_err();
-        assert!(refused.starts_with("Invalid environment specified: "), "{refused}");
+        assert!(refused.to_string().starts_with("Invalid environment specified: "), "{refused}");
     }
 }

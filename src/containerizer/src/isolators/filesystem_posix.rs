@@ -233,6 +233,6 @@ mod tests {
         let container = ContainerInfo { volumes: vec![Volume::default()], ..ContainerInfo::default() };
         let executor_info = ExecutorInfo { container: Some(container), ..ExecutorInfo::default() };
         let config = ContainerConfig { executor_info: Some(executor_info), ..ContainerConfig::default() };
-        assert_eq!(prepare(&at(Path::new("/")), &config).unwrap_err(), "Volumes in ContainerInfo is not supported");
+        assert_eq!(prepare(&at(Path::new("/")), &config).unwrap_err(), Error::refused("Volumes in ContainerInfo is not supported"));
     }
 }

@@ -105,7 +105,7 @@ mod tests {
         let [effective_capabilities, bounding_capabilities] = task.map(some);
         let linux_info = Some(LinuxInfo { effective_capabilities, bounding_capabilities, ..LinuxInfo::default() });
         let container_info = Some(ContainerInfo { linux_info, ..ContainerInfo::default() });
-        isolator.prepare(&ContainerId::top_level("a"), &ContainerConfig { container_info, ..Default::default() })
+        isolator.prepare(&ContainerId::top_level("a"), &ContainerConfig { container_info, ..Default::default() }).map_err(String::from)
     }
 
     // upstream: LinuxCapabilitiesIsolatorTest.ROOT_Ping

@@ -87,7 +87,7 @@ mod tests {
     fn a_profile_of_a_framework_is_in_the_directory_of_profiles() {
         assert!(inside("strict.json").is_ok() && inside("web/strict.json").is_ok());
         for name in ["/etc/shadow", "../shadow", "web/../../shadow"] {
-            assert_eq!(inside(name), Err(format!("Seccomp profile '{name}' is not in the directory of profiles")));
+            assert_eq!(inside(name), Err(Error::refused(format!("Seccomp profile '{name}' is not in the directory of profiles"))));
         }
     }
 }

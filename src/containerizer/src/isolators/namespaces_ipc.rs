@@ -185,8 +185,8 @@ mod tests {
         let launch = isolator.prepare(&id.child("b"), &config(None, None)).unwrap();
         assert_eq!((launch.enter_namespaces, launch.clone_namespaces), (vec![libc::CLONE_NEWIPC], Vec::new()));
         let shares = isolator.prepare(&id, &config(Some(IpcMode::ShareParent), None)).unwrap_err();
-        assert_eq!(shares, "Sharing agent IPC namespace with top-level container is not allowed");
+        assert_eq!(shares, Error::refused("Sharing agent IPC namespace with top-level container is not allowed"));
         let sized = isolator.prepare(&id, &config(None, Some(8))).unwrap_err();
-        assert_eq!(sized, "Only support specifying the size of /dev/shm when the IPC mode is `PRIVATE`");
+        assert_eq!(sized, Error::refused("Only support specifying the size of /dev/shm when the IPC mode is `PRIVATE`"));
     }
 }

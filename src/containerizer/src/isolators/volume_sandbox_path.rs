@@ -152,7 +152,7 @@ mod tests {
         let info: ContainerInfo = proto::json::from_str(text.as_bytes()).unwrap();
         let directory = directory.to_string_lossy().into_owned();
         let config = ContainerConfig { container_info: Some(info), directory, ..ContainerConfig::default() };
-        VolumeSandboxPath::new(Path::new("/w")).prepare(&ContainerId::top_level("a").child("b"), &config).map(drop)
+        VolumeSandboxPath::new(Path::new("/w")).prepare(&ContainerId::top_level("a").child("b"), &config).map(drop).map_err(String::from)
     }
 
     // upstream: VolumeSandboxPathIsolatorTest.SharedParentTypeVolume

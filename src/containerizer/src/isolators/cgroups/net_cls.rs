@@ -136,7 +136,7 @@ mod tests {
         let given = subsystem.given().clone();
         assert_eq!((given[&id("a")], given[&id("b")]), (0x0012_0002, 0x0012_0003));
         let error = subsystem.give(&id("c")).unwrap_err();
-        assert!(error.ends_with("No free handles remaining for primary handle 0x12"), "{error}");
+        assert!(error.to_string().ends_with("No free handles remaining for primary handle 0x12"), "{error}");
         subsystem.cleanup(&id("a"));
         subsystem.give(&id("c")).unwrap();
         assert_eq!(subsystem.given()[&id("c")], 0x0012_0002);

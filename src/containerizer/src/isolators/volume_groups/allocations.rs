@@ -232,6 +232,7 @@ mod tests {
         assert!(
             gid(&three, 0)
                 .unwrap_err()
+                .to_string()
                 .ends_with("the free gid range is exhausted")
         );
         std::fs::remove_dir(&one).unwrap();
