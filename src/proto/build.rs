@@ -38,6 +38,21 @@ fn write_zeros_in_maps(descriptors: &mut FileDescriptorSet) {
 /// Large parts that few messages have: on their own, so that lists of messages without them stay small.
 const APART: [&str; 4] = [".mesos.Resource.disk", ".mesos.Task.container", ".mesos.Task.discovery", ".mesos.Task.health_check"];
 
+fn is_scheduler_only() -> bool {
+    env::var_os("CARGO_FEATURE_SCHEDULER_SCHEMA").is_some() && env::var_os("CARGO_FEATURE_WHOLE_SCHEMA").is_none()
+}
+
+/// The tables also describe the plug-in contract, for the required-field check. The crate `plugins` generates its structs.
+fn with_plugin_contract(schema: &[PathBuf], include: &Path) -> Result<FileDescriptorSet, Box<dyn Error>> {
+    let contract = Path::new(env!("CARGO_MANIFEST_DIR")).join("../plugins/proto");
+    let mut files = schema.to_vec();
+    if !is_scheduler_only() {
+        println!("cargo::rerun-if-changed={}", contract.display());
+        proto_files(&contract, &mut files)?;
+    }
+    Ok(protox::compile(&files, [include, &contract])?)
+}
+
 fn main() -> Result<(), Box<dyn Error>> {
     let include = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../include");
     println!("cargo::rerun-if-changed={}", include.display());
@@ -47,12 +62,12 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut files = Vec::new();
     proto_files(&include.join("mesos"), &mut files)?;
     files.sort();
-    if env::var_os("CARGO_FEATURE_SCHEDULER_SCHEMA").is_some() && env::var_os("CARGO_FEATURE_WHOLE_SCHEMA").is_none() {
+    if is_scheduler_only() {
         files.retain(|file| file.ends_with("v1/scheduler/scheduler.proto"));
     }
     let out = PathBuf::from(env::var("OUT_DIR")?);
     let mut descriptors = protox::compile(&files, [&include])?;
-    fs::write(out.join("tables.rs"), tables::generate(&descriptors)?)?;
+    fs::write(out.join("tables.rs"), tables::generate(&with_plugin_contract(&files, &include)?)?)?;
     fs::write(out.join("numbers.rs"), numbers::generate(&descriptors))?;
     write_zeros_in_maps(&mut descriptors);
     let mut config = prost_build::Config::new();

@@ -16,11 +16,12 @@ use std::collections::VecDeque;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
-use launch::recordio::Records;
+use launch::net::{MAX_RECORD, describe_record_error};
 use launch::{error, info, warning};
 use prost::Message as _;
 use proto::mesos::executor::{Call, Event, call, event};
 use proto::mesos::{ExecutorId, FrameworkId};
+use proto::recordio::Decoder;
 use stout::Duration;
 
 use crate::environment::Environment;
@@ -51,7 +52,7 @@ struct Response {
 
 struct Links {
     events: crate::net::Connection,
-    records: Records,
+    records: Decoder,
     event_response: Response,
     calls: crate::net::Connection,
     /// Calls whose responses are still to come, in order.
@@ -110,7 +111,7 @@ impl Connection {
             Ok((events, calls)) => {
                 self.links = Some(Links {
                     events,
-                    records: Records::default(),
+                    records: Decoder::new(MAX_RECORD),
                     event_response: Response::default(),
                     calls,
                     pending: VecDeque::new(),
@@ -227,7 +228,7 @@ impl Connection {
             Part::Body(bytes) if links.event_response.code == 200 => {
                 links.records.push(&bytes);
                 while let Some(links) = &mut self.links {
-                    let record = links.records.next_record();
+                    let record = links.records.next_record().map_err(|error| describe_record_error(&error));
                     match record.map_err(|error| format!("Failed to decode the stream of events: {error}"))? {
                         Some(record) => self.receive(now, record),
                         None => break,

@@ -7,7 +7,7 @@
 //! Answers for: [`container`], [`fetcher`], [`logrotate`], [`switchboard`], [`tcp_connect`], plugins for networks ([`cni`]), and what executors need as
 //! well: the texts for wait statuses ([`wait_status`]), signalling whole process trees ([`process_tree`]), the log lines of
 //! small programs ([`log`]), helper calls ([`program`]), filters for system calls ([`seccomp`], which the agent
-//! checks as well), HTTP for programs of one thread ([`net`]), streams of records ([`recordio`]) and what the [`machine`]
+//! checks as well), HTTP for programs of one thread ([`net`]) and what the [`machine`]
 //! has. One process of these stays resident per container, so the crate has few dependencies, no threads of its own and no
 //! runtime.
 //!
@@ -29,7 +29,6 @@ pub mod net;
 pub mod orphans;
 pub mod process_tree;
 pub mod program;
-pub mod recordio;
 pub mod relay;
 pub mod seccomp;
 pub mod secrets;

@@ -7,8 +7,22 @@ pub mod relay;
 use std::os::fd::RawFd;
 use std::time::Duration;
 
+use proto::recordio::RecordIoError;
+
 pub use connection::{Closed, Connection, Stream};
 pub use http::{Head, HttpError, Parser, Part, Side, Start};
+
+/// The largest record of a stream, in bytes.
+pub const MAX_RECORD: usize = 256 * 1024 * 1024;
+
+/// How executors and the I/O switchboard report an invalid stream.
+pub fn describe_record_error(error: &RecordIoError) -> String {
+    match error {
+        RecordIoError::Length(text) => format!("failed to decode length '{text}'"),
+        RecordIoError::TooLarge(length) => format!("record of {length} bytes is too long"),
+        RecordIoError::Failed => error.to_string(),
+    }
+}
 
 /// A descriptor to wait for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,19 +5,18 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::{Buf, BufMut, Bytes};
+use bytes::Bytes;
 use http::uri::{PathAndQuery, Uri};
-use http_body_util::{BodyExt, Collected, LengthLimitError, Limited};
 use hyper::client::conn::http2::{self, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use prost::Message;
+use proto::descriptor::MessageDescriptor;
 use tokio::net::UnixStream;
 use tokio::task::JoinHandle;
-use tonic::Status;
 use tonic::body::Body;
-use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
-use crate::{Error, ErrorKind, MODULE_METADATA, Method, required};
+use crate::grpc::{Encoded, ReceiveError, Received};
+use crate::{Error, ErrorKind, MODULE_METADATA, Method};
 
 /// The largest answer, in bytes.
 const MAX_ANSWER: usize = 16 << 20;
@@ -78,7 +77,7 @@ impl Connection {
 /// Reads the whole response before tonic sees it, so that a broken connection or an oversized answer cannot be mistaken
 /// for a status that the plug-in sent.
 impl tower_service::Service<http::Request<Body>> for Connection {
-    type Response = http::Response<Collected<Bytes>>;
+    type Response = http::Response<Body>;
     type Error = Error;
     type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Error>> + Send>>;
 
@@ -89,15 +88,16 @@ impl tower_service::Service<http::Request<Body>> for Connection {
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let response = self.0.send_request(request);
         Box::pin(async move {
-            let broken = || Error::new(ErrorKind::Down, "the connection broke during the call");
-            let (head, body) = response.await.map_err(|_| broken())?.into_parts();
-            match Limited::new(body, MAX_ANSWER).collect().await {
-                Ok(body) => Ok(http::Response::from_parts(head, body)),
-                Err(error) if error.is::<LengthLimitError>() => Err(Error::new(
+            match Received::read(response.await, MAX_ANSWER).await {
+                Ok(received) => Ok(received.into_response()),
+                Err(ReceiveError::TooLarge) => Err(Error::new(
                     ErrorKind::Invalid,
                     format_args!("it is larger than {} MB", MAX_ANSWER >> 20),
                 )),
-                Err(_) => Err(broken()),
+                Err(ReceiveError::Broken(_)) => Err(Error::new(
+                    ErrorKind::Down,
+                    "the connection broke during the call",
+                )),
             }
         })
     }
@@ -109,7 +109,7 @@ pub(crate) fn decode<Q, A: Message + Default>(
     bytes: &[u8],
 ) -> Result<A, Error> {
     let answer = A::decode(bytes).map_err(|error| Error::new(ErrorKind::Invalid, error))?;
-    match required::missing(method.response, bytes) {
+    match missing_field(method.response, bytes) {
         None => Ok(answer),
         Some(path) => Err(Error::new(
             ErrorKind::Invalid,
@@ -118,39 +118,51 @@ pub(crate) fn decode<Q, A: Message + Default>(
     }
 }
 
-/// Passes encoded messages through tonic unchanged.
-pub(crate) struct Encoded;
-
-impl Codec for Encoded {
-    type Encode = Bytes;
-    type Decode = Bytes;
-    type Encoder = Self;
-    type Decoder = Self;
-
-    fn encoder(&mut self) -> Self {
-        Self
-    }
-
-    fn decoder(&mut self) -> Self {
-        Self
-    }
+/// The path of a missing required field. Repeated fields of the contract itself are named without an index.
+fn missing_field(message: &str, bytes: &[u8]) -> Option<String> {
+    let descriptor = MessageDescriptor::find(message)?;
+    let paths =
+        proto::initialization_error(descriptor, bytes).unwrap_or_else(|error| error.to_string());
+    let path = paths.split(", ").next().filter(|path| !path.is_empty())?;
+    let steps = path.split('.').scan(Some(descriptor), |parent, step| {
+        let Some(contract) =
+            parent.filter(|parent| parent.full_name().starts_with("mesos.plugin."))
+        else {
+            return Some(step);
+        };
+        let name = step.split('[').next()?;
+        *parent = contract
+            .field_by_name(name)
+            .and_then(|field| field.message());
+        Some(name)
+    });
+    Some(steps.collect::<Vec<_>>().join("."))
 }
 
-impl Encoder for Encoded {
-    type Item = Bytes;
-    type Error = Status;
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-    fn encode(&mut self, message: Bytes, out: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        out.put_slice(&message);
-        Ok(())
+    const REQUEST: &str = "mesos.plugin.v1.InitializeRequest";
+
+    #[test]
+    fn a_missing_field_is_found_in_the_contract_and_in_the_messages_of_mesos() {
+        assert_eq!(missing_field(REQUEST, b"\x0a\x01m\x18\x01"), None);
+        assert_eq!(
+            missing_field(REQUEST, b"\x0a\x01m").unwrap(),
+            "contract_version"
+        );
+        assert_eq!(
+            missing_field(REQUEST, b"\x0a\x01m\x12\x03\x0a\x01k\x18\x01").unwrap(),
+            "parameters.value"
+        );
     }
-}
 
-impl Decoder for Encoded {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn decode(&mut self, message: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
-        Ok(Some(message.copy_to_bytes(message.remaining())))
+    #[test]
+    fn unknown_fields_are_skipped() {
+        assert_eq!(
+            missing_field(REQUEST, b"\x7a\x02\xff\xff\x0a\x01m\x18\x01"),
+            None
+        );
     }
 }

@@ -17,10 +17,11 @@
 //! | `host`, `plugin` | The daemon's interface |
 //! | `supervisor`, `instance` | The life cycle above, and one successful start |
 //! | `process`, `output` | The operating system's process, and its lines in the log |
-//! | `connection`, `required` | gRPC over a Unix socket, and the check for required fields |
+//! | `connection`, [`grpc`] | gRPC over a Unix socket, and the parts of it that CSI shares |
 
 mod connection;
 mod error;
+pub mod grpc;
 mod host;
 mod instance;
 mod method;
@@ -30,7 +31,6 @@ mod output;
 mod plugin;
 mod process;
 mod program_file;
-mod required;
 mod server;
 mod supervisor;
 

@@ -15,7 +15,7 @@ use prost::Message;
 use tokio::net::UnixListener;
 use tonic::Status;
 
-use crate::connection::Encoded;
+use crate::grpc::Encoded;
 use crate::v1::plugin::INITIALIZE;
 use crate::v1::{InitializeRequest, InitializeResponse};
 use crate::{CONTRACT_VERSION, Kind, MODULE_METADATA, Method, SOCKET_VARIABLE};

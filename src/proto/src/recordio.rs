@@ -44,7 +44,12 @@ pub struct Decoder {
 impl Decoder {
     /// A decoder that refuses records of more than `limit` bytes.
     pub fn new(limit: usize) -> Self {
-        Self { buffer: BytesMut::new(), length: None, limit, failed: false }
+        Self {
+            buffer: BytesMut::new(),
+            length: None,
+            limit,
+            failed: false,
+        }
     }
 
     /// Takes more of the stream and gives the records that are now complete. After an error the decoder gives
@@ -66,6 +71,28 @@ impl Decoder {
                 }
             }
         }
+    }
+
+    /// Takes more of the stream, for a reader that uses [`Decoder::next_record`].
+    pub fn push(&mut self, data: &[u8]) {
+        if !self.failed {
+            self.buffer.extend_from_slice(data);
+        }
+    }
+
+    /// The next complete record. Unlike [`Decoder::decode`], this returns the records before an error, and an idle decoder
+    /// holds no memory.
+    pub fn next_record(&mut self) -> Result<Option<Bytes>, RecordIoError> {
+        let record = if self.failed {
+            Err(RecordIoError::Failed)
+        } else {
+            self.next()
+        };
+        self.failed = record.is_err();
+        if self.failed || self.buffer.is_empty() {
+            self.buffer = BytesMut::new();
+        }
+        record
     }
 
     /// Whether the stream may end here, between two records.
@@ -90,11 +117,17 @@ impl Decoder {
     }
 
     fn read_length(&mut self) -> Result<Option<usize>, RecordIoError> {
-        let end = self.buffer.iter().take(LONGEST_LENGTH + 1).position(|byte| *byte == b'\n');
+        let end = self
+            .buffer
+            .iter()
+            .take(LONGEST_LENGTH + 1)
+            .position(|byte| *byte == b'\n');
         let Some(end) = end else {
             return if self.buffer.len() > LONGEST_LENGTH {
                 let head = self.buffer.split_to(LONGEST_LENGTH);
-                Err(RecordIoError::Length(String::from_utf8_lossy(&head).into_owned()))
+                Err(RecordIoError::Length(
+                    String::from_utf8_lossy(&head).into_owned(),
+                ))
             } else {
                 Ok(None)
             };
@@ -102,7 +135,8 @@ impl Decoder {
         let head = self.buffer.split_to(end);
         self.buffer.advance(1);
         let text = String::from_utf8_lossy(&head);
-        let length: u64 = crate::number::numify(&text).map_err(|_| RecordIoError::Length(text.clone().into_owned()))?;
+        let length: u64 = crate::number::numify(&text)
+            .map_err(|_| RecordIoError::Length(text.clone().into_owned()))?;
         match usize::try_from(length) {
             Ok(length) if length <= self.limit => Ok(Some(length)),
             Ok(_) | Err(_) => Err(RecordIoError::TooLarge(length)),
@@ -120,6 +154,32 @@ mod tests {
 
     // upstream: RecordIOTest.Encode
     #[test]
+    fn single_records_are_the_same_for_every_size_of_read_and_precede_an_error() {
+        let stream = b"5\nhello0\n11\nhello\nworld12\n";
+        for size in 1..=stream.len() {
+            let (mut decoder, mut found) = (Decoder::new(11), Vec::new());
+            let error = stream.chunks(size).find_map(|piece| {
+                decoder.push(piece);
+                std::iter::from_fn(|| decoder.next_record().transpose())
+                    .try_for_each(|record| record.map(|record| found.push(record)))
+                    .err()
+            });
+            assert_eq!(
+                found,
+                [b"hello".as_slice(), b"", b"hello\nworld"],
+                "{size} bytes at a time"
+            );
+            assert_eq!(
+                (error, decoder.next_record()),
+                (
+                    Some(RecordIoError::TooLarge(12)),
+                    Err(RecordIoError::Failed)
+                )
+            );
+        }
+    }
+
+    #[test]
     fn a_record_has_its_length_in_front() {
         assert_eq!(encode(b"hello!"), "6\nhello!");
         assert_eq!(encode(b""), "0\n");
@@ -128,7 +188,13 @@ mod tests {
     // upstream: RecordIOTest.Decoder
     #[test]
     fn records_are_found_wherever_the_stream_is_cut() {
-        let stream = [encode(b"hello!"), encode(b""), encode(b" "), encode(b"13 bytes \n..")].concat();
+        let stream = [
+            encode(b"hello!"),
+            encode(b""),
+            encode(b" "),
+            encode(b"13 bytes \n.."),
+        ]
+        .concat();
         for step in 1..=stream.len() {
             let mut decoder = decoder();
             let mut records = Vec::new();
@@ -143,13 +209,22 @@ mod tests {
     #[test]
     fn a_bad_length_ends_the_stream_for_good() {
         let mut decoder = decoder();
-        assert_eq!(decoder.decode(b"not a number\n"), Err(RecordIoError::Length("not a number".into())));
+        assert_eq!(
+            decoder.decode(b"not a number\n"),
+            Err(RecordIoError::Length("not a number".into()))
+        );
         assert_eq!(decoder.decode(b"1\na"), Err(RecordIoError::Failed));
     }
 
     #[test]
     fn lengths_that_are_too_large_are_not_waited_for() {
-        assert_eq!(Decoder::new(10).decode(b"11\n"), Err(RecordIoError::TooLarge(11)));
-        assert!(matches!(decoder().decode(&[b'1'; 100]), Err(RecordIoError::Length(_))));
+        assert_eq!(
+            Decoder::new(10).decode(b"11\n"),
+            Err(RecordIoError::TooLarge(11))
+        );
+        assert!(matches!(
+            decoder().decode(&[b'1'; 100]),
+            Err(RecordIoError::Length(_))
+        ));
     }
 }

@@ -6,7 +6,6 @@
 //! Upstream: `CheckerProcess::nestedCommandCheck` and what follows it.
 
 use launch::info;
-use launch::recordio::Records;
 use proto::mesos::agent::{Call, ProcessIo, Response, process_io};
 use proto::mesos::{CommandInfo, ContainerId};
 
@@ -187,7 +186,7 @@ fn exit_status(answer: &Answer) -> Ending {
 
 fn log_output(answer: &Answer) {
     let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
-    let mut records = Records::default();
+    let mut records = proto::recordio::Decoder::new(launch::net::MAX_RECORD);
     records.push(&answer.body);
     while let Ok(Some(record)) = records.next_record() {
         let Some(data) = proto::decode::<ProcessIo>(record).ok().and_then(|io| io.data) else { continue };

@@ -1,7 +1,7 @@
 //! One client's connection, from its request to the end of the answer.
 
 use crate::net::{Connection, Head, Interest, Part, Ready, Start};
-use crate::recordio::Records;
+use proto::recordio::Decoder;
 
 use super::protocol::{self, Format, Refusal, Request};
 
@@ -16,7 +16,7 @@ pub enum Role {
     /// It hears what the container writes.
     Output(Format),
     /// It writes to the container. The first record only names the container.
-    Input { format: Format, records: Records, named: bool, ended: bool },
+    Input { format: Format, records: Decoder, named: bool, ended: bool },
     /// Only the answer has to get out.
     Done,
 }
@@ -98,7 +98,7 @@ impl Client {
         match (&mut self.role, part) {
             (Role::New { request, .. }, Part::Head(head)) => match understand(&head) {
                 Ok(Request::Input(format)) => {
-                    self.role = Role::Input { format, records: Records::default(), named: false, ended: false };
+                    self.role = Role::Input { format, records: Decoder::new(crate::net::MAX_RECORD), named: false, ended: false };
                     return Some(News::WantsInput);
                 }
                 Ok(other) => *request = Some(other),

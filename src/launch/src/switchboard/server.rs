@@ -212,7 +212,7 @@ impl Server {
                         break;
                     }
                     Ok(None) => break,
-                    Err(error) => Err(error.to_string()),
+                    Err(error) => Err(crate::net::describe_record_error(&error)),
                 };
                 if !std::mem::replace(named, true) && call.is_ok() {
                     continue;
