@@ -19,6 +19,7 @@ pub mod modules;
 pub mod obstacles;
 mod outage;
 mod own_flags;
+pub mod plan;
 mod program;
 mod realms;
 pub mod reload;

@@ -4,6 +4,8 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use libprocess::{Address, Config, ConfigError, descriptors};
 
+use crate::plan::{ErrorKind, PlanError};
+
 /// The address flags of a daemon.
 #[derive(Debug, Clone, Copy)]
 pub struct Listen<'a> {
@@ -39,6 +41,15 @@ impl Listen<'_> {
         let flags = [("IP", self.ip), ("ADVERTISE_IP", self.advertise_ip), ("ADVERTISE_PORT", self.advertise_port)];
         let wrong = flags.into_iter().filter_map(|(name, value)| parse(name, value?));
         Config::from_env().err().into_iter().chain(wrong).map(|error| error.to_string()).collect()
+    }
+
+    /// What is wrong with the addresses, and with the environment if the daemon is to run on this machine. Runs no command.
+    pub fn errors_on(&self, is_local: bool) -> Vec<PlanError> {
+        let parse = |name: &str, value: &str| Config::from_vars([(format!("LIBPROCESS_{name}"), value.to_owned())]).err();
+        let flags = [("IP", self.ip), ("ADVERTISE_IP", self.advertise_ip), ("ADVERTISE_PORT", self.advertise_port)];
+        let of_flags = flags.into_iter().filter_map(|(name, value)| parse(name, value?)).map(|error| PlanError::flag(error.to_string()));
+        let of_environment = is_local.then(Config::from_env).and_then(Result::err);
+        of_environment.map(|error| PlanError::new(ErrorKind::Machine, error.to_string())).into_iter().chain(of_flags).collect()
     }
 
     /// The environment, overruled by the flags. Runs the discovery command and waits for it.

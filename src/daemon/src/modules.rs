@@ -99,6 +99,17 @@ impl Named {
         named
     }
 
+    /// The same, or `None` if that needs the files of another machine.
+    pub fn read_on(
+        is_local: bool,
+        modules: Option<&Modules>,
+        directory: Option<&str>,
+    ) -> Option<Self> {
+        // With neither flag or with both, no file is read.
+        (is_local || modules.is_some() == directory.is_some())
+            .then(|| Self::read(modules, directory))
+    }
+
     fn add_directory(&mut self, directory: &str) {
         match files(directory) {
             Ok(files) => files.iter().for_each(|file| match manifest(file) {

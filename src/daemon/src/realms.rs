@@ -44,7 +44,11 @@ impl Proofs<'_> {
 
     /// The authenticator of one realm, which combines all that are named. The error is upstream's text.
     pub fn for_realm(&self, realm: &str) -> Result<Arc<dyn Authenticator>, String> {
-        let found = self.names.split(',').map(|name| self.authenticator(name, realm));
+        let found = self.names.split(',').map(|name| {
+            let default = if BUILT_IN.contains(&name) { "default " } else { "" };
+            tracing::info!("Creating {default}'{name}' HTTP authenticator for realm '{realm}'");
+            self.authenticator(name, realm)
+        });
         let mut found = found.collect::<Result<Vec<_>, String>>()?;
         let all = match found.len() {
             1 => found.remove(0).1,
@@ -63,8 +67,6 @@ impl Proofs<'_> {
                  authenticator for realm '{realm}'"
             )
         };
-        let default = if BUILT_IN.contains(&name) { "default " } else { "" };
-        tracing::info!("Creating {default}'{name}' HTTP authenticator for realm '{realm}'");
         Ok(match name {
             "basic" => {
                 let credentials = self.credentials.ok_or_else(|| lacks("credentials"))?;

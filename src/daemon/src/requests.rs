@@ -25,12 +25,14 @@ pub fn observe(node: &Node, audit_log: Option<&str>, audit_reads: bool) -> Resul
         }
         return Ok(());
     };
-    audit::start(path.as_ref()).map_err(|error| {
-        format!(
-            "Failed to open --audit_log '{path}': {}",
-            stout::strerror(&error)
-        )
-    })
+    audit::start(path.as_ref()).map_err(|error| audit_failure(path, &error))
+}
+
+pub(crate) fn audit_failure(path: &str, error: &std::io::Error) -> String {
+    format!(
+        "Failed to open --audit_log '{path}': {}",
+        stout::strerror(error)
+    )
 }
 
 /// Adds the metric of the audit file, if there is one.

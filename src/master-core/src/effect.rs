@@ -5,7 +5,7 @@ use std::sync::Arc;
 use proto::mesos::FrameworkInfo;
 
 use crate::event::NewStream;
-use crate::ids::{AgentId, ConnectionId, FrameworkId, ObserverId, Pid, RequestId, Ticket};
+use crate::ids::{AgentId, ConnectionId, ObserverId, Pid, RequestId, Ticket};
 use crate::message::OutgoingMessage;
 use crate::reconciliation::{Destination, Reconciliation};
 use crate::registry::RegistryOperation;
@@ -80,8 +80,6 @@ pub enum Effect {
     Publish(OperatorEvent),
     /// Hand an operation to the registrar; `Event::RegistryApplied` with the ticket follows.
     ApplyRegistry { ticket: Ticket, operation: RegistryOperation },
-    /// A framework's per-framework metrics end (it was removed and dropped from the cache).
-    FrameworkForgotten(FrameworkId),
     /// Call the launch hooks; `Event::Decorated` must follow.
     Decorate(Box<crate::hooks::LaunchHooks>),
     /// Call the hooks for a lost agent. Nothing waits for them.

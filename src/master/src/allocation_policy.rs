@@ -37,14 +37,8 @@ pub(crate) fn error(flags: &AllocationFlags, modules: &Named) -> Option<String> 
     ))
 }
 
-/// Keeps the core's order up to date. Notify the result when a framework subscribes or changes.
-pub(crate) fn follow(plugin: Plugin, handle: Handle) -> Arc<Notify> {
-    let changed = Arc::new(Notify::new());
-    tokio::spawn(run(plugin, handle, changed.clone()));
-    changed
-}
-
-async fn run(plugin: Plugin, handle: Handle, changed: Arc<Notify>) {
+/// Keeps the core's order up to date. `changed` is notified when a framework subscribes or changes.
+pub(crate) async fn follow(plugin: Plugin, handle: Handle, changed: Arc<Notify>) {
     // Why the last call failed. Only changes are logged.
     let mut last_failure = None;
     loop {

@@ -13,7 +13,6 @@ mod allocation;
 mod election;
 mod operation;
 pub(crate) mod principals;
-mod process;
 mod registry;
 mod security;
 mod startup;
@@ -71,7 +70,7 @@ impl MasterFlags {
     ///
     /// On error, print it to standard error followed by an empty line and ``See `mesos-master --help` for a
     /// list of supported flags.``, and exit with status 1. Otherwise start logging, log the warnings, and call
-    /// [`MasterFlags::check`].
+    /// [`crate::plan::Plan::new`].
     pub fn load(source: &Source<'_>) -> Result<Outcome<Self>, FlagsError> {
         flags::run(Self::defaults(), source)
     }

@@ -49,6 +49,7 @@ pub struct Context {
     /// Who leads.
     pub leader: Leader,
     pub identity: Identity,
+    pub cache: Arc<crate::views::cache::Cache>,
     pub doctor: Arc<crate::doctor::Doctor>,
     pub version: Version,
     pub metrics: Metrics,
@@ -57,8 +58,8 @@ pub struct Context {
     pub registrar: Registrar,
     /// What everybody may do.
     pub authorizer: SharedAuthorizer,
-    /// Knows which agents have authenticated; `None` without `--credentials`.
-    pub authenticator: Option<security::Authenticator>,
+    /// Knows which agents have authenticated.
+    pub authenticator: security::Authenticator,
     pub proxy_credentials: crate::flags::ProxyCredentials,
     /// Of schedulers' calls, by stream.
     pub turns: Turns,

@@ -59,14 +59,14 @@ impl Received {
 }
 
 /// The authenticator says as whom a peer has authenticated; a peer whose link breaks has to do so again.
-fn identified(arrival: Arrival, charge: Charge, authenticator: Option<&Authenticator>) -> (Pid, PeerInput) {
+fn identified(arrival: Arrival, charge: Charge, authenticator: &Authenticator) -> (Pid, PeerInput) {
     match arrival {
         Arrival::Exited(upid) => {
-            authenticator.inspect(|authenticator| authenticator.forget(&upid));
+            authenticator.forget(&upid);
             (pid_of(&upid), PeerInput::Event(Event::Exited { pid: pid_of(&upid) }))
         }
         Arrival::Message(message) => {
-            let name = authenticator.and_then(|authenticator| authenticator.principal(&message.from));
+            let name = authenticator.principal(&message.from);
             let principal = name.map(|name| Principal { value: Some(name) });
             (pid_of(&message.from), PeerInput::Message(Received { message, principal, _charge: charge }))
         }
@@ -74,10 +74,10 @@ fn identified(arrival: Arrival, charge: Charge, authenticator: Option<&Authentic
 }
 
 /// Forwards what arrives in `mailbox` until the process is terminated or the loop has ended.
-pub fn forward(node: &Node, mut mailbox: Mailbox, shell: Handle, authenticator: Option<Authenticator>) {
+pub fn forward(node: &Node, mut mailbox: Mailbox, shell: Handle, authenticator: Authenticator) {
     node.network_thread().spawn(async move {
         while let Some((arrival, charge)) = mailbox.recv_charged().await {
-            let (sender, input) = identified(arrival, charge, authenticator.as_ref());
+            let (sender, input) = identified(arrival, charge, &authenticator);
             if !shell.deliver(Source::Process(sender), input) {
                 return;
             }

@@ -1,6 +1,6 @@
 //! `mesos-master`: the process around [`master_core`].
 //!
-//! * [`flags`]: what the program is told; [`settings`]: what that means for the core.
+//! * [`flags`]: what the program is told; [`plan`]: their checked, typed form.
 //! * [`program`]: start-up, signals, exit.
 //! * [`shell`]: the loop that feeds the core and carries out its effects; [`intake`] brings messages
 //!   to it, [`registrar`] is where the registry is kept, [`streams`] are the schedulers' event streams,
@@ -26,17 +26,17 @@ mod hooks;
 pub mod http;
 pub mod intake;
 pub mod membership;
-pub mod memory;
+mod memory;
 pub mod metrics;
-pub mod obstacles;
+pub mod mimalloc;
 pub mod outlet;
 mod permissions;
+pub mod plan;
 pub mod program;
 mod realms;
 pub mod registrar;
 mod reload;
 mod series;
-pub mod settings;
 pub mod shell;
 pub mod streams;
 pub mod subscribers;

@@ -1,7 +1,7 @@
 //! The program `mesos-master`.
 
 #[global_allocator]
-static ALLOCATOR: master::memory::Mimalloc = master::memory::Mimalloc;
+static ALLOCATOR: master::mimalloc::Mimalloc = master::mimalloc::Mimalloc;
 
 fn main() -> std::process::ExitCode {
     master::program::main()

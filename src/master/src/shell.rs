@@ -67,9 +67,9 @@ enum Interruption {
 type Answers = HashMap<RequestId, oneshot::Sender<Response>>;
 
 /// The loop.
-pub struct Shell {
+pub(crate) struct Shell {
     master: Master,
-    node: Node,
+    parts: Parts,
     handle: Handle,
     clock: Clock,
     arrivals: mpsc::Receiver<Input>,
@@ -77,17 +77,23 @@ pub struct Shell {
     published: watch::Sender<Arc<State>>,
     /// Runs the tasks that effects start.
     workers: tokio::runtime::Handle,
-    registrar: Option<Registrar>,
-    authenticator: Option<Authenticator>,
-    authorizer_plugin: Option<AuthorizerPlugin>,
     streams: Streams,
-    subscribers: Subscribers,
     answers: Answers,
     pulse: Pulse,
-    allocation_timers: Option<AllocationTimers>,
-    hooks: Hooks,
-    /// Asks the allocation policy for a new order.
-    policy: Option<Arc<Notify>>,
+}
+
+/// What the loop executes effects with.
+pub(crate) struct Parts {
+    pub node: Node,
+    pub registrar: Registrar,
+    /// Of agents and drivers.
+    pub authenticator: Authenticator,
+    pub authorizer_plugin: Option<AuthorizerPlugin>,
+    pub subscribers: Subscribers,
+    pub allocation_timers: Option<AllocationTimers>,
+    pub hooks: Hooks,
+    /// Asks the allocation policy, if there is one, for a new order.
+    pub frameworks_changed: Arc<Notify>,
 }
 
 /// Metrics of the allocator.
@@ -101,7 +107,7 @@ pub struct AllocationTimers {
 
 impl Shell {
     /// A loop for a master that has not been elected, and the handle for its HTTP side.
-    pub fn new(config: master_core::Config, node: Node, subscribers: Subscribers) -> (Self, Handle) {
+    pub fn new(config: master_core::Config, parts: Parts) -> (Self, Handle) {
         let delays = Delays::default();
         let clock = delays.clock();
         let master = Master::new(config.clone(), clock.now().wall);
@@ -109,56 +115,24 @@ impl Shell {
         let (handle, arrivals) = Handle::new(state, delays);
         let shell = Self {
             master,
-            pulse: Pulse::start(&config, &node, &handle),
-            node,
+            pulse: Pulse::start(&config, &parts.node, &handle),
+            parts,
             handle: handle.clone(),
             clock,
             arrivals,
             inbox: Inbox::default(),
             published,
             workers: tokio::runtime::Handle::current(),
-            registrar: None,
-            authenticator: None,
-            authorizer_plugin: None,
             streams: Streams::default(),
-            subscribers,
             answers: HashMap::new(),
-            allocation_timers: None,
-            hooks: Hooks::default(),
-            policy: None,
         };
         (shell, handle)
-    }
-
-    /// Uses this registrar. Must be called before the first input.
-    pub fn set_registrar(&mut self, registrar: Registrar) {
-        self.registrar = Some(registrar);
-    }
-
-    /// Authenticates agents and drivers with this. Must be called before the first input.
-    pub fn set_authenticator(&mut self, authenticator: Authenticator) {
-        self.authenticator = Some(authenticator);
-    }
-
-    /// Fetches permissions from this. Must be called before the first input.
-    pub fn set_authorizer_plugin(&mut self, plugin: Option<AuthorizerPlugin>) {
-        self.authorizer_plugin = plugin;
-    }
-
-    /// Records how long allocations take. Must be called before the first input.
-    pub fn set_allocation_timers(&mut self, timers: AllocationTimers) {
-        self.allocation_timers = Some(timers);
-    }
-
-    /// Uses these hooks and this allocation policy. Must be called before the first input.
-    pub(crate) fn set_plugins(&mut self, hooks: Hooks, policy: Option<Arc<Notify>>) {
-        (self.hooks, self.policy) = (hooks, policy);
     }
 
     /// Runs until the core aborts.
     async fn run(&mut self) -> Ended {
         loop {
-            self.subscribers.keep_pace().await;
+            self.parts.subscribers.keep_pace().await;
             self.wait().await;
             if let Err(reason) = self.batch() {
                 return Ended::Aborted(reason);
@@ -205,7 +179,7 @@ impl Shell {
         let (Batch { mut effects, began, allocation }, mut interruption) = self.decide();
         // Before any response, which waits for what the audit file has been given.
         Log.put_all(effects.iter().filter_map(|effect| if let Effect::Log(record) = effect { Some(record) } else { None }));
-        if let (Some(timers), Some((run, latency))) = (&self.allocation_timers, allocation) {
+        if let (Some(timers), Some((run, latency))) = (&self.parts.allocation_timers, allocation) {
             timers.run.record(run);
             timers.latency.record(latency);
         }
@@ -221,12 +195,12 @@ impl Shell {
         // The old snapshot is freed outside the lock that readers take, and after the effects.
         let _previous = self.published.send_replace(Arc::new(self.master.snapshot()));
         self.handle.shared.waiting.store(self.inbox.waiting(), Ordering::Relaxed);
-        let mut sending = self.node.sending();
+        let mut sending = self.parts.node.sending();
         effects.into_iter().try_for_each(|effect| self.carry_out(effect, &mut sending))?;
         drop(sending);
         match interruption {
             // The stream begins with this state: what was published before it is in there, and not told again.
-            Some(Interruption::Subscribe(subscriber)) => self.subscribers.add(subscriber, self.handle.state()),
+            Some(Interruption::Subscribe(subscriber)) => self.parts.subscribers.add(subscriber, self.handle.state()),
             Some(Interruption::Demoted(_, forgotten)) => _ = forgotten.send(()),
             Some(Interruption::Failed(_)) | None => {}
         }
@@ -290,7 +264,7 @@ impl Shell {
         self.pulse.reset(&config);
         self.master = self.master.successor(config, self.clock.now());
         self.streams = Streams::default();
-        self.subscribers.disconnect();
+        self.parts.subscribers.disconnect();
         self.answers.clear();
     }
 
@@ -308,24 +282,22 @@ impl Shell {
                 let Some(to) = intake::upid_of(&to) else { return Ok(()) };
                 sending.send(from, &to, message.name(), message.encode_to_vec());
             }
-            Effect::Reconcile { to, updates } => self.streams.reconcile(to, updates, &self.node, &self.handle),
+            Effect::Reconcile { to, updates } => self.streams.reconcile(to, updates, &self.parts.node, &self.handle),
             Effect::Observe { .. } | Effect::StopObserving(_) => self.pulse.follow(&effect, None),
             Effect::StartHeartbeats(connection) => self.pulse.follow(&effect, self.streams.outlet(connection)),
             Effect::Authenticate { client, pid } => {
-                if let (Some(authenticator), Some(client), Ok(peer)) =
-                    (&self.authenticator, intake::upid_of(&client), pid.parse())
-                {
-                    authenticator.begin(&self.node, client, peer);
+                if let (Some(client), Ok(peer)) = (intake::upid_of(&client), pid.parse()) {
+                    self.parts.authenticator.begin(&self.parts.node, client, peer);
                 }
             }
             Effect::FetchPermissions { principal } => {
-                let plugin = self.authorizer_plugin.clone().ok_or("there is no authorizer plug-in")?;
+                let plugin = self.parts.authorizer_plugin.clone().ok_or("there is no authorizer plug-in")?;
                 tokio::spawn(crate::permissions::fetch(plugin, principal, self.handle.inputs().clone()));
             }
             Effect::Link { pid, reconnect } => {
                 if let Some(upid) = intake::upid_of(&pid) {
                     let mode = if reconnect { LinkMode::Reconnect } else { LinkMode::Reuse };
-                    self.node.link("master", &upid, mode);
+                    self.parts.node.link("master", &upid, mode);
                 }
             }
             Effect::Respond { request, response } => {
@@ -343,18 +315,15 @@ impl Shell {
                 self.streams.close(connection);
             }
             Effect::Publish(event) => {
-                if let (Some(policy), OperatorEvent::FrameworkAdded(_) | OperatorEvent::FrameworkUpdated(_)) = (&self.policy, &event) {
-                    policy.notify_one();
+                if matches!(event, OperatorEvent::FrameworkAdded(_) | OperatorEvent::FrameworkUpdated(_)) {
+                    self.parts.frameworks_changed.notify_one();
                 }
-                self.subscribers.publish(event);
+                self.parts.subscribers.publish(event);
             }
-            Effect::ApplyRegistry { ticket, operation } => match &self.registrar {
-                Some(registrar) => registrar.apply(ticket, operation),
-                None => return Err("there is no registrar".to_owned()),
-            },
-            Effect::Decorate(launch) => self.hooks.decorate(launch, self.handle.inputs().clone()),
-            Effect::AgentLost(agent) => self.hooks.agent_lost(&agent),
-            Effect::FrameworkForgotten(_) | Effect::Log(_) => {}
+            Effect::ApplyRegistry { ticket, operation } => self.parts.registrar.apply(ticket, operation),
+            Effect::Decorate(launch) => self.parts.hooks.decorate(launch, self.handle.inputs().clone()),
+            Effect::AgentLost(agent) => self.parts.hooks.agent_lost(&agent),
+            Effect::Log(_) => {}
             Effect::Abort { reason } => return Err(reason),
         }
         Ok(())

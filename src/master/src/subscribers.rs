@@ -19,6 +19,7 @@ use tokio::time::{Interval, interval};
 
 use crate::outlet::Outlet;
 use crate::views::answer::Answer;
+use crate::views::cache::Cache;
 use crate::views::viewer::Viewer;
 use crate::views::{building, model, operator};
 
@@ -58,10 +59,10 @@ pub struct Subscribers {
 
 impl Subscribers {
     /// Starts the task; beyond `most` subscribers the oldest is disconnected.
-    pub fn start(most: usize) -> Self {
+    pub fn start(most: usize, cache: Arc<Cache>) -> Self {
         let (commands, inbox) = mpsc::unbounded_channel();
         let count = Arc::new(std::sync::atomic::AtomicUsize::new(0));
-        tokio::spawn(Hub { most, subscribers: VecDeque::new(), streams: JoinSet::new(), count: count.clone() }.run(inbox));
+        tokio::spawn(Hub { most, cache, subscribers: VecDeque::new(), streams: JoinSet::new(), count: count.clone() }.run(inbox));
         Self { commands, audience: Arc::default(), queued: Arc::default(), count }
     }
 
@@ -106,6 +107,7 @@ struct Subscriber {
 
 struct Hub {
     most: usize,
+    cache: Arc<Cache>,
     subscribers: VecDeque<Subscriber>,
     streams: JoinSet<()>,
     count: Arc<std::sync::atomic::AtomicUsize>,
@@ -131,7 +133,7 @@ impl Hub {
     fn add(&mut self, new: NewSubscriber, state: Arc<State>, counted: Weak<()>) {
         let (served, dropped) = oneshot::channel();
         let (outlet, content_type, viewer) = (new.outlet.clone(), new.content_type, new.viewer.clone());
-        self.streams.spawn(serve(new, state, dropped));
+        self.streams.spawn(serve(new, state, self.cache.clone(), dropped));
         self.subscribers.push_back(Subscriber { outlet, served, _counted: counted, content_type, viewer });
         while self.subscribers.len() > self.most {
             self.subscribers.pop_front();
@@ -160,9 +162,9 @@ impl Hub {
 }
 
 /// Writes the state that one subscriber's stream begins with, and its heartbeats.
-async fn serve(subscriber: NewSubscriber, state: Arc<State>, mut dropped: oneshot::Receiver<()>) {
+async fn serve(subscriber: NewSubscriber, state: Arc<State>, cache: Arc<Cache>, mut dropped: oneshot::Receiver<()>) {
     let NewSubscriber { outlet, content_type, viewer, mut outdated } = subscriber;
-    let first = building::build(move || subscribed(&viewer.agents(viewer.frameworks(&state)), content_type)).await;
+    let first = building::build(move || subscribed(&state, &viewer, &cache, content_type)).await;
     let Ok(first) = first else { return };
     let mut heartbeat = Writer::default();
     heartbeat.enumeration(number::TYPE, event::Type::Heartbeat as i32);
@@ -186,13 +188,13 @@ fn ticks() -> Interval {
     interval(HEARTBEAT)
 }
 
-fn subscribed(state: &State, content_type: ContentType) -> Bytes {
+fn subscribed(state: &Arc<State>, viewer: &Viewer, cache: &Cache, content_type: ContentType) -> Bytes {
     let interval = HEARTBEAT.as_secs_f64();
     let text = match content_type {
         ContentType::Json => json::object(|o| {
             o.field("type", "SUBSCRIBED");
             o.object("subscribed", |o| {
-                o.object("get_state", |o| operator::get_state(&mut Answer::Json(o), state));
+                o.object("get_state", |o| operator::get_state(&mut Answer::Json(o), state, viewer, cache));
                 o.field("heartbeat_interval_seconds", &interval);
             });
         })
@@ -201,7 +203,7 @@ fn subscribed(state: &State, content_type: ContentType) -> Bytes {
             let mut writer = Writer::default();
             writer.enumeration(number::TYPE, event::Type::Subscribed as i32);
             writer.message(number::SUBSCRIBED, |writer| {
-                writer.message(number::subscribed::GET_STATE, |writer| operator::get_state(&mut Answer::Protobuf(writer), state));
+                writer.message(number::subscribed::GET_STATE, |writer| operator::get_state(&mut Answer::Protobuf(writer), state, viewer, cache));
                 writer.double(number::subscribed::HEARTBEAT_INTERVAL_SECONDS, interval);
             });
             writer.finish()

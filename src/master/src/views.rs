@@ -10,7 +10,7 @@
 //! * [`viewer`]: what of it one reader may see.
 //! * [`building`]: where they are built.
 //! * [`cache`]: what is kept of one for the next.
-//! * [`lists`]: the same for long arrays.
+//! * [`lists`]: how long lists are cached.
 //! * [`page`]: a body that shares cached text.
 
 pub mod answer;

@@ -1,6 +1,8 @@
 //! Runs the simulator from the command line.
 
-use std::alloc::{GlobalAlloc, Layout};
+#[path = "../../master/src/mimalloc.rs"]
+mod mimalloc;
+
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::io::Write as _;
@@ -8,7 +10,6 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 
-use libmimalloc_sys as mi;
 use simulator::{COUNTED, Outcome, Scenario, Tracing, generate, report, run};
 
 const USAGE: &str = "\
@@ -22,25 +23,8 @@ const ENOUGH_FOR_COUNTS: u64 = 1000;
 const LISTED: usize = 10;
 
 /// Much of a run's time goes to allocation.
-struct Mimalloc;
-
 #[global_allocator]
-static ALLOCATOR: Mimalloc = Mimalloc;
-
-// SAFETY: mimalloc returns null or a block of the requested size and alignment, and gets back only its own blocks.
-unsafe impl GlobalAlloc for Mimalloc {
-    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        if layout.align() <= size_of::<usize>() {
-            unsafe { mi::mi_malloc(layout.size()).cast() }
-        } else {
-            unsafe { mi::mi_malloc_aligned(layout.size(), layout.align()).cast() }
-        }
-    }
-
-    unsafe fn dealloc(&self, block: *mut u8, _: Layout) {
-        unsafe { mi::mi_free(block.cast()) }
-    }
-}
+static ALLOCATOR: mimalloc::Mimalloc = mimalloc::Mimalloc;
 
 /// Runs the seeds on all cores, and passes on their outcomes in the order of the seeds.
 fn run_all(first: u64, count: u64, mut take: impl FnMut(u64, Outcome)) {

@@ -186,8 +186,8 @@ impl Cluster {
         let log = LogControl::new(logging, None);
         let mut members = JoinSet::new();
 
-        let master_flags = members::master_flags(flags, &environment)?;
-        let master = master::program::start(&master_flags, log.clone()).await?;
+        let (master_flags, plan) = members::master_flags(flags, &environment)?;
+        let master = master::program::start(&master_flags, plan, log.clone()).await?;
         let address = master.node.address().to_string();
         members.spawn(async move {
             match master.ended.await {

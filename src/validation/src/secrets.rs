@@ -120,12 +120,12 @@ impl Redact for Task {
 }
 
 /// Whether an encoded [`Task`] has one of the parts in which [`Redact`] looks for secrets.
-pub fn may_have_secrets(mut fields: Fields<'_>) -> bool {
-    let has = |part: Option<Fields<'_>>, number| {
-        part.is_some_and(|mut part| part.bytes(number).is_some())
-    };
-    let container = fields.message(task::CONTAINER);
+pub fn may_have_secrets(task: &[u8]) -> bool {
+    // Each lookup has its own cursor, so their order does not matter.
+    let field = |message, number| Fields::new(message).bytes(number);
+    let has = |part: Option<_>, number| part.and_then(|part| field(part, number)).is_some();
+    let container = field(task, task::CONTAINER);
     has(container, container_info::VOLUMES)
         || has(container, container_info::MESOS)
-        || has(fields.message(task::HEALTH_CHECK), health_check::COMMAND)
+        || has(field(task, task::HEALTH_CHECK), health_check::COMMAND)
 }

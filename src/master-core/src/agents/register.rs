@@ -166,7 +166,8 @@ impl Master {
 
     /// What the agent has, its reservations and volumes included.
     pub(super) fn total_resources(&mut self, info: &AgentInfo, checkpointed: &Resources) -> Result<Resources, String> {
-        let stated = self.pool.read(&mut info.fields(), proto::numbers::mesos::slave_info::RESOURCES)?;
+        let number = proto::numbers::mesos::slave_info::RESOURCES;
+        let stated = info.fields().take_all(number, |cursor| self.pool.read(cursor, number))?;
         resources::apply_checkpointed_resources(&stated.resources, checkpointed)
     }
 }

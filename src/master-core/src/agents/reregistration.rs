@@ -8,9 +8,10 @@ use proto::mesos::internal as m;
 use proto::mesos::{ExecutorInfo, FrameworkInfo, Resource, resource::AllocationInfo};
 use proto::numbers::mesos::internal::archive;
 use proto::numbers::mesos::internal::reregister_slave_message::{COMPLETED_FRAMEWORKS, TASKS};
-use proto::{DecodeError, Fields, Member};
+use proto::{DecodeError, Member};
 
 use super::add::NewAgent;
+use crate::Fields;
 use crate::IncomingMessage;
 use crate::ids::{AgentId, FrameworkId};
 use crate::master::Master;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use proto::mesos::{TaskState, internal as m, task_status};
 use record::{info, warning};
 
-use crate::effect::{Effect, OperatorEvent};
+use crate::effect::OperatorEvent;
 use crate::ids::{FrameworkId, Pid};
 use crate::master::Master;
 use crate::records::ALLOCATOR;
@@ -99,7 +99,6 @@ impl Master {
         self.publish(OperatorEvent::FrameworkRemoved(framework.clone()));
         for (evicted, _) in self.state.completed_frameworks.set(id, framework) {
             self.state.counters.frameworks.remove(&evicted);
-            self.emit(Effect::FrameworkForgotten(evicted));
         }
     }
 

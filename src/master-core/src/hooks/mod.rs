@@ -14,7 +14,7 @@ use crate::effect::Effect;
 use crate::ids::{CallTicket, FrameworkId, OfferId};
 use crate::master::Master;
 use crate::validation;
-use crate::waiting::{Caller, Entry};
+use crate::waiting::Entry;
 
 /// What the hooks made of the tasks of one ACCEPT. Both lists have one item for each task of a well-formed operation, in order.
 #[derive(Debug, Default)]
@@ -120,7 +120,7 @@ impl Master {
                 .unzip();
             entry.decorations = Decorations { resources, labels };
         });
-        if !self.waiting.has_queue(&Caller::Framework(id.clone())) {
+        if !self.waiting.has_queue(&id) {
             self.hooks.skipped.remove(&id);
         }
     }

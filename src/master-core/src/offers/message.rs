@@ -6,9 +6,10 @@ use proto::numbers::mesos::internal::resource_offers_message::{OFFERS, PIDS};
 use proto::numbers::mesos::resource::allocation_info;
 use proto::numbers::mesos::scheduler::event;
 use proto::numbers::mesos::{address, offer as number, slave_info, url};
-use proto::{DecodeError, Fields, Member, Writer};
+use proto::{DecodeError, Member, Writer};
 use resources::{Form, Resource};
 
+use crate::Fields;
 use crate::state::{Agent, Framework, Offer};
 
 /// The two lists of a ResourceOffersMessage. Only drivers get the second.

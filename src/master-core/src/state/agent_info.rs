@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use prost::Message as _;
-use proto::Fields;
 use proto::mesos::{Attribute, DomainInfo, SlaveInfo};
 use proto::numbers::mesos::{resource, slave_id, slave_info, value};
+
+use crate::Fields;
 
 /// Clones share their memory.
 #[derive(Clone, Debug, PartialEq, Eq)]

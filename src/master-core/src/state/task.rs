@@ -6,10 +6,11 @@ use std::ops::RangeInclusive;
 use prost::Message as _;
 use proto::mesos::{self, TaskState, TaskStatus};
 use proto::numbers::mesos::{task as number, task_id, task_status};
-use proto::{Fields, Writer};
+use proto::Writer;
 use resources::Pool;
 use validation::secrets::{Redact, Secrets, may_have_secrets};
 
+use crate::Fields;
 use crate::Resources;
 use crate::ids::{AgentId, FrameworkId, TaskId};
 
@@ -96,7 +97,7 @@ impl Task {
             return Err("Task lacks an id or its state".into());
         };
         let head = &message.rest()[..message.rest().len() - fields.rest().len()];
-        let list = pool.read(&mut fields, number::RESOURCES).map_err(|text| format!("Task uses invalid resources: {text}"))?;
+        let list = fields.take_all(number::RESOURCES, |cursor| pool.read(cursor, number::RESOURCES)).map_err(|text| format!("Task uses invalid resources: {text}"))?;
         let first_status_time = first_status_time(fields);
         let record = [head, &list.refined, fields.below(number::CONTAINER), &redacted(fields, secrets)].concat().into();
         Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, reason_uncounted: false, resources: list.resources.clone(), command: None, killed_by_operator: false, first_status_time, record })
@@ -201,7 +202,7 @@ impl Task {
 
 /// The fields from `container` on, without secrets and with `limits` in order.
 fn redacted(fields: Fields<'_>, secrets: Secrets) -> Cow<'_, [u8]> {
-    if !may_have_secrets(fields) && { fields }.bytes(number::LIMITS).is_none() {
+    if !may_have_secrets(fields.rest()) && { fields }.bytes(number::LIMITS).is_none() {
         return fields.rest().into();
     }
     let mut task = fields.decode::<mesos::Task>();

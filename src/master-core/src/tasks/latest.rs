@@ -1,19 +1,22 @@
 //! What the master repeats of a task in its own updates, read from the encoded task in one pass.
 
+use proto::Writer;
 use proto::mesos::internal::StatusUpdate;
 use proto::mesos::scheduler::event::Type;
 use proto::mesos::task_status::{Reason, Source};
 use proto::mesos::{TaskState, TaskStatus};
 use proto::numbers::mesos::scheduler::event;
 use proto::numbers::mesos::{task as number, task_status as status};
-use proto::{Fields, Writer};
 
-use super::MasterUpdate;
+use crate::Fields;
 use crate::state::Task;
 use crate::time::WallTime;
 
 /// The message of the update that reconciles a known task.
 const LATEST_STATE: &str = "Reconciliation: Latest task state";
+
+/// Enough bytes for most updates.
+const USUAL_SIZE: usize = 320;
 
 /// Health and check are those of the last status; the container is that of the last status that has one.
 #[derive(Default)]
@@ -46,14 +49,36 @@ impl<'a> Latest<'a> {
     }
 }
 
-/// The update that reconciles a known task.
+/// The update that reconciles a known task, for a driver and for the log.
 pub(crate) fn latest_state(task: &Task, now: WallTime) -> StatusUpdate {
-    let state = task.status_update_state().unwrap_or(task.state);
-    MasterUpdate::new(state, Reason::Reconciliation, LATEST_STATE).with_latest(task, now)
+    let mut writer = Writer::with_capacity(USUAL_SIZE);
+    write_status(&mut writer, task, now);
+    let status: TaskStatus = Fields::new(writer.as_slice()).decode();
+    StatusUpdate {
+        framework_id: task.framework_id.to_proto(),
+        executor_id: status.executor_id.clone(),
+        slave_id: status.slave_id.clone(),
+        status,
+        timestamp: now.as_secs_f64(),
+        uuid: None,
+        latest_state: None,
+    }
 }
 
-/// The encoded `scheduler.Event` that reconciles a known task. One call asks for all tasks of a framework, so no message is built.
+/// The same as an encoded `scheduler.Event`.
 pub(crate) fn reconciliation_event(task: &Task, now: WallTime) -> Vec<u8> {
+    let mut writer = Writer::with_capacity(USUAL_SIZE);
+    writer.enumeration(event::TYPE, Type::Update as i32);
+    writer.message_of_about(event::UPDATE, USUAL_SIZE, |writer| {
+        writer.message_of_about(event::update::STATUS, USUAL_SIZE, |writer| {
+            write_status(writer, task, now)
+        })
+    });
+    writer.finish()
+}
+
+/// The only encoder of that update's `TaskStatus`. One call asks for all tasks of a framework, so it builds no message.
+fn write_status(writer: &mut Writer, task: &Task, now: WallTime) {
     let mut fields = task.fields();
     let id = fields.bytes(number::TASK_ID).unwrap_or_default();
     let executor = fields.bytes(number::EXECUTOR_ID);
@@ -62,37 +87,28 @@ pub(crate) fn reconciliation_event(task: &Task, now: WallTime) -> Vec<u8> {
     let forwarded = fields
         .integer(number::STATUS_UPDATE_STATE)
         .and_then(|state| TaskState::try_from(state).ok());
-    let write_status = |writer: &mut Writer| {
-        writer.bytes(status::TASK_ID, id);
-        writer.enumeration(status::STATE, forwarded.unwrap_or(task.state) as i32);
-        writer.string(status::MESSAGE, LATEST_STATE);
-        writer.bytes(status::SLAVE_ID, agent);
-        writer.double(status::TIMESTAMP, now.as_secs_f64());
-        executor
-            .iter()
-            .for_each(|executor| writer.bytes(status::EXECUTOR_ID, executor));
-        latest
-            .healthy
-            .iter()
-            .for_each(|healthy| writer.bool(status::HEALTHY, *healthy));
-        writer.enumeration(status::SOURCE, Source::Master as i32);
-        writer.enumeration(status::REASON, Reason::Reconciliation as i32);
-        latest
-            .container
-            .iter()
-            .for_each(|container| writer.bytes(status::CONTAINER_STATUS, container.rest()));
-        latest
-            .check
-            .iter()
-            .for_each(|check| writer.bytes(status::CHECK_STATUS, check.rest()));
-    };
-    const USUAL: usize = 320;
-    let mut writer = Writer::with_capacity(USUAL);
-    writer.enumeration(event::TYPE, Type::Update as i32);
-    writer.message_of_about(event::UPDATE, USUAL, |writer| {
-        writer.message_of_about(event::update::STATUS, USUAL, write_status)
-    });
-    writer.finish()
+    writer.bytes(status::TASK_ID, id);
+    writer.enumeration(status::STATE, forwarded.unwrap_or(task.state) as i32);
+    writer.string(status::MESSAGE, LATEST_STATE);
+    writer.bytes(status::SLAVE_ID, agent);
+    writer.double(status::TIMESTAMP, now.as_secs_f64());
+    executor
+        .iter()
+        .for_each(|executor| writer.bytes(status::EXECUTOR_ID, executor));
+    latest
+        .healthy
+        .iter()
+        .for_each(|healthy| writer.bool(status::HEALTHY, *healthy));
+    writer.enumeration(status::SOURCE, Source::Master as i32);
+    writer.enumeration(status::REASON, Reason::Reconciliation as i32);
+    latest
+        .container
+        .iter()
+        .for_each(|container| writer.bytes(status::CONTAINER_STATUS, container.rest()));
+    latest
+        .check
+        .iter()
+        .for_each(|check| writer.bytes(status::CHECK_STATUS, check.rest()));
 }
 
 #[cfg(test)]
@@ -148,15 +164,20 @@ mod tests {
             )
             .unwrap();
             let update = latest_state(&task, now);
+            let status = update.status.clone();
+            let state = told.status_update_state.unwrap_or(told.state);
+            assert_eq!(
+                (&status.task_id, &status.executor_id, status.state),
+                (&told.task_id, &told.executor_id, state)
+            );
             let container = told
                 .statuses
                 .iter()
                 .rev()
                 .find_map(|status| status.container_status.clone());
             let last = told.statuses.last().cloned().unwrap_or_default();
-            let shown = update.status.clone();
             assert_eq!(
-                (shown.healthy, shown.check_status, shown.container_status),
+                (status.healthy, status.check_status, status.container_status),
                 (last.healthy, last.check_status, container)
             );
             let message =

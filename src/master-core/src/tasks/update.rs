@@ -6,9 +6,10 @@ use prost::Message as _;
 use proto::mesos::internal as m;
 use proto::mesos::{self, TaskInfo, TaskState, TaskStatus, task_status};
 use proto::numbers::mesos::task as number;
-use proto::{Fields, Writer};
+use proto::Writer;
 use record::{error, info};
 
+use crate::Fields;
 use crate::Resources;
 use crate::effect::OperatorEvent;
 use crate::ids::{AgentId, FrameworkId, TaskId};

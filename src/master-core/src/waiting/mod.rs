@@ -4,7 +4,7 @@
 //! just arrived. Every check therefore runs after the wait: an offer that was rescinded, or a framework that was removed, has the
 //! same consequences as after a delay in the network. A master that loses leadership drops its queues with the rest of its state.
 //!
-//! Later calls of the same caller, and its disconnection, are queued behind the call that waits. Other callers are not affected.
+//! Later calls of the same framework, and its disconnection, are queued behind the call that waits. Other frameworks are not affected.
 //! The shell must answer every question once, at the latest when its deadline passes.
 
 mod held;
@@ -22,25 +22,11 @@ use crate::ids::{CallTicket, FrameworkId, OfferId};
 use crate::master::Master;
 use crate::message::IncomingMessage;
 
-/// Whose calls stay in order.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Caller {
-    Framework(FrameworkId),
-}
-
-/// What a call needs next.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stage {
-    Hooks,
-    Ready,
-}
-
 /// A call, and the answers that it has so far.
 #[derive(Debug)]
 pub(crate) struct Entry<H = Held> {
     pub(crate) ticket: CallTicket,
     pub(crate) held: H,
-    pub(crate) stage: Stage,
     pub(crate) decorations: Decorations,
 }
 
@@ -49,7 +35,6 @@ impl<H> Entry<H> {
         Entry {
             ticket: self.ticket,
             held: convert(self.held),
-            stage: self.stage,
             decorations: self.decorations,
         }
     }
@@ -60,7 +45,6 @@ impl Entry {
         Self {
             ticket,
             held,
-            stage: Stage::Hooks,
             decorations: Decorations::default(),
         }
     }
@@ -69,9 +53,9 @@ impl Entry {
 /// All queues. A queue exists only while the call at its head waits for an answer.
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
-    queues: BTreeMap<Caller, Queue>,
+    queues: BTreeMap<FrameworkId, Queue>,
     /// The heads of the queues.
-    asked: BTreeMap<CallTicket, Caller>,
+    asked: BTreeMap<CallTicket, FrameworkId>,
     next_ticket: u64,
 }
 
@@ -89,7 +73,7 @@ impl Waiting {
         CallTicket(self.next_ticket)
     }
 
-    pub(crate) fn has_queue(&self, caller: &Caller) -> bool {
+    pub(crate) fn has_queue(&self, caller: &FrameworkId) -> bool {
         self.queues.contains_key(caller)
     }
 }
@@ -112,7 +96,7 @@ impl Master {
         }
     }
 
-    /// Stores an answer in the call that asked for it, and continues with its queue.
+    /// Stores an answer in the call that asked for it, handles that call, and continues with its queue.
     pub(crate) fn resume(&mut self, ticket: CallTicket, store: impl FnOnce(&mut Entry)) {
         let Some(caller) = self.waiting.asked.remove(&ticket) else {
             return;
@@ -122,28 +106,28 @@ impl Master {
         };
         let Some(mut entry) = queue.pop() else { return };
         store(&mut entry);
-        self.advance(caller, entry, queue);
+        self.handle_held(entry);
+        if let Some(next) = queue.pop() {
+            self.advance(caller, next, queue);
+        }
     }
 
     /// Whether a call that waits or is queued accepts the offer.
     pub(crate) fn is_being_accepted(&self, id: &OfferId) -> bool {
-        let caller = self
-            .state
+        self.state
             .offers
             .get(id)
-            .map(|offer| Caller::Framework(offer.framework_id.clone()));
-        caller
-            .and_then(|caller| self.waiting.queues.get(&caller))
+            .and_then(|offer| self.waiting.queues.get(&offer.framework_id))
             .is_some_and(|queue| queue.accepts(id))
     }
 
     /// `None` for what has no place in any order: messages of agents, and calls that do not come from the framework that they name.
-    fn caller_of(&self, held: &Held) -> Option<Caller> {
+    fn caller_of(&self, held: &Held) -> Option<FrameworkId> {
         let resubscribed = || {
             held.resubscribes()
                 .filter(|id| self.framework(id).is_some())
         };
-        let id = match held {
+        match held {
             Held::Http(http) => resubscribed().or_else(|| {
                 let framework = self.framework(&http.call.framework_id.as_ref()?.into())?;
                 (Some(&framework.http()?.stream_id) == http.stream_id.as_ref())
@@ -158,13 +142,12 @@ impl Master {
             }
             Held::Exited(pid) => self.framework_pids.get(pid).cloned(),
             Held::StreamClosed(connection) => self.connections.get(connection).cloned(),
-        };
-        id.map(Caller::Framework)
+        }
     }
 
     /// Handles `entry` and then the calls of `queue`, until one has to wait.
-    fn advance(&mut self, caller: Caller, mut entry: Entry, mut queue: Queue) {
-        while !self.ask(&caller, &mut entry) {
+    fn advance(&mut self, caller: FrameworkId, mut entry: Entry, mut queue: Queue) {
+        while !self.ask_hooks(&caller, &entry) {
             self.handle_held(entry);
             let Some(next) = queue.pop() else { return };
             entry = next;
@@ -172,22 +155,6 @@ impl Master {
         self.waiting.asked.insert(entry.ticket, caller.clone());
         queue.push_front(entry);
         self.waiting.queues.insert(caller, queue);
-    }
-
-    /// Emits the next question of the call at the head of a queue. Returns false if it has none left.
-    fn ask(&mut self, caller: &Caller, entry: &mut Entry) -> bool {
-        loop {
-            match entry.stage {
-                Stage::Hooks => {
-                    entry.stage = Stage::Ready;
-                    let Caller::Framework(id) = caller;
-                    if self.ask_hooks(id, entry) {
-                        return true;
-                    }
-                }
-                Stage::Ready => return false,
-            }
-        }
     }
 
     fn handle_held(&mut self, entry: Entry) {

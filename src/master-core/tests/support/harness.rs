@@ -117,7 +117,6 @@ impl Harness {
                 | Effect::Respond { .. }
                 | Effect::StreamEvent { .. }
                 | Effect::Publish(_)
-                | Effect::FrameworkForgotten(_)
                 | Effect::Log { .. }
                 | Effect::Abort { .. } => {}
             }

@@ -38,7 +38,6 @@ fn effect(effect: &Effect) -> String {
         Effect::StreamClose { connection } => format!("close stream {}", connection.0),
         Effect::Publish(event) => format!("publish {}", operator_event(event)),
         Effect::ApplyRegistry { operation, .. } => format!("registry {}", operation.name()),
-        Effect::FrameworkForgotten(id) => format!("forget {id}"),
         Effect::Log(record) if record.level < record::Level::Warning => String::new(),
         Effect::Log(record) => format!("warn {}", record.text),
         Effect::Decorate(hooks) => format!("decorate for {}", hooks.framework.name),

@@ -32,6 +32,20 @@ stout::flags! {
     }
 }
 
+impl AddressFlags {
+    /// Where the master listens, and what it advertises.
+    pub fn listen(&self) -> daemon::Listen<'_> {
+        daemon::Listen {
+            ip: self.ip.as_deref(),
+            ip_discovery_command: self.ip_discovery_command.as_deref(),
+            port: self.port,
+            advertise_ip: self.advertise_ip.as_deref(),
+            advertise_port: self.advertise_port.as_deref(),
+            delegate: "master",
+        }
+    }
+}
+
 fn has_fault_domain(domain: &Option<JsonMessage<DomainInfo>>) -> Result<(), String> {
     match domain {
         Some(domain) if domain.fault_domain.is_none() => Err("`domain` must define `fault_domain`".to_owned()),

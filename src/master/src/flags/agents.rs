@@ -81,13 +81,13 @@ impl AgentFlags {
         Ok(percent / 100.0)
     }
 
-    pub(super) fn check(&self) -> Result<(), FlagsError> {
+    pub(crate) fn check(&self) -> Result<(), FlagsError> {
         if self.agent_reregister_timeout < MIN_AGENT_REREGISTER_TIMEOUT {
             return Err(FlagsError::Invalid(format!(
                 "Invalid value '{}' for --agent_reregister_timeout: Must be at least {MIN_AGENT_REREGISTER_TIMEOUT}",
                 self.agent_reregister_timeout
             )));
         }
-        self.recovery_removal_share().map(|_| ())
+        Ok(())
     }
 }

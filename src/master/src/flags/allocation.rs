@@ -83,7 +83,7 @@ impl AllocationFlags {
         }
     }
 
-    pub(super) fn check(&self) -> Result<(), FlagsError> {
+    pub(crate) fn check(&self) -> Result<(), FlagsError> {
         match self.offer_timeout {
             Some(timeout) if timeout <= Duration::ZERO => Err(FlagsError::Invalid(format!(
                 "Invalid value '{timeout}' for --offer_timeout: Must be greater than zero"

@@ -129,7 +129,7 @@ impl SecurityFlags {
         unused.chain(daemon::authorization::unused_acls(&self.authorizers, self.acls.as_deref())).collect()
     }
 
-    pub(super) fn check(&self) -> Result<(), FlagsError> {
+    pub(crate) fn check(&self) -> Result<(), FlagsError> {
         if self.authenticate_http_frameworks && self.http_framework_authenticators.is_none() {
             return Err(FlagsError::Invalid(
                 "Missing `--http_framework_authenticators` flag. This must be used in conjunction with \

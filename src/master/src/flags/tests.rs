@@ -22,6 +22,13 @@ fn load(arguments: &[&str]) -> Loaded<MasterFlags> {
     flags
 }
 
+impl MasterFlags {
+    /// The first error of their plan.
+    fn check(&self) -> Result<(), crate::plan::PlanError> {
+        crate::plan::Plan::new(self, &crate::plan::Machine::unknown()).map(drop).map_err(|errors| errors[0].clone())
+    }
+}
+
 fn load_error(arguments: &[&str]) -> String {
     load_from(arguments, &[]).1.unwrap_err().to_string()
 }

@@ -148,12 +148,7 @@ async fn respond(context: &Context, request: Request) -> Response {
 }
 
 fn may_get_credentials(context: &Context, agent: &Agent) -> bool {
-    let principal = || {
-        context
-            .authenticator
-            .as_ref()?
-            .principal(&upid_of(&agent.pid)?)
-    };
+    let principal = || context.authenticator.principal(&upid_of(&agent.pid)?);
     match context.proxy_credentials {
         ProxyCredentials::None => false,
         ProxyCredentials::Authenticated => principal().is_some(),

@@ -141,12 +141,12 @@ fn message(accepted: ContentType, answer: Answer) -> Response {
 
 /// A part of the state, built away from the loop.
 async fn read(context: &Context, state: Arc<State>, read: Read, accepted: ContentType, asker: &Asker) -> Response {
-    let (viewer, handle) = (asker.viewer(), context.handle.clone());
+    let (viewer, handle, cache) = (asker.viewer(), context.handle.clone(), context.cache.clone());
     let body = context.handle.bodies.body(format!("{read:?} {accepted:?} {:?}", asker.principal), move || {
         let state = handle.state_of_leader(state);
         match accepted {
-            ContentType::Protobuf => operator::to_protobuf(read, &state, &viewer),
-            ContentType::Json | ContentType::RecordIo => operator::to_json(read, &state, &viewer),
+            ContentType::Protobuf => operator::to_protobuf(read, &state, &viewer, &cache),
+            ContentType::Json | ContentType::RecordIo => operator::to_json(read, &state, &viewer, &cache),
         }
     });
     match body.await {

@@ -18,14 +18,14 @@ type View = fn(&Arc<State>, &Viewer, &Context, &Request) -> Parts;
 
 const VIEWS: [(&str, &str, View); 6] = [
     ("/state", "Everything that the master knows.", |state, viewer, context, _| {
-        endpoints::state(state, viewer, &context.identity)
+        endpoints::state(state, viewer, &context.cache, &context.identity)
     }),
     ("/state-summary", "Agents and frameworks with counts of their tasks.", |state, viewer, context, _| {
-        summary::state_summary(state, viewer, context.identity.cluster.as_deref())
+        summary::state_summary(state, viewer, &context.cache, context.identity.cluster.as_deref())
     }),
-    ("/slaves", "The agents.", |state, viewer, _, request| endpoints::slaves(state, viewer, request.query.get("slave_id"))),
-    ("/frameworks", "The frameworks.", |state, viewer, _, request| {
-        endpoints::frameworks(state, viewer, request.query.get("framework_id"))
+    ("/slaves", "The agents.", |state, viewer, context, request| endpoints::slaves(state, viewer, &context.cache, request.query.get("slave_id"))),
+    ("/frameworks", "The frameworks.", |state, viewer, context, request| {
+        endpoints::frameworks(state, viewer, &context.cache, request.query.get("framework_id"))
     }),
     ("/tasks", "The tasks, by the time of their first status.", |state, viewer, _, request| {
         Bytes::from(tasks::tasks(&viewer.frameworks(state), &tasks::TasksQuery::new(|name| request.query.get(name)))).into()

@@ -108,7 +108,7 @@ impl Handle {
         )
     }
 
-    /// The latest snapshot. Whoever had an answer from the loop sees at least that.
+    /// The latest snapshot. Whoever had an answer from the loop sees at least that. It never waits for a batch.
     pub fn state(&self) -> Arc<State> {
         self.state.borrow().clone()
     }

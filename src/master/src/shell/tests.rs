@@ -34,10 +34,38 @@ fn of_client(input: PeerInput) -> Input {
 
 const LONG: stout::Duration = stout::Duration::from_mins(5);
 
+async fn shell(config: master_core::Config) -> (Shell, Handle) {
+    let parts = Parts {
+        node: Node::bind(Config::loopback()).await.unwrap(),
+        registrar: Registrar::new(crate::registrar::Storage::Memory, None),
+        authenticator: Authenticator::new(Default::default(), LONG.to_std()),
+        authorizer_plugin: None,
+        subscribers: Subscribers::start(1, Arc::default()),
+        allocation_timers: None,
+        hooks: Hooks::default(),
+        frameworks_changed: Arc::default(),
+    };
+    Shell::new(config, parts)
+}
+
+#[tokio::test]
+async fn the_state_can_be_read_from_inside_a_batch() {
+    let (shell, handle) = shell(master_core::Config::new(MasterInfo::default())).await;
+    let (reader, (report, read)) = (handle.clone(), oneshot::channel());
+    let reading = move |_| {
+        let _ = report.send(reader.state());
+        Event::Timeout
+    };
+    for input in [Input::Event(Event::Elected), of_client(PeerInput::Request(Box::new(reading), oneshot::channel().0))] {
+        assert!(handle.inputs().try_send(input).is_ok());
+    }
+    tokio::spawn(shell.start(LONG).unwrap());
+    assert!(tokio::time::timeout(Duration::from_secs(60), read).await.unwrap().is_ok());
+}
+
 #[tokio::test]
 async fn a_panic_of_the_core_is_reported_with_its_message_and_place() {
-    let node = Node::bind(Config::loopback()).await.unwrap();
-    let (shell, handle) = Shell::new(master_core::Config::new(MasterInfo::default()), node, Subscribers::start(1));
+    let (shell, handle) = shell(master_core::Config::new(MasterInfo::default())).await;
     let failing = PeerInput::Request(Box::new(|_| panic!("a bug")), oneshot::channel().0);
     for input in [Input::Event(Event::Elected), of_client(failing)] {
         assert!(handle.inputs().try_send(input).is_ok());
@@ -48,8 +76,7 @@ async fn a_panic_of_the_core_is_reported_with_its_message_and_place() {
 
 #[tokio::test]
 async fn a_call_that_never_returns_leaves_the_state_readable_and_ends_the_master() {
-    let node = Node::bind(Config::loopback()).await.unwrap();
-    let (shell, handle) = Shell::new(master_core::Config::new(MasterInfo::default()), node, Subscribers::start(1));
+    let (shell, handle) = shell(master_core::Config::new(MasterInfo::default())).await;
     let (release, released) = std::sync::mpsc::channel::<Event>();
     let stuck = PeerInput::Request(Box::new(move |_| released.recv().unwrap()), oneshot::channel().0);
     for input in [Input::Event(Event::Elected), of_client(stuck)] {
@@ -64,10 +91,9 @@ async fn a_call_that_never_returns_leaves_the_state_readable_and_ends_the_master
 
 #[tokio::test]
 async fn an_operator_is_not_told_again_what_his_first_record_shows() {
-    let node = Node::bind(Config::loopback()).await.unwrap();
     let config = master_core::Config::new(MasterInfo { id: "M".to_owned(), ..MasterInfo::default() });
     let viewer = Viewer::new(&config.authorizer, authorizer::Subject::new(None));
-    let (shell, handle) = Shell::new(config, node, Subscribers::start(1));
+    let (shell, handle) = shell(config).await;
     let (transport, response) = crate::transport::Transport::stream(ContentType::Json);
     let outlet = crate::outlet::Outlet::waiting(String::new(), transport);
     let subscriber = NewSubscriber { outlet, content_type: ContentType::Json, viewer, outdated: Box::pin(std::future::pending()) };
@@ -95,9 +121,8 @@ async fn an_operator_is_not_told_again_what_his_first_record_shows() {
 #[tokio::test]
 async fn events_that_come_together_share_one_allocation() {
     const FRAMEWORKS: u64 = 50;
-    let node = Node::bind(Config::loopback()).await.unwrap();
     let config = master_core::Config::new(MasterInfo { id: "M".to_owned(), ..MasterInfo::default() });
-    let (shell, handle) = Shell::new(config, node, Subscribers::start(1));
+    let (shell, handle) = shell(config).await;
     let elected = [Input::Event(Event::Elected), Input::Event(Event::RegistryRecovered(Box::default()))];
     for input in elected.into_iter().chain((1..=FRAMEWORKS).map(|number| subscription(number, "framework"))) {
         assert!(handle.inputs().try_send(input).is_ok());

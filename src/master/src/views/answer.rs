@@ -5,13 +5,16 @@
 
 use std::sync::Arc;
 
-use master_core::state::Task;
+use master_core::state::{Agent, Framework, Task};
 use prost::{Message, Name};
 use proto::Writer;
 use proto::descriptor::MessageDescriptor;
+use proto::mesos::master::response::get_agents;
 use proto::json::{Json as _, Object, V1, V1Encoded};
 
-use super::cache::{API_TASKS, Forms};
+use super::cache::Cache;
+use super::model;
+use super::viewer::Viewer;
 
 /// A message that is being written.
 pub enum Answer<'a, 'b> {
@@ -57,37 +60,55 @@ impl Answer<'_, '_> {
         }
     }
 
-    /// The same for entities that are kept in `forms`.
-    pub fn cached<'t, M: Name, T: 't>(
-        &mut self,
-        field: (u32, &str),
-        forms: &Forms<T>,
-        items: impl Iterator<Item = &'t Arc<T>>,
-        write: impl Fn(&mut Writer, &T),
-    ) {
-        let object = match self {
-            Self::Protobuf(writer) => return items.for_each(|item| forms.protobuf.message(writer, field.0, item, &write)),
-            Self::Json(object) => object,
-        };
-        let Some(descriptor) = MessageDescriptor::of::<M>() else { return };
-        let mut element = Writer::default();
-        let mut print = |out: &mut String, item: &T| {
-            element.clear();
-            write(&mut element, item);
-            V1Encoded(descriptor, element.as_slice()).write(out);
-        };
-        object.array(field.1, |array| items.for_each(|item| array.written(|out| forms.json.write(out, item, |out| print(out, item)))));
+    /// The list of all registered agents, for a reader who sees all roles.
+    pub fn agents<'t>(&mut self, field: (u32, &'static str), agents: impl Iterator<Item = &'t Arc<Agent>>, cache: &Cache) {
+        let (key, items, mut element) = ((field.1, None), agents.map(|agent| (agent, &())), Writer::default());
+        match self {
+            Self::Protobuf(writer) => {
+                let list = cache.encoded_agents.serialize(key, items, &mut |out, (agent, ())| {
+                    element.clear();
+                    element.message(field.0, |element| model::agent(element, agent));
+                    out.extend_from_slice(element.as_slice());
+                });
+                list.write(writer);
+            }
+            Self::Json(object) => {
+                let Some(descriptor) = MessageDescriptor::of::<get_agents::Agent>() else { return };
+                let list = cache.api_agents.serialize(key, items, &mut |out, (agent, ())| {
+                    element.clear();
+                    model::agent(&mut element, agent);
+                    V1Encoded(descriptor, element.as_slice()).write(out);
+                });
+                object.array(field.1, |array| list.write(array, None, |_| true));
+            }
+        }
     }
 
-    /// A list of tasks, from their records.
-    pub fn tasks<'t>(&mut self, field: (u32, &str), tasks: impl Iterator<Item = &'t Arc<Task>>) {
-        let object = match self {
-            Self::Protobuf(writer) => return tasks.for_each(|task| writer.bytes(field.0, task.fields().rest())),
-            Self::Json(object) => object,
-        };
-        let Some(descriptor) = MessageDescriptor::of::<proto::mesos::Task>() else { return };
-        let print = |out: &mut String, task| API_TASKS.write(out, task, |out| V1Encoded(descriptor, task.fields().rest()).write(out));
-        object.array(field.1, |array| tasks.for_each(|task| array.written(|out| print(out, task))));
+    /// A list of those tasks of the frameworks that the reader sees, from their records.
+    pub fn tasks<'t, I: Iterator<Item = &'t Arc<Task>>>(
+        &mut self,
+        field: (u32, &'static str),
+        lists: impl Iterator<Item = (&'t Framework, I)>,
+        viewer: &Viewer,
+        cache: &Cache,
+    ) {
+        let lists = lists.filter(|(framework, _)| viewer.sees_framework(&framework.info));
+        match self {
+            Self::Protobuf(writer) => {
+                for (framework, tasks) in lists {
+                    let shown = tasks.filter(|task| viewer.sees_task(task, &framework.info));
+                    shown.for_each(|task| writer.bytes(field.0, task.fields().rest()));
+                }
+            }
+            Self::Json(object) => object.array(field.1, |array| {
+                let Some(descriptor) = MessageDescriptor::of::<proto::mesos::Task>() else { return };
+                for (framework, tasks) in lists {
+                    let (key, items) = ((field.1, Some(&framework.id)), tasks.map(|task| (task, &())));
+                    let list = cache.api_tasks.serialize(key, items, &mut |out, (task, ())| V1Encoded(descriptor, task.fields().rest()).write(out));
+                    list.write(array, None, |task| viewer.sees_task(task, &framework.info));
+                }
+            }),
+        }
     }
 
     /// A list of messages that are made one by one.

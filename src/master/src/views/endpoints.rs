@@ -7,11 +7,12 @@ use libprocess::http::Parts;
 use libprocess::processes::Version;
 use master_core::State;
 use master_core::state::{Agent, Framework};
-use proto::json::{Array, Object};
+use proto::json::{Array, Object, write_object};
 
+use super::cache::Cache;
 use super::page::Page;
 use super::viewer::Viewer;
-use super::{cache, entities};
+use super::entities;
 
 /// What the build and the flags say of this master, beside its state.
 #[derive(Clone, Debug)]
@@ -40,9 +41,9 @@ fn build(o: &mut Object<'_>, version: &Version) {
 }
 
 /// The body of `/state`.
-pub fn state(state: &State, viewer: &Viewer, identity: &Identity) -> Parts {
+pub fn state(state: &State, viewer: &Viewer, cache: &Cache, identity: &Identity) -> Parts {
     let info = &state.info;
-    Page::object(room(state), |o, page| {
+    Page::object(cache, room(state), |o, page| {
         build(o, &identity.version);
         o.field("start_time", &state.start_time.as_secs_f64());
         o.optional("elected_time", state.elected_time.map(|time| time.as_secs_f64()));
@@ -70,9 +71,12 @@ pub fn state(state: &State, viewer: &Viewer, identity: &Identity) -> Parts {
         if viewer.flags {
             o.object("flags", |o| daemon::reload::in_force(&identity.flags).iter().for_each(|(name, value)| o.field(name, value)));
         }
-        o.array("slaves", |a| state.agents.values().for_each(|agent| a.written(|out| entities::agent(out, agent, viewer))));
+        o.array("slaves", |a| match entities::cached_agents(state, viewer, cache) {
+            Some(agents) => agents.write(a, Some(page), |_| true),
+            None => state.agents.values().for_each(|agent| a.object(|o| entities::agent_fields(o, agent, viewer))),
+        });
         o.array("recovered_slaves", |a| recovered(a, state, None));
-        frameworks_of(o, page, state, viewer, None);
+        frameworks_of(o, page, state, viewer, cache, None);
         o.array("orphan_tasks", |_| {});
         o.array("unregistered_frameworks", |_| {});
     })
@@ -91,10 +95,10 @@ fn recovered(a: &mut Array<'_>, state: &State, only: Option<&str>) {
     }
 }
 
-fn frameworks_of(o: &mut Object<'_>, page: &mut Page, state: &State, viewer: &Viewer, only: Option<&str>) {
+fn frameworks_of(o: &mut Object<'_>, page: &mut Page, state: &State, viewer: &Viewer, cache: &Cache, only: Option<&str>) {
     let mut write = |a: &mut Array<'_>, framework: &Framework| {
         if only.is_none_or(|only| only == framework.id.as_str()) && viewer.sees_framework(&framework.info) {
-            a.object(|o| entities::framework(o, page, framework, state, viewer));
+            a.object(|o| entities::framework(o, page, framework, state, viewer, cache));
         }
     };
     o.array("frameworks", |a| state.frameworks.values().for_each(|framework| write(a, framework)));
@@ -102,24 +106,28 @@ fn frameworks_of(o: &mut Object<'_>, page: &mut Page, state: &State, viewer: &Vi
 }
 
 /// The body of `/frameworks`, all or one.
-pub fn frameworks(state: &State, viewer: &Viewer, only: Option<&str>) -> Parts {
-    Page::object(room(state), |o, page| {
-        frameworks_of(o, page, state, viewer, only);
+pub fn frameworks(state: &State, viewer: &Viewer, cache: &Cache, only: Option<&str>) -> Parts {
+    Page::object(cache, room(state), |o, page| {
+        frameworks_of(o, page, state, viewer, cache, only);
         o.array("unregistered_frameworks", |_| {});
     })
 }
 
 /// The body of `/slaves`, all or one.
-pub fn slaves(state: &State, viewer: &Viewer, only: Option<&str>) -> Parts {
+pub fn slaves(state: &State, viewer: &Viewer, cache: &Cache, only: Option<&str>) -> Parts {
     let print = |out: &mut String, agent: &Arc<Agent>| {
-        entities::agent_with(out, agent, viewer, |o| entities::agent_resources_in_full(o, agent, viewer));
+        write_object(out, |o| {
+            entities::agent_fields(o, agent, viewer);
+            entities::agent_resources_in_full(o, agent, viewer);
+        });
     };
-    Page::object(0, |o, page| {
+    Page::object(cache, 0, |o, page| {
         let all = state.agents.values();
         match only {
             Some(id) => o.array("slaves", |a| state.agents.get(id).into_iter().for_each(|agent| a.written(|out| print(out, agent)))),
             None if viewer.sees_all_roles() => {
-                cache::FULL_AGENTS.write((o, page), ("slaves", None), all.map(|agent| (agent, &())), |_| true, &|out, (agent, ())| print(out, agent));
+                let agents = cache.full_agents.serialize(("slaves", None), all.map(|agent| (agent, &())), &mut |out, (agent, ())| print(out, agent));
+                o.array("slaves", |a| agents.write(a, Some(page), |_| true));
             }
             None => o.array("slaves", |a| all.for_each(|agent| a.written(|out| print(out, agent)))),
         }

@@ -6,16 +6,17 @@ use std::sync::{Arc, LazyLock};
 
 use daemon::hardening::secrets;
 use http_api::parts::{command, labels, status};
-use master_core::Resources;
+use master_core::{Fields, Resources};
 use master_core::state::{Agent, AgentInfo, Connection, Framework, Offer, State, Task};
 use proto::descriptor::MessageDescriptor;
 use proto::json::{Array, Json, Object, Protobuf, print_wire, write_object};
 use proto::mesos::{CommandInfo, DomainInfo, ExecutorInfo, TaskStatus};
 use proto::numbers::mesos::{label, labels, task as number, task_status};
-use proto::{Fields, mesos};
+use proto::mesos;
 use resources::{Attributes, Resource, Value, to_endpoint_format};
 
-use super::cache;
+use super::cache::Cache;
+use super::lists::Serialized;
 use super::page::Page;
 use super::viewer::Viewer;
 
@@ -36,15 +37,16 @@ pub fn domain(o: &mut Object<'_>, domain: Option<&DomainInfo>) {
     }
 }
 
-/// Appends a registered agent as in `/state`.
-pub fn agent(out: &mut String, agent: &Arc<Agent>, viewer: &Viewer) {
-    let print = |out: &mut String| write_object(out, |o| agent_fields(o, agent, viewer));
-    if viewer.sees_all_roles() { cache::AGENTS.write(out, agent, print) } else { print(out) }
+/// The registered agents as in `/state`, from the cache. `None` if the reader does not see all roles.
+pub fn cached_agents<'a>(state: &'a State, viewer: &Viewer, cache: &Cache) -> Option<Serialized<'a, Agent, (), String>> {
+    let all = state.agents.values().map(|agent| (agent, &()));
+    let mut print = |out: &mut String, (agent, ()): (&Arc<Agent>, &())| write_object(out, |o| agent_fields(o, agent, viewer));
+    viewer.sees_all_roles().then(|| cache.agents.serialize(("slaves", None), all, &mut print))
 }
 
-/// The same with one or more further fields.
-pub fn agent_with(out: &mut String, agent: &Arc<Agent>, viewer: &Viewer, more: impl FnOnce(&mut Object<'_>)) {
-    self::agent(out, agent, viewer);
+/// Appends the JSON object `text` with one or more further fields.
+pub fn extended(out: &mut String, text: &str, more: impl FnOnce(&mut Object<'_>)) {
+    out.push_str(text);
     // Two objects are joined: a comma replaces the braces between them.
     out.pop();
     let joint = out.len();
@@ -52,8 +54,8 @@ pub fn agent_with(out: &mut String, agent: &Arc<Agent>, viewer: &Viewer, more: i
     out.replace_range(joint..=joint, ",");
 }
 
-/// Sums tell of all roles.
-fn agent_fields(o: &mut Object<'_>, agent: &Agent, viewer: &Viewer) {
+/// A registered agent as in `/state`. Sums tell of all roles.
+pub fn agent_fields(o: &mut Object<'_>, agent: &Agent, viewer: &Viewer) {
     slave_info(o, &agent.info);
     o.field("pid", &agent.pid.to_string());
     o.field("registered_time", &agent.registered_time.as_secs_f64());
@@ -158,7 +160,7 @@ pub fn framework_summary(o: &mut Object<'_>, framework: &Framework) {
 }
 
 /// A framework as in `/state` and `/frameworks`.
-pub fn framework(o: &mut Object<'_>, page: &mut Page, framework: &Framework, state: &State, viewer: &Viewer) {
+pub fn framework(o: &mut Object<'_>, page: &mut Page, framework: &Framework, state: &State, viewer: &Viewer, cache: &Cache) {
     framework_summary(o, framework);
     let info = &framework.info;
     o.field("user", &info.user);
@@ -183,7 +185,8 @@ pub fn framework(o: &mut Object<'_>, page: &mut Page, framework: &Framework, sta
     }
     let mut tasks = |name, tasks: &mut dyn Iterator<Item = &Arc<Task>>| {
         let (items, shown) = (tasks.map(|task| (task, &())), |task: &Task| viewer.sees_task(task, info));
-        cache::TASKS.write((o, page), (name, Some(&framework.id)), items, shown, &|out, (t, ())| write_object(out, |o| task(o, t)));
+        let list = cache.tasks.serialize((name, Some(&framework.id)), items, &mut |out, (t, ())| write_object(out, |o| task(o, t)));
+        o.array(name, |a| list.write(a, Some(page), shown));
     };
     tasks("tasks", &mut framework.tasks.values());
     tasks("unreachable_tasks", &mut framework.unreachable_tasks.iter().map(|(_, task)| task));
@@ -195,12 +198,13 @@ pub fn framework(o: &mut Object<'_>, page: &mut Page, framework: &Framework, sta
     });
     let executors = framework.executors.iter().flat_map(|(agent, executors)| executors.values().map(move |info| (info, agent)));
     let shown = |executor: &ExecutorInfo| viewer.sees_executor(executor, info);
-    cache::EXECUTORS.write((o, page), ("executors", Some(&framework.id)), executors, shown, &|out, (info, agent)| {
+    let list = cache.executors.serialize(("executors", Some(&framework.id)), executors, &mut |out, (info, agent)| {
         write_object(out, |o| {
             executor(o, info);
             o.field("slave_id", agent.as_str());
         });
     });
+    o.array("executors", |a| list.write(a, Some(page), shown));
     if let Some(list) = &info.labels {
         labels(o, list);
     }

@@ -1,9 +1,15 @@
-//! The cached text of long JSON arrays, such as the tasks of a framework.
+//! The cached serialization of long lists, such as the tasks of a framework.
 //!
 //! A list is divided into *runs* of consecutive entities. An unchanged run is shared by all responses, so it is neither
-//! copied nor compressed again. A changed run is rebuilt from the old texts, and only its changed entities are printed.
+//! serialized nor compressed again. A changed run is rebuilt from the old texts, and only its changed entities are printed.
 //! The entities' addresses decide where runs end, so a change does not move the ends of other runs.
-//! As in [`super::cache`], an entity is identified by its address, which a weak reference keeps unique.
+//!
+//! An entity is identified by its address. A weak reference keeps that address from being used again, and makes `Arc::make_mut`
+//! move the entity before it changes. No text is therefore ever stale, and the core knows nothing of the cache.
+
+mod address;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -13,9 +19,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use bytes::Bytes;
 use libprocess::http::Part;
 use master_core::ids::FrameworkId;
-use proto::json::{Array, Object};
+use proto::Writer;
+use proto::json::Array;
 
-use super::cache::{ByAddress, spread};
+use self::address::{ByAddress, spread};
 use super::page::Page;
 
 /// The mean number of entities in a run. Longer runs compress better, and are rebuilt more often.
@@ -27,27 +34,61 @@ const SHARED_BYTES: usize = 4096;
 /// An entity, and whatever else its text depends on.
 pub type Item<'a, T, C> = (&'a Arc<T>, &'a C);
 
-/// The name of an array, and the framework that it belongs to.
+/// Appends the text of an item, which must depend on the item alone.
+pub type Print<'p, T, C, E> = &'p mut dyn FnMut(&mut E, Item<'_, T, C>);
+
+/// The name of a list, and the framework that it belongs to.
 type Key = (&'static str, Option<FrameworkId>);
 
-/// What a list consists of.
-pub trait Entity {
-    /// Reads the memory that printing will need. Done for a whole run first, the processor waits for all of it at once.
-    fn prefetch(&self) {}
+/// A buffer for serialized entities: `String` for elements of a JSON array, `Vec<u8>` for protobuf fields.
+pub trait Encoding: Default + Clone + AsRef<[u8]> + Send + Sync + 'static {
+    fn clear(&mut self);
+
+    /// Appends what stands between two entities.
+    fn separate(&mut self);
+
+    fn append(&mut self, other: &Self, range: Range<usize>);
 }
 
-/// All cached arrays of one kind of entity.
-pub struct Lists<T, C = ()>(Mutex<BTreeMap<Key, Arc<List<T, C>>>>);
+impl Encoding for String {
+    fn clear(&mut self) {
+        String::clear(self);
+    }
 
-struct List<T, C> {
-    runs: Mutex<Vec<Arc<Run<T, C>>>>,
+    fn separate(&mut self) {
+        self.push(',');
+    }
+
+    fn append(&mut self, other: &Self, range: Range<usize>) {
+        self.push_str(&other[range]);
+    }
+}
+
+impl Encoding for Vec<u8> {
+    fn clear(&mut self) {
+        Vec::clear(self);
+    }
+
+    fn separate(&mut self) {}
+
+    fn append(&mut self, other: &Self, range: Range<usize>) {
+        self.extend_from_slice(&other[range]);
+    }
+}
+
+/// All cached lists of one kind of entity in one form.
+pub struct Lists<T, C = (), E = String>(Mutex<BTreeMap<Key, Arc<List<T, C, E>>>>);
+
+type Runs<T, C, E> = Vec<Arc<Run<T, C, E>>>;
+
+struct List<T, C, E> {
+    runs: Mutex<Runs<T, C, E>>,
     used: AtomicBool,
 }
 
-struct Run<T, C> {
+struct Run<T, C, E> {
     members: Vec<Member<T, C>>,
-    /// The members' texts, separated by commas.
-    text: Arc<str>,
+    text: Arc<E>,
     /// The same memory.
     part: Arc<Part>,
 }
@@ -58,41 +99,59 @@ struct Member<T, C> {
     text: Range<usize>,
 }
 
+/// Lends the text of a run to its part.
+struct Shared<E>(Arc<E>);
+
+impl<E: Encoding> AsRef<[u8]> for Shared<E> {
+    fn as_ref(&self) -> &[u8] {
+        E::as_ref(&self.0)
+    }
+}
+
+/// Some items with their texts.
+pub struct Serialized<'a, T, C, E> {
+    items: Vec<Item<'a, T, C>>,
+    runs: Runs<T, C, E>,
+}
+
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl<T: Entity, C: Clone + PartialEq> Lists<T, C> {
-    pub(super) const fn new() -> Self {
-        Self(Mutex::new(BTreeMap::new()))
-    }
+fn address<T>(entity: &Arc<T>) -> usize {
+    Arc::as_ptr(entity).addr()
+}
 
-    /// Writes the array `name` of `owner` with those `items` that are `shown`. All items are cached, so that
-    /// readers with different permissions share one list. What `print` appends must depend on the item alone.
-    pub fn write<'a>(
+/// Divides a list into runs.
+fn split<'a, 'b, T, C>(items: &'b [Item<'a, T, C>]) -> impl Iterator<Item = &'b [Item<'a, T, C>]> {
+    items.split_inclusive(|(entity, _)| spread(address(entity)) < u64::MAX / RUN_LENGTH)
+}
+
+impl<T, C, E> Default for Lists<T, C, E> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<T, C: Clone + PartialEq, E: Encoding> Lists<T, C, E> {
+    /// Brings the list `name` of `owner` up to date. Pass all items, also those that a reader may not see: readers with
+    /// different permissions then share one list.
+    pub fn serialize<'a>(
         &self,
-        (object, page): (&mut Object<'_>, &mut Page),
         (name, owner): (&'static str, Option<&FrameworkId>),
         items: impl Iterator<Item = Item<'a, T, C>>,
-        shown: impl Fn(&T) -> bool,
-        print: &dyn Fn(&mut String, Item<'_, T, C>),
-    ) where
-        T: 'a,
-        C: 'a,
-    {
+        print: Print<'_, T, C, E>,
+    ) -> Serialized<'a, T, C, E> {
         let items: Vec<_> = items.collect();
-        object.array(name, |array| {
-            if items.is_empty() {
-                return;
-            }
-            let runs = self.list((name, owner.cloned())).update(&items, print);
-            for (run, items) in runs.iter().zip(split(&items)) {
-                run.write(array, page, items, &shown);
-            }
-        });
+        let runs = if items.is_empty() {
+            Vec::new()
+        } else {
+            self.list((name, owner.cloned())).update(&items, print)
+        };
+        Serialized { items, runs }
     }
 
-    fn list(&self, key: Key) -> Arc<List<T, C>> {
+    fn list(&self, key: Key) -> Arc<List<T, C, E>> {
         let new = || {
             Arc::new(List {
                 runs: Mutex::default(),
@@ -111,25 +170,49 @@ impl<T: Entity, C: Clone + PartialEq> Lists<T, C> {
     }
 }
 
-fn address<T>(entity: &Arc<T>) -> usize {
-    Arc::as_ptr(entity).addr()
+impl<'a, T, C> Serialized<'a, T, C, String> {
+    /// Each entity with its text.
+    pub fn texts(&self) -> impl Iterator<Item = (&'a Arc<T>, &str)> {
+        let texts = self.runs.iter().flat_map(|run| run.texts());
+        self.items.iter().map(|(entity, _)| *entity).zip(texts)
+    }
+
+    /// Appends the entities that are `shown`. With the array's `page`, whole runs are shared instead of copied.
+    pub fn write(
+        &self,
+        array: &mut Array<'_>,
+        mut page: Option<&mut Page>,
+        shown: impl Fn(&T) -> bool,
+    ) {
+        for (run, items) in self.runs.iter().zip(split(&self.items)) {
+            if !items.iter().all(|(entity, _)| shown(entity)) {
+                let visible = items
+                    .iter()
+                    .zip(run.texts())
+                    .filter(|((entity, _), _)| shown(entity));
+                visible.for_each(|(_, text)| array.raw(text));
+            } else if let Some(page) = page.as_mut().filter(|_| run.text.len() >= SHARED_BYTES) {
+                page.elements(array, &run.part);
+            } else {
+                array.raw(&run.text);
+            }
+        }
+    }
 }
 
-/// Divides a list into runs.
-fn split<'a, 'b, T, C>(items: &'b [Item<'a, T, C>]) -> impl Iterator<Item = &'b [Item<'a, T, C>]> {
-    items.split_inclusive(|(entity, _)| spread(address(entity)) < u64::MAX / RUN_LENGTH)
+impl<T, C> Serialized<'_, T, C, Vec<u8>> {
+    /// Appends all fields.
+    pub fn write(&self, writer: &mut Writer) {
+        self.runs.iter().for_each(|run| writer.fields(&run.text));
+    }
 }
 
 /// For each entity of an outdated run: that run, and the entity's place in it.
-type OldTexts<T, C> = ByAddress<(Arc<Run<T, C>>, usize)>;
+type OldTexts<T, C, E> = ByAddress<(Arc<Run<T, C, E>>, usize)>;
 
-impl<T: Entity, C: Clone + PartialEq> List<T, C> {
+impl<T, C: Clone + PartialEq, E: Encoding> List<T, C, E> {
     /// The runs of `items`, which replace the cached ones. Other readers of this list wait, and then find them.
-    fn update(
-        &self,
-        items: &[Item<'_, T, C>],
-        print: &dyn Fn(&mut String, Item<'_, T, C>),
-    ) -> Vec<Arc<Run<T, C>>> {
+    fn update(&self, items: &[Item<'_, T, C>], print: Print<'_, T, C, E>) -> Runs<T, C, E> {
         let mut runs = lock(&self.runs);
         let mut old: ByAddress<_> = runs
             .drain(..)
@@ -150,7 +233,7 @@ impl<T: Entity, C: Clone + PartialEq> List<T, C> {
                 .filter(|(_, member)| member.entity.strong_count() > 0);
             texts.extend(living.map(|(place, member)| (member.address(), (run.clone(), place))));
         }
-        let mut buffer = String::new();
+        let mut buffer = E::default();
         let mut rebuilt = |items| Arc::new(Run::new(items, &mut texts, &mut buffer, print));
         runs.extend(
             kept.into_iter()
@@ -171,47 +254,39 @@ impl<T, C: PartialEq> Member<T, C> {
     }
 }
 
-impl<T: Entity, C: Clone + PartialEq> Run<T, C> {
+impl<T, C: Clone + PartialEq, E: Encoding> Run<T, C, E> {
     fn new(
         items: &[Item<'_, T, C>],
-        old: &mut OldTexts<T, C>,
-        text: &mut String,
-        print: &dyn Fn(&mut String, Item<'_, T, C>),
+        old: &mut OldTexts<T, C, E>,
+        text: &mut E,
+        print: Print<'_, T, C, E>,
     ) -> Self {
-        let new = items
-            .iter()
-            .filter(|(entity, _)| !old.contains_key(&address(entity)));
-        new.for_each(|(entity, _)| entity.prefetch());
         text.clear();
-        let member = |&item: &Item<'_, T, C>| {
-            if !text.is_empty() {
-                text.push(',');
+        let member = |(index, &item): (usize, &Item<'_, T, C>)| {
+            if index > 0 {
+                text.separate();
             }
-            let start = text.len();
+            let start = text.as_ref().len();
             match old.remove(&address(item.0)) {
                 Some((run, place)) if run.members[place].is(item) => {
-                    text.push_str(run.text_of(place))
+                    text.append(&run.text, run.members[place].text.clone())
                 }
                 _ => print(text, item),
             }
             Member {
                 entity: Arc::downgrade(item.0),
                 context: item.1.clone(),
-                text: start..text.len(),
+                text: start..text.as_ref().len(),
             }
         };
-        let members = items.iter().map(member).collect();
-        let text = Arc::<str>::from(text.as_str());
-        let part = Part::new(Bytes::from_owner(Arc::<[u8]>::from(text.clone())));
+        let members = items.iter().enumerate().map(member).collect();
+        let text = Arc::new(text.clone());
+        let part = Part::new(Bytes::from_owner(Shared(text.clone())));
         Self {
             members,
             text,
             part,
         }
-    }
-
-    fn text_of(&self, place: usize) -> &str {
-        &self.text[self.members[place].text.clone()]
     }
 
     fn holds(&self, items: &[Item<'_, T, C>]) -> bool {
@@ -222,115 +297,12 @@ impl<T: Entity, C: Clone + PartialEq> Run<T, C> {
                 .zip(items)
                 .all(|(member, item)| member.is(*item))
     }
-
-    fn write(
-        &self,
-        array: &mut Array<'_>,
-        page: &mut Page,
-        items: &[Item<'_, T, C>],
-        shown: impl Fn(&T) -> bool,
-    ) {
-        if self.text.len() >= SHARED_BYTES && items.iter().all(|(entity, _)| shown(entity)) {
-            return page.elements(array, &self.part);
-        }
-        for (place, (entity, _)) in items.iter().enumerate() {
-            if shown(entity) {
-                array.raw(self.text_of(place));
-            }
-        }
-    }
 }
 
-#[cfg(test)]
-mod tests {
-    use std::cell::Cell;
-
-    use super::*;
-
-    impl Entity for u32 {}
-
-    type Entities = Vec<(Arc<u32>, u8)>;
-
-    fn text(entity: u32, context: u8) -> String {
-        format!(
-            "[{entity},{context},\"{}\"]",
-            "x".repeat(entity as usize % 500)
-        )
-    }
-
-    /// Checks the body, and returns how many entities were printed.
-    fn read(lists: &Lists<u32, u8>, entities: &Entities, shown: fn(&u32) -> bool) -> usize {
-        let printed = Cell::new(0);
-        let body = Page::object(0, |object, page| {
-            let items = entities.iter().map(|(entity, context)| (entity, context));
-            lists.write(
-                (object, page),
-                ("list", None),
-                items,
-                shown,
-                &|out, (entity, context)| {
-                    printed.set(printed.get() + 1);
-                    out.push_str(&text(**entity, *context));
-                },
-            );
-        });
-        let visible = entities.iter().filter(|(entity, _)| shown(entity));
-        let expected: Vec<_> = visible
-            .map(|(entity, context)| text(**entity, *context))
-            .collect();
-        assert_eq!(
-            body.to_bytes(),
-            format!("{{\"list\":[{}]}}", expected.join(","))
-        );
-        printed.get()
-    }
-
-    #[test]
-    fn only_changed_entities_are_printed_for_any_reader() {
-        let (lists, mut entities): (_, Entities) = (
-            Lists::new(),
-            (0..300).map(|n| (Arc::new(n * 7), 0)).collect(),
-        );
-        assert_eq!(read(&lists, &entities, |_| true), 300);
-        for step in 0..200 {
-            let place = step * 7919 % entities.len();
-            match step % 4 {
-                0 => *Arc::make_mut(&mut entities[place].0) += 1,
-                1 => entities.insert(place, (Arc::new(step as u32), 0)),
-                2 => entities[place].1 += 1,
-                _ => drop(entities.remove(place)),
-            }
-            assert_eq!(
-                read(&lists, &entities, |n| n % 50 > 0),
-                usize::from(step % 4 < 3)
-            );
-            assert_eq!(
-                read(&lists, &entities, |_| true) + read(&lists, &entities, |_| false),
-                0
-            );
-        }
-    }
-
-    #[test]
-    fn one_entity_can_appear_with_several_contexts() {
-        let (lists, entity) = (Lists::new(), Arc::new(400));
-        for contexts in [0..40, 1..41, 0..3, 0..0] {
-            read(
-                &lists,
-                &contexts.map(|context| (entity.clone(), context)).collect(),
-                |_| true,
-            );
-        }
-    }
-
-    #[test]
-    fn a_list_is_kept_until_a_period_passes_without_a_reader() {
-        let (lists, entities) = (Lists::new(), vec![(Arc::new(1), 0)]);
-        read(&lists, &entities, |_| true);
-        lists.expire();
-        assert_eq!(read(&lists, &entities, |_| true), 0);
-        lists.expire();
-        lists.expire();
-        assert_eq!(read(&lists, &entities, |_| true), 1);
+impl<T, C> Run<T, C, String> {
+    fn texts(&self) -> impl Iterator<Item = &str> {
+        self.members
+            .iter()
+            .map(|member| &self.text[member.text.clone()])
     }
 }

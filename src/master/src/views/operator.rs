@@ -13,8 +13,9 @@ use proto::{Writer, json};
 use validation::secrets::Redact;
 
 use super::answer::Answer;
+use super::cache::Cache;
 use super::viewer::Viewer;
-use super::{building, cache, model, roles};
+use super::{building, model, roles};
 
 /// A part of the state that an operator may ask for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,57 +29,46 @@ pub enum Read {
     Operations,
 }
 
-/// The state as the reader sees it.
-fn shown(read: Read, state: &Arc<State>, viewer: &Viewer) -> Arc<State> {
-    match read {
-        Read::State => viewer.agents(viewer.frameworks(state)),
-        Read::Frameworks | Read::Executors | Read::Tasks => viewer.frameworks(state),
-        Read::Agents | Read::Operations => viewer.agents(state.clone()),
-        // What a role has is told of all frameworks.
-        Read::Roles => state.clone(),
-    }
-}
-
 /// The answer as JSON.
-pub fn to_json(read: Read, state: &Arc<State>, viewer: &Viewer) -> Bytes {
-    let mut text = cache::buffer(building::room(state));
-    json::write_object(&mut text, |object| answer(&mut Answer::Json(object), read, state, viewer));
-    cache::body(text)
+pub fn to_json(read: Read, state: &Arc<State>, viewer: &Viewer, cache: &Cache) -> Bytes {
+    let mut text = cache.buffer(building::room(state));
+    json::write_object(&mut text, |object| answer(&mut Answer::Json(object), read, state, viewer, cache));
+    cache.body(text)
 }
 
 /// The answer as protobuf. v0 and v1 have the same field numbers here, so no conversion is needed.
-pub fn to_protobuf(read: Read, state: &Arc<State>, viewer: &Viewer) -> Bytes {
-    let mut writer = Writer::from(cache::buffer(building::room(state)).into_bytes());
-    answer(&mut Answer::Protobuf(&mut writer), read, state, viewer);
-    cache::body(writer.finish())
+pub fn to_protobuf(read: Read, state: &Arc<State>, viewer: &Viewer, cache: &Cache) -> Bytes {
+    let mut writer = Writer::from(cache.buffer(building::room(state)).into_bytes());
+    answer(&mut Answer::Protobuf(&mut writer), read, state, viewer, cache);
+    cache.body(writer.finish())
 }
 
-fn answer(answer: &mut Answer<'_, '_>, read: Read, state: &Arc<State>, viewer: &Viewer) {
-    let state = &*shown(read, state, viewer);
+fn answer(answer: &mut Answer<'_, '_>, read: Read, state: &Arc<State>, viewer: &Viewer, cache: &Cache) {
     let mut kind = |kind: Type| answer.enumeration((number::TYPE, "type"), kind as i32, kind.as_str_name());
     match read {
         Read::State => {
             kind(Type::GetState);
-            answer.large_message((number::GET_STATE, "get_state"), building::room(state) / 4, |answer| get_state(answer, state));
+            answer.large_message((number::GET_STATE, "get_state"), building::room(state) / 4, |answer| get_state(answer, state, viewer, cache));
         }
         Read::Agents => {
             kind(Type::GetAgents);
-            answer.message((number::GET_AGENTS, "get_agents"), |answer| get_agents(answer, state));
+            answer.message((number::GET_AGENTS, "get_agents"), |answer| get_agents(answer, state, viewer, cache));
         }
         Read::Frameworks => {
             kind(Type::GetFrameworks);
-            answer.message((number::GET_FRAMEWORKS, "get_frameworks"), |answer| get_frameworks(answer, state));
+            answer.message((number::GET_FRAMEWORKS, "get_frameworks"), |answer| get_frameworks(answer, &viewer.frameworks(state)));
         }
         Read::Executors => {
             kind(Type::GetExecutors);
-            answer.message((number::GET_EXECUTORS, "get_executors"), |answer| get_executors(answer, state));
+            answer.message((number::GET_EXECUTORS, "get_executors"), |answer| get_executors(answer, &viewer.frameworks(state)));
         }
         Read::Tasks => {
             kind(Type::GetTasks);
-            answer.large_message((number::GET_TASKS, "get_tasks"), building::room(state) / 4, |answer| get_tasks(answer, state));
+            answer.large_message((number::GET_TASKS, "get_tasks"), building::room(state) / 4, |answer| get_tasks(answer, state, viewer, cache));
         }
         Read::Roles => {
             kind(Type::GetRoles);
+            // What a role has is told of all frameworks.
             let roles = roles::role_messages(state, viewer);
             answer.message((number::GET_ROLES, "get_roles"), |answer| {
                 unless_empty(answer, (number::get_roles::ROLES, "roles"), roles.into_iter());
@@ -86,7 +76,8 @@ fn answer(answer: &mut Answer<'_, '_>, read: Read, state: &Arc<State>, viewer: &
         }
         Read::Operations => {
             kind(Type::GetOperations);
-            let operations = model::operations(state).map(|operation| operation.to_proto());
+            let state = viewer.agents(state.clone());
+            let operations = model::operations(&state).map(|operation| operation.to_proto());
             answer.message((number::GET_OPERATIONS, "get_operations"), |answer| {
                 unless_empty(answer, (number::get_operations::OPERATIONS, "operations"), operations);
             });
@@ -103,18 +94,23 @@ fn unless_empty<M: Message + Name>(answer: &mut Answer<'_, '_>, field: (u32, &st
 }
 
 /// What `get_state` holds; also the `get_state` of an event stream's SUBSCRIBED.
-pub fn get_state(answer: &mut Answer<'_, '_>, state: &State) {
+pub fn get_state(answer: &mut Answer<'_, '_>, state: &Arc<State>, viewer: &Viewer, cache: &Cache) {
     use number::get_state as number;
-    answer.large_message((number::GET_TASKS, "get_tasks"), building::room(state) / 4, |answer| get_tasks(answer, state));
-    answer.message((number::GET_EXECUTORS, "get_executors"), |answer| get_executors(answer, state));
-    answer.message((number::GET_FRAMEWORKS, "get_frameworks"), |answer| get_frameworks(answer, state));
-    answer.message((number::GET_AGENTS, "get_agents"), |answer| get_agents(answer, state));
+    let shown = viewer.frameworks(state);
+    answer.large_message((number::GET_TASKS, "get_tasks"), building::room(state) / 4, |answer| get_tasks(answer, state, viewer, cache));
+    answer.message((number::GET_EXECUTORS, "get_executors"), |answer| get_executors(answer, &shown));
+    answer.message((number::GET_FRAMEWORKS, "get_frameworks"), |answer| get_frameworks(answer, &shown));
+    answer.message((number::GET_AGENTS, "get_agents"), |answer| get_agents(answer, state, viewer, cache));
 }
 
-fn get_agents(answer: &mut Answer<'_, '_>, state: &State) {
+fn get_agents(answer: &mut Answer<'_, '_>, state: &Arc<State>, viewer: &Viewer, cache: &Cache) {
     use number::get_agents as number;
-    let agents = state.agents.values();
-    answer.cached::<get_agents::Agent, _>((number::AGENTS, "agents"), &cache::API_AGENTS, agents, model::agent);
+    let (field, state) = ((number::AGENTS, "agents"), viewer.agents(state.clone()));
+    if viewer.sees_all_roles() {
+        answer.agents(field, state.agents.values(), cache);
+    } else {
+        answer.list::<get_agents::Agent, _>(field, state.agents.values(), |writer, agent| model::agent(writer, agent));
+    }
     let recovered = state.recovered_agents.values().map(|info| info.to_proto());
     answer.made((number::RECOVERED_AGENTS, "recovered_agents"), recovered);
 }
@@ -136,11 +132,14 @@ fn get_executors(answer: &mut Answer<'_, '_>, state: &State) {
     });
 }
 
-fn get_tasks(answer: &mut Answer<'_, '_>, state: &State) {
+/// `state` has all tasks, so that all readers share one cached list.
+fn get_tasks(answer: &mut Answer<'_, '_>, state: &State, viewer: &Viewer, cache: &Cache) {
     use number::get_tasks as number;
     let all = || model::all_frameworks(state);
-    answer.tasks((number::TASKS, "tasks"), all().flat_map(|framework| framework.tasks.values()));
-    let unreachable = all().flat_map(|framework| framework.unreachable_tasks.iter());
-    answer.tasks((number::UNREACHABLE_TASKS, "unreachable_tasks"), unreachable.map(|(_, task)| task));
-    answer.tasks((number::COMPLETED_TASKS, "completed_tasks"), all().flat_map(|framework| framework.completed_tasks.iter()));
+    let live = all().map(|framework| (framework, framework.tasks.values()));
+    answer.tasks((number::TASKS, "tasks"), live, viewer, cache);
+    let unreachable = all().map(|framework| (framework, framework.unreachable_tasks.iter().map(|(_, task)| task)));
+    answer.tasks((number::UNREACHABLE_TASKS, "unreachable_tasks"), unreachable, viewer, cache);
+    let completed = all().map(|framework| (framework, framework.completed_tasks.iter()));
+    answer.tasks((number::COMPLETED_TASKS, "completed_tasks"), completed, viewer, cache);
 }

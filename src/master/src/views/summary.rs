@@ -5,9 +5,11 @@ use std::collections::HashMap;
 use libprocess::http::Parts;
 use master_core::State;
 use master_core::ids::FrameworkId;
+use master_core::state::Agent;
 use proto::json::Object;
 use proto::mesos::TaskState;
 
+use super::cache::Cache;
 use super::page::Page;
 use super::viewer::Viewer;
 use super::{endpoints, entities};
@@ -56,7 +58,7 @@ impl<K> Default for Tally<K> {
 }
 
 /// The body of `/state-summary`. What is counted on an agent is counted of all registered frameworks.
-pub fn state_summary(state: &State, viewer: &Viewer, cluster: Option<&str>) -> Parts {
+pub fn state_summary(state: &State, viewer: &Viewer, cache: &Cache, cluster: Option<&str>) -> Parts {
     let mut agents: HashMap<&str, Tally<&FrameworkId>> = HashMap::with_capacity(state.agents.len());
     let mut frameworks: Vec<Tally<&str>> = Vec::new();
     for (id, framework) in &state.frameworks {
@@ -77,18 +79,22 @@ pub fn state_summary(state: &State, viewer: &Viewer, cluster: Option<&str>) -> P
         frameworks.push(of_framework);
     }
     let no_frameworks = Tally::default();
-    Page::object(endpoints::room(state), |o, _| {
+    Page::object(cache, endpoints::room(state), |o, _| {
         o.field("hostname", &state.info.hostname());
         o.optional("cluster", cluster);
-        o.array("slaves", |a| {
-            for (id, agent) in &state.agents {
-                let tally = agents.get(id.as_str()).unwrap_or(&no_frameworks);
-                let counts = |o: &mut Object<'_>| {
-                    tally.counts.write(o);
-                    o.array("framework_ids", |a| tally.others.iter().for_each(|id| a.element(id.as_str())));
-                };
-                a.written(|out| entities::agent_with(out, agent, viewer, counts));
-            }
+        let counts = |o: &mut Object<'_>, agent: &Agent| {
+            let tally = agents.get(agent.id.as_str()).unwrap_or(&no_frameworks);
+            tally.counts.write(o);
+            o.array("framework_ids", |a| tally.others.iter().for_each(|id| a.element(id.as_str())));
+        };
+        o.array("slaves", |a| match entities::cached_agents(state, viewer, cache) {
+            Some(cached) => cached.texts().for_each(|(agent, text)| a.written(|out| entities::extended(out, text, |o| counts(o, agent)))),
+            None => state.agents.values().for_each(|agent| {
+                a.object(|o| {
+                    entities::agent_fields(o, agent, viewer);
+                    counts(o, agent);
+                });
+            }),
         });
         o.array("frameworks", |a| {
             for (framework, tally) in state.frameworks.values().zip(&frameworks).filter(|(framework, _)| viewer.sees_framework(&framework.info)) {

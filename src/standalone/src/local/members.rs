@@ -62,19 +62,22 @@ fn create(directory: &str) -> Result<(), LocalError> {
     std::fs::create_dir_all(directory).map_err(failed)
 }
 
-/// The master's flags; its directory is made.
+/// The master's flags and plan; its directory is made.
 pub fn master_flags(
     flags: &ClusterFlags,
     environment: &BTreeMap<String, String>,
-) -> Result<Loaded<MasterFlags>, LocalError> {
+) -> Result<(Loaded<MasterFlags>, master::plan::Plan), LocalError> {
     let work_dir = format!("{}/master", flags.work_dir);
     create(&work_dir)?;
     let mut arguments = vec![("work_dir", work_dir), ("port", flags.port.to_string())];
     arguments.extend(flags.ip.clone().map(|ip| ("ip", ip)));
     let loaded = load("mesos-master", &arguments, environment, MasterFlags::load)
         .map_err(LocalError::MasterFlags)?;
-    loaded.check().map_err(LocalError::MasterFlags)?;
-    Ok(loaded)
+    let plan =
+        master::plan::Plan::new(&loaded, &master::plan::Machine::local()).map_err(|errors| {
+            LocalError::MasterFlags(FlagsError::Invalid(daemon::plan::together(&errors)))
+        })?;
+    Ok((loaded, plan))
 }
 
 /// An agent's flags and plan; its directories are made.
@@ -153,7 +156,7 @@ mod tests {
             ]
             .map(|(name, value)| (name.to_owned(), value.to_owned())),
         ));
-        let master = master_flags(&flags, &environment).unwrap();
+        let (master, _) = master_flags(&flags, &environment).unwrap();
         assert_eq!(
             (master.address.port, master.operation.cluster.as_deref()),
             (1, Some("c"))
@@ -175,7 +178,10 @@ mod tests {
     fn a_bad_variable_of_a_member_is_told_with_the_members_kind() {
         let flags = cluster("bad");
         let environment = BTreeMap::from([("MESOS_QUORUM".to_owned(), "x".to_owned())]);
-        let error = master_flags(&flags, &environment).unwrap_err().to_string();
+        let error = master_flags(&flags, &environment)
+            .err()
+            .unwrap()
+            .to_string();
         assert!(
             error.starts_with("Failed to start a local cluster while loading master flags"),
             "{error}"

@@ -4,7 +4,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use libprocess::{Config, Node};
-use master::flags::{MasterFlags, Registry};
+use master::flags::Registry;
 use proto::mesos::internal::Registry as Contents;
 use state_store::{Log, LogConfig, LogStorage, State};
 
@@ -19,18 +19,39 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     if let Some(target) = rollback_to {
         rollback::check_flags(&argv, release::MASTER_FLAGS, target, report);
     }
-    let Some(flags) = flags::tell(MasterFlags::examine(&argv, &flags::environment()), report) else { return };
-    let place = upgrade::Place::of(master::program::listen(&flags.address)).await.map_err(|text| report.problem(text)).ok();
-    let mut address = place.as_ref().map_or_else(|| format!("127.0.0.1:{}", flags.address.port), |place| place.local.clone());
+    let Some(flags) = flags::tell(master::plan::examine(&argv, &flags::environment()), report)
+    else {
+        return;
+    };
+    let place = upgrade::Place::of(flags.address.listen())
+        .await
+        .map_err(|text| report.problem(text))
+        .ok();
+    let mut address = place.as_ref().map_or_else(
+        || format!("127.0.0.1:{}", flags.address.port),
+        |place| place.local.clone(),
+    );
     if let Some(place) = &place
-        && let Some((answered, version)) = upgrade::check_predecessor(place, upgrade::OF_MASTER, report).await
+        && let Some((answered, version)) =
+            upgrade::check_predecessor(place, upgrade::OF_MASTER, report).await
     {
-        report.warn(format!("version {version} serves {answered}: it has to end first"));
+        report.warn(format!(
+            "version {version} serves {answered}: it has to end first"
+        ));
         address = answered;
     }
     match flags.registry.storage(flags.election.zk.is_some()) {
-        Ok(Registry::ReplicatedLog { work_dir, .. }) => check_registry(&Path::new(&work_dir).join("replicated_log"), rollback_to, report).await,
-        Ok(_) => report.warn("the registry is kept in memory: agents are forgotten with this master"),
+        Ok(Registry::ReplicatedLog { work_dir, .. }) => {
+            check_registry(
+                &Path::new(&work_dir).join("replicated_log"),
+                rollback_to,
+                report,
+            )
+            .await
+        }
+        Ok(_) => {
+            report.warn("the registry is kept in memory: agents are forgotten with this master")
+        }
         Err(error) => report.problem(error),
     }
     let mut leader = address;
@@ -50,7 +71,10 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
 
 async fn check_registry(path: &Path, rollback_to: Option<Release>, report: &mut Report) {
     if !path.exists() {
-        return report.warn(format!("there is no registry at {} yet: this master learns it from the others", path.display()));
+        return report.warn(format!(
+            "there is no registry at {} yet: this master learns it from the others",
+            path.display()
+        ));
     }
     match read_copy(path).await {
         Ok(registry) => {
@@ -59,7 +83,10 @@ async fn check_registry(path: &Path, rollback_to: Option<Release>, report: &mut 
             let unreachable = registry.unreachable.map_or(0, |slaves| slaves.slaves.len());
             report.fine(format!("the registry at {} can be read: {admitted} admitted agents, {unreachable} unreachable", path.display()));
         }
-        Err(text) => report.problem(format!("the registry at {} cannot be read: {text}", path.display())),
+        Err(text) => report.problem(format!(
+            "the registry at {} cannot be read: {text}",
+            path.display()
+        )),
     }
 }
 
@@ -86,7 +113,13 @@ async fn read_copy(path: &Path) -> Result<Contents, String> {
     let mut last = String::new();
     for _ in 0..COPIES {
         let copy = Temporary::new().and_then(|copy| copy_files(path, &copy.0).map(|()| copy));
-        let copy = copy.map_err(|error| format!("it cannot be copied to {}: {}", std::env::temp_dir().display(), stout::strerror(&error)))?;
+        let copy = copy.map_err(|error| {
+            format!(
+                "it cannot be copied to {}: {}",
+                std::env::temp_dir().display(),
+                stout::strerror(&error)
+            )
+        })?;
         // A copy of a log that is just written may not fit together.
         match read(copy.0.clone()).await {
             Ok(registry) => return Ok(registry),
@@ -109,10 +142,24 @@ fn copy_files(from: &Path, to: &Path) -> std::io::Result<()> {
 }
 
 async fn read(path: PathBuf) -> Result<Contents, String> {
-    let node = Node::bind(Config::loopback()).await.map_err(|error| error.to_string())?;
-    let log = Log::start(node, LogConfig { path, quorum: 1, auto_initialize: false }).await.map_err(|error| error.to_string())?;
+    let node = Node::bind(Config::loopback())
+        .await
+        .map_err(|error| error.to_string())?;
+    let log = Log::start(
+        node,
+        LogConfig {
+            path,
+            quorum: 1,
+            auto_initialize: false,
+        },
+    )
+    .await
+    .map_err(|error| error.to_string())?;
     let mut state = State::new(LogStorage::new(log));
-    let fetched = tokio::time::timeout(std::time::Duration::from_secs(60), state.fetch("registry")).await;
-    let variable = fetched.map_err(|_| "this replica has not recovered")?.map_err(|error| error.to_string())?;
+    let fetched =
+        tokio::time::timeout(std::time::Duration::from_secs(60), state.fetch("registry")).await;
+    let variable = fetched
+        .map_err(|_| "this replica has not recovered")?
+        .map_err(|error| error.to_string())?;
     proto::decode(variable.value().clone()).map_err(|error| error.to_string())
 }
