@@ -1,0 +1,66 @@
+"""A real Docker daemon with live restore."""
+
+import time
+from collections.abc import Callable
+
+from ... import dockerd
+from ...batch import Json
+from ..faults import Fault
+from ..proxy import Proxy
+from ..row import Fails, Runs, Server
+
+#: Seconds. The outage is longer than the executor's timeout for `docker inspect`.
+OUTAGE = 7
+#: No registry listens there, so a pull fails without leaving the cell.
+IMAGE = "127.0.0.1:1/busybox:1"
+
+
+class DockerDaemon(Server):
+    outcomes = {
+        Fault.DOWN: Fails("Cannot connect to the Docker daemon|failed to connect to the docker API"),
+        Fault.RESTARTS: Runs(),
+        Fault.SLOW: Runs(),
+        Fault.HANGS: Fails("did not register within.*Docker"),
+        Fault.TRANSIENT: Runs(),
+        Fault.NONSENSE: Fails("invalid character"),
+        Fault.HUGE: Fails("invalid character"),
+    }
+
+    @staticmethod
+    def prepare() -> str | None:
+        return dockerd.why_not()  # type: ignore[no-any-return]
+
+    def start(self) -> None:
+        self.daemon = dockerd.Dockerd().start("--live-restore")
+        dockerd.docker("tag", dockerd.IMAGE, IMAGE)
+        # The restart comes between the start of a container and its first inspection.
+        calls = rb"GET /v\S+/containers/mesos-\S+/json" if self.fault == Fault.RESTARTS else rb"(GET|POST) /v"
+        self.proxy = Proxy(self.switch, self.directory / "docker.sock", dockerd.SOCKET, calls)
+        self.proxy.start()
+        self.flags = {"containerizers": "docker,mesos", "docker_socket": self.proxy.address}
+
+    def start_server(self) -> None:
+        self.daemon.resume()
+
+    def stop_server(self) -> None:
+        self.daemon.suspend()
+
+    def task(self, name: str, command: Json) -> Json:
+        # Docker would restart a container that is killed without its knowledge.
+        parameters = [{"key": "restart", "value": "always"}]
+        return {"container": {"type": "DOCKER", "docker": {"image": IMAGE, "parameters": parameters}}}
+
+    def restart(self, wait_until_victim_runs: Callable[[], object]) -> None:
+        wait_until_victim_runs()
+        self.down()
+        self.switch.set(None)
+        time.sleep(OUTAGE)
+        self.up()
+
+    def leftovers(self) -> list[str]:
+        return list(dockerd.names("--filter", "status=running", "--filter", "status=restarting"))
+
+    def close(self) -> None:
+        if self.daemon.process.poll() is not None:
+            self.daemon.resume()
+        self.daemon.stop()
