@@ -137,6 +137,8 @@ pub(crate) struct Container {
     pub docker: Option<docker::Facts>,
     pub logger_failure: crate::logger::Failure,
     pub logger_answer: crate::logger::Answer,
+    /// Why its launch failed, known before its cleanup.
+    pub launch_error: std::sync::OnceLock<String>,
     /// For signalling its first process.
     pub process: std::sync::OnceLock<std::sync::Weak<linux::process::Watch>>,
     facts: Mutex<Facts>,
@@ -157,6 +159,7 @@ impl Container {
             owner,
             logger_failure: Arc::default(),
             logger_answer: Mutex::default(),
+            launch_error: std::sync::OnceLock::new(),
             process: std::sync::OnceLock::new(),
             facts: Mutex::new(facts),
             updates: Default::default(),
@@ -280,12 +283,13 @@ impl Shared {
         let _ = job.observe(container.launched(), report).await;
     }
 
-    /// Tells whom it concerns how a launch went.
-    pub(crate) fn was_launched(&self, container: &Container, result: Result<(), String>) {
-        container.launched.send_replace(Some(result.clone()));
-        if container.owner == Owner::Agent {
+    /// Tells whom it concerns how a launch went. Returns false, and does nothing, if that has been reported already.
+    pub(crate) fn was_launched(&self, container: &Container, result: Result<(), String>) -> bool {
+        let is_first = container.launched.send_if_modified(|known| known.is_none() && known.replace(result.clone()).is_none());
+        if is_first && container.owner == Owner::Agent {
             let _ = self.notices.send(Notice::Launched { container: container.id.clone(), result });
         }
+        is_first
     }
 
     /// Ends all containers in this one, which must not be running any more, so that none is added. Comes back when
@@ -391,6 +395,10 @@ impl Containerizer {
         if container.docker.is_some() {
             tokio::spawn(job.run(docker::life::launch(shared, launched, request)));
         } else {
+            // Callers of the API may reuse an ID once its container has ended, so they wait for the cleanup.
+            if owner == Owner::Agent {
+                tokio::spawn(crate::stuck::watch(Arc::clone(&shared), Arc::clone(&container)));
+            }
             tokio::spawn(job.run(life::launch(shared, launched, request)));
         }
         Ok(container)

@@ -3,6 +3,7 @@
 //! Upstream: `src/slave/containerizer/fetcher.cpp`.
 
 pub mod cache;
+mod cause;
 mod size;
 mod uri;
 
@@ -179,15 +180,8 @@ fn environment(config: &Config, info: &FetcherInfo) -> BTreeMap<String, String> 
 /// The error of a fetch whose container is destroyed. It names the first URIs, without credentials and queries.
 pub fn interrupted(container: &ContainerConfig) -> String {
     const NAMED: usize = 5;
-    let quoted = |uri: &str| {
-        let uri = uri.split('?').next().unwrap_or(uri);
-        match uri.split_once("://") {
-            Some((scheme, rest)) => format!("'{scheme}://{}'", rest.rsplit('@').next().unwrap_or(rest)),
-            None => format!("'{uri}'"),
-        }
-    };
     let uris = &container.command_info.uris;
-    let mut names: Vec<String> = uris.iter().take(NAMED).map(|uri| quoted(&uri.value)).collect();
+    let mut names: Vec<String> = uris.iter().take(NAMED).map(|uri| format!("'{}'", cause::redacted(&uri.value))).collect();
     names.extend((uris.len() > NAMED).then(|| "...".to_owned()));
     format!("Container is being destroyed during fetching of {}", names.join(", "))
 }
@@ -195,6 +189,8 @@ pub fn interrupted(container: &ContainerConfig) -> String {
 /// A running fetch.
 pub struct Fetch {
     handle: Handle,
+    log: std::fs::File,
+    uris: Vec<String>,
 }
 
 /// Whether the command's user is not the container's.
@@ -224,7 +220,7 @@ pub fn start(config: &Config, cache: &Cache, container: &ContainerConfig, claims
     })
     .map_err(|error| format!("Failed to execute mesos-fetcher: {}", stout::strerror(&error)))?;
     let handle = Handle::open(pid).map_err(|error| format!("Failed to watch mesos-fetcher: {}", stout::strerror(&error)))?;
-    Ok(Fetch { handle })
+    Ok(Fetch { handle, log: output.stderr, uris: info.items.into_iter().map(|item| item.uri.value).collect() })
 }
 
 impl Fetch {
@@ -234,8 +230,9 @@ impl Fetch {
         match self.handle.reap() {
             Some(0) => Ok(()),
             Some(status) => Err(format!(
-                "Failed to fetch all URIs for container '{container}': {}",
-                launch::wait_status::describe(status)
+                "Failed to fetch all URIs for container '{container}': {}{}",
+                launch::wait_status::describe(status),
+                cause::read(&self.log, &self.uris).map(|cause| format!(": {cause}")).unwrap_or_default()
             )),
             None => Err("No status available from mesos-fetcher".to_owned()),
         }

@@ -11,11 +11,11 @@
 //!
 //! Upstream: `include/mesos/slave/isolator.hpp`, `src/slave/containerizer/mesos/isolator.hpp`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fmt::Debug;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use prost::Message;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerLimitation};
@@ -133,6 +133,11 @@ pub trait Isolator: Debug + Send + Sync {
         Vec::new()
     }
 
+    /// Whether a failed `cleanup` is repeated in the background, because it depends on another program.
+    fn retries_cleanup(&self) -> bool {
+        false
+    }
+
     /// Removes everything; an unknown container is no error. All its processes are gone.
     fn cleanup(&self, _id: &ContainerId) -> Result<(), Error> {
         Ok(())
@@ -144,6 +149,8 @@ pub trait Isolator: Debug + Send + Sync {
 pub struct Isolators {
     all: Vec<Arc<dyn Isolator>>,
     runtime_dir: PathBuf,
+    /// The isolator that is preparing, isolating or cleaning up each container.
+    busy: Mutex<HashMap<ContainerId, String>>,
 }
 
 /// Adds what `other` says to `message`: fields that are set replace, lists are appended.
@@ -155,7 +162,7 @@ fn merge<M: Message + Default>(message: &mut M, other: &M) {
 impl Isolators {
     /// In the order in which they are asked. `runtime_dir` tells which containers belong to no executor.
     pub fn new(all: Vec<Box<dyn Isolator>>, runtime_dir: PathBuf) -> Isolators {
-        Isolators { all: all.into_iter().map(Arc::from).collect(), runtime_dir }
+        Isolators { all: all.into_iter().map(Arc::from).collect(), runtime_dir, busy: Mutex::default() }
     }
 
     /// Appends isolators that are modules.
@@ -164,10 +171,22 @@ impl Isolators {
         self
     }
 
-    fn of(&self, id: &ContainerId) -> impl DoubleEndedIterator<Item = &dyn Isolator> {
+    fn of(&self, id: &ContainerId) -> impl DoubleEndedIterator<Item = &Arc<dyn Isolator>> {
         let (nested, standalone) = (id.parent.is_some(), self.is_standalone(id));
-        let all = self.all.iter().map(|isolator| &**isolator);
-        all.filter(move |isolator| (!nested || isolator.nests()) && (!standalone || isolator.stands_alone()))
+        self.all.iter().filter(move |isolator| (!nested || isolator.nests()) && (!standalone || isolator.stands_alone()))
+    }
+
+    fn while_busy<T>(&self, id: &ContainerId, isolator: &Arc<dyn Isolator>, call: impl FnOnce() -> T) -> T {
+        let busy = || self.busy.lock().unwrap_or_else(PoisonError::into_inner);
+        busy().insert(id.clone(), isolator.name().to_owned());
+        let result = call();
+        busy().remove(id);
+        result
+    }
+
+    /// The name of the isolator that the container's launch or cleanup is waiting for.
+    pub fn blocked_in(&self, id: &ContainerId) -> Option<String> {
+        self.busy.lock().unwrap_or_else(PoisonError::into_inner).get(id).cloned()
     }
 
     fn is_standalone(&self, id: &ContainerId) -> bool {
@@ -189,7 +208,8 @@ impl Isolators {
     pub fn prepare(&self, id: &ContainerId, config: &ContainerConfig, resolved: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
         let mut info = ContainerLaunchInfo::default();
         for isolator in self.of(id) {
-            merge(&mut info, &isolator.prepare(id, if isolator.reads_secrets() { resolved } else { config })?);
+            let config = if isolator.reads_secrets() { resolved } else { config };
+            merge(&mut info, &self.while_busy(id, isolator, || isolator.prepare(id, config))?);
         }
         for namespaces in [&mut info.clone_namespaces, &mut info.enter_namespaces] {
             namespaces.sort_unstable();
@@ -200,7 +220,7 @@ impl Isolators {
 
     /// See [`Isolator::isolate`]. The error is worded as frameworks know it.
     pub fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), Error> {
-        let isolated = self.of(id).try_for_each(|isolator| isolator.isolate(id, pid));
+        let isolated = self.of(id).try_for_each(|isolator| self.while_busy(id, isolator, || isolator.isolate(id, pid)));
         isolated.map_err(|error| Error::wrap("Collect failed", error))
     }
 
@@ -257,9 +277,10 @@ impl Isolators {
         all
     }
 
-    /// Asks all, and gives the errors together.
-    pub fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
-        Error::join("", self.of(id).rev().map(|isolator| isolator.cleanup(id)))
+    /// Asks all. Returns those that failed, with their errors.
+    pub fn cleanup(&self, id: &ContainerId) -> Vec<(Arc<dyn Isolator>, Error)> {
+        let failed = |isolator| Some((Arc::clone(isolator), self.while_busy(id, isolator, || isolator.cleanup(id)).err()?));
+        self.of(id).rev().filter_map(failed).collect()
     }
 }
 

@@ -23,6 +23,7 @@ use proto::mesos::slave::{
 
 use crate::ContainerId;
 use crate::containerizer::{Container, LaunchRequest, Owner, Shared, State};
+use crate::isolator::Isolator;
 use crate::launch_info::Around;
 use crate::process::{self, Handle};
 use crate::release::{Refusal, Release};
@@ -90,7 +91,10 @@ async fn resolve_and_provision(shared: &Shared, container: &Container, config: &
     let Some(image) = info.and_then(|info| info.image.as_ref()) else { return Ok(resolved) };
     let provisioned = tokio::select! {
         provisioned = shared.provisioner.provision(container.name(), image) => provisioned?,
-        () = container.doomed() => return Err("Container is being destroyed during provisioning".to_owned()),
+        () = container.doomed() => {
+            let name = image.docker.as_ref().map_or("", |docker| &docker.name);
+            return Err(format!("Container is being destroyed during provisioning of image '{name}'"));
+        }
     };
     let text = |path: &Path| path.to_string_lossy().into_owned();
     config.rootfs = Some(text(&provisioned.rootfs));
@@ -125,13 +129,16 @@ async fn isolate(shared: &Arc<Shared>, container: &Arc<Container>, pid: i32) -> 
 
 /// A launch that failed: ends what there is and tells the agent, also of the end if that was asked for.
 async fn give_up(shared: &Arc<Shared>, container: &Arc<Container>, handle: Option<Handle>, error: String) {
+    container.launch_error.get_or_init(|| error.clone());
     let status = match &handle {
         Some(handle) => end(shared, container, handle).await,
         None => None,
     };
     container.facts().state = State::Destroying;
     clean_up(shared, container, &ContainerTermination { status, ..ContainerTermination::default() }).await;
-    shared.was_launched(container, Err(error));
+    if !shared.was_launched(container, Err(error)) {
+        return;
+    }
     // Whoever asked before the container was out of the table waits for an answer.
     let termination = ContainerTermination { status, ..ContainerTermination::default() };
     if container.is_doomed() {
@@ -461,8 +468,9 @@ pub(crate) async fn clean_up(shared: &Arc<Shared>, container: &Arc<Container>, t
         switchboard.end(&paths::container(&shared.config.runtime_dir, &container.id)).await;
     }
     let termination = container.with_logger_failure(termination.clone());
-    let removed = blocking(shared, container, move |shared, container| {
-        remove(shared, &container.id, &termination);
+    let owned = Arc::clone(shared);
+    let removed = blocking(shared, container, move |_, container| {
+        remove(&owned, &container.id, &termination);
         Ok(())
     });
     let _ = removed.await;
@@ -475,9 +483,12 @@ pub(crate) async fn clean_up(shared: &Arc<Shared>, container: &Arc<Container>, t
 
 /// What is left of a container without processes. How a nested one ended is kept as long as its root container lives.
 /// Blocks.
-pub(crate) fn remove(shared: &Shared, id: &str, termination: &ContainerTermination) {
+pub(crate) fn remove(shared: &Arc<Shared>, id: &str, termination: &ContainerTermination) {
     let name = ContainerId::parse(id);
-    if let Err(error) = shared.isolators.cleanup(&name) {
+    for (isolator, error) in shared.isolators.cleanup(&name) {
+        if isolator.retries_cleanup() {
+            retry_cleanup(shared, isolator, id);
+        }
         shared.counters.destroy_errors.fetch_add(1, Ordering::Relaxed);
         tracing::error!("Failed to clean up an isolator when destroying container {id}: {error}");
     }
@@ -493,6 +504,22 @@ pub(crate) fn remove(shared: &Shared, id: &str, termination: &ContainerTerminati
         let path = path.display();
         tracing::error!("Failed to checkpoint nested container's termination state to '{path}': {}", stout::strerror(&error));
     }
+}
+
+fn retry_cleanup(shared: &Arc<Shared>, isolator: Arc<dyn Isolator>, id: &str) {
+    let what = format!("clean up '{}' for container {id}", isolator.name());
+    let (shared, id) = (Arc::clone(shared), id.to_owned());
+    crate::retries::in_background(what, move || {
+        let (shared, isolator, id) = (Arc::clone(&shared), Arc::clone(&isolator), id.clone());
+        let attempt = tokio::task::spawn_blocking(move || {
+            // A caller of the API may have launched another container with this ID.
+            if shared.containers().contains_key(&id) {
+                return Err("the ID is in use".to_owned());
+            }
+            isolator.cleanup(&ContainerId::parse(&id)).map_err(String::from)
+        });
+        async { attempt.await.map_err(|error| error.to_string())? }
+    });
 }
 
 fn remove_runtime(runtime_dir: &Path, id: &str) {

@@ -77,8 +77,9 @@ impl Containerizer {
                 return Err(format!("Detected duplicate pid {pid} for container {}", container.container));
             }
         }
+        let is_idle = containers.is_empty();
         let (containers, others) = containers.into_iter().partition(|container| container.kind == Kind::Mesos);
-        docker::recovery::recover(&self.shared, others).await;
+        docker::recovery::recover(&self.shared, others, is_idle).await;
         let containers: Vec<Recoverable> = containers;
         let (mut alive, mut ended) = (Vec::new(), Vec::new());
         let mut sandboxes = BTreeMap::new();
@@ -223,7 +224,7 @@ fn survey(shared: &Shared, known: &BTreeSet<String>, mut sandboxes: BTreeMap<Str
     survey
 }
 
-fn end_orphan(shared: &Shared, id: &str) {
+fn end_orphan(shared: &Arc<Shared>, id: &str) {
     tracing::info!("Cleaning up orphan container {id}");
     let pid = runtime::pid(&shared.config.runtime_dir, id).filter(|pid| is_helper(*pid, id));
     match shared.launcher.destroy(&ContainerId::parse(id), pid) {

@@ -215,7 +215,7 @@ async fn a_failed_fetch_fails_the_launch_with_its_status() {
     let (containerizer, mut exited) = place.containerizer();
     containerizer.launch(place.request("c1", "true", &["/missing"]));
     let error = launched(&mut exited).await.unwrap_err();
-    assert_eq!(error, "Failed to fetch all URIs for container 'c1': exited with status 1");
+    assert!(error.starts_with("Failed to fetch all URIs for container 'c1': exited with status 1: Failed to fetch '/missing': "), "{error}");
     assert!(exited.try_recv().is_err());
     assert!(!place.runtime("c1").exists());
     wait_for(|| containerizer.ids().is_empty()).await;

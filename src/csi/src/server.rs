@@ -129,7 +129,7 @@ impl PluginVolumes for Server {
         state.set_state(State::NodeReady);
         self.runtime.block_on(async {
             let volumes = self.plugin(plugin).await?;
-            volumes.publish_given(&there.volume_id, state).await.map_err(|error| error.to_string())?;
+            volumes.publish_given(&there.volume_id, state).await.map_err(|error| format!("Failed to publish a volume of CSI plugin '{plugin}': {error}"))?;
             Ok(paths::target(volumes.mounts(), &there.volume_id))
         })
     }

@@ -151,6 +151,12 @@ pub fn parse_devices(output: &str) -> impl Iterator<Item = (&str, &str, Vec<&str
     })
 }
 
+/// Whether the client's standard error says that the daemon has no such container or image. It has one exit code for all failures.
+pub fn is_not_found(stderr: &str) -> bool {
+    let stderr = stderr.to_lowercase();
+    ["no such container", "no such image", "no such object"].iter().any(|text| stderr.contains(text))
+}
+
 /// Without a tag docker would get all images of that name.
 fn tagged(image: &str) -> String {
     let name = image.rsplit('/').next().unwrap_or(image);

@@ -14,7 +14,7 @@ mod limits;
 mod run;
 mod secrets;
 
-pub use client::{Docker, Invocation, parse_devices, parse_processes};
+pub use client::{Docker, Invocation, is_not_found, parse_devices, parse_processes};
 pub use container::{Container, container_id, container_name, stop_signal};
 pub use end::End;
 pub use limits::{Limits, Most};

@@ -7,6 +7,8 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::process::Stdio;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, TryRecvError};
+use std::time::Duration;
 
 use nix::unistd::{User, initgroups, setgid, setuid};
 use stout::Bytes;
@@ -16,6 +18,8 @@ use crate::{environment, relay};
 
 /// What is read at a time, and the smallest size of a file.
 const PAGE: usize = 4096;
+/// How long the container's output waits for `logrotate`.
+const ROTATION_TIMEOUT: Duration = Duration::from_secs(30);
 
 fn at_least_a_page(size: &Bytes) -> Result<(), String> {
     if size.0 >= PAGE as u64 { Ok(()) } else { Err(format!("Expected --max_size of at least {PAGE} bytes")) }
@@ -125,6 +129,8 @@ pub(crate) struct Log {
     /// The configuration of `logrotate`, unless it is beside the file.
     in_memory: Option<File>,
     failing: bool,
+    /// Disconnects when a `logrotate` that has exceeded its timeout exits.
+    overdue: Option<Receiver<()>>,
 }
 
 impl Log {
@@ -135,12 +141,12 @@ impl Log {
         let file = file.write(true).create(true).truncate(true).mode(0o644);
         // `logrotate` obeys no file that others can write.
         file.open(format!("{path}.logrotate.conf"))?.write_all(configuration(&path, options, flags.max_size.0).as_bytes())?;
-        Ok(Self { path, most: flags.max_size.0, logrotate: flags.logrotate_path.clone(), file: None, in_memory: None, failing: false })
+        Ok(Self { path, most: flags.max_size.0, logrotate: flags.logrotate_path.clone(), file: None, in_memory: None, failing: false, overdue: None })
     }
 
     /// A file in the working directory. The configuration stays out of the sandbox, where the container could add scripts to it.
     pub(crate) fn for_relay(path: String, rotation: Option<relay::Rotation>) -> io::Result<Self> {
-        let mut log = Self { path, most: u64::MAX, logrotate: String::new(), file: None, in_memory: None, failing: false };
+        let mut log = Self { path, most: u64::MAX, logrotate: String::new(), file: None, in_memory: None, failing: false, overdue: None };
         if let Some(rotation) = rotation {
             let mut file = linux::memory_file::create(c"logrotate.conf")?;
             file.write_all(configuration(&log.path, &rotation.options, rotation.max_size).as_bytes())?;
@@ -166,6 +172,11 @@ impl Log {
     }
 
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        if let Some(rotation) = self.overdue.take() {
+            self.overdue = Some(rotation).filter(|rotation| rotation.try_recv() == Err(TryRecvError::Empty));
+            // It may rename the file at any time.
+            self.file = None;
+        }
         if self.file.as_ref().is_some_and(|(_, size)| size + bytes.len() as u64 > self.most) {
             self.file = None;
             self.rotate();
@@ -180,18 +191,27 @@ impl Log {
         file.write_all(bytes)
     }
 
-    fn rotate(&self) {
+    fn rotate(&mut self) {
         let logrotate = crate::program::Call::new(&self.logrotate).stdout(Stdio::null()).stderr(Stdio::inherit());
         let logrotate = logrotate.args(["--state", &format!("{}.logrotate.state", self.path)]);
         let logrotate = match &self.in_memory {
             Some(file) => file.try_clone().map(|file| logrotate.args(["/proc/self/fd/0"]).stdin(file)),
             None => Ok(logrotate.args([format!("{}.logrotate.conf", self.path)])),
         };
-        let status = logrotate.map_err(crate::program::Error::Start).and_then(|call| Ok(call.run()?.status));
-        match status {
-            Ok(status) if status.success() => {}
-            Ok(status) => report(format_args!("{}: {status}", self.logrotate)),
-            Err(error) => report(format_args!("{}: {error}", self.logrotate)),
+        let (name, (running, rotation)) = (self.logrotate.clone(), mpsc::channel());
+        let started = std::thread::Builder::new().spawn(move || {
+            let _running = running;
+            match logrotate.map_err(crate::program::Error::Start).and_then(|call| Ok(call.run()?.status)) {
+                Ok(status) if status.success() => {}
+                Ok(status) => report(format_args!("{name}: {status}")),
+                Err(error) => report(format_args!("{name}: {error}")),
+            }
+        });
+        if let Err(error) = started {
+            report(format_args!("{}: {error}", self.logrotate));
+        } else if rotation.recv_timeout(ROTATION_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
+            report(format_args!("{} is still running; '{}' is not rotated until it exits", self.logrotate, self.path));
+            self.overdue = Some(rotation);
         }
     }
 }

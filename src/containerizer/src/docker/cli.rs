@@ -67,8 +67,8 @@ pub struct Output {
     pub text: String,
     /// Upstream's text for what went wrong.
     pub result: Result<(), String>,
-    /// Whether it failed because Docker has no such container.
-    pub no_such_container: bool,
+    /// Whether it failed because Docker has no such container or image.
+    pub not_found: bool,
 }
 
 /// Runs a command to its end.
@@ -91,9 +91,8 @@ pub async fn run_in(settings: &Settings, call: Call, words: &[String]) -> Result
         true => Ok(()),
         false => Err(format!("Failed to run '{command}': {}; stderr='{}'", output.ending(), output.stderr)),
     };
-    // The client has one exit code for all failures.
-    let no_such_container = result.is_err() && output.stderr.contains("No such container");
-    Ok(Output { text: output.text(), result, no_such_container })
+    let not_found = result.is_err() && docker::is_not_found(&output.stderr);
+    Ok(Output { text: output.text(), result, not_found })
 }
 
 /// As [`run`], but not for longer than this.

@@ -230,7 +230,7 @@ pub async fn recover(
     let names = containers().map(|(_, facts)| facts.name.as_str());
     let inspected =
         cli::within(settings, timeout, &settings.docker.devices(names, LABEL.0)).await?;
-    if !inspected.no_such_container {
+    if !inspected.not_found {
         inspected.result?;
     }
     let found: HashMap<&str, (&str, Vec<&str>)> = docker::parse_devices(&inspected.text)

@@ -3,6 +3,7 @@
 //! Upstream: `Docker::pull`, `DockerContainerizerProcess::pull`.
 
 use std::path::Path;
+use std::time::Duration;
 
 use proto::mesos::container_info::DockerInfo;
 use proto::mesos::slave::ContainerConfig;
@@ -11,6 +12,9 @@ use super::home::Home;
 use super::user::Image;
 use super::{Settings, cli};
 use crate::queues::{self, Queue};
+
+/// The pauses before the retries of `docker inspect`.
+const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(1500)];
 
 /// What the container is made of: an executor may be in another one than its task says.
 pub fn docker_info(config: &ContainerConfig) -> Option<&DockerInfo> {
@@ -39,8 +43,14 @@ pub async fn pull(settings: &Settings, config: &ContainerConfig) -> Result<Optio
     Ok(find(settings, &info.image).await)
 }
 
-/// Nothing if it is not on this machine.
+/// Nothing if it is not on this machine, or if the daemon keeps failing. A pull then has the error.
 async fn find(settings: &Settings, image: &str) -> Option<Image> {
-    let output = cli::run(settings, &settings.docker.find_image(image)).await.ok()?;
-    output.result.is_ok().then(|| Image::parse(&output.text).unwrap_or_default())
+    let mut pauses = RETRY_PAUSES.into_iter();
+    loop {
+        match cli::run(settings, &settings.docker.find_image(image)).await {
+            Ok(output) if output.result.is_ok() => return Some(Image::parse(&output.text).unwrap_or_default()),
+            Ok(output) if output.not_found => return None,
+            Ok(_) | Err(_) => tokio::time::sleep(pauses.next()?).await,
+        }
+    }
 }

@@ -73,7 +73,7 @@ async fn start(
             let _ = settings.pulls.send(began.elapsed());
             pulled?
         }
-        () = container.doomed() => return Err("Container destroyed while pulling image".to_owned()),
+        () = container.doomed() => return Err("Container destroyed while pulling image: Docker has not provided it yet".to_owned()),
     };
     let image_config = match image.as_ref().zip(container.docker.as_ref()) {
         Some((image, facts)) => gpus::image_config(shared, settings, &facts.name, &request.config, image).await,
@@ -171,13 +171,20 @@ pub(crate) async fn watch(shared: Arc<Shared>, container: Arc<Container>, handle
 /// Ends a container, by docker or without it. One that is not there is no error.
 pub(super) async fn stop(settings: &Settings, container: &Container) {
     let Some(facts) = &container.docker else { return };
-    let patience = Duration::from_nanos(settings.stop_timeout.as_nanos().saturating_add(STOP_PATIENCE.as_nanos()));
-    let stopped = cli::within(settings, patience, &settings.docker.stop(&facts.name, settings.stop_timeout)).await;
-    if let Err(error) = stopped.and_then(|output| if output.no_such_container { Ok(()) } else { output.result }) {
+    if let Err(error) = docker_stop(settings.clone(), facts.name.clone()).await {
         tracing::warn!("Killing the processes of container {} without docker: {error}", container.id);
         let name = facts.name.clone();
         let _ = tokio::task::spawn_blocking(move || kill_processes_of(&name)).await;
+        // A daemon that returns may start the container after all, or restart it.
+        let (settings, name) = (settings.clone(), facts.name.clone());
+        crate::retries::in_background(format!("stop Docker container {name}"), move || docker_stop(settings.clone(), name.clone()));
     }
+}
+
+async fn docker_stop(settings: Settings, name: String) -> Result<(), String> {
+    let patience = Duration::from_nanos(settings.stop_timeout.as_nanos().saturating_add(STOP_PATIENCE.as_nanos()));
+    let output = cli::within(&settings, patience, &settings.docker.stop(&name, settings.stop_timeout)).await?;
+    if output.not_found { Ok(()) } else { output.result }
 }
 
 /// All processes in a container have its name in their environment, unless they overwrote that.

@@ -3,7 +3,7 @@
 //!
 //! Upstream: `recover`, `_recover`, `__recover` of `DockerContainerizerProcess`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use docker::{container_id, container_name};
@@ -19,6 +19,8 @@ use crate::recovery::{Found, Kind, Neighbours, Recoverable, take_over};
 
 /// A daemon that is about to start itself may take its time.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// How long containers wait for the list. Only the names that agents before 1.4 chose are unknown without it.
+const LIST_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// One in so many failed attempts is logged.
 const ATTEMPTS_PER_WARNING: u32 = 30;
@@ -37,8 +39,18 @@ async fn with_retries<T, F: Future<Output = Result<T, String>>>(request: impl Fn
     }
 }
 
-/// Takes containers over; comes back before the orphans are gone. Waits for the Docker daemon.
-pub(crate) async fn recover(shared: &Arc<Shared>, containers: Vec<Recoverable>) {
+/// The names of all containers that look like ours, one a line. Waits for the Docker daemon.
+async fn list(settings: &Settings) -> String {
+    let request = || async {
+        let listed = cli::within(settings, PATIENCE, &settings.docker.list()).await?;
+        listed.result.map(|()| listed.text)
+    };
+    with_retries(request).await
+}
+
+/// Takes containers over; comes back before the orphans are gone. An agent that `is_idle` has no executor that would give up on
+/// it, so it waits for the Docker daemon instead of accepting tasks that would fail.
+pub(crate) async fn recover(shared: &Arc<Shared>, containers: Vec<Recoverable>, is_idle: bool) {
     let Some(settings) = shared.config.docker.clone() else {
         for container in containers {
             tracing::warn!("Container {} is one of docker, which is not among --containerizers", container.container);
@@ -46,12 +58,9 @@ pub(crate) async fn recover(shared: &Arc<Shared>, containers: Vec<Recoverable>) 
         }
         return;
     };
-    let list = || async {
-        let listed = cli::within(&settings, PATIENCE, &settings.docker.list()).await?;
-        listed.result.clone().map(|()| listed)
-    };
-    let listed = with_retries(list).await;
-    let names = listed.text.lines().filter_map(|name| Some((container_id(name)?, name)));
+    let timeout = if is_idle { std::time::Duration::MAX } else { LIST_TIMEOUT.to_std() };
+    let listed = tokio::time::timeout(timeout, list(&settings)).await.ok();
+    let names = listed.iter().flat_map(|listed| listed.lines()).filter_map(|name| Some((container_id(name)?, name)));
     let mut names: BTreeMap<&str, &str> = names.collect();
     let (mut alive, mut ended) = (Vec::new(), Vec::new());
     for container in containers {
@@ -72,23 +81,34 @@ pub(crate) async fn recover(shared: &Arc<Shared>, containers: Vec<Recoverable>) 
         shared.containers().insert(container.id.clone(), Arc::clone(&container));
         tokio::spawn(life::watch(Arc::clone(shared), container, handle));
     }
-    let is_known = |id: &str| shared.containers().contains_key(id) || ended.iter().any(|(container, _)| container.id == id);
-    // Executors with containers of their own (`--docker_mesos_image`), which the agent had no time to write down.
-    let executors = listed.text.lines().filter(|name| name.strip_suffix(EXECUTOR).and_then(container_id).is_some_and(|id| !is_known(id)));
+    tokio::spawn(end(Arc::clone(shared), settings, ended, listed));
+}
+
+/// The containers that no agent knows. `listed` may be newer than the recovery.
+fn orphans(shared: &Shared, listed: &str, ended: &BTreeSet<String>) -> Vec<String> {
     let neighbours = Neighbours::new(&shared.config);
-    let is_foreign = |name: &str| container_id(name.strip_suffix(EXECUTOR).unwrap_or(name)).is_some_and(|id| neighbours.own(id));
-    let orphans = names.into_values().chain(executors).filter(|name| settings.kill_orphans && !is_foreign(name)).map(str::to_owned).collect();
-    tokio::spawn(end(Arc::clone(shared), settings, ended, orphans));
+    let is_orphan = |id: &str| !shared.containers().contains_key(id) && !ended.contains(id) && !neighbours.own(id);
+    // With `--docker_mesos_image`, executors have containers of their own.
+    let id = |name| container_id(str::strip_suffix(name, EXECUTOR).unwrap_or(name));
+    listed.lines().filter(|name| id(name).is_some_and(is_orphan)).map(str::to_owned).collect()
 }
 
 /// `ended` are containers whose executor is gone, with its process if it had one.
-async fn end(shared: Arc<Shared>, settings: Settings, ended: Vec<(Arc<Container>, Option<i32>)>, orphans: Vec<String>) {
+async fn end(shared: Arc<Shared>, settings: Settings, ended: Vec<(Arc<Container>, Option<i32>)>, listed: Option<String>) {
+    let ended_ids = ended.iter().map(|(container, _)| container.id.clone()).collect();
     for (container, pid) in ended {
         life::stop(&settings, &container).await;
         life::clean_up(&shared, &container).await;
         shared.exited(&container.id, pid.map(|_| ContainerTermination::default()));
     }
-    for name in orphans {
+    if !settings.kill_orphans {
+        return;
+    }
+    let listed = match listed {
+        Some(listed) => listed,
+        None => list(&settings).await,
+    };
+    for name in orphans(&shared, &listed, &ended_ids) {
         tracing::info!("Removing the orphaned docker container {name}");
         let stopped = cli::run(&settings, &settings.docker.stop(&name, settings.stop_timeout)).await;
         let removed = cli::run(&settings, &settings.docker.remove(&name)).await;

@@ -58,6 +58,7 @@ fn dvdcli(calls: &Limiter, call: &str, seconds: u64, (driver, name): (&str, &str
     let _slot = calls.enter_blocking(&format!("{call} {driver}"));
     match program::call("dvdcli").args(arguments).args(options).timeout(Duration::from_secs(seconds)).run() {
         Ok(output) if output.status.success() => Ok(output.text().trim().to_owned()),
+        Ok(output) if output.status.code().is_none() => Err(Error::program(format!("'dvdcli' {}", output.ending()))),
         Ok(output) => Err(Error::program(format!("Unexpected termination of the subprocess: {}", output.stderr))),
         Err(program::Error::TimedOut(_)) => Err(Error::timed_out(format!("'{call}' timed out in {seconds}secs"))),
         Err(error) => Err(Error::wrap("Failed to execute 'dvdcli'", error)),
@@ -89,7 +90,12 @@ impl Driver for Dvdcli {
         let options = asked.driver_options.iter().flat_map(|options| &options.parameter);
         let options: std::collections::BTreeMap<&str, &str> = options.map(|one| (one.key.as_str(), one.value.as_str())).collect();
         let options: Vec<String> = options.iter().map(|(key, value)| format!("--volumeopts={key}={value}")).collect();
-        mount(self, (asked.driver(), &asked.name), &options)
+        let path = mount(self, (asked.driver(), &asked.name), &options)?;
+        if let Err(error) = std::fs::metadata(&path) {
+            let start: String = path.chars().take(200).collect();
+            return Err(Error::io(format_args!("'dvdcli' printed {start:?} as the mount point of volume '{}'", asked.name), &error));
+        }
+        Ok(path)
     }
 
     fn unmount(&self, (driver, name): &Key) -> Result<(), Error> {

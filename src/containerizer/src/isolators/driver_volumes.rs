@@ -262,11 +262,22 @@ impl<D: Driver> Isolator for DriverVolumes<D> {
         Ok(ContainerLaunchInfo { clone_namespaces, mounts: mounts.into_iter().flatten().collect(), ..Default::default() })
     }
 
+    fn retries_cleanup(&self) -> bool {
+        true
+    }
+
     fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
+        // After a failure, only the checkpoint has the volumes that are left.
+        if !lock(&self.containers).contains_key(id) {
+            self.read(id)?;
+        }
         let Some(keys) = lock(&self.containers).remove(id) else { return Ok(()) };
-        let errors: Vec<Error> = keys.iter().filter_map(|key| self.unmount(key).err()).collect();
+        let (left, errors): (Vec<Key>, Vec<Error>) = keys.iter().filter_map(|key| Some((key.clone(), self.unmount(key).err()?))).unzip();
         if !errors.is_empty() {
-            // What is written down is tried again when the agent starts.
+            // Drivers that count calls must not unmount the others twice.
+            if left.len() < keys.len() {
+                let _ = checkpoint::write_synced(&self.of(id).join("volumes"), &self.driver.encode(&left));
+            }
             return Err(Error::joined("\n", errors));
         }
         let directory = self.of(id);

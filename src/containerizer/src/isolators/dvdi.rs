@@ -302,6 +302,10 @@ impl Isolator for Dvdi {
         Ok(info)
     }
 
+    fn retries_cleanup(&self) -> bool {
+        true
+    }
+
     fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         if self.shared {
             Ok(())

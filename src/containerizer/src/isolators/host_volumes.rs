@@ -87,10 +87,12 @@ fn from_sandbox(directory: &Path, path: &Path) -> Result<PathBuf, Error> {
 
 /// A path of the host. One that does not exist is made if it is below one of `creatable`.
 fn from_host(path: PathBuf, creatable: &Creatable) -> Result<PathBuf, Error> {
-    if path.exists() {
-        return Ok(path);
-    }
     let shown = path.display();
+    match path.metadata() {
+        Ok(_) => return Ok(path),
+        Err(error) if matches!(error.raw_os_error(), Some(libc::ENOENT | libc::ENOTDIR | libc::ELOOP)) => {}
+        Err(error) => return Err(Error::io(format_args!("Failed to access path '{shown}' in HOST_PATH volume"), &error)),
+    }
     if creatable.directories.is_empty() {
         return Err(Error::refused(format!("Path '{shown}' in HOST_PATH volume does not exist")));
     }

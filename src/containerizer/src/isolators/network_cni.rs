@@ -370,6 +370,10 @@ impl Isolator for NetworkCni {
         Ok(ContainerStatus { network_infos: network_infos.collect::<Result<_, _>>()?, ..ContainerStatus::default() })
     }
 
+    fn retries_cleanup(&self) -> bool {
+        true
+    }
+
     fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         let Some(container) = self.containers().get(id).cloned() else { return Ok(()) };
         if self.attachable.is_some() && !container.shares {

@@ -5,13 +5,14 @@
 use std::time::Instant;
 
 use docker::{Container, Docker};
-use launch::program::Running;
-use launch::{error, wait_status, warning};
+use launch::program::{Output, Running};
+use launch::{error, warning};
 use stout::Duration;
 
 use super::client;
 
 const INTERVAL: Duration = Duration::from_millis(500);
+const OUTAGE_INTERVAL: Duration = Duration::from_secs(2);
 /// A daemon that hangs may answer the next one.
 const PATIENCE: Duration = Duration::from_secs(5);
 
@@ -37,7 +38,7 @@ impl Inspection {
         Inspection { command: docker.inspect(container), state: State::Waiting(now), over: false }
     }
 
-    /// The container runs no more: the next answer counts, whatever it is.
+    /// `docker run` has ended: the next answer of the daemon is final.
     pub fn is_over(&mut self, now: Instant) {
         self.over = true;
         if matches!(self.state, State::Waiting(_)) {
@@ -89,22 +90,21 @@ impl Inspection {
         if !process.has_exited(pid) {
             return None;
         }
-        if wait_status::succeeded(status) {
-            let output = client::answer(process, status);
-            match Container::parse(&output) {
-                Ok(container) if container.started => return Some(Some((container, output))),
-                Ok(_) => {}
-                Err(why) => {
-                    error!("Unable to create container: {why}");
-                    return Some(None);
-                }
-            }
-        }
-        if *last {
+        let output = process.output(status).ok();
+        // A daemon that is down or answers nonsense says nothing about the container.
+        let answered = match output.as_ref().filter(|output| output.status.success()).map(Output::text) {
+            Some(text) => match Container::parse(&text) {
+                Ok(container) if container.started => return Some(Some((container, text))),
+                parsed => parsed.inspect_err(|why| error!("Unable to create container: {why}")).is_ok(),
+            },
+            None => output.is_some_and(|output| docker::is_not_found(&output.stderr)),
+        };
+        if *last && answered {
             return Some(None);
         }
-        self.state = State::Waiting(now + INTERVAL.to_std());
-        if self.over {
+        let pause = if *last { OUTAGE_INTERVAL } else { INTERVAL };
+        self.state = State::Waiting(now + pause.to_std());
+        if self.over && answered {
             self.is_over(now);
         }
         None

@@ -30,6 +30,9 @@ use crate::{Environment, Failed, Notice, Transport, v0};
 /// How often the container's process is checked if the kernel has no pidfd.
 const POLL_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
+/// The exit codes of a `docker run` that has lost the daemon. A container can have them too.
+const CLIENT_FAILURES: [i32; 2] = [1, 125];
+
 /// Runs the program; gives its exit status.
 pub fn main(arguments: &[String]) -> i32 {
     program::main(arguments, DockerExecutorFlags::defaults(), |flags, variables| run(&flags.container, variables))
@@ -106,6 +109,8 @@ fn run(flags: &ContainerFlags, mut variables: BTreeMap<String, String>) -> Resul
         checks: Checks::default(),
         run: None,
         run_ended: None,
+        unconfirmed_end: None,
+        never_inspected: false,
         reconnection: None,
         stop_signal: libc::SIGTERM,
         inspection: None,
@@ -131,6 +136,10 @@ struct Shell<'a> {
     run: Option<Running>,
     /// When `docker run` ended. With the parameter `detach` it succeeds while the container runs.
     run_ended: Option<SystemTime>,
+    /// The wait status of a `docker run` that may have lost the daemon, until `docker inspect` shows whether the container runs.
+    unconfirmed_end: Option<i32>,
+    /// Whether `docker inspect` was given up.
+    never_inspected: bool,
     reconnection: Option<Reconnection>,
     /// What `docker stop` would send first.
     stop_signal: i32,
@@ -231,6 +240,10 @@ impl Shell<'_> {
             self.run_ended = Some(SystemTime::now());
             if let Some(inspection) = &mut self.inspection {
                 inspection.is_over(now);
+                if CLIENT_FAILURES.map(wait_status::from_exit_code).contains(&status) {
+                    self.unconfirmed_end = Some(status);
+                    return;
+                }
             }
             self.decide(now, Input::Ended(status));
         } else if let Some(found) = self.inspection.as_mut().and_then(|one| one.reaped(now, pid, status)) {
@@ -243,6 +256,9 @@ impl Shell<'_> {
             self.stop_signal = signal.as_deref().and_then(signal_number).unwrap_or(libc::SIGTERM);
             if let Some(ended) = self.run_ended.filter(|_| self.container_runs()) {
                 self.reconnect(now, ended);
+            }
+            if let Some(status) = self.unconfirmed_end.take().filter(|_| self.reconnection.is_none()) {
+                self.decide(now, Input::Ended(status));
             }
             let found = found.map(|(container, output)| (container, self.settings.without_secrets(output)));
             self.decide(now, Input::Inspected(found));
@@ -335,7 +351,9 @@ impl Shell<'_> {
                     Err(message) => return Some(Input::NotRun(message)),
                 }
             }
-            Effect::StopInspecting => self.inspection = None,
+            // Only the answer can end the task.
+            Effect::StopInspecting if self.unconfirmed_end.is_some() => {}
+            Effect::StopInspecting => (self.inspection, self.never_inspected) = (None, true),
             Effect::StartChecks(task, pid) => self.checks.start(now, &task, &self.place(pid)),
             Effect::StopChecks => self.checks.stop(),
             Effect::Explain => match client::query(&self.settings.docker.inspect(&self.settings.name)) {
@@ -346,7 +364,11 @@ impl Shell<'_> {
                 }
             },
             Effect::Stop(patience) => return self.stop(patience).err().map(Input::NotStopped),
-            Effect::Exit(status) => self.exit = Some(self.exit.unwrap_or(status)),
+            Effect::Exit(status) => {
+                // After a failure the agent stops the container, whose end Docker has not confirmed and which it might restart.
+                let unconfirmed = self.never_inspected || self.reconnection.is_some() || self.run.is_some();
+                self.exit.get_or_insert(if unconfirmed { 1 } else { status });
+            }
         }
         None
     }

@@ -114,9 +114,10 @@ impl Attachment<'_> {
             return Ok(ended.text());
         }
         let (what, name) = (if action == Action::Add { "attach" } else { "detach" }, &network.name);
+        let signal = if ended.status.code().is_none() { format!("it {}, ", ended.ending()) } else { String::new() };
         let to = if action == Action::Add { "to" } else { "from" };
         Err(Error::program(format!(
-            "The CNI plugin '{shown}' failed to {what} container {} {to} CNI network '{name}': stdout='{}', stderr='{}'",
+            "The CNI plugin '{shown}' failed to {what} container {} {to} CNI network '{name}': {signal}stdout='{}', stderr='{}'",
             self.id, ended.excerpt(), ended.stderr
         )))
     }

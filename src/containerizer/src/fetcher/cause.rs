@@ -1,0 +1,52 @@
+//! Why a fetch failed. The fetcher, ours or that of Apache Mesos, says so only in the sandbox's `stderr`.
+
+use std::fs::File;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::FileExt;
+
+/// The prefix of the cause in the fetcher's log.
+const MARK: &str = "EXIT with status 1: ";
+/// How much of the end of the log is searched.
+const TAIL: u64 = 16 << 10;
+const LONGEST_CAUSE: usize = 1000;
+
+/// A URI without credentials and query.
+pub(super) fn redacted(uri: &str) -> String {
+    let uri = uri.split('?').next().unwrap_or(uri);
+    match uri.split_once("://") {
+        Some((scheme, rest)) => format!("{scheme}://{}", rest.rsplit('@').next().unwrap_or(rest)),
+        None => uri.to_owned(),
+    }
+}
+
+/// `log` is open only for writing. Blocks.
+pub(super) fn read(log: &File, uris: &[String]) -> Option<String> {
+    let length = log.metadata().ok().filter(std::fs::Metadata::is_file)?.len();
+    let mut tail = vec![0; length.min(TAIL) as usize];
+    let readable = File::open(format!("/proc/self/fd/{}", log.as_raw_fd())).ok()?;
+    readable.read_exact_at(&mut tail, length.saturating_sub(TAIL)).ok()?;
+    find(&String::from_utf8_lossy(&tail), uris)
+}
+
+fn find(log: &str, uris: &[String]) -> Option<String> {
+    // The longest first, because one may contain another. Errors about the file have only the last part of its URI.
+    let mut uris: Vec<&str> = uris.iter().map(|uri| uri.trim_start()).collect();
+    uris.sort_by_key(|uri| std::cmp::Reverse(uri.len()));
+    let cause = log.rsplit_once(MARK)?.1.to_owned();
+    let cause = uris.iter().fold(cause, |cause, uri| cause.replace(uri, &redacted(uri)));
+    let queries = uris.iter().filter_map(|uri| uri.split_once('?')).flat_map(|(_, query)| [Some(query), query.rsplit('/').next()]);
+    let cause = queries.flatten().filter(|query| !query.is_empty()).fold(cause, |cause, query| cause.replace(query, "..."));
+    Some(cause.lines().next()?.chars().take(LONGEST_CAUSE).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_cause_has_no_credentials() {
+        let uri = "https://me:hunter2@host/a.tar?token=hunter2";
+        let log = format!("I1 Fetching '{uri}'\nE1 EXIT with status 1: Failed to fetch '{uri}': bad '/s/a.tar?token=hunter2'\n");
+        let cause = super::find(&log, &[uri.to_owned()]).unwrap();
+        assert_eq!(cause, "Failed to fetch 'https://host/a.tar': bad '/s/a.tar?...'");
+        assert_eq!(super::find("I1 Fetching\n", &[]), None);
+    }
+}
