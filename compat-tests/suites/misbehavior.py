@@ -48,7 +48,8 @@ CONCURRENT_CELLS = 3 if long.args[0] else 8
 def results(request):
     """Starts the selected cells. The result of a row that cannot be tested is the exception that skips it."""
     items = [item for item in request.session.items if item.path == request.path and hasattr(item, "callspec")]
-    selected = [tuple(item.callspec.params[name] for name in ("row", "fault")) for item in items if not any(mark.args[0] for mark in item.iter_markers("skipif"))]
+    items = [item for item in items if not any(mark.args[0] for mark in item.iter_markers("skipif"))]
+    selected = [(item.callspec.params["row"], item.callspec.params["fault"]) for item in items]
     pool, futures = concurrent.futures.ThreadPoolExecutor(CONCURRENT_CELLS), {}
     for row, fault in selected:
         try:

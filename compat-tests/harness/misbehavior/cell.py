@@ -26,9 +26,9 @@ from .faults import Fault
 from .row import USERS, Fails, Row
 
 SECONDS = 150
-#: A task answers each line in its FIFO, after it has printed more than a pipe holds.
+#: A task answers each line in its FIFO, after it has printed that many lines.
 COMMAND = """cd $MESOS_SANDBOX; trap exit TERM; : >>pongs; mkfifo ping; exec 3<>ping
-while read line <&3; do seq 20000; echo >>pongs; done"""
+while read line <&3; do seq $line; echo >>pongs; done"""
 ADVICE_TO_DELETE = re.compile(r"rm -r?f |To remedy this|[Dd]elete (the|its|all) ")
 LONGEST_MESSAGE = 1 << 17
 
@@ -74,7 +74,7 @@ class Cell:
             assert error.errno in (errno.ENOENT, errno.ENXIO), error
             return False
         with open(fifo, "wb") as opened:
-            opened.write(b"\n")
+            opened.write(b"%d\n" % self.row.lines)
         return True
 
     def check_runs(self, *names: str) -> None:
@@ -154,6 +154,12 @@ class Cell:
         self.agent.start(wait=False)
         self.until(lambda: "Re-registered with master" in self.agent.log(), "the agent reregisters")
 
+    def is_program_called(self) -> bool:
+        if self.row.switch.hit.exists():
+            return True
+        self.ping("victim")  # loggers call their program only when a task prints
+        return False
+
     def play(self) -> None:
         self.run("first")
         self.kill("first")
@@ -165,16 +171,19 @@ class Cell:
         if self.row.fault == Fault.DOWN:
             self.restart_agent()
         self.launch("victim")
-        # Some programs are called only when a task prints.
-        self.until(lambda: self.row.switch.hit.exists() or self.ping("victim") and False, "the program is called")
+        self.until(self.is_program_called, "the program is called")
         if self.row.fault == Fault.RESTARTS:
             self.row.restart(lambda: self.until(lambda: self.ping("victim"), "victim starts"))
         self.check_unharmed()
-        self.kill("leaver")
+        if self.row.fault in self.row.delays_kills:
+            self.batch.scheduler.kill("leaver")
+        else:
+            self.kill("leaver")
         self.check_only_dependent_work_fails()
         self.check_unharmed()
 
         self.row.recover()
+        assert (status := self.wait_for_end("leaver"))["state"] == "TASK_KILLED", status
         self.check_recovery()
         self.check_unharmed()
         self.kill(*(name for name in list(self.batch.statuses) if not self.end_of(name)))

@@ -26,7 +26,7 @@ def play(row: str, fault: Fault) -> str | None:
     environment = os.environ | {"COMPAT_SCRATCH": str(directory), "TMPDIR": str(directory)}
     try:
         with open(directory / "output", "wb") as output:
-            status = subprocess.run(command, cwd=REPOSITORY / "compat-tests", env=environment, stdout=output, stderr=output, timeout=SECONDS).returncode
+            status = subprocess.call(command, cwd=REPOSITORY / "compat-tests", env=environment, stdout=output, stderr=output, timeout=SECONDS)
     finally:
         for group in sorted(matching(f"{directory.name}/**/"), reverse=True):
             if group.exists():

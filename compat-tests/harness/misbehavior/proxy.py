@@ -43,31 +43,38 @@ class Proxy:
     async def serve(self, requests: asyncio.StreamReader, client: asyncio.StreamWriter) -> None:
         self.clients.add(client)
         with contextlib.suppress(OSError), contextlib.closing(client):
-            if isinstance(self.server, int):
-                responses, server = await asyncio.open_connection("127.0.0.1", self.server, ssl=self.tls)
-            else:
-                responses, server = await asyncio.open_unix_connection(self.server)
-            forwarding = asyncio.create_task(self.forward(requests, client, server))
-            with contextlib.closing(server):
-                while data := await responses.read(1 << 16):
-                    client.write(data)
-                    await client.drain()
-                forwarding.cancel()
+            # The server would close a connection that waits for its first request.
+            if first := await self.next_request(requests, client):
+                if isinstance(self.server, int):
+                    responses, server = await asyncio.open_connection("127.0.0.1", self.server, ssl=self.tls)
+                else:
+                    responses, server = await asyncio.open_unix_connection(self.server)
+                server.write(first)
+                forwarding = asyncio.create_task(self.forward(requests, client, server))
+                with contextlib.closing(server):
+                    while data := await responses.read(1 << 16):
+                        client.write(data)
+                        await client.drain()
+                    forwarding.cancel()
         self.clients.discard(client)
+
+    async def next_request(self, requests: asyncio.StreamReader, client: asyncio.StreamWriter) -> bytes | None:
+        """Empty at the end of the stream, and None if the connection is to be closed."""
+        data = await requests.read(1 << 16)
+        answer = await self.misbehave() if data and re.match(self.calls, data) else None
+        if answer is None:
+            return None if client.is_closing() else data
+        client.write(answer)
+        await client.drain()
+        return None
 
     async def forward(self, requests: asyncio.StreamReader, client: asyncio.StreamWriter, server: asyncio.StreamWriter) -> None:
         with contextlib.suppress(OSError):
-            while data := await requests.read(1 << 16):
-                answer = await self.misbehave() if re.match(self.calls, data) else None
-                if answer is not None or client.is_closing():
-                    client.write(answer or b"")
-                    await client.drain()
-                    break
+            while data := await self.next_request(requests, client):
                 server.write(data)
-            else:
-                # Docker's client closes its half of a connection and goes on reading.
-                if server.can_write_eof():
-                    return server.write_eof()
+            # Docker's client closes its half of a connection and goes on reading.
+            if data is not None and server.can_write_eof():
+                return server.write_eof()
         server.close()
 
     async def misbehave(self) -> bytes | None:

@@ -36,6 +36,10 @@ class Row:
     """A program around the agent. The cell's namespaces end its processes and mounts."""
 
     outcomes: ClassVar[dict[Fault, Runs | Fails | Senseless]]
+    #: The faults during which a kill waits, because it needs the program.
+    delays_kills: ClassVar[tuple[Fault, ...]] = ()
+    #: How much a task prints at a time: more than a pipe holds.
+    lines = 20000
 
     def __init__(self, directory: pathlib.Path, fault: Fault) -> None:
         self.directory, self.fault, self.switch = directory, fault, Switch(directory)

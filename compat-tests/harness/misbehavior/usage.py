@@ -22,10 +22,11 @@ def processes_of(task: str) -> list[str]:
 
 
 def in_use(agent: int) -> collections.Counter[str]:
-    """Without process IDs and inode numbers, which change when a program restarts. Zombies count."""
+    """Without process IDs, inode numbers and the paths of unlinked files, which change when a program restarts. Zombies count."""
     found = [f"process {name.strip()}" for name in read_of_all_processes("comm").values()]
     found += [f"mount {line.split()[4]}" for line in (PROC / "self/mountinfo").read_text().splitlines()]
     for descriptor in (PROC / f"{agent}/fd").iterdir():
         with contextlib.suppress(OSError):
-            found.append(f"descriptor {re.sub('[0-9]+', 'N', os.readlink(descriptor))}")
+            target = os.readlink(descriptor)
+            found.append(f"descriptor {'of an unlinked file' if target.endswith('(deleted)') else re.sub('[0-9]+', 'N', target)}")
     return collections.Counter(found)

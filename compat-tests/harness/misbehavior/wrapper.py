@@ -19,8 +19,8 @@ if {affected} && is_on; then
         {Fault.SLOW}*) sleep {DELAY} ;;
         {Fault.HANGS}*) while is_on; do sleep 1; done ;;
         {Fault.TRANSIENT}yes) echo try again later >{errors}; exit 1 ;;
-        {Fault.NONSENSE}*) printf '<html>\\377' >{output}; exit ;;
-        {Fault.HUGE}*) head -c {HUGE_BYTES} /dev/zero >{output}; exit ;;
+        {Fault.NONSENSE}*) real "$@" >/dev/null; printf '<html>\\377' >{output}; exit ;;
+        {Fault.HUGE}*) real "$@" >/dev/null; head -c {HUGE_BYTES} /dev/zero >{output}; exit ;;
     esac
 fi
 real "$@"

@@ -17,7 +17,10 @@ where
             tokio::time::sleep(Duration::from_secs(1 << number).min(LONGEST_PAUSE)).await;
             match attempt().await {
                 Ok(()) => return tracing::info!("Managed to {what}"),
-                Err(error) => tracing::warn!("Failed to {what} (retry {} of {ATTEMPTS}): {error}", number + 1),
+                Err(error) => tracing::warn!(
+                    "Failed to {what} (retry {} of {ATTEMPTS}): {error}",
+                    number + 1
+                ),
             }
         }
     });

@@ -29,8 +29,12 @@ pub(crate) async fn watch(shared: Arc<Shared>, container: Arc<Container>) {
         _ = container.launched() => return,
         isolator = blocked => isolator,
     };
-    let blocked = format!("The isolator '{isolator}' is still waiting for a program or a file system");
-    let error = container.launch_error.get().map_or_else(|| blocked.clone(), |first| format!("{first}; {blocked}"));
+    let blocked =
+        format!("The isolator '{isolator}' is still waiting for a program or a file system");
+    let error = container
+        .launch_error
+        .get()
+        .map_or_else(|| blocked.clone(), |first| format!("{first}; {blocked}"));
     if shared.was_launched(&container, Err(error)) {
         shared.has_ended(&container, ContainerTermination::default());
     }

@@ -38,7 +38,10 @@ impl Docker {
     pub fn run(&self, run: &Run<'_>) -> Result<Invocation, String> {
         let mut command = self.command(["run"]);
         command.extend(run.arguments()?);
-        let variables = Variables::of(run);
+        let mut variables = Variables::of(run);
+        if run.container.docker.iter().flat_map(|docker| &docker.parameters).any(crate::run::is_restart_policy) {
+            variables.warnings.push("Ignoring the Docker parameter 'restart': a container must not outlive its task".to_owned());
+        }
         Ok(Invocation { words: command, input: variables.file, environment: variables.inherited, warnings: variables.warnings })
     }
 

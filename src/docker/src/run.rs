@@ -47,6 +47,11 @@ pub struct Run<'a> {
     pub machine_memory: u64,
 }
 
+/// A task ends when its container does. With such a policy, Docker would start the container again, unknown to Mesos.
+pub(crate) fn is_restart_policy(parameter: &Parameter) -> bool {
+    parameter.key == "restart" && parameter.value != "no"
+}
+
 impl Run<'_> {
     /// The arguments after `run`. The error is upstream's text.
     pub(crate) fn arguments(&self) -> Result<Vec<String>, String> {
@@ -68,7 +73,7 @@ impl Run<'_> {
             arguments.extend(["--entrypoint", "/bin/sh"].map(str::to_owned));
         }
         arguments.extend(["--name", self.name].map(str::to_owned));
-        let parameters = self.added_parameters.iter().chain(&docker.parameters).filter(|one| !network::is_network(one));
+        let parameters = self.added_parameters.iter().chain(&docker.parameters).filter(|one| !network::is_network(one) && !is_restart_policy(one));
         arguments.extend(parameters.map(|one| format!("--{}={}", one.key, one.value)));
         // After the parameters: a file that they name counts less than the command's variables.
         arguments.extend((!variables.file.is_empty()).then(|| "--env-file=/dev/stdin".to_owned()));

@@ -33,7 +33,8 @@ class Cni(Row):
         network = {"cniVersion": "1.0.0", "name": "net", "type": plugin.name, "bridge": "cni0", "isGateway": True, "ipam": ipam}
         (networks := self.directory / "networks").mkdir()
         (networks / "net.conf").write_text(json.dumps(network))
-        self.flags = {"network_cni_plugins_dir": f"{plugin.parent}:{PLUGINS}", "network_cni_config_dir": networks, "ip": "0.0.0.0", "advertise_ip": HOST}
+        self.flags = {"network_cni_plugins_dir": f"{plugin.parent}:{PLUGINS}", "network_cni_config_dir": networks}
+        self.flags |= {"ip": "0.0.0.0", "advertise_ip": HOST}
 
     def task(self, name: str, command: Json) -> Json:
         return {"container": {"type": "MESOS", "network_infos": [{"name": "net"}]}}

@@ -25,6 +25,9 @@ class DockerDaemon(Server):
         Fault.NONSENSE: Fails("invalid character"),
         Fault.HUGE: Fails("invalid character"),
     }
+    delays_kills = (Fault.HANGS, Fault.NONSENSE, Fault.HUGE)
+    # Docker itself blocks a task whose output fills its buffer while the daemon is down.
+    lines = 10
 
     @staticmethod
     def prepare() -> str | None:
@@ -46,7 +49,7 @@ class DockerDaemon(Server):
         self.daemon.suspend()
 
     def task(self, name: str, command: Json) -> Json:
-        # Docker would restart a container that is killed without its knowledge.
+        # Docker would restart the container of a task that has ended.
         parameters = [{"key": "restart", "value": "always"}]
         return {"container": {"type": "DOCKER", "docker": {"image": IMAGE, "parameters": parameters}}}
 

@@ -21,10 +21,16 @@ pub(super) fn redacted(uri: &str) -> String {
 
 /// `log` is open only for writing. Blocks.
 pub(super) fn read(log: &File, uris: &[String]) -> Option<String> {
-    let length = log.metadata().ok().filter(std::fs::Metadata::is_file)?.len();
+    let length = log
+        .metadata()
+        .ok()
+        .filter(std::fs::Metadata::is_file)?
+        .len();
     let mut tail = vec![0; length.min(TAIL) as usize];
     let readable = File::open(format!("/proc/self/fd/{}", log.as_raw_fd())).ok()?;
-    readable.read_exact_at(&mut tail, length.saturating_sub(TAIL)).ok()?;
+    readable
+        .read_exact_at(&mut tail, length.saturating_sub(TAIL))
+        .ok()?;
     find(&String::from_utf8_lossy(&tail), uris)
 }
 
@@ -33,9 +39,17 @@ fn find(log: &str, uris: &[String]) -> Option<String> {
     let mut uris: Vec<&str> = uris.iter().map(|uri| uri.trim_start()).collect();
     uris.sort_by_key(|uri| std::cmp::Reverse(uri.len()));
     let cause = log.rsplit_once(MARK)?.1.to_owned();
-    let cause = uris.iter().fold(cause, |cause, uri| cause.replace(uri, &redacted(uri)));
-    let queries = uris.iter().filter_map(|uri| uri.split_once('?')).flat_map(|(_, query)| [Some(query), query.rsplit('/').next()]);
-    let cause = queries.flatten().filter(|query| !query.is_empty()).fold(cause, |cause, query| cause.replace(query, "..."));
+    let cause = uris
+        .iter()
+        .fold(cause, |cause, uri| cause.replace(uri, &redacted(uri)));
+    let queries = uris
+        .iter()
+        .filter_map(|uri| uri.split_once('?'))
+        .flat_map(|(_, query)| [Some(query), query.rsplit('/').next()]);
+    let cause = queries
+        .flatten()
+        .filter(|query| !query.is_empty())
+        .fold(cause, |cause, query| cause.replace(query, "..."));
     Some(cause.lines().next()?.chars().take(LONGEST_CAUSE).collect())
 }
 
@@ -44,9 +58,14 @@ mod tests {
     #[test]
     fn a_cause_has_no_credentials() {
         let uri = "https://me:hunter2@host/a.tar?token=hunter2";
-        let log = format!("I1 Fetching '{uri}'\nE1 EXIT with status 1: Failed to fetch '{uri}': bad '/s/a.tar?token=hunter2'\n");
+        let log = format!(
+            "I1 Fetching '{uri}'\nE1 EXIT with status 1: Failed to fetch '{uri}': bad '/s/a.tar?token=hunter2'\n"
+        );
         let cause = super::find(&log, &[uri.to_owned()]).unwrap();
-        assert_eq!(cause, "Failed to fetch 'https://host/a.tar': bad '/s/a.tar?...'");
+        assert_eq!(
+            cause,
+            "Failed to fetch 'https://host/a.tar': bad '/s/a.tar?...'"
+        );
         assert_eq!(super::find("I1 Fetching\n", &[]), None);
     }
 }

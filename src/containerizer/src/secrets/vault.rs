@@ -271,6 +271,9 @@ impl VaultResolver {
             .await
             .map_err(|error| match error {
                 program::Error::TimedOut(_) => late(),
+                program::Error::TooMuchOutput(limit) => {
+                    Error::Store(format!("Vault answered with more than {limit} bytes"))
+                }
                 error => Error::Store(format!("Failed to execute 'curl': {error}")),
             })
     }

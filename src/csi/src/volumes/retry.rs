@@ -13,17 +13,23 @@ const FIRST_WAIT: Duration = Duration::from_millis(100);
 const LONGEST_WAIT: Duration = Duration::from_secs(10);
 /// After this long the plugin's refusal is final.
 const PATIENCE: Duration = Duration::from_secs(600);
+/// Retries of a plugin that is unavailable, as during its restart. They take six seconds.
+const UNAVAILABLE_RETRIES: u32 = 6;
 
-/// Repeats a call while the plugin has an operation pending. All calls of the interface are idempotent.
+/// Repeats a call while the plugin has an operation pending, or is briefly unavailable. All calls of the interface are idempotent.
 pub(super) async fn while_pending<T, Call: Future<Output = Result<T>>>(
     method: &str,
     call: impl Fn() -> Call,
 ) -> Result<T> {
     let (began, mut wait) = (tokio::time::Instant::now(), FIRST_WAIT);
+    let mut retries = 0..UNAVAILABLE_RETRIES;
     loop {
         match call().await {
             Err(VolumeError::Plugin(status))
-                if status.is_pending() && began.elapsed() < PATIENCE =>
+                if status.is_pending() && began.elapsed() < PATIENCE
+                    || status.is_temporary()
+                        && !status.is_pending()
+                        && retries.next().is_some() =>
             {
                 tracing::warn!("Received '{status}' from {method}. Retrying in {wait:?}");
             }
