@@ -22,7 +22,7 @@ def play(row: str, fault: Fault) -> str | None:
     """Returns why the cell failed, if it did. Its directory is then kept."""
     directory = scratch("cell")
     directory.chmod(0o755)
-    command = [*UNSHARE, sys.executable, "-m", __package__, row, fault, str(directory)]
+    command = [*UNSHARE, sys.executable, "-m", "harness.misbehavior", row, fault, str(directory)]
     environment = os.environ | {"COMPAT_SCRATCH": str(directory), "TMPDIR": str(directory)}
     try:
         with open(directory / "output", "wb") as output:

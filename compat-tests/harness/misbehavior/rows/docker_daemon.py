@@ -31,7 +31,7 @@ class DockerDaemon(Server):
 
     @staticmethod
     def prepare() -> str | None:
-        return dockerd.why_not()  # type: ignore[no-any-return]
+        return dockerd.why_not()
 
     def start(self) -> None:
         self.daemon = dockerd.Dockerd().start("--live-restore")

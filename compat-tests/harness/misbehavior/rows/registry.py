@@ -23,7 +23,7 @@ class ImageRegistry(Server):
 
     @staticmethod
     def prepare() -> str | None:
-        return images.why_not()  # type: ignore[no-any-return]
+        return images.why_not()
 
     def start(self) -> None:
         self.registry = images.Registry(free_port())
@@ -41,7 +41,7 @@ class ImageRegistry(Server):
     def send(self, method: str, path: str, kind: str = "application/octet-stream", body: bytes = b"") -> http.Response:
         response = http.request(self.registry.address, method, path, {"Authorization": f"Basic {images.AUTH}", "Content-Type": kind}, body)
         assert response.status in (201, 202), response
-        return response  # type: ignore[no-any-return]
+        return response
 
     def push(self) -> None:
         with scripted_registry.Registry() as source:
