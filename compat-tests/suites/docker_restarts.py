@@ -119,3 +119,11 @@ def test_a_task_ends_although_its_pid_is_that_of_another_process_here(daemon, tm
             assert site.reaches(task, "TASK_FAILED")["message"] == "Container exited with status 125"
             assert "Reconnected to the Docker daemon" in (sandbox(site, task) / "stderr").read_text()
         assert other.poll() is None
+
+
+def test_the_exit_codes_of_a_lost_daemon_still_end_a_task_while_the_daemon_answers(site):
+    assert "unknown flag" in site.refusal(with_parameter("no-such-option", "x"))
+    for parameter in ("rm", "true"), ("restart", "always"):
+        assert site.reaches(site.launch("exit 1", with_parameter(*parameter)), "TASK_FAILED")["message"].startswith("Container exited with status 1")
+    site.until_idle()
+    assert "always" not in [dockerd.docker("inspect", "--format={{.HostConfig.RestartPolicy.Name}}", name, check=False) for name in dockerd.names()]

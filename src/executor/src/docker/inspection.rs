@@ -80,7 +80,7 @@ impl Inspection {
     }
 
     fn ask(&self, now: Instant) -> Result<State, String> {
-        let process = client::query(&self.command)?;
+        let process = client::start(client::command(&self.command).into())?;
         Ok(State::Asking { process, until: now + PATIENCE.to_std(), last: self.over })
     }
 
