@@ -222,7 +222,8 @@ AGENT: dict[str, Group] = {
                "max_concurrent_unpacks max_completed_executors_per_framework", COUNT),
         "executor_reregistration_timeout": values("5secs", "1hrs soon"),
         "executor_environment_variables": message({"A": "b"}, odd=({"A": 1},)),
-        "domain_socket_location": values("<case>/socket", f"<case>/missing/socket <case>/text/socket <case>/text systemd:name <case>/{'x' * 108}"),
+        # No `systemd:NAME`: preflight cannot know which sockets the agent will be passed.
+        "domain_socket_location": values("<case>/socket", f"<case>/missing/socket <case>/text/socket <case>/text <case>/{'x' * 108}"),
         "recover": values("reconnect", "sometimes cleanup"),
         "reconfiguration_policy": values("equal additive safe", "any"),
     },

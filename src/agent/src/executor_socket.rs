@@ -8,7 +8,7 @@ use std::fs::Permissions;
 use std::os::fd::{FromRawFd as _, RawFd};
 use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
 use std::os::unix::net::UnixListener;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 
@@ -49,6 +49,18 @@ pub fn open(location: &str) -> Result<ExecutorSocket, String> {
     };
     tracing::info!("Using domain socket at {}", socket.path);
     Ok(socket)
+}
+
+/// Why [`open`] would fail to create a socket at a [`location`].
+pub fn cannot_create(location: &str) -> Option<String> {
+    let path = Path::new(location);
+    let reason = match path.symlink_metadata() {
+        _ if location.starts_with("systemd:") => return None,
+        Ok(file) if file.file_type().is_socket() => return None,
+        Ok(_) => nix::errno::Errno::EADDRINUSE.desc().to_owned(),
+        Err(_) => daemon::plan::cannot_make(path)?,
+    };
+    Some(format!("Failed to create domain socket: Failed to bind domain socket to path {location}: {reason}"))
 }
 
 /// One that an earlier agent left is replaced; its connections stay.

@@ -40,15 +40,11 @@ pub use images::ImageFlags;
 pub use linux::LinuxFlags;
 pub use network::NetworkFlags;
 pub use operation::OperationFlags;
-pub(crate) use process::local_source;
 pub use registration::RegistrationFlags;
 pub use resources::ResourceFlags;
 pub use security::SecurityFlags;
 
 use stout::flags::{self, FlagsError, Loaded, LoggingFlags, Outcome, Source, StandardFlags};
-
-/// What the variables that set flags begin with.
-pub const ENVIRONMENT_PREFIX: &str = "MESOS_";
 
 /// What the defaults of some flags depend on.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -25,11 +25,12 @@ mod volumes;
 mod tests;
 
 pub use containerizer::Machine;
+use daemon::modules::Named;
 use stout::flags::Warning;
 
 pub use self::core_config::CorePlan;
-use self::error::Errors;
 pub use self::error::{ErrorKind, PlanError};
+use self::error::{Errors, Origin as _};
 pub use self::examine::{examine, flags_of_process};
 pub(crate) use self::modules::ModulePlan;
 pub(crate) use self::security::SecurityPlan;
@@ -72,6 +73,29 @@ impl Plan {
         &self.warnings
     }
 
+    /// Runs the programs that the start would only ask for facts: the Docker client and `--ip6_discovery_command`. Blocks.
+    pub fn check_programs(&self, flags: &AgentFlags) -> Vec<PlanError> {
+        let ip6 = flags
+            .address
+            .ip6_discovery_command
+            .as_deref()
+            .and_then(|command| core_config::discover_ip6(command).err());
+        let ip6 = ip6.map(|error| PlanError::new(ErrorKind::Machine, error.to_string()));
+        let docker = self
+            .containers
+            .docker
+            .as_ref()
+            .and_then(|docker| docker.validate().err());
+        let docker = docker.map(|error| {
+            PlanError::new(
+                ErrorKind::Machine,
+                format!("Could not create DockerContainerizer: {error}"),
+            )
+            .of_containerizer()
+        });
+        ip6.into_iter().chain(docker).collect()
+    }
+
     /// The built-in isolators, with those that are implied.
     pub fn isolation(&self) -> &containerizer::Isolation {
         &self.containers.isolation
@@ -80,7 +104,11 @@ impl Plan {
 
 fn draft(flags: &AgentFlags, machine: &Machine) -> Draft {
     let errors = &mut Errors::default();
-    let named = modules::named(flags, machine);
+    let named = Named::read_on(
+        machine.is_local(),
+        flags.operation.modules.as_deref(),
+        flags.operation.modules_dir.as_deref(),
+    );
     errors.keep(flags.logging.level());
     let master = errors.keep(flags.registration.master_address());
     errors.keep(flags.address.check());
@@ -90,7 +118,7 @@ fn draft(flags: &AgentFlags, machine: &Machine) -> Draft {
     errors.keep(flags.garbage.check());
     let policy = errors.keep(flags.executors.reconfiguration());
     let recover = errors.keep(flags.executors.recover());
-    errors.add(ErrorKind::Flag, listen_errors(flags, machine));
+    errors.extend(flags.address.listen().errors(machine.is_local()));
 
     let (modules, of_containers) = modules::plan(flags, named.as_ref(), &selection, errors);
     errors.add(
@@ -113,7 +141,11 @@ fn draft(flags: &AgentFlags, machine: &Machine) -> Draft {
         machine,
         errors,
     );
-    errors.extend(containerizer::check(&containers, machine));
+    errors.extend(
+        containerizer::check(&containers, machine)
+            .into_iter()
+            .map(error::of_config),
+    );
     let security = security::plan(
         flags,
         named.as_ref().map(|_| &modules.host),
@@ -124,6 +156,17 @@ fn draft(flags: &AgentFlags, machine: &Machine) -> Draft {
     errors.keep(containers::check_csi(flags, &selection, machine));
     errors.keep(check_providers(flags, machine));
     let executor_socket = errors.keep(executor_socket::location(flags).map_err(PlanError::flag));
+    errors.keep(daemon::plan::snapshot_rate_limit(machine.is_local()));
+    if machine.is_local() {
+        errors.keep(daemon::plan::check_log_dir(&flags.logging));
+        errors.add(
+            ErrorKind::File,
+            executor_socket
+                .iter()
+                .flatten()
+                .filter_map(|location| executor_socket::cannot_create(location)),
+        );
+    }
 
     let of_kernel = machine
         .kernel
@@ -170,16 +213,6 @@ fn draft(flags: &AgentFlags, machine: &Machine) -> Draft {
         core,
         plan,
     }
-}
-
-/// The `LIBPROCESS_*` variables of this process say nothing about another machine.
-fn listen_errors(flags: &AgentFlags, machine: &Machine) -> Vec<String> {
-    let of_environment = libprocess::Config::from_env()
-        .err()
-        .map(|error| error.to_string());
-    let mut errors = flags.address.listen().errors();
-    errors.retain(|error| machine.is_local() || Some(error) != of_environment.as_ref());
-    errors
 }
 
 fn check_election(master: &str) -> Result<(), PlanError> {

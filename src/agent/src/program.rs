@@ -8,9 +8,9 @@ use std::process::ExitCode;
 
 use agent_core::Event;
 use agent_core::event::Signal;
-use daemon::obstacles::together;
+use daemon::plan::together;
 use daemon::{Ended, LogControl, Signals};
-use stout::flags::{FlagsError, Loaded};
+use stout::flags::Loaded;
 use tokio::signal::unix::{SignalKind, signal};
 
 pub use self::error::StartError;
@@ -29,7 +29,7 @@ pub fn main() -> ExitCode {
     daemon::main("mesos-agent", plan::flags_of_process(), |flags| &flags.logging, |flags, log| async move {
         match Plan::new(&flags, &Machine::local()) {
             Ok(plan) => run(&flags, plan, log).await.unwrap_or_else(|error| Ended { code: 1, text: error.to_string() }),
-            Err(errors) => Ended { code: 1, text: together(&Vec::from_iter(errors.into_iter().map(FlagsError::from))) },
+            Err(errors) => Ended { code: 1, text: together(&errors) },
         }
     })
 }

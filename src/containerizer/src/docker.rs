@@ -70,7 +70,7 @@ impl Settings {
     }
 
     /// Whether docker is there and new enough. Blocks. The error is upstream's text.
-    pub(crate) fn validate(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         let words = self.docker.version();
         let failed = |why: String| {
             let command = words.join(" ");

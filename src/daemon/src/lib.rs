@@ -16,7 +16,6 @@ pub mod legacy_endpoints;
 mod listen;
 mod mechanism;
 pub mod modules;
-pub mod obstacles;
 mod outage;
 mod own_flags;
 pub mod plan;

@@ -35,16 +35,8 @@ pub enum ListenError {
 }
 
 impl Listen<'_> {
-    /// What is wrong with the addresses and with the environment. Runs no command.
-    pub fn errors(&self) -> Vec<String> {
-        let parse = |name: &str, value: &str| Config::from_vars([(format!("LIBPROCESS_{name}"), value.to_owned())]).err();
-        let flags = [("IP", self.ip), ("ADVERTISE_IP", self.advertise_ip), ("ADVERTISE_PORT", self.advertise_port)];
-        let wrong = flags.into_iter().filter_map(|(name, value)| parse(name, value?));
-        Config::from_env().err().into_iter().chain(wrong).map(|error| error.to_string()).collect()
-    }
-
     /// What is wrong with the addresses, and with the environment if the daemon is to run on this machine. Runs no command.
-    pub fn errors_on(&self, is_local: bool) -> Vec<PlanError> {
+    pub fn errors(&self, is_local: bool) -> Vec<PlanError> {
         let parse = |name: &str, value: &str| Config::from_vars([(format!("LIBPROCESS_{name}"), value.to_owned())]).err();
         let flags = [("IP", self.ip), ("ADVERTISE_IP", self.advertise_ip), ("ADVERTISE_PORT", self.advertise_port)];
         let of_flags = flags.into_iter().filter_map(|(name, value)| parse(name, value?)).map(|error| PlanError::flag(error.to_string()));

@@ -9,8 +9,6 @@ use libprocess::{descriptors, processes};
 use logging::Logging;
 use stout::flags::{FlagsError, Loaded, LoggingFlags, Outcome};
 
-use crate::obstacles;
-
 /// How a daemon ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ended {
@@ -61,7 +59,7 @@ where
         }
         Ok(Outcome::Run { flags, warnings }) => (flags, warnings),
         Err(errors) => {
-            let texts = obstacles::texts(&errors);
+            let texts = crate::plan::messages(&errors);
             let (first, others) = texts.split_first().map_or(("", &[][..]), |(first, others)| (first.as_str(), others));
             logging::errln!("{first}\n\nSee `{name} --help` for a list of supported flags.");
             others.iter().for_each(|other| logging::errln!("Also: {other}"));

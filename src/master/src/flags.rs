@@ -32,9 +32,6 @@ pub(crate) use security::check_rates;
 
 use stout::flags::{self, FlagsError, Loaded, LoggingFlags, Outcome, Source, StandardFlags};
 
-/// What the variables that set flags begin with.
-pub const ENVIRONMENT_PREFIX: &str = "MESOS_";
-
 stout::flag_groups! {
     /// Everything that `mesos-master` can be told at start, by theme.
     pub struct MasterFlags {

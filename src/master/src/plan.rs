@@ -14,9 +14,8 @@ mod security;
 mod tests;
 
 use daemon::modules::Named;
-use daemon::obstacles::cannot_make;
 pub use daemon::plan::{ErrorKind, PlanError};
-use daemon::plan::{Errors, check_audit_log, check_log_dir};
+use daemon::plan::{Errors, cannot_make, check_audit_log, check_log_dir};
 use libprocess::processes::SnapshotRateLimit;
 use stout::flags::Warning;
 
@@ -99,14 +98,14 @@ fn draft(flags: &MasterFlags, machine: &Machine, errors: &mut Errors) -> Option<
         &flags.security.authenticators,
     ));
     errors.keep(flags.allocation.check());
-    errors.extend(flags.address.listen().errors_on(machine.is_local()));
+    errors.extend(flags.address.listen().errors(machine.is_local()));
 
     let plugins = plugins(flags, machine, errors);
     errors.keep(check_work_dir(registry.as_ref(), machine));
     let election = errors.keep(election(flags));
     let allocation = core_config::allocation(&flags.allocation, errors);
     let security = security::plan(&flags.security, plugins.as_ref(), machine, errors);
-    let snapshot_rate_limit = errors.keep(snapshot_rate_limit(machine));
+    let snapshot_rate_limit = errors.keep(daemon::plan::snapshot_rate_limit(machine.is_local()));
     if machine.is_local() {
         errors.keep(check_log_dir(&flags.logging));
         errors.extend(
@@ -179,12 +178,4 @@ fn election(flags: &MasterFlags) -> Result<Option<zookeeper::Url>, PlanError> {
         .map(|zk| zookeeper::Url::for_election(&zk.value));
     url.transpose()
         .map_err(|error| PlanError::flag(format!("Failed to create a master contender: {error}")))
-}
-
-fn snapshot_rate_limit(machine: &Machine) -> Result<SnapshotRateLimit, PlanError> {
-    if !machine.is_local() {
-        return Ok(SnapshotRateLimit::default());
-    }
-    SnapshotRateLimit::from_env()
-        .map_err(|error| PlanError::new(ErrorKind::Machine, error.to_string()))
 }

@@ -1,14 +1,7 @@
-//! Flags of this very process: the only place here that looks at arguments, environment, files and the machine.
+//! The defaults of flags that depend on the machine of this process.
 
-use super::{ENVIRONMENT_PREFIX, Host};
+use super::Host;
 use nix::unistd::{AccessFlags, access};
-use std::collections::BTreeMap;
-use stout::flags::Source;
-
-/// These arguments and variables, with the files of this machine.
-pub(crate) fn local_source<'a>(argv: &'a [String], environment: &'a BTreeMap<String, String>) -> Source<'a> {
-    Source { argv, environment, prefix: Some(ENVIRONMENT_PREFIX), read_file: &read_file }
-}
 
 impl Host {
     /// The machine that this process runs on.
@@ -19,9 +12,4 @@ impl Host {
             linux_launcher_available: containerizer::launcher::available(),
         }
     }
-}
-
-fn read_file(path: &str) -> Result<String, String> {
-    let bytes = std::fs::read(path).map_err(|error| stout::strerror(&error))?;
-    Ok(stout::text::decode(&bytes))
 }

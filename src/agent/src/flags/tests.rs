@@ -16,7 +16,7 @@ fn with_source<T>(arguments: &[&str], environment: &[(&str, &str)], f: impl FnOn
     f(&Source {
         argv: &argv,
         environment: &environment,
-        prefix: Some(ENVIRONMENT_PREFIX),
+        prefix: Some(daemon::plan::ENVIRONMENT_PREFIX),
         read_file: &|path| match path {
             "/etc/mesos/zk" => Ok("10.0.0.1:5050\n".to_owned()),
             _ => Err("No such file or directory".to_owned()),

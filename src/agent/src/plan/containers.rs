@@ -9,7 +9,7 @@ use containerizer::provisioner::docker::Credentials;
 use containerizer::{Machine, NetworkSettings, PortSettings, Privileges, provisioner};
 use resources::{Ranges, Resources};
 
-use super::error::{Errors, PlanError};
+use super::error::{Errors, Origin as _, PlanError};
 use super::modules::ContainerModules;
 use super::resources::Offer;
 use super::selection::Selection;

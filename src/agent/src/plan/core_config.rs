@@ -39,7 +39,7 @@ pub(super) fn work_dir(flags: &AgentFlags, machine: &Machine) -> Result<String, 
     let path = std::path::absolute(given).map_err(|error| failed(stout::strerror(&error)))?;
     match machine
         .is_local()
-        .then(|| daemon::obstacles::cannot_make(&path))
+        .then(|| daemon::plan::cannot_make(&path))
         .flatten()
     {
         Some(why) => Err(failed(why)),
@@ -60,6 +60,10 @@ pub(super) fn ip6(flags: &AgentFlags) -> Result<Option<String>, PlanError> {
 fn parse_ip6(text: &str) -> Result<Option<String>, ConfigError> {
     let parsed = libprocess::Config::from_vars([("LIBPROCESS_IP6".to_owned(), text.to_owned())])?;
     Ok(parsed.ip6.map(|ip| ip.to_string()))
+}
+
+pub(super) fn discover_ip6(command: &str) -> Result<Option<String>, ListenError> {
+    Ok(parse_ip6(&daemon::discover(command)?)?)
 }
 
 fn helper(launcher_dir: &Path, name: &str) -> Result<String, String> {
@@ -122,7 +126,7 @@ impl CorePlan {
             .or_else(|| std::env::var("LIBPROCESS_IP").ok());
         config.native_library = native_library::find();
         config.ip6 = match &flags.address.ip6_discovery_command {
-            Some(command) => parse_ip6(&daemon::discover(command)?)?,
+            Some(command) => discover_ip6(command)?,
             None if self.ip6.is_some() => self.ip6.clone(),
             None => libprocess::Config::from_env()?.ip6.map(|ip| ip.to_string()),
         };

@@ -1,26 +1,19 @@
 //! Loads the flags of a command line on this machine, and reports the errors of loading and planning together.
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 
 use stout::flags::{Examined, FlagsError, Outcome};
 
 use super::{CorePlan, Machine, draft};
-use crate::flags::{AgentFlags, Host, local_source};
+use crate::flags::{AgentFlags, Host};
 
 /// The flags of this process. If they cannot be loaded, the errors include those of their plan.
 pub fn flags_of_process() -> Result<Outcome<AgentFlags>, Vec<FlagsError>> {
-    let text = |text: OsString| text.to_string_lossy().into_owned();
-    let argv: Vec<String> = std::env::args_os().map(text).collect();
-    let environment = std::env::vars_os()
-        .map(|(name, value)| (text(name), text(value)))
-        .collect();
-    let all_errors = || examine(&argv, &environment).0.errors;
-    match AgentFlags::load(&local_source(&argv, &environment), &Host::detect()) {
-        // Without a valid level there is no log to report errors in.
-        Ok(Outcome::Run { flags, .. }) if flags.logging.level().is_err() => Err(all_errors()),
-        loaded => loaded.map_err(|_| all_errors()),
-    }
+    daemon::plan::flags_of_process(
+        |source| AgentFlags::load(source, &Host::detect()),
+        |flags| &flags.logging,
+        |argv, environment| examine(argv, environment).0.errors,
+    )
 }
 
 /// The errors and warnings that `mesos-agent` would report here with these arguments, the first of which is its name. Logs nothing.
@@ -31,12 +24,12 @@ pub fn examine(
     environment: &BTreeMap<String, String>,
 ) -> (Examined<AgentFlags>, Option<CorePlan>) {
     let (mut warnings, mut core) = (Vec::new(), None);
-    let source = local_source(argv, environment);
+    let source = daemon::plan::local_source(argv, environment);
     let mut examined =
-        daemon::obstacles::examine(AgentFlags::defaults(&Host::detect()), &source, |flags| {
+        daemon::plan::examine(AgentFlags::defaults(&Host::detect()), &source, |flags| {
             let draft = draft(flags, &Machine::local());
             (warnings, core) = (draft.warnings, draft.core);
-            draft.errors.into_iter().map(FlagsError::from).collect()
+            draft.errors
         });
     examined.warnings.extend(warnings);
     if examined

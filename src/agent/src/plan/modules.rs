@@ -3,14 +3,14 @@
 //! Upstream: `src/slave/container_loggers/lib_logrotate.cpp`, `src/resource_provider/storage/uri_disk_profile_adaptor.cpp`,
 //! `src/slave/resource_estimators/fixed.cpp`.
 
-use containerizer::{Logger, Machine, Modules, SecretResolver};
+use containerizer::{Logger, Modules, SecretResolver};
 use daemon::modules::{FIXED, LOAD, Named, URI_PROFILES};
 use proto::mesos;
 use resources::Resources;
 use stout::flags::Warning;
 
 use super::container_modules::{self, create};
-use super::error::{ErrorKind, Errors, PlanError};
+use super::error::{ErrorKind, Errors, Origin as _, PlanError};
 use super::selection::Selection;
 use super::unknown_parameters;
 use crate::flags::AgentFlags;
@@ -37,17 +37,6 @@ pub(super) struct ContainerModules {
     pub logger: Logger,
     pub secret_resolver: Option<SecretResolver>,
     pub modules: Modules,
-}
-
-/// What `--modules` or `--modules_dir` name. `None` if that depends on the files of another machine.
-pub(super) fn named(flags: &AgentFlags, machine: &Machine) -> Option<Named> {
-    let (modules, directory) = (
-        flags.operation.modules.as_deref(),
-        flags.operation.modules_dir.as_deref(),
-    );
-    // With neither flag or with both, no file is read.
-    (machine.is_local() || modules.is_some() == directory.is_some())
-        .then(|| Named::read(modules, directory))
 }
 
 /// A module that has an error is left out.
@@ -156,6 +145,8 @@ fn oversubscribed(flags: &AgentFlags, named: &Named) -> Result<Vec<mesos::Resour
 
 #[cfg(test)]
 mod tests {
+    use containerizer::Machine;
+
     use super::*;
     use crate::flags::tests::load;
 
@@ -169,7 +160,7 @@ mod tests {
         let selection = Selection::new(&flags, None, &machine, &mut errors);
         let (own, of_containers) = plan(
             &flags,
-            named(&flags, &machine).as_ref(),
+            Some(&Named::read(flags.operation.modules.as_deref(), None)),
             &selection,
             &mut errors,
         );

@@ -97,7 +97,7 @@ fn check_disk(source: &Source, machine: &Machine) -> Result<(), PlanError> {
                 root.ok_or_else(|| PlanError::flag("PATH disk root directory is not specified"))?;
             match machine
                 .is_local()
-                .then(|| daemon::obstacles::cannot_make(root.as_ref()))
+                .then(|| daemon::plan::cannot_make(root.as_ref()))
                 .flatten()
             {
                 Some(why) => Err(PlanError::file(format!(

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use containerizer::{Isolation, LauncherKind, Machine};
 use daemon::modules::Named;
 
-use super::error::{Errors, PlanError};
+use super::error::{Errors, Origin as _, PlanError, of_config};
 use crate::flags::AgentFlags;
 
 /// The only reading of `--containerizers`, `--launcher` and `--isolation`.
@@ -67,7 +67,7 @@ impl Selection {
             warnings: resolved.warnings,
         };
         if selection.mesos {
-            errors.extend(resolved.errors);
+            errors.extend(resolved.errors.into_iter().map(of_config));
             errors.keep(check_images(flags, &resolved.isolation));
             selection.launcher = errors
                 .keep(launcher(&given.launcher))
@@ -75,7 +75,9 @@ impl Selection {
             errors.extend(
                 resolved
                     .isolation
-                    .unmet_requirements(selection.launcher, machine),
+                    .unmet_requirements(selection.launcher, machine)
+                    .into_iter()
+                    .map(of_config),
             );
             let is_missing = |name: &&String| {
                 named.is_some_and(|named| {
@@ -87,7 +89,7 @@ impl Selection {
                     .modules
                     .iter()
                     .filter(is_missing)
-                    .map(|name| Isolation::unknown(name)),
+                    .map(|name| of_config(Isolation::unknown(name))),
             );
             (selection.isolation, selection.isolator_modules) =
                 (resolved.isolation, resolved.modules);

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use containerizer::{IdRange, Machine, VolumeGroupSettings, XfsEnforcement, XfsSettings};
 use proto::mesos::Resource;
 
-use super::error::{ErrorKind, PlanError};
+use super::error::{ErrorKind, Origin as _, PlanError};
 use super::resources::path_disks;
 use crate::flags::AgentFlags;
 

@@ -8,7 +8,21 @@ use nix::unistd::{AccessFlags, access};
 use stout::flags::LoggingFlags;
 
 use super::PlanError;
-use crate::obstacles::cannot_make;
+
+/// Why a directory cannot be made that is not there yet.
+pub fn cannot_make(path: &Path) -> Option<String> {
+    let path = std::path::absolute(path).ok()?;
+    let there = path.ancestors().find(|ancestor| ancestor.exists())?;
+    if !there.is_dir() {
+        return Some("Not a directory".to_owned());
+    }
+    if there == path {
+        return None;
+    }
+    access(there, AccessFlags::W_OK | AccessFlags::X_OK)
+        .err()
+        .map(|error| error.desc().to_owned())
+}
 
 /// Checks `--log_dir`.
 pub fn check_log_dir(flags: &LoggingFlags) -> Result<(), PlanError> {
@@ -53,6 +67,15 @@ fn can_append(path: &Path, is_created: impl Fn(&Path) -> bool) -> Result<(), Err
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_directory_below_a_file_cannot_be_made() {
+        assert_eq!(
+            cannot_make(Path::new("/proc/self/status/x")),
+            Some("Not a directory".to_owned())
+        );
+        assert_eq!(cannot_make(&std::env::temp_dir()), None);
+    }
 
     #[test]
     fn an_audit_log_needs_a_directory_that_exists_or_is_created_for_the_log() {

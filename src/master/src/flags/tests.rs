@@ -10,7 +10,7 @@ fn load_from(arguments: &[&str], environment: &[(&str, &str)]) -> (Loaded<Master
     let source = Source {
         argv: &argv,
         environment: &environment,
-        prefix: Some(ENVIRONMENT_PREFIX),
+        prefix: Some(daemon::plan::ENVIRONMENT_PREFIX),
         read_file: &|_| Err("No such file or directory".to_owned()),
     };
     flags::load(MasterFlags::defaults(), &source)

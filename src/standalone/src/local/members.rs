@@ -119,8 +119,7 @@ pub fn agent_flags(
     let loaded =
         load("mesos-agent", &arguments, environment, load_agent).map_err(LocalError::AgentFlags)?;
     let plan = Plan::new(&loaded, &Machine::local()).map_err(|errors| {
-        let errors: Vec<FlagsError> = errors.into_iter().map(FlagsError::from).collect();
-        LocalError::AgentFlags(FlagsError::Invalid(daemon::obstacles::together(&errors)))
+        LocalError::AgentFlags(FlagsError::Invalid(daemon::plan::together(&errors)))
     })?;
     Ok((loaded, plan))
 }

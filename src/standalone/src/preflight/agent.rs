@@ -21,7 +21,13 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     let Some(flags) = flags::tell(examined, report) else {
         return;
     };
-    plan::Machine::local()
+    let machine = plan::Machine::local();
+    if let Ok(plan) = plan::Plan::new(&flags, &machine) {
+        plan.check_programs(&flags)
+            .iter()
+            .for_each(|error| report.problem(error));
+    }
+    machine
         .kernel
         .iter()
         .for_each(|kernel| report.fine(plan::kernel::summary(kernel)));
@@ -51,6 +57,9 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     }
     match flags.registration.master_address() {
         Ok(place) => {
+            if let Err(error) = peers::check_place(place).await {
+                report.problem(format!("Failed to create a master detector: {error}"));
+            }
             let leader = peers::leader(place)
                 .await
                 .map_err(|text| report.warn(text))

@@ -42,6 +42,11 @@ pub async fn listens(address: &str) -> bool {
     matches!(tokio::time::timeout(PATIENCE, connect).await, Ok(Ok(_)))
 }
 
+/// Whether `--master` can be parsed, and its host name resolved. An agent does not start otherwise.
+pub async fn check_place(place: &str) -> Result<(), zookeeper::DetectorError> {
+    MasterDetector::create(place, PATIENCE).await.map(drop)
+}
+
 /// The leading master by what `--master` or `--zk` say; an error says why it is not known.
 pub async fn leader(place: &str) -> Result<Master, String> {
     let mut detector = MasterDetector::create(place, PATIENCE)
