@@ -1,7 +1,8 @@
 """Values for every flag of both daemons, grouped by the flags that can conflict.
 
-`<case>` is the case's own directory, which has `FILES`; `<port>` is its port, and `<closed>` a port of the test that refuses
-connections. No value makes a daemon change or contact anything else, so none selects the Linux launcher or cgroups.
+`<case>` is the case's own directory, which has `FILES`; `<port>` is its port, `<closed>` a port of the test that refuses connections,
+`<bin>` the directory of the programs, and `<flag>` the flag's name.
+No value makes a daemon change or contact anything else, so none selects the Linux launcher or cgroups.
 """
 
 import json
@@ -60,7 +61,8 @@ COUNT = values("1 100", "many '' 0 -1 1.5")
 SIZE = values("64MB 1GB", "large 10 '' 0B")
 TEXT = values("name", "'' file://<case>/missing")
 EXISTING = values("<case>/empty", "<case>/missing <case>/text <case>/broken")
-CREATED = values("<case>/empty <case>/new/directory", "<case>/text <case>/text/below")
+# No two flags share one: an agent deletes its fetcher cache when it starts.
+CREATED = values("<case>/<flag> <case>/new/<flag>", "<case>/text <case>/text/below")
 CREDENTIALS = values("<case>/credentials file://<case>/credentials", "<case>/missing <case>/text <case>/empty <case>/credential")
 ANY = {"type": "ANY"}
 DOMAIN = message({"fault_domain": {"region": {"name": "r"}, "zone": {"name": "z"}}}, odd=({}, {"fault_domain": {}}))

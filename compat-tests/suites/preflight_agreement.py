@@ -76,6 +76,10 @@ def start(daemon, arguments, port, **options):
         return status, output.read()
 
 
+def fill(value, places):
+    return re.sub(r"<(\w+)>", lambda found: str(places[found[1]]), value)
+
+
 def compare(daemon, flags, port, closed):
     """Whether the daemon refuses the flags, and a description if preflight disagrees."""
     # Not pytest's directory: the path of a socket must be short.
@@ -87,7 +91,7 @@ def compare(daemon, flags, port, closed):
             (case / name).write_text(content)
             (case / name).chmod(0o700 if name.startswith("bin/") else 0o600)
         places = dict(case=case, port=port, closed=closed, bin=BIN_DIR)
-        given = {name: re.sub(r"<(\w+)>", lambda found: str(places[found[1]]), value) for name, value in flags.items()}
+        given = {name: fill(value, places | {"flag": name.lower()}) for name, value in flags.items()}
         arguments = [f"--{name}={value}" for name, value in given.items() if name.islower()]
         variables = {f"MESOS_{name}": value for name, value in given.items() if name.isupper()}
         options = dict(cwd=case, env=plain_environment() | variables | {"TMPDIR": directory}, stdin=subprocess.DEVNULL)
