@@ -290,7 +290,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_core_waits_for_a_hub_that_is_far_behind() {
-        let subscribers = Subscribers::start(1);
+        let subscribers = Subscribers::start(1, Arc::default());
         let _listening = Arc::downgrade(&subscribers.audience);
         (0..2 * MOST_QUEUED).for_each(|_| subscribers.publish(OperatorEvent::AgentRemoved("agent".to_owned().into())));
         assert!(Arc::strong_count(&subscribers.queued) > 2 * MOST_QUEUED);
