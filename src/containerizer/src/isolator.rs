@@ -296,7 +296,7 @@ mod tests {
         std::fs::create_dir_all(&alone).unwrap();
         std::fs::write(alone.join(paths::STANDALONE), "").unwrap();
         let isolators = Isolators::new(vec![Box::new(Cpu), Box::new(EnvironmentSecret)], runtime_dir.clone());
-        let names = |id: &str| isolators.of(&ContainerId::parse(id)).map(Isolator::name).collect::<Vec<_>>();
+        let names = |id: &str| isolators.of(&ContainerId::parse(id)).map(|isolator| isolator.name()).collect::<Vec<_>>();
         assert_eq!(names("executor"), ["posix/cpu", "environment_secret"]);
         assert_eq!(names("executor.inner"), ["environment_secret"]);
         assert_eq!(names("alone"), ["environment_secret"]);
