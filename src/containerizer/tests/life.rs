@@ -27,7 +27,7 @@ echo -n $(($? * 256)) > $MESOS_CONTAINERIZER_RUNTIME_DIRECTORY/status
 
 const FETCHER: &str = r#"#!/bin/bash
 echo "$MESOS_FETCHER_INFO" | grep -q '"value":"/slow"' && sleep 954
-echo "$MESOS_FETCHER_INFO" | grep -q '"value":"/missing"' && exit 1
+echo "$MESOS_FETCHER_INFO" | grep -q '"value":"/missing"' && echo "E1 EXIT with status 1: Failed to fetch '/missing': no such file" >&2 && exit 1
 echo fetched
 "#;
 
