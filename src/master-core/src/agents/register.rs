@@ -149,6 +149,7 @@ impl Master {
         info!(self, [id, agent.pid], "Registered agent {agent} with {}", agent.total_resources);
         self.add_agent(agent, options);
         self.send_registered_agent(&id);
+        self.remove_if_down(&id);
     }
 
     fn send_registered_agent(&mut self, id: &AgentId) {

@@ -63,6 +63,7 @@ impl Master {
         for task in duplicates.refused.values() {
             self.add_stray(&id, task);
         }
+        self.remove_if_down(&id);
         self.check_drained_on_return(&agent);
     }
 

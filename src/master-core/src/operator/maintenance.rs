@@ -140,7 +140,6 @@ impl Master {
     }
 
     pub(super) fn machines_down(&mut self, ids: &[Message]) -> Result<(), Refusal> {
-        const CAUSE: &str = "Operator initiated 'Machine DOWN'";
         let down: BTreeSet<MachineId> = ids.iter().map(MachineId::from).collect();
         for key in &down {
             if let Some(machine) = self.state.machines.get_mut(key) {
@@ -148,12 +147,19 @@ impl Master {
             }
         }
         for id in self.agents_where(|machine| down.contains(machine)) {
-            if let Some(pid) = self.agent(&id).map(|agent| agent.pid.clone()) {
-                self.send(&pid, m::ShutdownMessage { message: Some(CAUSE.to_owned()) });
-            }
-            self.remove_agent(&id, CAUSE, RemovalReason::Maintenance);
+            self.remove_if_down(&id);
         }
         Ok(())
+    }
+
+    /// Shuts down and removes an agent whose machine is down. That can also happen while the registry admits the agent.
+    pub(crate) fn remove_if_down(&mut self, id: &AgentId) {
+        const CAUSE: &str = "Operator initiated 'Machine DOWN'";
+        let Some(agent) = self.agent(id).filter(|_| !self.state.machines.is_empty()).cloned() else { return };
+        if self.is_down(&MachineId::of_agent(agent.info.hostname(), &agent.pid)) {
+            self.send(&agent.pid, m::ShutdownMessage { message: Some(CAUSE.to_owned()) });
+            self.remove_agent(id, CAUSE, RemovalReason::Maintenance);
+        }
     }
 
     pub(super) fn stop_maintenance(&mut self, ids: Vec<Message>, permit: Permit) -> Checked {
