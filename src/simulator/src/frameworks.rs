@@ -342,7 +342,8 @@ impl World {
             3600.0
         });
         if let Some(step) = wish.filter(|wish| wish.at(0) == "launch" && chosen.is_some()) {
-            self.record_launches(node, &step, agent_number(&offer.hostname));
+            let agent = agent_number(&offer.hostname);
+            self.record_launches(node, &step, agent, &offer.slave_id);
         }
         let operations = chosen.map(|(what, operations)| {
             self.count(what);

@@ -5,7 +5,7 @@
 use agent_core::message::IncomingMessage;
 use master_core::state::is_terminal;
 use proto::mesos::task_status::{Reason, Source};
-use proto::mesos::{TaskState, TaskStatus};
+use proto::mesos::{SlaveId, TaskState, TaskStatus};
 
 use crate::causes::{Cause, ExecutorKey, Subject};
 use crate::checks::{Check, ensure};
@@ -28,6 +28,7 @@ pub struct Launch {
     /// The ID of the first task of its group, or else its own.
     group: String,
     executor: ExecutorKey,
+    agent_id: SlaveId,
     accepted_at: u64,
     /// The framework had seen the end of every earlier task with this ID.
     id_was_free: bool,
@@ -44,7 +45,13 @@ pub fn launch_of(name: &str) -> usize {
 
 impl World {
     /// Records the tasks of a `launch` step. Their launches get consecutive indexes.
-    pub fn record_launches(&mut self, scheduler: Node, step: &Words, agent: usize) {
+    pub fn record_launches(
+        &mut self,
+        scheduler: Node,
+        step: &Words,
+        agent: usize,
+        agent_id: &SlaveId,
+    ) {
         let (group, number) = (step.at(3), step.key("executor").unwrap_or("0"));
         let mut tasks = vec![group.to_owned()];
         let id = match step.at(4) {
@@ -68,6 +75,7 @@ impl World {
                 task,
                 group: group.to_owned(),
                 executor: executor.clone(),
+                agent_id: agent_id.clone(),
                 accepted_at: self.now,
                 id_was_free,
                 new_executor: None,
@@ -117,6 +125,7 @@ impl World {
         let Some(index) = self.launches.iter().rposition(|launch| {
             (launch.scheduler, &launch.task) == (scheduler, &status.task_id.value)
                 && launch.accepted_at <= at
+                && status.slave_id.as_ref().is_none_or(|id| *id == launch.agent_id)
                 // Two launches of one ID can wait together, and each is refused once.
                 && !(state == TaskState::TaskError && launch.ended)
                 && (source == Source::Master || launch.new_executor.is_some())
@@ -145,7 +154,11 @@ impl World {
         launches.try_for_each(|launch| {
             let justified = self.may_end(launch, self.now)
                 || self.may_be_dropped(launch, self.now)
-                || self.missed_teardown(launch);
+                || self.missed_teardown(launch)
+                // A refusal names only the task ID, and is attributed to the latest launch with it.
+                || self.namesakes(launch).any(|other| {
+                    other.accepted_at > launch.accepted_at && other.started && other.ended
+                });
             ensure(justified, DROPPED, || {
                 format!("{} of {} got no status", launch.task, launch.scheduler)
             })
