@@ -19,6 +19,19 @@ from suites.networks import PLUGINS, addresses, container, ip, nat, why_not
 pytestmark = [pytest.mark.skipif(bool(why_not()), reason=str(why_not())), pytest.mark.ours_only("1.11.0 reads results of CNI 0.2 only")]
 CLONE_NEWNET = 0x40000000
 HOST = "10.77.0.1"
+#: A plugin whose DEL records its previous result, and hangs or fails while a file of that name is beside it.
+STUBBORN = f"""#!{sys.executable}
+import json, os, pathlib, sys, time
+here, previous = pathlib.Path(__file__).parent, json.dumps(json.load(sys.stdin).get("prevResult"))
+if os.environ["CNI_COMMAND"] == "ADD":
+    print(previous)
+else:
+    with open(here / "deletions", "a") as deletions:
+        deletions.write(previous + "\\n")
+    while (here / "hangs").exists():
+        time.sleep(0.1)
+    sys.exit((here / "fails").exists())
+"""
 
 
 @pytest.fixture(scope="module")
@@ -38,8 +51,12 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
         "versions.conflist": {"cniVersion": "9.0.0", "cniVersions": ["0.4.0", "1.0.0", "1.1.0", "9.0.0"], "plugins": [bridge(5), tuning]},
         "higher.conflist": {"cniVersion": "0.2.0", "cniVersions": ["0.4.0", "0.3.1"], "plugins": [bridge(6), tuning]},
         "future.conflist": {"cniVersion": "9.0.0", "cniVersions": ["8.0.0"], "plugins": [bridge(7)]},
+        "stubborn.conflist": {"plugins": [bridge(8), {"type": "stubborn"}]},
         "broken.conflist": {"plugins": [bridge(4), tuning | {"sysctl": {"net.no.such": "1"}}]},
     }
+    (directory / "plugins").mkdir()
+    (directory / "plugins/stubborn").write_text(STUBBORN)
+    (directory / "plugins/stubborn").chmod(0o755)
     for file, network in networks.items():
         text = json.dumps({"cniVersion": "1.0.0", "name": file.partition(".")[0]} | network, indent=1)
         (directory / file).write_text(text, encoding="utf-8-sig", newline="\r\n")
@@ -50,7 +67,8 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
 def site(files: pathlib.Path) -> Iterator[LinuxAgent]:
     """This thread moves into the namespace, and with it all that it starts."""
     libc = ctypes.CDLL(None)
-    flags = {"network_cni_plugins_dir": f"{PLUGINS}:{BIN_DIR}", "network_cni_config_dir": files, "ip": "0.0.0.0", "advertise_ip": HOST}
+    plugins = f"{PLUGINS}:{BIN_DIR}:{files}/plugins"
+    flags = {"network_cni_plugins_dir": plugins, "network_cni_config_dir": files, "ip": "0.0.0.0", "advertise_ip": HOST}
     with pathlib.Path("/proc/thread-self/ns/net").open() as outside:
         assert libc.unshare(CLONE_NEWNET) == 0
         try:
@@ -102,6 +120,25 @@ def test_a_network_without_a_supported_version_says_so(site: LinuxAgent) -> None
 def test_a_list_that_fails_halfway_gives_its_address_back(site: LinuxAgent, files: pathlib.Path) -> None:
     assert "tuning' failed to attach" in site.refusal(container("broken"))
     assert (files / "broken").is_dir() and not list(files.glob("broken/10.*"))
+
+
+def test_a_repeated_del_omits_a_freed_address_and_does_not_block_the_recovery(site: LinuxAgent, files: pathlib.Path) -> None:
+    plugins, attached = files / "plugins", site.agent.directory / "run/isolators/network/cni"
+    (plugins / "fails").touch()
+    try:
+        site.run("true", container("stubborn"))
+        eventually(lambda: (plugins / "deletions").read_text().count("\n") > 1, 60, "DEL is repeated")
+        first, second, *_ = (plugins / "deletions").read_text().splitlines()
+        assert "10.77.8." in first and second == "null" and not list(files.glob("stubborn/10.*"))
+        site.until_idle()
+        (plugins / "hangs").touch()
+        site.restart()
+        site.run("true", container("single"))
+        assert list(attached.glob("*/stubborn"))
+    finally:
+        (plugins / "fails").unlink()
+        (plugins / "hangs").unlink(missing_ok=True)
+    eventually(lambda: not list(attached.glob("*/stubborn")), 60, "the container is detached")
 
 
 def test_a_container_without_name_servers_gets_a_copy_of_the_hosts(site: LinuxAgent) -> None:

@@ -70,6 +70,8 @@ class Cell:
         """Whether the task's command runs."""
         try:
             fifo = os.open(self.sandbox(name) / "ping", os.O_WRONLY | os.O_NONBLOCK)
+        except IndexError:  # no sandbox yet, or a full disk had it garbage collected
+            return False
         except OSError as error:
             assert error.errno in (errno.ENOENT, errno.ENXIO), error
             return False

@@ -42,6 +42,13 @@ fn find(log: &str, uris: &[String]) -> Option<String> {
     let cause = uris
         .iter()
         .fold(cause, |cause, uri| cause.replace(uri, &redacted(uri)));
+    // Hadoop quotes the authority without the path.
+    let logins = uris
+        .iter()
+        .filter_map(|uri| uri.split_once("://")?.1.split('?').next()?.rsplit_once('@'));
+    let cause = logins.fold(cause, |cause, (login, _)| {
+        cause.replace(&format!("{login}@"), "")
+    });
     let queries = uris
         .iter()
         .filter_map(|uri| uri.split_once('?'))
@@ -66,6 +73,9 @@ mod tests {
             cause,
             "Failed to fetch 'https://host/a.tar': bad '/s/a.tar?...'"
         );
+        let log = "E1 EXIT with status 1: Wrong FS: s3a://me:hunter2@bucket\n";
+        let cause = super::find(log, &["s3a://me:hunter2@bucket/a.tar".to_owned()]);
+        assert_eq!(cause.unwrap(), "Wrong FS: s3a://bucket");
         assert_eq!(super::find("I1 Fetching\n", &[]), None);
     }
 }

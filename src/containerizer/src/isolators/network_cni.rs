@@ -9,11 +9,12 @@ mod attachment;
 mod chain;
 mod names;
 mod networks;
+mod orphans;
 mod version;
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use guards::Guard;
 use launch::cni;
@@ -64,13 +65,20 @@ struct Container {
 struct Attachable {
     networks: Networks,
     root: PathBuf,
+    orphans: orphans::Pending,
+}
+
+impl Attachable {
+    fn attachment<'a>(&'a self, id: &'a ContainerId) -> Attachment<'a> {
+        Attachment { networks: &self.networks, id, directory: self.root.join(id.to_string()) }
+    }
 }
 
 /// `network/cni`.
 #[derive(Debug)]
 pub struct NetworkCni {
     /// `None` if the operator named no networks.
-    attachable: Option<Attachable>,
+    attachable: Option<Arc<Attachable>>,
     dns: ContainerDnsInfo,
     host_ports: Ranges,
     metrics: bool,
@@ -108,7 +116,7 @@ pub fn usable_directories(settings: &NetworkSettings) -> Result<Option<(String, 
     Ok(Some((plugins, directory)))
 }
 
-fn attachable(config: &Config) -> Result<Option<Attachable>, String> {
+fn attachable(config: &Config) -> Result<Option<Arc<Attachable>>, String> {
     let Some((plugins, directory)) = usable_directories(&config.networks)? else { return Ok(None) };
     let networks = Networks::new(plugins, directory.into()).map_err(|error| format!("Unable to load CNI config: {error}"))?;
     let root = if config.networks.persist { &config.work_dir } else { &config.runtime_dir }.join(ROOT);
@@ -117,7 +125,7 @@ fn attachable(config: &Config) -> Result<Option<Attachable>, String> {
         let root = root.display();
         format!("Failed to create CNI network information root directory at '{root}': {}", stout::strerror(&error))
     })?;
-    Ok(Some(Attachable { networks, root }))
+    Ok(Some(Arc::new(Attachable { networks, root, orphans: Default::default() })))
 }
 
 /// The container whose networks `id` is in.
@@ -147,8 +155,7 @@ impl NetworkCni {
     }
 
     fn attachment<'a>(&'a self, id: &'a ContainerId) -> Result<Attachment<'a>, Error> {
-        let Attachable { networks, root } = self.attachable.as_ref().ok_or_else(|| Error::system("There are no CNI networks"))?;
-        Ok(Attachment { networks, id, directory: root.join(id.to_string()) })
+        Ok(self.attachable.as_ref().ok_or_else(|| Error::system("There are no CNI networks"))?.attachment(id))
     }
 
     /// A mapping takes a port from whoever listens there, the agent included.
@@ -170,7 +177,7 @@ impl NetworkCni {
         let mut found: Vec<Network> = Vec::new();
         for asked in &info.network_infos {
             let Some(name) = &asked.name else { continue };
-            match &self.attachable {
+            match self.attachable.as_deref() {
                 Some(Attachable { networks, .. }) => self.check_ports(&networks.configuration(name)?, asked)?,
                 None => return Err(Error::refused(networks::unknown(name))),
             };
@@ -284,7 +291,8 @@ impl Isolator for NetworkCni {
     }
 
     fn recover(&self, known: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
-        let Some(Attachable { root, .. }) = &self.attachable else { return Ok(()) };
+        let Some(attachable) = &self.attachable else { return Ok(()) };
+        let (root, mut unknown) = (&attachable.root, Vec::new());
         let entries = std::fs::read_dir(root).map_err(|error| {
             let root = root.display();
             Error::io(format!("Unable to list CNI network information root directory '{root}'"), &error)
@@ -295,18 +303,17 @@ impl Isolator for NetworkCni {
             let found = known.iter().find(|container| *container.id == id);
             let asked = found.and_then(|container| container.info).map_or(&[][..], |info| &info.network_infos);
             let networks = attachment::recover(&entry.path(), asked);
-            self.containers().insert(id.clone(), Container { networks, ..Container::default() });
             if found.is_none() && !orphans.contains(&id) {
-                tracing::info!("Removing unknown orphaned container {id}");
-                if let Err(error) = self.cleanup(&id) {
-                    tracing::error!("Failed to cleanup unknown orphaned container {id}: {error}");
-                }
+                unknown.push((id, networks));
+            } else {
+                self.containers().insert(id, Container { networks, ..Container::default() });
             }
         }
-        Ok(())
+        orphans::remove(attachable, unknown)
     }
 
     fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
+        self.attachable.iter().try_for_each(|attachable| attachable.orphans.check_free(id))?;
         let info = config.container_info.as_ref();
         let session = config.container_class() == ContainerClass::Debug;
         let shares = id.parent.is_some() && (session || info.is_none_or(|info| info.network_infos.is_empty()));
@@ -377,13 +384,7 @@ impl Isolator for NetworkCni {
     fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         let Some(container) = self.containers().get(id).cloned() else { return Ok(()) };
         if self.attachable.is_some() && !container.shares {
-            let attachment = self.attachment(id)?;
-            let detached = container.networks.iter().filter_map(|network| attachment.detach(network).err());
-            let errors: Vec<Error> = detached.collect();
-            if !errors.is_empty() {
-                return Err(Error::joined("\n", errors));
-            }
-            attachment.remove()?;
+            self.attachment(id)?.release(&container.networks)?;
         }
         self.containers().remove(id);
         Ok(())

@@ -156,12 +156,19 @@ impl Attachment<'_> {
         Ok(result)
     }
 
-    /// Undoes that, with the configuration that it was done with. A container that was not attached is no error.
-    pub fn detach(&self, network: &Network) -> Result<(), Error> {
+    /// Detaches the container from all its networks, and then forgets it. Can be repeated after a failure.
+    pub fn release(&self, networks: &[Network]) -> Result<(), Error> {
+        let errors: Vec<Error> = networks.iter().filter_map(|network| self.detach(network).err()).collect();
+        if errors.is_empty() { self.remove() } else { Err(Error::joined("\n", errors)) }
+    }
+
+    /// Undoes `attach`, with the configuration that it was done with. A container that was not attached is no error.
+    fn detach(&self, network: &Network) -> Result<(), Error> {
         let name = &network.name;
         let directory = self.directory.join(name);
         let path = directory.join(CONFIGURATION);
-        if !path.exists() {
+        let interface = directory.join(&network.interface);
+        if !path.exists() || !interface.exists() {
             return Ok(());
         }
         let path = Some(directory.join(LIST)).filter(|list| list.exists()).unwrap_or(path);
@@ -169,7 +176,6 @@ impl Attachment<'_> {
             checkpoint::report_damage(&path, &error, "the container is detached by the network's present configuration");
             self.configurations(network)
         })?;
-        let interface = directory.join(&network.interface);
         let result = std::fs::read_to_string(interface.join(RESULT)).unwrap_or_default();
         let detach = |configuration: &Configuration| {
             let plugin = self.plugin(configuration, name, &format!("detach {} from", self.id))?;
@@ -178,8 +184,14 @@ impl Attachment<'_> {
             self.run(&plugin, Action::Del, network, &chain::input(configuration, previous))
         };
         // All are called: the first one frees the address.
-        let errors: Vec<Error> = configurations.iter().rev().filter_map(|configuration| detach(configuration).err()).collect();
+        let results: Vec<_> = configurations.iter().rev().map(detach).collect();
+        let is_address_free = results.last().is_some_and(Result::is_ok);
+        let errors: Vec<Error> = results.into_iter().filter_map(Result::err).collect();
         if !errors.is_empty() {
+            if is_address_free {
+                // A new container may have it before the retry, and a plugin such as `firewall` would remove that one's rules.
+                let _ = std::fs::remove_file(interface.join(RESULT));
+            }
             return Err(Error::joined("\n", errors));
         }
         match std::fs::remove_dir_all(&interface) {
@@ -191,7 +203,7 @@ impl Attachment<'_> {
     }
 
     /// Lets go of the namespace and forgets the container, which must be detached from all networks.
-    pub fn remove(&self) -> Result<(), Error> {
+    fn remove(&self) -> Result<(), Error> {
         if self.holds_namespace() {
             let namespace = self.namespace();
             let what = || format!("Failed to unmount the network namespace handle '{}'", namespace.display());
