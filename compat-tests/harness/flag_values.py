@@ -73,7 +73,8 @@ BOTH: dict[str, Group] = {
     "address": {
         "ip": values("127.0.0.1", "1.2.3 ::1 ''"),
         "ip_discovery_command": Values(("echo 127.0.0.1",), ("exit 1", "echo nonsense")),
-        "port": values("<port>", "70000 http"),
+        # No invalid one: preflight would then look for a daemon at the default port.
+        "port": values("<port>"),
         "advertise_ip": values("127.0.0.1", "1.2.3 ''"),
         "advertise_port": values("<port>", "70000 http"),
         "hostname": values("localhost", "''"),

@@ -160,8 +160,8 @@ def started(target, leader, flags) -> Iterator[clusters.Daemon]:
 def test_the_agent_logs_the_named_and_the_implied_isolators(target, leader, brief, case):
     flags, expected = IMPLIED[case]
     with started(target, leader, flags) as agent:
-        agent.check_alive()
-        (names,) = re.findall(r"Using isolation \{ (.*) \}", agent.log())
+        # Another thread writes the log, so the line can appear after the registration.
+        (names,) = agent.until(lambda: re.findall(r"Using isolation \{ (.*) \}", agent.log()), 60, "the isolators are logged")
         assert set(names.split(", ")) == expected
 
 

@@ -73,6 +73,8 @@ def test_the_summary_passes_when_all_parts_of_both_scripts_have_passed_on_the_co
     clone.commit()
     status, text = clone.run("compat", "--summary")
     assert status == 1 and text.count("passed, but on another commit") == 2
+    status, text = clone.run("compat", "--summary", "typo")
+    assert status == 2 and "typo is not a commit" in text
 
 
 def test_a_changed_part_or_tree_does_not_count(tmp_path):

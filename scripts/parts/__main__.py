@@ -10,6 +10,7 @@ import fnmatch
 import os
 import pathlib
 import signal
+import subprocess
 import sys
 
 from . import plan, results, running
@@ -54,7 +55,10 @@ def main(script: str, *words: str) -> int:
     parser, suites = parser_of(script), plan.sources()
     arguments, everything = parser.parse_args(words), plan.read(suites)
     if arguments.summary:
-        commit, known = running.commit_of(arguments.summary), results.read(RECORD)
+        try:
+            commit, known = running.commit_of(arguments.summary), results.read(RECORD)
+        except subprocess.CalledProcessError:
+            parser.error(f"{arguments.summary} is not a commit of this repository")
         print(results.summary(known, everything, commit))
         return 0 if all(results.has_passed(known, part, commit) for part in everything) else 1
     if arguments.check:
