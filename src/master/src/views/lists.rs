@@ -77,8 +77,9 @@ impl Encoding for Vec<u8> {
 }
 
 /// All cached lists of one kind of entity in one form.
-pub struct Lists<T, C = (), E = String>(Mutex<BTreeMap<Key, Arc<List<T, C, E>>>>);
+pub struct Lists<T, C = (), E = String>(Mutex<ListsByKey<T, C, E>>);
 
+type ListsByKey<T, C, E> = BTreeMap<Key, Arc<List<T, C, E>>>;
 type Runs<T, C, E> = Vec<Arc<Run<T, C, E>>>;
 
 struct List<T, C, E> {
