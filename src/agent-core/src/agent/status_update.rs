@@ -21,7 +21,7 @@ use super::{Agent, Continuation};
 use crate::agent::records::STREAMS;
 use crate::effect::{Effect, RunPath, Write};
 use crate::ids::{ContainerId, ExecutorId, FrameworkId, Pid, SlaveId, TaskId, Ticket, Uuid};
-use crate::state::{AgentState, FrameworkState, PendingStatus};
+use crate::state::{AgentState, Executor, FrameworkState, PendingStatus};
 use crate::status_updates::Accepted;
 use crate::task::is_terminal;
 
@@ -372,7 +372,13 @@ impl Agent {
         let framework = FrameworkId::from(&update.framework_id);
         let task = TaskId::from(&update.status.task_id);
         let uuid = update.uuid.as_deref().and_then(Uuid::from_bytes);
-        let Some(id) = self.executor_of_task(&framework, &task).map(|e| e.id.clone()) else { return };
+        let holds_it = |executor: &Arc<Executor>| {
+            executor.pending_statuses.get(&task).into_iter().flatten().any(|pending| Some(pending.uuid) == uuid)
+        };
+        // The task may have been completed meanwhile. A status that stayed would block the end of the next task with its ID.
+        let any_holder = || self.frameworks.get(&framework)?.executors.values().find(|executor| holds_it(executor)).cloned();
+        let holder = self.executor_of_task(&framework, &task).filter(holds_it).or_else(any_holder);
+        let Some(id) = holder.map(|executor| executor.id.clone()) else { return };
         let Some(executor) = self.executor_mut(&framework, &id) else { return };
         if let Some(statuses) = executor.pending_statuses.get_mut(&task) {
             statuses.retain(|pending| Some(pending.uuid) != uuid);
