@@ -3,6 +3,7 @@
 //! [`Doctor`] gathers a [`Survey`] of the other daemons. The modules `masters`, `machines` and `workload` turn it and a snapshot of the
 //! state into findings, without I/O and off the master's loop. Any master reports on masters; only the leader knows the rest.
 
+mod evidence;
 mod machines;
 mod masters;
 pub(crate) mod probe;

@@ -27,7 +27,8 @@ pub struct Doctor {
     #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = [
         "no_leader", "quorum_lost", "quorum_wrong", "masters_missing", "dead_agents", "version_skew",
         "certificate_expiring", "disk_filling", "crash_loop", "quota_unmet", "offers_hoarded",
-        "updates_unacknowledged", "reservations_unusable", "volumes_unusable",
+        "updates_unacknowledged", "reservations_unusable", "volumes_unusable", "zookeeper_unreachable",
+        "masters_unreachable",
     ])]
     ignore: Vec<String>,
 }
@@ -48,6 +49,8 @@ struct Finding {
     severity: String,
     summary: String,
     evidence: Vec<String>,
+    #[serde(default)]
+    objects: Vec<serde_json::Value>,
     remedy: String,
 }
 
@@ -116,6 +119,7 @@ impl Report {
             severity: "critical".to_owned(),
             summary: summary.to_owned(),
             evidence: failures.iter().map(ToString::to_string).collect(),
+            objects: Vec::new(),
             remedy: "Check --master and the network, then start ZooKeeper and a quorum of the masters. Tasks keep running meanwhile.".to_owned(),
         };
         self.findings.insert(0, finding);

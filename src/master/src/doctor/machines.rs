@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use daemon::vitals::Vitals;
 use master_core::State;
 
+use super::evidence::Object;
 use super::report::Severity::{Critical, Warning};
 use super::report::{Report, span};
 use super::{Doctor, Survey, agent_address};
@@ -15,19 +16,25 @@ const DISK_CRITICAL_PERCENT: f64 = 98.0;
 
 struct Daemon<'a> {
     name: String,
+    object: Object,
     version: String,
     vitals: Option<&'a Vitals>,
 }
 
 pub(super) fn dead_agents(report: &mut Report, doctor: &Doctor, state: &State, now: f64) {
     let disconnected = state.agents.values().filter(|agent| !agent.connected);
-    let disconnected = disconnected
-        .map(|agent| format!("{} ({}) is disconnected", agent.info.hostname(), agent.id));
+    let disconnected = disconnected.map(|agent| {
+        Object::agent(agent).with(format!(
+            "{} ({}) is disconnected",
+            agent.info.hostname(),
+            agent.id
+        ))
+    });
     let awaited = state.recovered_agents.iter().map(|(id, info)| {
-        format!(
+        Object::new("agent", id, info.hostname()).with(format!(
             "{} ({id}) has not registered with this leader",
             info.hostname()
-        )
+        ))
     });
     let mut unreachable: Vec<_> = state.unreachable_agents.iter().collect();
     unreachable.sort_by_key(|(_, agent)| std::cmp::Reverse(agent.since.nanoseconds));
@@ -35,10 +42,10 @@ pub(super) fn dead_agents(report: &mut Report, doctor: &Doctor, state: &State, n
         let name = doctor
             .hostname(state, id)
             .unwrap_or_else(|| "an agent".to_owned());
-        format!(
+        Object::new("agent", id, &name).with(format!(
             "{name} ({id}) has been unreachable for {}",
             span(now - agent.since.nanoseconds as f64 / 1e9)
-        )
+        ))
     });
     let remedy = "Start mesos-agent there and check its network. If it will never return, run 'mesos agent gone ID'.";
     report.add(
@@ -53,6 +60,7 @@ pub(super) fn dead_agents(report: &mut Report, doctor: &Doctor, state: &State, n
 pub(super) fn check(report: &mut Report, survey: &Survey, state: &State, now: f64) {
     let masters = report.masters.iter().map(|master| Daemon {
         name: master.to_string(),
+        object: Object::new("master", master.key, &master.key.to_string()),
         version: master.version.clone(),
         vitals: survey.vitals.get(&master.key),
     });
@@ -62,6 +70,7 @@ pub(super) fn check(report: &mut Report, survey: &Survey, state: &State, now: f6
         .filter(|agent| agent.connected)
         .map(|agent| Daemon {
             name: format!("agent {} ({})", agent.info.hostname(), agent.pid.address),
+            object: Object::agent(agent),
             version: agent.version.to_string(),
             vitals: agent_address(agent).and_then(|address| survey.vitals.get(&address)),
         });
@@ -122,12 +131,9 @@ fn versions(report: &mut Report, daemons: &[Daemon<'_>]) {
 }
 
 fn certificates(report: &mut Report, daemons: &[Daemon<'_>], now: f64) {
-    let left = daemons.iter().filter_map(|daemon| {
-        Some((
-            daemon.vitals?.certificate_expiry? as f64 - now,
-            &daemon.name,
-        ))
-    });
+    let left = daemons
+        .iter()
+        .filter_map(|daemon| Some((daemon.vitals?.certificate_expiry? as f64 - now, daemon)));
     let mut due: Vec<_> = left
         .filter(|(left, _)| *left < CERTIFICATE_WARNING_SECONDS)
         .collect();
@@ -137,13 +143,16 @@ fn certificates(report: &mut Report, daemons: &[Daemon<'_>], now: f64) {
     } else {
         Warning
     };
-    let evidence = due.iter().map(|(left, name)| {
+    let evidence = due.iter().map(|(left, daemon)| {
         let when = if *left > 0.0 {
             format!("expires in {}", span(*left))
         } else {
             format!("expired {} ago", span(-left))
         };
-        format!("{name}: its certificate or CA {when}")
+        daemon
+            .object
+            .clone()
+            .with(format!("{}: its certificate or CA {when}", daemon.name))
     });
     let remedy =
         "Renew LIBPROCESS_SSL_CERT_FILE or LIBPROCESS_SSL_CA_FILE, then send the daemon SIGHUP.";
@@ -158,13 +167,10 @@ fn certificates(report: &mut Report, daemons: &[Daemon<'_>], now: f64) {
 
 fn disks(report: &mut Report, daemons: &[Daemon<'_>]) {
     let disks = daemons.iter().filter_map(|daemon| {
-        daemon.vitals?.disk.map(|disk| {
-            (
-                disk.used_percent.max(disk.inodes_percent),
-                disk,
-                &daemon.name,
-            )
-        })
+        daemon
+            .vitals?
+            .disk
+            .map(|disk| (disk.used_percent.max(disk.inodes_percent), disk, daemon))
     });
     let mut filling: Vec<_> = disks
         .filter(|(percent, ..)| *percent >= DISK_WARNING_PERCENT)
@@ -178,13 +184,14 @@ fn disks(report: &mut Report, daemons: &[Daemon<'_>]) {
     } else {
         Warning
     };
-    let evidence = filling.iter().map(|(_, disk, name)| {
-        format!(
-            "{name}: {:.0} % of the space and {:.0} % of the inodes are used, {:.0} MB are free",
+    let evidence = filling.iter().map(|(_, disk, daemon)| {
+        daemon.object.clone().with(format!(
+            "{}: {:.0} % of the space and {:.0} % of the inodes are used, {:.0} MB are free",
+            daemon.name,
             disk.used_percent,
             disk.inodes_percent,
             disk.free_bytes / 1_048_576.0
-        )
+        ))
     });
     let remedy = "Free space on the file system of --work_dir. On agents, look for large sandboxes and unused images.";
     report.add(

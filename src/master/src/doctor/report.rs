@@ -4,11 +4,13 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::Serialize;
 
+use super::evidence::Evidence;
 use super::{Doctor, Survey, machines, masters, workload};
 use crate::views::viewer::Viewer;
 
 /// Lines of evidence for one finding; the rest are counted.
 const MOST_EVIDENCE: usize = 50;
+const MOST_OBJECTS: usize = 1000;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -23,6 +25,8 @@ struct Finding {
     severity: Severity,
     summary: &'static str,
     evidence: Vec<String>,
+    /// The lines that are about an object, also those that `evidence` only counts.
+    objects: Vec<Evidence>,
     remedy: &'static str,
 }
 
@@ -46,20 +50,25 @@ impl Report {
         id: &'static str,
         severity: Severity,
         summary: &'static str,
-        evidence: impl IntoIterator<Item = String>,
+        evidence: impl IntoIterator<Item = impl Into<Evidence>>,
         remedy: &'static str,
     ) {
         let mut lines = evidence.into_iter().fuse();
-        let mut evidence: Vec<_> = lines.by_ref().take(MOST_EVIDENCE).collect();
-        if let more @ 1.. = lines.count() {
+        let mut objects: Vec<Evidence> =
+            lines.by_ref().take(MOST_OBJECTS).map(Into::into).collect();
+        let shown = objects.iter().take(MOST_EVIDENCE);
+        let mut evidence: Vec<_> = shown.map(|line| line.text.clone()).collect();
+        if let more @ 1.. = objects.len() - evidence.len() + lines.count() {
             evidence.push(format!("and {more} more"));
         }
+        objects.retain(|line| line.object.is_some());
         if !evidence.is_empty() {
             self.findings.push(Finding {
                 id,
                 severity,
                 summary,
                 evidence,
+                objects,
                 remedy,
             });
         }

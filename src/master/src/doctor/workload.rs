@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use master_core::State;
 use master_core::state::{Framework, Task};
-use proto::mesos::{self, TaskState, TaskStatus};
+use proto::mesos::{TaskState, TaskStatus};
 use resources::{Resource, ResourceQuantities};
 
+use super::evidence::{Object, task_name};
 use super::report::Severity::Warning;
 use super::report::{Report, span};
 use crate::views::viewer::Viewer;
@@ -25,14 +26,12 @@ struct Outcomes {
     failed: usize,
     finished: usize,
     last_failure: TaskStatus,
+    last_task: Option<Object>,
 }
 
 /// Replicas and attempts are often numbered, so digits do not count.
 fn family(task: &Task) -> String {
-    task.fields()
-        .decode::<mesos::Task>()
-        .name
-        .replace(|letter: char| letter.is_ascii_digit(), "")
+    task_name(task).replace(|letter: char| letter.is_ascii_digit(), "")
 }
 
 pub(super) fn crash_loops(report: &mut Report, state: &State, now: f64) {
@@ -59,27 +58,29 @@ pub(super) fn crash_loops(report: &mut Report, state: &State, now: f64) {
             outcomes.finished += usize::from(!failed);
             if failed && status.timestamp() >= outcomes.last_failure.timestamp() {
                 outcomes.last_failure = status;
+                outcomes.last_task = Some(Object::task(task));
             }
         }
     }
     let looping = families
         .iter()
         .filter(|(_, outcomes)| outcomes.failed >= CRASHES && outcomes.failed > outcomes.finished);
-    let evidence = looping.map(
+    let evidence = looping.filter_map(
         |(
             (framework, _),
             Outcomes {
                 failed,
                 last_failure,
+                last_task,
                 ..
             },
         )| {
             // A status message is readable only through the operator API, whose realm may be stricter than this endpoint's.
-            format!(
+            Some(last_task.clone()?.with(format!(
                 "framework {framework}: {failed} similar tasks failed within {}, most recently {}",
                 span(CRASH_WINDOW_SECONDS),
                 last_failure.task_id.value
-            )
+            )))
         },
     );
     report.add(
@@ -106,11 +107,11 @@ pub(super) fn hoarded_offers(report: &mut Report, state: &State, now: f64, limit
             }
         }
         (oldest > 0.0).then(|| {
-            format!(
+            Object::framework(framework).with(format!(
                 "{} has held {held} for up to {}",
                 named(framework),
                 span(oldest)
-            )
+            ))
         })
     });
     let remedy = "Make the scheduler decline the offers it does not use, or set --offer_timeout on the masters.";
@@ -130,11 +131,11 @@ pub(super) fn unacknowledged_updates(report: &mut Report, state: &State) {
             .iter()
             .filter(|id| framework.tasks.contains_key(*id));
         let first = overdue.next()?;
-        Some(format!(
+        Some(Object::framework(framework).with(format!(
             "{}: agents repeat the updates of {} of its tasks, such as {first}",
             named(framework),
             overdue.count() + 1
-        ))
+        )))
     });
     let remedy =
         "Make the scheduler acknowledge every status that has a uuid. Restart it if it hangs.";
@@ -183,7 +184,7 @@ pub(super) fn quota(report: &mut Report, state: &State, viewer: &Viewer) {
             .map(|(name, amount)| (name.as_str(), amount))
             .filter(|(name, _)| short.get(name).value() > 0.0)
         {
-            evidence.push(format!("role {role} needs {amount} unreserved {name}; active agents have {} for all guarantees together", shared.get(name)));
+            evidence.push(Object::new("role", role, role).with(format!("role {role} needs {amount} unreserved {name}; active agents have {} for all guarantees together", shared.get(name))));
         }
     }
     report.add(
@@ -224,11 +225,16 @@ pub(super) fn reservations(report: &mut Report, state: &State, viewer: &Viewer) 
                 unusable
                     .iter()
                     .filter_map(Resource::persistence_id)
-                    .map(|id| format!("volume {id} of role {role} on {host}")),
+                    .map(|id| {
+                        Object::agent(agent).with(format!("volume {id} of role {role} on {host}"))
+                    }),
             );
             let rest = unusable.filter(|resource| !resource.is_persistent_volume());
             if !rest.is_empty() {
-                reservations.push(format!("{} for role {role} on {host}", rest.quantities()));
+                reservations.push(
+                    Object::agent(agent)
+                        .with(format!("{} for role {role} on {host}", rest.quantities())),
+                );
             }
         }
     }
