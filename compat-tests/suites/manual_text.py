@@ -15,7 +15,7 @@ README = REPOSITORY / "README.md"
 DOCS = sorted((REPOSITORY / "docs").rglob("*.md"))
 PAGES = [README, *(REPOSITORY / name for name in ("ARCHITECTURE.md", "CHANGELOG.md", "compat-tests/kit/README.md")), *DOCS]
 PROGRAMS = [
-    "mesos", "mesos-master", "mesos-agent", "mesos-local", "mesos-execute", "mesos-log", "mesos-preflight", "mesos-executor",
+    "mesos", "mesos-master", "mesos-agent", "mesos-local", "mesos-execute", "mesos-log", "mesos-migrate", "mesos-preflight", "mesos-executor",
     "mesos-default-executor", "mesos-docker-executor", "mesos-containerizer", "mesos-io-switchboard", "mesos-logrotate-logger",
 ]
 #: Words that readers do not search for, and the usual term for each.

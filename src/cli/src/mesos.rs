@@ -12,9 +12,9 @@
 
 mod acl_names;
 mod agent;
-mod candidates;
-mod client;
-mod cluster;
+pub mod candidates;
+pub mod client;
+pub mod cluster;
 mod commands;
 mod copy;
 mod doctor;
@@ -33,10 +33,11 @@ mod maintenance;
 mod manual;
 mod masking;
 mod master;
-mod model;
+pub mod migrate;
+pub mod model;
 mod names;
-mod options;
-mod output;
+pub mod options;
+pub mod output;
 mod plan;
 mod programs;
 mod registry;
@@ -45,13 +46,13 @@ mod reservation;
 mod role;
 mod sandbox;
 mod session;
-mod settings;
+pub mod settings;
 mod settings_file;
 mod stale_orders;
-mod table;
+pub mod table;
 mod task;
 mod terminal;
-mod time;
+pub mod time;
 mod tls;
 
 use std::ffi::OsString;
@@ -62,7 +63,7 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser as _};
 
 use commands::Arguments;
-use failure::{Failure, Kind};
+pub use failure::{Failure, Kind};
 
 /// Runs the program.
 pub fn main() -> ExitCode {
@@ -76,7 +77,11 @@ pub fn main() -> ExitCode {
     if let Some(command) = name.as_deref().and_then(|name| name.strip_prefix("mesos-")) {
         arguments.insert(1, command.into());
     }
-    ExitCode::from(run(&arguments).unwrap_or_else(|failure| {
+    exit_code(run(&arguments))
+}
+
+fn exit_code(result: Result<u8, Failure>) -> ExitCode {
+    ExitCode::from(result.unwrap_or_else(|failure| {
         if failure.kind != Kind::OutputClosed {
             output::note(&format!("Error: {failure}"));
         }

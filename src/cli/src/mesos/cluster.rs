@@ -23,7 +23,7 @@ pub const REGISTRY: &str = "/registrar(1)/registry";
 pub struct Cluster {
     pub master: Server,
     pub format: Format,
-    settings: Settings,
+    pub settings: Settings,
 }
 
 /// Makes `master` the leader, for endpoints that do not redirect. Unlike `/redirect` this keeps the address of a tunnel to it.

@@ -91,6 +91,9 @@ pub enum Command {
         after_help = "Example: mesos registry backup registry.json"
     )]
     Registry(registry::Command),
+    /// Plan and check a migration from Apache Mesos or clusterd
+    #[command(subcommand, after_help = super::migrate::EPILOGUE)]
+    Migrate(super::migrate::Command),
     /// List tasks with their memory usage and CPU time
     #[command(after_help = "Example: mesos ps --master=master1:5050")]
     Ps {
@@ -200,6 +203,7 @@ impl Command {
             Self::Volume(command) => command.run(options).await,
             Self::Events(query) => query.run(options).await,
             Self::Registry(command) => command.run(options).await,
+            Self::Migrate(_) => Err(super::programs::migrate()),
             Self::Ps { .. } => lists::processes(options).await,
             Self::Cat(file) => sandbox::cat(options, &file).await,
             Self::Tail(file) => sandbox::tail(options, &file).await,

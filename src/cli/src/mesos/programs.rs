@@ -50,6 +50,14 @@ pub fn hand_over(declared: &clap::Command, words: &[OsString]) -> Result<(), Fai
     )))
 }
 
+/// Replaces this process with `mesos-migrate`, which parses the same command line.
+pub fn migrate() -> Failure {
+    let words = std::env::args_os().skip(1);
+    let error = program("migrate".as_ref()).arg0("mesos").args(words).exec();
+    let cause = stout::strerror(&error);
+    Failure::new(format!("Failed to execute 'mesos-migrate': {cause}"))
+}
+
 fn is_flag(word: &OsStr) -> bool {
     word.as_encoded_bytes().starts_with(b"-")
 }

@@ -1,0 +1,56 @@
+//! The command line of `mesos migrate`.
+//!
+//! The program `mesos-migrate` does the work, because it needs the daemons' flag rules, which `mesos` does not link. Both parse
+//! the same declarations, so help, completions and manual pages cover these commands like any other.
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use super::commands::{self, Arguments};
+use super::options::Options;
+use super::{Failure, asynchronously, exit_code};
+
+/// Exit status: the command found problems or losses.
+pub const FOUND: u8 = 7;
+
+pub const EPILOGUE: &str = "\
+Example: mesos migrate status
+
+These commands change nothing in the cluster. They work with Apache Mesos 1.4 to 1.11.
+
+Exit status: 0 done, 1 failed or wrong usage, 3 no leading master responds,
+4 not authenticated or not allowed, 7 problems found.";
+
+#[derive(clap::Subcommand)]
+pub enum Command {
+    /// Show which build each machine runs, and the next safe step
+    #[command(after_help = "Example: mesos migrate status -o json")]
+    Status,
+}
+
+/// The `main` of `mesos-migrate`. `run` returns the exit status.
+pub fn main(run: impl AsyncFnOnce(Command, &Options) -> Result<u8, Failure>) -> ExitCode {
+    let mut arguments: Vec<OsString> = std::env::args_os().collect();
+    // `mesos` passes its whole command line, including its own name.
+    if arguments.first().is_some_and(|name| name != "mesos") {
+        arguments.insert(1, "migrate".into());
+    }
+    exit_code(match clap::Parser::try_parse_from(arguments) {
+        Ok(Arguments {
+            options,
+            command: commands::Command::Migrate(command),
+        }) => asynchronously(run(command, &options)),
+        Ok(_) => Err(Failure::new(
+            "This program has only the commands of 'mesos migrate'",
+        )),
+        Err(usage) => {
+            let printed = usage.print();
+            if usage.kind() == clap::error::ErrorKind::DisplayVersion {
+                logging::version::name_build();
+            }
+            printed
+                .map(|()| usage.use_stderr().into())
+                .map_err(Failure::from)
+        }
+    })
+}

@@ -1,0 +1,5 @@
+//! `mesos-migrate`: see `standalone::migrate`.
+
+fn main() -> std::process::ExitCode {
+    standalone::migrate::main()
+}

@@ -1,0 +1,19 @@
+//! The program `mesos-migrate`: examines a cluster over HTTP before, during and after a migration. It changes nothing.
+//!
+//! The command line is declared in `cli::mesos::migrate`. Settings, credentials, TLS and output are those of `mesos`.
+//! [`fleet`] lists the daemons, and [`survey`] sends requests to all of them.
+
+mod fleet;
+mod status;
+mod survey;
+
+use std::process::ExitCode;
+
+use cli::mesos::migrate::Command;
+
+/// Runs the program.
+pub fn main() -> ExitCode {
+    cli::mesos::migrate::main(async |command, options| match command {
+        Command::Status => status::run(options).await,
+    })
+}
