@@ -11,6 +11,7 @@ mod authenticator_plugin;
 pub mod authorization;
 pub mod authorizer_plugin;
 mod files;
+pub mod forks;
 pub mod hardening;
 pub mod legacy_endpoints;
 mod listen;

@@ -7,6 +7,7 @@ use stout::flags::{Examined, FlagSet, FlagsError, LoggingFlags, Outcome, Source}
 use tracing::subscriber::{NoSubscriber, with_default};
 
 use super::PlanError;
+use crate::forks;
 
 /// The prefix of the variables that set flags.
 pub const ENVIRONMENT_PREFIX: &str = "MESOS_";
@@ -45,6 +46,13 @@ pub fn flags_of_process<F>(
         Ok(Outcome::Run { flags, .. }) if logging(&flags).level().is_err() => {
             Err(all_errors(&argv, &environment))
         }
+        Ok(Outcome::Run {
+            flags,
+            mut warnings,
+        }) => {
+            warnings.extend(forks::ignored_variables(&environment));
+            Ok(Outcome::Run { flags, warnings })
+        }
         loaded => loaded.map_err(|_| all_errors(&argv, &environment)),
     }
 }
@@ -56,6 +64,10 @@ pub fn examine<F: FlagSet>(
     look: impl FnOnce(&F) -> Vec<PlanError>,
 ) -> Examined<F> {
     let mut examined = stout::flags::examine(defaults, source);
+    examined.errors = examined.errors.into_iter().map(forks::explain).collect();
+    examined
+        .warnings
+        .extend(forks::ignored_variables(source.environment));
     let found = with_default(NoSubscriber::default(), || look(&examined.flags));
     // What is wrong with a flag that could not be read follows from that.
     let unread = examined
