@@ -12,7 +12,7 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use prost_types::FileDescriptorSet;
+use prost_types::{EnumValueDescriptorProto, FileDescriptorSet};
 
 fn proto_files(dir: &Path, found: &mut Vec<PathBuf>) -> Result<(), Box<dyn Error>> {
     for entry in fs::read_dir(dir)? {
@@ -53,6 +53,19 @@ fn with_plugin_contract(schema: &[PathBuf], include: &Path) -> Result<FileDescri
     Ok(protox::compile(&files, [include, &contract])?)
 }
 
+/// Mesos 1.12 added these to `CapabilityInfo.Capability`.
+const NEWER_CAPABILITIES: [(&str, i32); 3] = [("PERFMON", 1038), ("BPF", 1039), ("CHECKPOINT_RESTORE", 1040)];
+
+/// Only the tables get them, so that decoding and JSON keep the values while the schema and the generated enums stay those of 1.11.0.
+fn with_newer_capabilities(mut descriptors: FileDescriptorSet) -> FileDescriptorSet {
+    let infos = descriptors.file.iter_mut().flat_map(|file| &mut file.message_type).filter(|message| message.name() == "CapabilityInfo");
+    for capability in infos.flat_map(|info| &mut info.enum_type) {
+        let value = |(name, number): (&str, i32)| EnumValueDescriptorProto { name: Some(name.to_owned()), number: Some(number), options: None };
+        capability.value.extend(NEWER_CAPABILITIES.map(value));
+    }
+    descriptors
+}
+
 fn main() -> Result<(), Box<dyn Error>> {
     let include = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../include");
     println!("cargo::rerun-if-changed={}", include.display());
@@ -67,7 +80,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     let out = PathBuf::from(env::var("OUT_DIR")?);
     let mut descriptors = protox::compile(&files, [&include])?;
-    fs::write(out.join("tables.rs"), tables::generate(&with_plugin_contract(&files, &include)?)?)?;
+    fs::write(out.join("tables.rs"), tables::generate(&with_newer_capabilities(with_plugin_contract(&files, &include)?))?)?;
     fs::write(out.join("numbers.rs"), numbers::generate(&descriptors))?;
     write_zeros_in_maps(&mut descriptors);
     let mut config = prost_build::Config::new();

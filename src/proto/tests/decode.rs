@@ -166,3 +166,15 @@ fn a_v1_subscribe_becomes_a_v0_subscribe_although_the_field_numbers_differ() {
     assert_eq!((subscribe.force, subscribe.suppressed_roles.len()), (None, 2));
     assert!(subscribe.offer_constraints.is_some());
 }
+
+#[test]
+fn the_capabilities_of_mesos_112_are_carried_although_the_enum_lacks_them() {
+    let sent = mesos::CapabilityInfo { capabilities: vec![1000, 1038, 1039, 1040, 1041] };
+    let text = r#"{"capabilities":["CHOWN","PERFMON","BPF","CHECKPOINT_RESTORE"]}"#;
+    let v0: mesos::CapabilityInfo = decode(sent.encode_to_vec()).unwrap();
+    let v1: v1::CapabilityInfo = decode(sent.encode_to_vec()).unwrap();
+    assert_eq!((json::to_string(&v0), json::to_string(&v1)), (text.to_owned(), text.to_owned()));
+    let parsed: v1::CapabilityInfo = json::from_value(&json::parse_value(text.as_bytes()).unwrap()).unwrap();
+    assert_eq!(parsed.capabilities, [1000, 1038, 1039, 1040]);
+    assert!(mesos::capability_info::Capability::try_from(1039).is_err());
+}
