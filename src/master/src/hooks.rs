@@ -115,6 +115,7 @@ impl Module {
             Decorator::Resources => {
                 let request = || LaunchResourcesRequest {
                     task: reinterpret(call.task),
+                    executor: None,
                     agent_resources: launch
                         .agent_resources
                         .to_proto()
@@ -130,6 +131,7 @@ impl Module {
             Decorator::Labels => {
                 let request = || LaunchLabelsRequest {
                     task: reinterpret(call.task),
+                    executor: None,
                     framework: reinterpret(&*launch.framework),
                     agent: reinterpret(&launch.agent),
                 };

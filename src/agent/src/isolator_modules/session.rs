@@ -215,6 +215,7 @@ impl Session {
         };
         v1::IsolatorRecoverRequest {
             containers: self.state().containers.iter_mut().map(describe).collect(),
+            detail: None,
         }
     }
 
