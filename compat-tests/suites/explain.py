@@ -148,6 +148,27 @@ def test_another_framework_holds_the_offer_uses_it_and_is_served_first(site, age
 
 
 @ours
+def test_a_number_of_ports_or_items_means_any_of_them(site, agents, schedulers):
+    master, mesos = site()
+    slots = {"name": "slots", "type": "SET", "set": {"item": ["a", "b"]}}
+    own_port = {"name": "ports", "type": "RANGES", "ranges": {"range": [{"begin": 80, "end": 80}]}, "reservations": [{"type": "STATIC", "role": "dev"}]}
+    agents(of=master, ports=((31000, 31001), (31005, 31005)), reserved=[slots, own_port])
+    scheduler = dev(schedulers, of=master).subscribe()
+    offers = scheduler.offers()
+    enough, too_many = ["cpus:1;ports:1", "ports:4", "slots:2", "slots:{b};ports:2"], ["ports:5", "slots:3", "ports:{80}", "cpus:[1-2]"]
+    for wanted in enough + too_many:
+        expect(mesos, f"dev --resources {wanted}", {"sim": "offered" if wanted in enough else "too_small"})
+    assert "ports:80 means any 80 of them" in mesos.json("explain offers dev --resources ports:80")["notes"][0]
+    assert mesos.json("explain offers dev --resources cpus:[1-2]")["notes"] == ["Agents have 'cpus' as a number. Write cpus:AMOUNT."]
+    assert mesos.json("explain offers dev --resources ports:[80-80];cpus:1")["notes"] == []
+    user = task("user", offers[0])
+    user["resources"] += [{"name": "ports", "type": "RANGES", "ranges": {"range": [{"begin": 31000, "end": 31001}]}}]
+    scheduler.launch(offers, [user], filters=NO_FILTER)
+    expect(mesos, "dev --resources ports:3", {"sim": "too_little_free"})
+    expect(mesos, "dev --resources ports:2", {"sim": "offered"})
+
+
+@ours
 def test_quota_limits_and_headroom(site, agents, schedulers):
     master, mesos = site()
     agents(of=master)
@@ -273,6 +294,9 @@ def test_the_frameworks_page_shows_the_reasons(site, agents, schedulers):
         window.picture("explain")
         window.type("cpus:4;mem:512" + browser.ENTER, into="resources")
         window.see("node3: has cpus:2", 60)
+        window.type("ports:2" + browser.ENTER, into="resources")
+        window.see("ports:2 means any 2 of them", 60)
+        window.see("node1: held by <b>hoarder</b>", 60)
         window.resize(420, 900)
         window.picture("explain-narrow")
         assert window.complaints() == []

@@ -1,11 +1,12 @@
 //! The document of `/master/explain-offers`: agents grouped by the first cause that blocks an offer.
 //!
 //! The causes come from [`master_core::explain`]. [`rights`] hides what the caller may not view, [`kinds`] has each group's
-//! summary and remedy, and [`evidence`] what is said about one agent.
+//! summary and remedy, [`evidence`] what is said about one agent, and [`wanted`] the notes on the question.
 
 mod evidence;
 mod kinds;
 mod rights;
+mod wanted;
 
 use std::collections::BTreeMap;
 
@@ -152,27 +153,6 @@ fn find_roles<'a>(framework: &'a Framework, typed: Option<&str>) -> Result<Vec<&
     }
 }
 
-/// Wanted resources that no agent has: probably typing mistakes.
-fn unknown_resources(state: &State, wanted: &Resources, rights: &Rights) -> Vec<String> {
-    let mut names = wanted.names();
-    names.retain(|name| {
-        let mut all = state
-            .agents
-            .values()
-            .flat_map(|agent| agent.total_resources.iter());
-        !all.any(|resource| resource.name() == name && rights.viewer.sees_resource(resource))
-    });
-    let scope = if rights.viewer.sees_all_roles() {
-        ""
-    } else {
-        " that you may view"
-    };
-    names
-        .iter()
-        .map(|name| format!("No agent has a resource named '{name}'{scope}."))
-        .collect()
-}
-
 fn group_for_all(witness: &Witness<'_>, role: Option<&str>, cause: &Cause) -> Group {
     Group {
         role: role.map(str::to_owned),
@@ -263,7 +243,7 @@ pub fn report(extract: Extract, query: &Query, rights: &Rights) -> Result<Report
         framework_name: framework.info.name.clone(),
         resources: (!query.resources.is_empty()).then(|| query.resources.to_string()),
         groups: Vec::new(),
-        notes: unknown_resources(state, &query.resources, rights),
+        notes: wanted::notes(state, &query.resources, rights),
     };
     if let Some(cause) = explainer.cause_for_all(framework) {
         report.groups.push(group_for_all(&witness, None, &cause));

@@ -34,8 +34,28 @@ fn plain(resources: &Resources) -> Resources {
         })
 }
 
+/// [`plain`], with the size of ranges and sets where `wanted` has a number: `ports:2` means any two ports.
+fn comparable(resources: &Resources, wanted: &Resources) -> Resources {
+    let plain = plain(resources);
+    let is_counted = |resource: &Resource| {
+        let has_number =
+            |one: &Resource| one.name() == resource.name() && one.as_scalar().is_some();
+        resource.as_scalar().is_none() && wanted.iter().any(has_number)
+    };
+    if !plain.iter().any(is_counted) {
+        return plain;
+    }
+    plain.map(|resource| {
+        if is_counted(resource) {
+            Resource::scalar(resource.name().as_str(), resource.value().quantity())
+        } else {
+            resource.clone()
+        }
+    })
+}
+
 fn covers(resources: &Resources, wanted: &Resources) -> bool {
-    !resources.is_empty() && (wanted.is_empty() || plain(resources).contains(wanted))
+    !resources.is_empty() && (wanted.is_empty() || comparable(resources, wanted).contains(wanted))
 }
 
 fn is_quota(reason: &Reason) -> bool {
@@ -118,6 +138,11 @@ impl<'a> Question<'a> {
         Some(blocked.unwrap_or_else(|| self.lost_in_dry_run(key, &held, &held_soon)))
     }
 
+    /// What is still wanted beside `held`.
+    fn lacking(&self, held: &Resources) -> Resources {
+        &self.wanted - &comparable(held, &self.wanted)
+    }
+
     fn is_own(&self, allocation: &Allocation) -> bool {
         allocation.framework == self.framework.id && allocation.role == self.role.name
     }
@@ -156,7 +181,7 @@ impl<'a> Question<'a> {
         let Explainer {
             current, offers, ..
         } = self.explainer;
-        let reason = self.obstacle(current, agent, &(&self.wanted - &plain(held)))?;
+        let reason = self.obstacle(current, agent, &self.lacking(held))?;
         if is_quota(&reason) || matches!(reason, Reason::Filtered { .. }) {
             return Some(reason);
         }
@@ -179,7 +204,7 @@ impl<'a> Question<'a> {
                 return reason;
             }
         }
-        let later = self.obstacle(next, agent, &(&self.wanted - &plain(held_soon)));
+        let later = self.obstacle(next, agent, &self.lacking(held_soon));
         match (later, self.competing(upcoming, agent)) {
             (Some(reason), _) if is_quota(&reason) => reason,
             (_, Some((_, first))) => Reason::Behind(self.rival(first)),

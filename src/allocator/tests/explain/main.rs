@@ -13,13 +13,14 @@ use cluster::Cluster;
 use resources::{Resource, Resources};
 use script::{Random, resources};
 
-const WANTED: [&str; 6] = [
+const WANTED: [&str; 7] = [
     "",
     "",
     "cpus:1",
     "cpus:2;mem:256",
     "cpus:4;mem:512",
     "cpus:0.5;ports:[80-80]",
+    "cpus:0.5;ports:1",
 ];
 const MOST_STEPS: usize = 40;
 
@@ -66,7 +67,12 @@ impl Case {
             .filter(is_own)
             .map(|offer| offer.resources.unallocated())
             .sum();
-        !held.is_empty() && held.non_shared().to_unreserved().contains(&self.wanted)
+        let usable = held.non_shared().to_unreserved();
+        let is_enough = match self.wanted.scalar("ports") {
+            Some(_) => usable.contains_quantities(&self.wanted.quantities()),
+            None => usable.contains(&self.wanted),
+        };
+        !held.is_empty() && is_enough
     }
 
     /// Whether the offer comes with the next allocation, before any filter expires.
