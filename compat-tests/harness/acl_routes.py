@@ -124,6 +124,7 @@ OF_AGENT = [
     *files("$SANDBOX/stdout", "access_sandboxes"),
     Route("GET_AGENT"),
     *views("/task-launch?framework_id=$FRAMEWORK&task_id=t", "view_frameworks view_executors view_tasks", "began"),
+    *views("/task-launch", "view_frameworks view_executors view_tasks", '"task_id":"t"'),
     *views("GET_STATE GET_TASKS /state", "view_frameworks view_executors view_tasks", "the-task"),
     *views("/state", "view_roles", '"the-role"'),
     *views("/containerizer/debug /monitor/statistics", "get_endpoints", ""),

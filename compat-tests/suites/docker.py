@@ -193,6 +193,9 @@ def test_an_image_is_given_up_when_its_framework_goes(cluster, v1):
         launch(scheduler, "true", container=container(image=image))
         pulls = lambda: [p for p in pathlib.Path("/proc").glob("[0-9]*/cmdline") if f"pull\0{image}".encode() in text_of(p)]  # noqa: E731
         eventually(pulls, 10, "the image is pulled")
+        if cluster.kind == "ours":
+            tasks = http.get_json(cluster.agent_address, "/task-launch")["tasks"]
+            assert [task["phase"] for task in tasks if task["framework_id"] == scheduler.framework_id] == ["provisioning"]
         scheduler.call("TEARDOWN")
         eventually(lambda: not pulls(), 20, "nobody wants the image any more")
 

@@ -1,4 +1,4 @@
-"""`mesos task logs --all`, and the launch times of `mesos task show`."""
+"""`mesos task logs --all`, and the times and phases of launches."""
 
 import threading
 import time
@@ -9,12 +9,13 @@ from harness import guarded, http
 from harness.batch import Batch
 from harness.cli import Mesos
 from harness.scripted_registry import Registry, container
+from harness.tasks import custom_task
 from harness.waiting import eventually
 from suites.task_files import REASON
 
 pytestmark = pytest.mark.needs("mesos")
 ANY_MASTER = True
-AGENT_FLAGS = {"registration_backoff_factor": "10ms"}
+AGENT_FLAGS = {"registration_backoff_factor": "10ms", "executor_registration_timeout": "5mins", "executor_shutdown_grace_period": "1secs"}
 PHASES = ["queue", "fetch", "pull", "start"]
 
 
@@ -68,6 +69,9 @@ def test_the_logs_of_all_replicas_are_followed_until_the_last_has_ended(cluster,
     assert [lines.count(line) for line in ("[web-1] last", "[f3a9] half a line", "[f3a9] old")] == [2, 1, 0]
     assert "admin" not in "".join(lines)
     assert mesos("task logs --all web log -f -n 1") == "[f3a9] last\n[web-1] last\n"
+    batch.launch(["db-0-server"], "echo ready >log")
+    batch.finish(["db-0-server"])
+    assert mesos("task logs --all db-server log") == "[db-0-server] ready\n"
 
 
 def test_a_launch_time_is_shown_or_its_absence_explained(cluster, mesos, batch):
@@ -81,6 +85,17 @@ def test_a_launch_time_is_shown_or_its_absence_explained(cluster, mesos, batch):
     assert launch["start"] > 0
     assert "fetch 0.0s, pull 0.0s, start " in shown
     assert mesos.json("task show plain --via master")["launch"] == launch
+
+
+def test_the_phase_of_a_launch_is_shown_or_its_absence_explained(cluster, mesos, batch):
+    def silent(offer):
+        return custom_task("silent", offer, batch.scheduler.framework_id, "", command={"value": "exec sleep 1000"})
+
+    batch.accept(lambda offer: [{"type": "LAUNCH", "launch": {"task_infos": [silent(offer)]}}])
+    is_theirs = cluster.kind in ("genuine", "installed", "their-agent")
+    wanted = "unknown: Apache Mesos agents do not report it" if is_theirs else "waiting for the executor to register"
+    eventually(lambda: [task["launch_phase"]["description"] for task in mesos.json("task list silent")] == [wanted], 50, wanted, interval=0.1)
+    assert f"Phase: {wanted}" in mesos("task show silent")
 
 
 @pytest.mark.ours_only("Apache Mesos does not record launch times")
@@ -107,6 +122,8 @@ def test_a_slow_launch_says_which_phase_holds_it_up(tmp_path):
             held |= {site.launch(fetching("quick")): "queue", site.launch("true", container=container("quick")): "queue"}
             for name, phase in held.items():
                 eventually(lambda name=name, phase=phase: (launch(name) or {}).get("current") == phase, 60, f"{name} is in {phase}", interval=0.2)
+            wanted = dict(zip(held, ["fetching", "provisioning", "download_queue", "download_queue"], strict=True))
+            assert {task["id"]: task["launch_phase"]["phase"] for task in mesos.json("task list --timeout 60") if task["id"] in held} == wanted
             assert "so far, now in fetch" in mesos("task show", next(iter(held)))
             before = {name: launch(name) for name in held}
             opened = time.time()

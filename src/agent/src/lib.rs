@@ -18,6 +18,7 @@ pub mod http;
 mod image_gc;
 pub mod intake;
 mod isolator_modules;
+mod launch_phase;
 pub mod launcher_dir;
 mod load_limits;
 pub mod local_providers;

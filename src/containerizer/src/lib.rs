@@ -84,7 +84,7 @@ pub use nested::Launched;
 pub use private::close_disks;
 pub use launch::secrets::value as secret_value;
 pub use secrets::{FileResolver, SecretResolver, VaultResolver};
-pub use timeline::Phase;
+pub use timeline::{Phase, Stage};
 pub use queues::Limits as QueueLimits;
 pub use recovery::{Kind, Recoverable};
 pub use removal::{empty_directory, remove_directory};

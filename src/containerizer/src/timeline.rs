@@ -9,6 +9,7 @@ use std::time::SystemTime;
 
 use tokio::sync::watch;
 
+use crate::containerizer::State;
 use crate::queues::Job;
 
 /// How many launches are remembered. A task of a group needs two: its executor's and its own.
@@ -25,6 +26,29 @@ pub enum Phase {
     Fetch,
     /// Everything else.
     Start,
+}
+
+/// What a container is waiting for at this moment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Stage {
+    /// Hooks, secrets or the container logger, before any isolator.
+    Preparing,
+    /// A free slot of a `--max_concurrent_*` limit.
+    Queued,
+    /// Its image.
+    Image,
+    /// Isolators.
+    Isolators,
+    /// Its URIs.
+    Fetching,
+    /// The hooks that follow the fetcher.
+    Hooks,
+    /// Docker has the image: volumes, GPUs and the start of the container.
+    Docker,
+    /// Nothing: its first process was released.
+    Running,
+    /// Its cleanup.
+    Ending,
 }
 
 #[derive(Debug)]
@@ -116,6 +140,24 @@ impl History {
 }
 
 impl crate::Containerizer {
+    /// `None` if there is no such container, or not yet.
+    pub fn launch_stage(&self, container: &str) -> Option<Stage> {
+        let found = self.shared.containers().get(container).cloned()?;
+        let state = found.facts().state;
+        let phase = self.launch_phases(container).pop().map(|(_, phase)| phase);
+        Some(match (state, phase) {
+            (State::Running, _) => Stage::Running,
+            (State::Destroying, _) => Stage::Ending,
+            (_, Some(Phase::Queue)) => Stage::Queued,
+            (_, Some(Phase::Pull)) => Stage::Image,
+            (_, Some(Phase::Fetch)) | (State::Fetching, None) => Stage::Fetching,
+            (State::Provisioning, _) => Stage::Preparing,
+            (State::Preparing | State::Isolating, _) => Stage::Isolators,
+            (State::Fetching, _) => Stage::Hooks,
+            (State::Pulling, _) => Stage::Docker,
+        })
+    }
+
     /// When each phase of a container's launch began. Empty if the launch has not begun, or is forgotten.
     pub fn launch_phases(&self, container: &str) -> Vec<(SystemTime, Phase)> {
         let (timelines, _) = &*self

@@ -1,4 +1,4 @@
-//! `/task-launch`: where the launch of a task spent its time. Apache Mesos has no such endpoint.
+//! `/task-launch`: where the launch of a task spent its time, and what each launch is waiting for. Apache Mesos has no such endpoint.
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -6,15 +6,17 @@ use std::time::SystemTime;
 use agent_core::ids::{FrameworkId, TaskId};
 use agent_core::state::{Executor, Framework};
 use agent_core::{Snapshot, Time};
-use containerizer::{ContainerId, Containerizer, Phase};
+use containerizer::{Containerizer, Phase};
 use libprocess::http::{Endpoint, Request, Response, Router};
 use libprocess::processes::HelpText;
 use proto::{json, mesos};
 
 use super::{Context, READONLY, recovered};
+use crate::launch_phase::{nested_container, phases};
 use crate::recovery::to_time;
 
-const USAGE: &str = "Expecting 'framework_id' and 'task_id' in query";
+const USAGE: &str =
+    "Expecting 'framework_id' and 'task_id' in query, or neither for the phases of all tasks";
 const PHASES: [(Phase, &str); 4] = [
     (Phase::Queue, "queue"),
     (Phase::Fetch, "fetch"),
@@ -48,11 +50,13 @@ fn respond(context: &Context, request: &Request) -> Response {
     if let Err(response) = recovered(&snapshot) {
         return response;
     }
-    let (Some(framework), Some(task)) = (
+    let (framework, task) = match (
         request.query.get("framework_id"),
         request.query.get("task_id"),
-    ) else {
-        return Response::bad_request(USAGE);
+    ) {
+        (Some(framework), Some(task)) => (framework, task),
+        (None, None) => return list(context, request, &snapshot),
+        _ => return Response::bad_request(USAGE),
     };
     let (framework, task) = (FrameworkId::new(framework), TaskId::new(task));
     let snapshot = context.viewer(request).frameworks(&snapshot);
@@ -72,6 +76,33 @@ fn respond(context: &Context, request: &Request) -> Response {
                 object.field("current", name);
             }
         }
+    });
+    Response::json(body, request.jsonp())
+}
+
+/// The current phase of every task that the caller may view. If that is `complete`, the agent has no other task.
+fn list(context: &Context, request: &Request, snapshot: &Arc<Snapshot>) -> Response {
+    let viewer = context.viewer(request);
+    let (snapshot, now) = (viewer.frameworks(snapshot), to_time(SystemTime::now()));
+    let tasks = snapshot.frameworks.values().flat_map(|framework| {
+        let phases = phases(&context.containerizer, framework).into_iter();
+        phases.map(|(task, phase)| (&framework.id, task, phase.describe()))
+    });
+    let body = json::object(|object| {
+        object.field("complete", &viewer.sees_all_tasks());
+        object.array("tasks", |array| {
+            for (framework, task, (phase, description)) in tasks {
+                let launch = snapshot.launches.get(framework, &task);
+                let age = launch.map(|launch| now.since(launch.began).as_nanos() as f64 / 1e9);
+                array.object(|entry| {
+                    entry.field("framework_id", framework.as_str());
+                    entry.field("task_id", task.as_str());
+                    entry.field("phase", phase);
+                    entry.field("description", description);
+                    entry.optional("age", age);
+                });
+            }
+        });
     });
     Response::json(body, request.jsonp())
 }
@@ -105,13 +136,8 @@ fn changes(
     if !phases.is_empty() {
         changes[0].1 = Phase::Queue;
     }
-    let statuses = sent(executor, task)
-        .into_iter()
-        .flat_map(|task| &task.statuses);
-    let mut containers =
-        statuses.filter_map(|status| status.container_status.as_ref()?.container_id.as_ref());
-    if let Some(nested) = containers.find(|id| id.parent.is_some()) {
-        phases.extend(containerizer.launch_phases(&ContainerId::from(nested).to_string()));
+    if let Some(nested) = sent(executor, task).and_then(|task| nested_container(task)) {
+        phases.extend(containerizer.launch_phases(&nested));
     }
     changes.extend(
         phases

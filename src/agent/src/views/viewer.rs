@@ -68,9 +68,14 @@ impl Viewer {
             }
     }
 
+    /// Whether no framework, executor or task is hidden.
+    pub fn sees_all_tasks(&self) -> bool {
+        [&self.frameworks, &self.tasks, &self.executors].into_iter().all(Approver::approves_everything)
+    }
+
     /// The snapshot with the frameworks, executors and tasks that are shown.
     pub fn frameworks(&self, snapshot: &Arc<Snapshot>) -> Arc<Snapshot> {
-        if [&self.frameworks, &self.tasks, &self.executors].into_iter().all(Approver::approves_everything) {
+        if self.sees_all_tasks() {
             return snapshot.clone();
         }
         let seen = |framework: &&Arc<Framework>| self.frameworks.approves(Some(&framework.info.user));

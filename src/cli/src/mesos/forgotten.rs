@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use libprocess::http::percent_encode;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
@@ -17,24 +18,37 @@ const PARALLEL: usize = 32;
 /// Default limit for the whole search.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Reads an endpoint of an agent that the user did not name, directly or else through the master.
+///
 /// A mistyped name must not send the master's password to every agent. The master's proxy knows which agents may have it.
-async fn state(mut agent: Server, master: Server, id: String) -> Result<Value, Failure> {
+pub async fn read<T: DeserializeOwned>(
+    mut agent: Server,
+    master: Server,
+    id: &str,
+    endpoint: &str,
+) -> Result<T, Failure> {
     agent
         .access
         .credential
         .take_if(|own| Some(&*own) == master.access.credential.as_ref());
-    agent.access.timeout.get_or_insert(TIMEOUT / 3);
-    match agent.get(&format!("/{}/state", agent.process)).await {
-        Err(failure) if matches!(failure.kind, Kind::Denied | Kind::Unreachable) => {
-            master
-                .get(&format!(
-                    "/master/agent-proxy?agent_id={}&endpoint=/state",
-                    percent_encode(&id)
-                ))
-                .await
-        }
+    let failure = match agent.get(&format!("/{}{endpoint}", agent.process)).await {
+        Err(failure) if matches!(failure.kind, Kind::Denied | Kind::Unreachable) => failure,
+        answered => return answered,
+    };
+    let path = format!(
+        "/master/agent-proxy?agent_id={}&endpoint={endpoint}",
+        percent_encode(id)
+    );
+    match master.get(&path).await {
+        // It may be the master that lacks the route.
+        Err(other) if other.kind == Kind::NotFound => Err(failure),
         answered => answered,
     }
+}
+
+async fn state(mut agent: Server, master: Server, id: String) -> Result<Value, Failure> {
+    agent.access.timeout.get_or_insert(TIMEOUT / 3);
+    read(agent, master, &id, "/state").await
 }
 
 fn children<'a>(parent: &'a Value, key: &str) -> impl Iterator<Item = &'a Value> + use<'a> {

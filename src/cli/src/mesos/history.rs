@@ -10,7 +10,7 @@ use super::launch_time::{self, LaunchTime};
 use super::model::{Task, health, name_and_id};
 use super::names::Named as _;
 use super::output::{self, Format, escaped, note, painted, say};
-use super::{Failure, Kind, sandbox, time};
+use super::{Failure, Kind, launch_phase, sandbox, time};
 
 const STDERR_LINES: usize = 15;
 const STDERR_BYTES: u64 = 8192;
@@ -110,15 +110,20 @@ pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(),
         // Before the agent is asked, which may take long to fail.
         print(&life)?;
     }
-    let launch = launch_time::of(cluster, &life.task, route).await;
+    let (launch, phase) = tokio::join!(
+        launch_time::of(cluster, &life.task, route),
+        launch_phase::of(cluster, &life.task, route)
+    );
     if cluster.format != Format::Json {
         output::heading("Launch")?;
+        phase.iter().try_for_each(|phase| say(&phase.to_string()))?;
         say(&launch.as_ref().map_or_else(
             |failure| format!("Not available: {failure}"),
             ToString::to_string,
         ))?;
     }
     life.launch = launch.ok();
+    life.task.launch_phase = phase;
     if !life.task.is_current() && life.task.state != "TASK_FINISHED" {
         match end_of_stderr(cluster, &life.task, route).await {
             Ok(text) => life.stderr = Some(text),

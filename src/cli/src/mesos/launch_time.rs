@@ -3,6 +3,7 @@
 use std::fmt;
 
 use libprocess::http::percent_encode;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::cluster::Cluster;
@@ -10,7 +11,7 @@ use super::files::Route;
 use super::model::Task;
 use super::{Failure, Kind};
 
-const ENDPOINT: &str = "/task-launch";
+pub const ENDPOINT: &str = "/task-launch";
 
 /// Seconds in each phase.
 #[derive(Default, Deserialize, Serialize)]
@@ -46,13 +47,14 @@ impl fmt::Display for LaunchTime {
     }
 }
 
-pub async fn of(cluster: &Cluster, task: &Task, route: Route) -> Result<LaunchTime, Failure> {
-    let query = format!(
-        "framework_id={}&task_id={}",
-        percent_encode(&task.framework_id),
-        percent_encode(&task.id)
-    );
-    let (server, behind) = route.to_agent(cluster, &task.slave_id).await?;
+/// What the endpoint of this agent answers.
+pub async fn ask<T: DeserializeOwned>(
+    cluster: &Cluster,
+    agent: &str,
+    route: Route,
+    query: &str,
+) -> Result<T, Failure> {
+    let (server, behind) = route.to_agent(cluster, agent).await?;
     let path = match behind {
         Some(id) => format!(
             "/master/agent-proxy?agent_id={}&endpoint={ENDPOINT}&{query}",
@@ -60,7 +62,16 @@ pub async fn of(cluster: &Cluster, task: &Task, route: Route) -> Result<LaunchTi
         ),
         None => format!("/{}{ENDPOINT}?{query}", server.process),
     };
-    match server.get::<LaunchTime>(&path).await {
+    server.get(&path).await
+}
+
+pub async fn of(cluster: &Cluster, task: &Task, route: Route) -> Result<LaunchTime, Failure> {
+    let query = format!(
+        "framework_id={}&task_id={}",
+        percent_encode(&task.framework_id),
+        percent_encode(&task.id)
+    );
+    match ask::<LaunchTime>(cluster, &task.slave_id, route, &query).await {
         Ok(time) if time.began.is_none() => Err(Failure::new(
             "The agent has no record of it. Records are lost when it restarts, and only the latest are kept",
         )),

@@ -6,6 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::launch_phase::LaunchPhase;
 use super::names::{Named, short_hostname};
 
 /// Resources or attributes by name: numbers, and texts for ranges and sets.
@@ -126,6 +127,12 @@ pub struct Task {
     pub labels: Vec<Label>,
     pub statuses: Vec<Status>,
     pub container: Option<Container>,
+    /// Filled in by the reader.
+    #[serde(skip_deserializing)]
+    pub service: String,
+    /// Filled in by `task list` and `task show`, for a task that is being launched.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub launch_phase: Option<LaunchPhase>,
 }
 
 #[derive(Debug, Clone, Deserialize, Serialize)]

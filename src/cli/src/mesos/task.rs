@@ -1,9 +1,12 @@
 //! `mesos task`: its commands, and lists of tasks.
 
+use std::fmt::Display;
+
 use proto::mesos::TaskState;
 
 use super::cluster::{Cluster, Snapshot};
 use super::files::{Extent, Route};
+use super::launch_phase::{self, LaunchPhase};
 use super::model::{Task, name_or};
 use super::names::{self, Named as _};
 use super::options::Options;
@@ -35,7 +38,7 @@ pub enum Command {
         /// Print the file stderr
         #[arg(long, conflicts_with = "file")]
         stderr: bool,
-        /// Print all replicas: tasks named TASK, or TASK with a number
+        /// Print all replicas: tasks of the service TASK, or named TASK with a number
         #[arg(short, long)]
         all: bool,
         #[command(flatten)]
@@ -221,6 +224,7 @@ async fn list(cluster: &Cluster, filter: &Filter) -> Result<(), Failure> {
         });
     }
     if !piped {
+        launch_phase::add(cluster, &agents, &mut tasks).await;
         return cluster.format.list(&tasks, &table(&tasks));
     }
     if none_at_all {
@@ -244,25 +248,37 @@ fn last_status(task: &Task) -> &str {
         .map_or("UNKNOWN", |status| &status.state)
 }
 
+/// Has the column Phase only if a task has one.
 pub fn table<'a>(tasks: impl IntoIterator<Item = &'a Task>) -> Table {
+    let tasks = Vec::from_iter(tasks);
+    let has_phase = tasks.iter().any(|task| task.launch_phase.is_some());
+    let mut usual = vec!["ID", "State", "Health", "Age", "Framework", "Agent"];
+    usual.extend(has_phase.then_some("Phase"));
     let mut table = Table::new(
-        &["ID", "State", "Health", "Age", "Framework", "Agent"],
+        &usual,
         &["Name", "Role", "Resources", "Framework ID", "Agent ID"],
     );
     for task in tasks {
-        table.row(&[
+        let phase = task.launch_phase.as_ref();
+        let age = phase.and_then(|phase| phase.age);
+        let description = phase.map_or("", LaunchPhase::description);
+        let usual: [&dyn Display; 7] = [
             &task.id,
             &task.state,
             &task.health(),
-            &time::age(task.started()),
+            &age.map_or_else(|| time::age(task.started()), time::span),
             &name_or(&task.framework_name, &task.framework_id),
             &name_or(&task.hostname, &task.slave_id),
+            &description,
+        ];
+        let wide: [&dyn Display; 5] = [
             &task.name,
             &task.role,
             &task.resources.nonzero(),
             &task.framework_id,
             &task.slave_id,
-        ]);
+        ];
+        table.row(&[&usual[..usual.len() - usize::from(!has_phase)], &wide].concat());
     }
     table
 }

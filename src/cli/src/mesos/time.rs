@@ -62,8 +62,15 @@ pub fn shown(time: f64) -> String {
 
 /// How long ago, in one unit; empty for what is no time.
 pub fn age(time: f64) -> String {
-    match (now() - time) as u64 {
-        _ if time < 1.0 => String::new(),
+    if time < 1.0 {
+        return String::new();
+    }
+    span(now() - time)
+}
+
+/// Seconds in one suitable unit.
+pub fn span(seconds: f64) -> String {
+    match seconds as u64 {
         seconds @ ..120 => format!("{seconds}s"),
         seconds @ 120..7_200 => format!("{}m", seconds / 60),
         seconds @ 7_200..172_800 => format!("{}h", seconds / 3_600),

@@ -1,0 +1,163 @@
+//! What tasks in TASK_STAGING and TASK_STARTING are waiting for, as their agents report.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout_at};
+
+use super::cluster::Cluster;
+use super::files::Route;
+use super::launch_time::{self, ENDPOINT};
+use super::model::{Agent, Task};
+use super::{Failure, Kind, forgotten, time};
+
+const PARALLEL: usize = 32;
+/// Default limit for asking all agents of a list.
+const TIMEOUT: Duration = Duration::from_secs(4);
+const NO_ANSWER: &str = "no answer from the agent";
+
+#[derive(Debug, Clone, PartialEq, Deserialize, Serialize)]
+pub struct LaunchPhase {
+    phase: String,
+    description: String,
+    /// Seconds since the agent received the task.
+    pub age: Option<f64>,
+}
+
+impl LaunchPhase {
+    fn new(phase: &str, description: String) -> Self {
+        Self {
+            phase: phase.to_owned(),
+            description,
+            age: None,
+        }
+    }
+
+    fn unknown(why: &str) -> Self {
+        Self::new("unknown", format!("unknown: {why}"))
+    }
+
+    pub fn description(&self) -> &str {
+        &self.description
+    }
+}
+
+impl fmt::Display for LaunchPhase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Phase: {}", self.description)?;
+        self.age
+            .map_or(Ok(()), |age| write!(f, " (age {})", time::span(age)))
+    }
+}
+
+#[derive(Deserialize)]
+struct Entry {
+    framework_id: String,
+    task_id: String,
+    #[serde(flatten)]
+    phase: LaunchPhase,
+}
+
+#[derive(Deserialize)]
+struct Listing {
+    tasks: Vec<Entry>,
+    /// No ACL hides tasks from the caller.
+    complete: bool,
+}
+
+/// The phases of one agent's tasks by framework and ID, and the phase of any other task.
+struct Phases(HashMap<(String, String), LaunchPhase>, LaunchPhase);
+
+impl Phases {
+    fn unknown(why: &str) -> Self {
+        Self(HashMap::new(), LaunchPhase::unknown(why))
+    }
+
+    fn new(response: Result<Listing, Failure>) -> Self {
+        let Listing { tasks, complete } = match response {
+            Ok(listing) => listing,
+            Err(failure) => {
+                return Self::unknown(match failure.kind {
+                    Kind::Unreachable => NO_ANSWER,
+                    Kind::Denied => "the agent denies access",
+                    Kind::NotFound => "Apache Mesos agents do not report it",
+                    _ => "the agent does not report it",
+                });
+            }
+        };
+        let entries = tasks.into_iter();
+        let known = entries.map(|entry| ((entry.framework_id, entry.task_id), entry.phase));
+        let other = if complete {
+            LaunchPhase::new("not_received", "not yet received by the agent".to_owned())
+        } else {
+            LaunchPhase::unknown("not received, or hidden by the agent's ACLs")
+        };
+        Self(known.collect(), other)
+    }
+
+    fn of(&self, task: &Task) -> LaunchPhase {
+        let key = (task.framework_id.clone(), task.id.clone());
+        self.0.get(&key).unwrap_or(&self.1).clone()
+    }
+}
+
+fn is_launching(task: &Task) -> bool {
+    ["TASK_STAGING", "TASK_STARTING"].contains(&task.state.as_str())
+}
+
+/// The phase of one task, unless its launch is over.
+pub async fn of(cluster: &Cluster, task: &Task, route: Route) -> Option<LaunchPhase> {
+    if !is_launching(task) {
+        return None;
+    }
+    let response = launch_time::ask(cluster, &task.slave_id, route, "").await;
+    Some(Phases::new(response).of(task))
+}
+
+/// Gives each task that is being launched its phase, with one request to each of their agents.
+pub async fn add(cluster: &Cluster, agents: &[Agent], tasks: &mut [Task]) {
+    let mut launching: BTreeMap<String, Vec<&mut Task>> = BTreeMap::new();
+    for task in tasks.iter_mut().filter(|task| is_launching(task)) {
+        task.launch_phase = Some(LaunchPhase::unknown("the agent is not registered"));
+        launching
+            .entry(task.slave_id.clone())
+            .or_default()
+            .push(task);
+    }
+    let is_wanted = |agent: &&Agent| !agent.pid.is_empty() && launching.contains_key(&agent.id);
+    let agents: Vec<_> = agents.iter().filter(is_wanted).collect();
+    for (id, phases) in ask(cluster, &agents).await {
+        for task in launching.remove(&id).unwrap_or_default() {
+            task.launch_phase = Some(phases.of(task));
+        }
+    }
+}
+
+/// By agent ID.
+async fn ask(cluster: &Cluster, agents: &[&Agent]) -> HashMap<String, Phases> {
+    let limit = cluster.master.access.timeout.unwrap_or(TIMEOUT);
+    let deadline = Instant::now() + limit;
+    let (mut waiting, mut asked, mut all) = (agents.iter(), JoinSet::new(), HashMap::new());
+    loop {
+        for agent in waiting.by_ref().take(PARALLEL - asked.len()) {
+            let (id, master) = (agent.id.clone(), cluster.master.clone());
+            let mut agent = cluster.agent(agent);
+            agent.access.timeout.get_or_insert(limit / 2);
+            all.insert(id.clone(), Phases::unknown(NO_ANSWER));
+            asked.spawn(async move {
+                let response = forgotten::read(agent, master, &id, ENDPOINT).await;
+                (id, Phases::new(response))
+            });
+        }
+        match timeout_at(deadline, asked.join_next()).await {
+            Ok(Some(answered)) => all.extend(answered),
+            Ok(None) | Err(_) => break,
+        }
+    }
+    let not_asked = || Phases::unknown("no time was left to ask (--timeout)");
+    all.extend(waiting.map(|agent| (agent.id.clone(), not_asked())));
+    all
+}
