@@ -6,8 +6,11 @@ import { need, outdate, Pending, read, redraw, want } from './sources.js'
 const FLAGS_PAUSE = 60000
 const FIRST_WORD = 5000 // ms for which the stream is waited for
 const OUTDATE_PAUSE = 1000 // ms between readings that events cause
+const LARGE = 10000 // running tasks from which a preview is read
+const PREVIEW_LIFE = 60000 // ms for which the stream is waited for while there is a preview
 
 let port, connected, streamed
+let preview, previewed // null if there is none; undefined until that is known
 let outdated = 0
 
 const flagsSource = () => want('flags', () => master('flags'), FLAGS_PAUSE)
@@ -24,6 +27,7 @@ function hear({ data: { model, events } }) {
   const broke = streamed && model === null
   if (events) events.forEach((event) => apply(streamed, event))
   else streamed = model
+  if (streamed) preview = null
   if (broke || (events?.some(({ type }) => !type.startsWith('TASK_')) && Date.now() - outdated > OUTDATE_PAUSE)) {
     outdated = Date.now()
     outdate()
@@ -31,10 +35,18 @@ function hear({ data: { model, events } }) {
   redraw()
 }
 
+// The stream begins with a state that takes about three times as long to read as /frameworks, so a large cluster is first drawn from that.
+async function readPreview() {
+  const read = async () => ((await master('metrics/snapshot'))['master/tasks_running'] >= LARGE ? fromEndpoint(await master('frameworks')) : null)
+  preview = await read().catch(() => null)
+  redraw()
+}
+
 // Keeps the stream open; with `renew` the state is read anew.
 export function watch(renew = false) {
+  previewed ??= readPreview()
   const places = Number(flags().max_operator_event_stream_subscribers)
-  if (!places || !mayCall() || !globalThis.SharedWorker) return
+  if (preview === undefined || !places || !mayCall() || !globalThis.SharedWorker) return
   if (!connected) {
     connected = Date.now()
     port = new SharedWorker(new URL('app/stream.js', session.base), { type: 'module', name: session.user }).port
@@ -48,8 +60,12 @@ export function watch(renew = false) {
 export function model() {
   if (streamed) return streamed
   const { value, error, asked } = flagsSource()
-  if (streamed === undefined && Date.now() - (value || error ? connected : asked) < FIRST_WORD) throw new Pending()
-  return need('model', () => (mayCall() ? call('GET_STATE').then(fromState) : master('frameworks').then(fromEndpoint)))
+  const expected = streamed === undefined && Date.now() - (value || error ? connected : asked) < (preview ? PREVIEW_LIFE : FIRST_WORD)
+  if (preview === undefined || (expected && !preview)) throw new Pending()
+  const poll = () => (mayCall() ? call('GET_STATE').then(fromState) : master('frameworks').then(fromEndpoint))
+  if (preview && (expected || want('model', poll).asked)) return preview
+  preview = null
+  return need('model', poll)
 }
 
 // By id. Those that a new leader knows from its registry and still waits for are `recovered`, and have little more than a host name.

@@ -1,8 +1,10 @@
 // Agents, frameworks and tasks by their names, and the tables that several pages have.
 import { agents, model } from './cluster.js'
 import { link } from './dom.js'
-import { health, resources, short, started, state, when, words } from './format.js'
+import { health, resources, short, started, when, words } from './format.js'
+import { stateAndPhase } from './launch.js'
 import { taskKey } from './model.js'
+import { controls, selected, selection } from './selection.js'
 import { table } from './table.js'
 
 export const agentLink = (id) => link(['agents', id], agents().get(id)?.hostname ?? short(id))
@@ -33,7 +35,7 @@ export function taskTable(tasks, without) {
     { name: 'Task', kind: 'name', value: (t) => t.id, show: (t) => link(['frameworks', t.framework_id, 'tasks', t.id], t.id, run(t)) },
     { name: 'Name', kind: 'name', value: (t) => t.name },
     { name: 'State', value: (t) => `${words(t.state)} ${health(last(t))}`, also: (t) => `${t.state} ${last(t)?.reason ?? ''} ${last(t)?.message ?? ''}`,
-      show: (t) => state(t.state, health(last(t))) },
+      show: stateAndPhase },
     frameworkColumn((t) => t.framework_id),
     agentColumn((t) => t.slave_id),
     { name: 'Started', value: (t) => started(t) ?? 0, show: (t) => when(started(t)) },
@@ -41,7 +43,9 @@ export function taskTable(tasks, without) {
     { name: 'Resources', value: (t) => t.resources.cpus ?? 0, show: (t) => resources({ cpus: t.resources.cpus, gpus: t.resources.gpus, mem: t.resources.mem }) },
     { name: 'Sandbox', show: sandboxLink },
   ]
-  return table('tasks', columns.filter(({ name }) => name !== without), tasks, { sort: '-Changed' })
+  const choice = selection('tasks')
+  return [tasks.length > 0 && controls(choice, without),
+    table('tasks', columns.filter(({ name }) => name !== without), selected(tasks, choice), { sort: '-Changed', empty: tasks.length ? 'Nothing matches' : 'None' })]
 }
 
 // An agent's reservations by role, each with the ids of its persistent volumes.

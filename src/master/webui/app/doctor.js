@@ -1,22 +1,85 @@
 // The masters and the findings of `mesos doctor`. Any master reports them, also when none leads.
 import { master } from './api.js'
-import { h, note, section } from './dom.js'
+import { h, link, note, section } from './dom.js'
+import { words } from './format.js'
 import { want } from './sources.js'
 
 const PAUSE = 5000
+const FIRST_LINES = 5
+const MOST_LINES = 50
 
-const finding = ({ severity, summary, evidence, remedy }) => h('div', { class: `notice finding ${severity}` },
-  h('strong', {}, severity === 'critical' ? 'Critical: ' : 'Warning: ', summary), h('ul', {}, evidence.map((line) => h('li', {}, line))), remedy)
+const doctor = () => want('doctor', () => master('doctor'), PAUSE)
+const findings = () => (doctor().error ? [] : doctor().value?.findings ?? [])
+
+function linkTo({ kind, id, framework_id: framework }, text) {
+  if (kind === 'role') return link(['roles'], text, { 'roles.filter': id })
+  const place = { agent: ['agents', id], framework: ['frameworks', id], task: ['frameworks', framework, 'tasks', id] }[kind]
+  return place?.every(Boolean) ? link(place, text) : undefined
+}
+
+// Where `name` first stands as a word of its own, or -1.
+function position(text, name) {
+  let at = name ? text.indexOf(name) : -1
+  while (at >= 0 && /[\w-]/.test((text[at - 1] ?? '') + (text[at + name.length] ?? ''))) at = text.indexOf(name, at + 1)
+  return at
+}
+
+// A line of evidence, in which the name of its object is a link.
+function line({ evidence: text, ...object }) {
+  const name = [object.name, object.id].find((one) => position(text, one) >= 0)
+  const anchor = linkTo(object, name ?? (object.name || object.id))
+  if (!anchor) return h('li', {}, text)
+  const at = position(text, name)
+  return h('li', {}, name ? [text.slice(0, at), anchor, text.slice(at + name.length)] : [text, ' (', anchor, ')'])
+}
+
+function finding({ id, severity, summary, remedy }, lines) {
+  const [first, rest] = [lines.slice(0, FIRST_LINES), lines.slice(FIRST_LINES)]
+  return h('div', { id: `finding-${id}-${severity}`, class: `notice finding ${severity}` },
+    h('strong', {}, severity === 'critical' ? 'Critical: ' : 'Warning: ', summary), h('ul', {}, first.map(line)),
+    rest.length > 0 && h('details', {}, h('summary', {}, 'More'), h('ul', {}, rest.map(line))), remedy)
+}
+
+// Each line of a finding with its object, if it has one. Several objects may have the same text.
+function allLines({ evidence, objects = [] }) {
+  const left = [...objects]
+  return evidence.map((text) => {
+    const at = left.findIndex((object) => object.evidence === text)
+    return at < 0 ? { evidence: text } : left.splice(at, 1)[0]
+  })
+}
+
+// The findings with only their lines about the `wanted` objects.
+export const findingsAbout = (wanted) => h('div', { id: 'findings' }, findings().map((one) => {
+  const lines = (one.objects ?? []).filter(wanted)
+  return lines.length > 0 && finding(one, lines.slice(0, MOST_LINES))
+}))
+
+// A column with each row's findings. Objects and rows with the same key belong together; `to` links to a row's page.
+export function findingColumn(objectKey, rowKey, to) {
+  const byKey = new Map()
+  for (const one of findings()) for (const key of (one.objects ?? []).map(objectKey)) byKey.set(key, (byKey.get(key) ?? new Set()).add(one))
+  const of = (row) => [...byKey.get(rowKey(row)) ?? []]
+  const text = ({ id, severity }) => `${severity === 'critical' ? 'critical: ' : ''}${words(id)}`
+  return { name: 'Findings', kind: 'findings', value: (row) => of(row).reduce((sum, { severity }) => sum + (severity === 'critical' ? 100 : 1), 0),
+    also: (row) => of(row).map(text).join(' '), show: (row) => of(row).map((one) => h('span', { class: `tag ${one.severity}`, title: one.summary }, to(row, text(one)))) }
+}
+
+// Says why a list may lack findings.
+export function findingsNote() {
+  const { value, error } = doctor()
+  return error ? ` Findings are unknown: ${error.message}.` : !value && ' Findings are loading…'
+}
 
 const member = ({ hostname, address, state, replica }) => h('li', {},
   h('a', { href: `//${encodeURIComponent(hostname)}:${address.split(':')[1]}/` }, hostname), ` (${address}): ${state}`, replica !== 'none' && `, replica ${replica}`)
 
 // Nothing until the first answer, and nothing for a master of Apache Mesos.
 export function health() {
-  const { value: report, error } = want('doctor', () => master('doctor'), PAUSE)
+  const { value: report, error } = doctor()
   if (error) return error.status !== 404 && section('Health', note(`Unknown. ${error.message}.`))
   return report && section('Health',
-    report.findings.map(finding),
+    report.findings.map((one) => finding(one, allLines(one))),
     h('p', {}, !report.findings.length && h('span', { class: 'good' }, report.complete ? 'No findings. ' : 'No findings about the masters. '),
       report.quorum && `The quorum is ${report.quorum}. `, `Masters that may still fail: ${report.failure_tolerance}.`),
     h('ul', {}, report.masters.map(member)),

@@ -38,11 +38,14 @@ function patchChildren(element, wanted) {
 }
 
 function patchElement(old, node) {
+  if (old.open) node.open = true
   for (const name of old.getAttributeNames()) if (!node.hasAttribute(name)) old.removeAttribute(name)
   for (const { name, value } of node.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value)
   for (const name of HANDLERS) old[name] = node[name]
   if (old.nodeName === 'INPUT' && old.value !== node.value) old.value = node.value
+  const { value } = node
   patchChildren(old, node)
+  if (old.nodeName === 'SELECT' && old.value !== value) old.value = value
 }
 
 // An address within the UI: parts of the path are escaped.

@@ -13,14 +13,17 @@ import { maintenance } from './pages/maintenance.js'
 import { offers } from './pages/offers.js'
 import { roles } from './pages/roles.js'
 import { sandbox } from './pages/sandbox.js'
+import { service, services } from './pages/services.js'
 import { task } from './pages/task.js'
 import { attempt, dropUnused, outdate } from './sources.js'
 import { query } from './table.js'
 
 const ROUTES = [
   ['', home],
+  ['services', services],
   ['frameworks', frameworks],
   ['frameworks/:framework', framework],
+  ['frameworks/:framework/services/:service', service],
   ['frameworks/:framework/tasks/:task', task],
   ['agents', agents],
   ['agents/:agent', agent],
@@ -111,7 +114,7 @@ function drawIn(pause) {
 for (const event of ['redraw', 'visibilitychange']) addEventListener(event, () => drawIn(0))
 addEventListener('hashchange', draw)
 addEventListener('keydown', (event) => {
-  if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.closest('input, dialog')) return
+  if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.closest('input, select, dialog')) return
   event.preventDefault()
   main.querySelector('input[type=search]')?.focus()
 })

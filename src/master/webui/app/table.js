@@ -39,20 +39,22 @@ function cell(column, row) {
 // A table of a few rows, in the order given.
 //
 // A column is { name, value?: row => text or number to sort and filter by, show?: row => what is shown, also?: row => more text to
-// filter by, kind?: 'number', 'text' (wrapped) or 'name' (cut off where room is short) }.
+// filter by, kind?: 'number', 'text' (wrapped), 'name' (cut off where room is short) or another class of the style sheet }.
 export function plainTable(columns, rows, { empty = 'None', head = (c) => h('th', { scope: 'col', class: c.kind }, c.name) } = {}) {
   if (!rows.length) return h('p', { class: 'quiet' }, empty)
   return h('div', { class: 'wide' }, h('table', {}, h('thead', {}, h('tr', {}, columns.map(head))),
     h('tbody', {}, rows.map((row) => h('tr', {}, columns.map((column) => cell(column, row)))))))
 }
 
-// `sort` is the name of a column, with "-" before it for descending order.
-export function table(name, columns, rows, { empty, sort: usual = columns[0].name } = {}) {
+// `sort` is the name of a column, with "-" before it for descending order. The column `then` orders rows that are equal.
+export function table(name, columns, rows, { empty, sort: usual = columns[0].name, then } = {}) {
   const asked = (key) => query().get(`${name}.${key}`) ?? ''
   const named = (order) => columns.find((c) => c.value && c.name === order.replace(/^-/, ''))
   const order = named(asked('sort')) ? asked('sort') : usual
   const [by, sign] = [named(order), order.startsWith('-') ? -1 : 1]
-  const found = matching(rows, columns, asked('filter')).map((row) => [by.value(row), row]).sort(([a], [b]) => sign * compare(a, b))
+  const second = then && named(then)
+  const found = matching(rows, columns, asked('filter')).map((row) => [by.value(row), row, second?.value(row)])
+    .sort((a, b) => sign * compare(a[0], b[0]) || (second ? compare(a[2], b[2]) : 0))
   const pages = Math.ceil(found.length / PAGE)
   const page = Math.max(1, Math.min(parseInt(asked('page')) || 1, pages))
   const first = (page - 1) * PAGE

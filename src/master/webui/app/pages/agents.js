@@ -1,8 +1,10 @@
 // All agents, and one with what runs there and what that really uses.
 import { deactivate, drain, markGone, reactivate } from '../actions.js'
 import { downloadAddress } from '../api.js'
+import { shareBar } from '../bars.js'
 import { agents as known, executors, model, readAgent, unreachableAgents } from '../cluster.js'
 import { frameworkColumn, reservations, taskTable } from '../columns.js'
+import { findingColumn, findingsAbout, findingsNote } from '../doctor.js'
 import { button, cards, facts, h, link, note, section, tools } from '../dom.js'
 import { bytes, count, cpus, megabytes, resources, short, span, tally, use, when } from '../format.js'
 import { isActive, seconds } from '../model.js'
@@ -26,19 +28,23 @@ export const everyAgent = () => [...known().values(),
   ...(attempt(unreachableAgents).made ?? []).filter(({ id }) => !known().has(id))]
 
 export function agents() {
-  const running = tally(model().tasks.filter(isActive), (task) => task.slave_id)
+  const all = everyAgent()
+  const running = attempt(() => tally(model().tasks.filter(isActive), (task) => task.slave_id)).made
   const allocated = (name, kind, text) => ({
-    name, kind: 'number', value: (a) => share(a, kind), show: (a) => a.resources && `${Math.round(100 * share(a, kind))} % of ${text(a.resources[kind])}` })
+    name, kind: 'share', value: (a) => share(a, kind), show: (a) => a.resources?.[kind] > 0 && shareBar(`${name} allocated`, share(a, kind), text(a.resources[kind])) })
   const columns = [
     { name: 'Host', kind: 'name', value: (a) => a.hostname, also: (a) => `${a.id} ${a.pid ?? ''}`, show: (a) => link(['agents', a.id], a.hostname ?? short(a.id)) },
     { name: 'State', value: life, show: shownLife },
-    { name: 'Tasks', kind: 'number', value: (a) => running.get(a.id) ?? 0 },
+    findingColumn((object) => object.kind === 'agent' && object.id, (a) => a.id, (a, name) => link(['agents', a.id], name)),
+    { name: 'Tasks', kind: 'number', value: (a) => running?.get(a.id) ?? 0, show: (a) => (running ? running.get(a.id) ?? 0 : '…') },
     allocated('CPUs', 'cpus', cpus), allocated('Memory', 'mem', megabytes), allocated('Disk', 'disk', megabytes),
+    ...all.some((a) => a.resources?.gpus) ? [allocated('GPUs', 'gpus', cpus)] : [],
     { name: 'Version', value: (a) => a.version },
     { name: 'Attributes', kind: 'name', value: attributes },
     { name: 'Registered', value: (a) => a.registered_time ?? 0, show: (a) => when(a.registered_time) },
   ]
-  return { title: 'Agents', body: table('agents', columns, everyAgent()) }
+  return { title: 'Agents', body: [note('Bars show what is allocated to tasks and executors.', findingsNote()),
+    table('agents', columns, all, { sort: '-Findings', then: 'Host' })] }
 }
 
 function executorTable(id, framework) {
@@ -90,14 +96,16 @@ export function agent({ agent: id, framework }) {
   const found = known().get(id) ?? everyAgent().find((one) => one.id === id)
   const tasks = model().tasks.filter((task) => task.slave_id === id)
   const shownTasks = section('Tasks', taskTable(tasks.filter((task) => !framework || task.framework_id === framework), 'Agent'))
-  if (!found) return { title: `Agent ${id}`, body: [note('No such agent is registered.'), shownTasks] }
+  const findings = findingsAbout((object) => (object.kind === 'agent' ? object.id : object.agent_id) === id)
+  if (!found) return { title: `Agent ${id}`, body: [findings, note('No such agent is registered.'), shownTasks] }
   const active = tasks.filter(isActive)
   const registered = Boolean(found.pid)
   const action = (text, open, more) => button(text, () => open(found), more)
   const allocated = (name, kind, text) => found.resources[kind] > 0 && use(name, found.used_resources[kind], found.resources[kind], text)
   return { title: `Agent ${found.hostname ?? id}`, body: [
+    findings,
     tools(action('Drain', drain, { disabled: Boolean(found.drain_info) }), found.deactivated ? action('Reactivate', reactivate) : action('Deactivate', deactivate),
-      registered && action('Schedule maintenance', schedule), action('Mark gone', markGone)),
+      registered && action('Schedule maintenance', schedule), action('Mark gone', markGone), link(['services'], 'Its services', { 'services.agent': id })),
     cards(section('Agent', about(found, active.length)), registered && [
       section('Allocated', h('dl', { class: 'facts' },
         allocated('CPUs', 'cpus', cpus), allocated('GPUs', 'gpus', cpus), allocated('Memory', 'mem', megabytes), allocated('Disk', 'disk', megabytes))),

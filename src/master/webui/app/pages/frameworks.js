@@ -2,7 +2,8 @@
 import { tearDown } from '../actions.js'
 import { model } from '../cluster.js'
 import { frameworkColumn, taskTable } from '../columns.js'
-import { button, facts, foreignLink, note, section, tools } from '../dom.js'
+import { findingColumn, findingsAbout } from '../doctor.js'
+import { button, facts, foreignLink, link, note, section, tools } from '../dom.js'
 import { explanation } from '../explain.js'
 import { resources, rolesOf, span, tally, when } from '../format.js'
 import { isActive } from '../model.js'
@@ -13,6 +14,7 @@ export const life = (f) => (f.unregistered_time ? 'completed' : f.recovered ? 'e
 
 // What frameworks use and are offered has no events.
 const summaries = () => new Map(read('state-summary').frameworks.map((f) => [f.id, f]))
+const ownerOf = (object) => (object.kind === 'framework' ? object.id : object.framework_id)
 const text = (name, value) => ({ name, kind: 'name', value: (f) => value(f) || '-' })
 const time = (name, key) => ({ name, value: (f) => f[key], show: (f) => when(f[key]) })
 
@@ -27,7 +29,8 @@ export function frameworks() {
     text('Principal', (f) => f.principal)]
   return { title: 'Frameworks', body: [
     table('frameworks', [...who, { name: 'State', value: life }, { name: 'Tasks', kind: 'number', value: (f) => running.get(f.id) ?? 0 },
-      held('Allocated', 'used_resources'), held('Offered', 'offered_resources')], all.filter((f) => !f.unregistered_time)),
+      held('Allocated', 'used_resources'), held('Offered', 'offered_resources'),
+      findingColumn(ownerOf, (f) => f.id, (f, name) => link(['frameworks', f.id], name))], all.filter((f) => !f.unregistered_time)),
     section('Completed frameworks', table('completed', [...who, time('Registered', 'registered_time'), time('Ended', 'unregistered_time')],
       all.filter((f) => f.unregistered_time), { sort: '-Ended' })),
   ] }
@@ -38,7 +41,8 @@ export function framework({ framework: id }) {
   if (!found) return { title: `Framework ${id}`, body: note('The master remembers no such framework, or you may not see it.') }
   const summary = summaries().get(id)
   return { title: `Framework ${found.name || id}`, body: [
-    tools(!found.unregistered_time && button('Tear down', () => tearDown(found))),
+    findingsAbout((object) => ownerOf(object) === id),
+    tools(!found.unregistered_time && button('Tear down', () => tearDown(found)), link(['services'], 'Its services', { 'services.framework': id })),
     facts([
       ['State', life(found)], ['Id', id], ['Web', found.webui_url && foreignLink(found.webui_url)], ['Host', found.hostname], ['User', found.user],
       ['Roles', rolesOf(found).join(', ')], ['Principal', found.principal], ['Registered', when(found.registered_time)],

@@ -31,11 +31,12 @@ export function home() {
         ['Agents', states(everyAgent(), agentLife, (text, state) => link(['agents'], text, { 'agents.filter': state }))],
         ['Frameworks', states([...frameworks.values()], frameworkLife, (text) => link(['frameworks'], text))],
         ['Tasks', states(tasks, (task) => task.state, (text, state) => link([], text, { 'tasks.filter': state }))],
+        ['Services', link(['services'], 'tasks by service')],
         ['Offers', now && link(['offers'], now['master/outstanding_offers'])]])),
       section('Allocated', part(charts)),
       section('Master', facts([
         ['Cluster', flags().cluster], ['Address', location.host], ['Version', version?.version], ['Build', version?.git_sha?.slice(0, 12)],
-        ['Up for', now && span(now['master/uptime_secs'])], ['Tasks since', ended],
+        ['Up for', now && span(now['master/uptime_secs'])], ['Ended tasks', ended],
         ['Log', (flags().log_dir || flags().external_log_file) && h('a', { href: 'files/download?path=/master/log' }, 'Download')]]))),
     section('Tasks', taskTable(tasks)),
   ] }

@@ -2,10 +2,12 @@
 import { killTask } from '../actions.js'
 import { mayCall, model, watch } from '../cluster.js'
 import { agentLink, frameworkLink, sandboxLink, taskTable } from '../columns.js'
+import { findingsAbout } from '../doctor.js'
 import { button, cards, facts, link, note, section, tools } from '../dom.js'
 import { health, moment, resources, span, started, state, when, words } from '../format.js'
-import { launchTimes } from '../launch.js'
+import { launchTimes, stateAndPhase } from '../launch.js'
 import { isActive, taskKey } from '../model.js'
+import { serviceOf } from '../service.js'
 import { attempt, part, read } from '../sources.js'
 import { plainTable } from '../table.js'
 import { executorCharts } from '../usage.js'
@@ -39,7 +41,7 @@ function about(task) {
   const { container, limits, statuses = [] } = entry(task) ?? {}
   const networks = statuses.findLast((status) => status.container_status)?.container_status.network_infos ?? []
   return facts([
-    ['State', state(task.state, health(last))], ['Exit status', last?.message?.match(/exited with status (\d+)/)?.[1]],
+    ['State', stateAndPhase(task)], ['Exit status', last?.message?.match(/exited with status (\d+)/)?.[1]],
     ['Signal', last?.message?.match(/terminated with signal (.+)/)?.[1]], ['Id', task.id], ['Name', task.name !== task.id && task.name],
     ['Started', when(started(task))],
     ['Ran for', last && !isActive(task) && span(Math.max(0, last.timestamp - started(task)))], ['Resources', resources(task.resources)],
@@ -57,9 +59,11 @@ export function task({ framework, task: id, started: start }) {
   const logs = attempt(() => ['stdout', 'stderr'].map((name) => [' · ', link(['agents', agent, 'browse'], name, { file: file(name) })])).made
   const failed = found.state === 'TASK_FAILED' || found.statuses.at(-1)?.healthy === false
   return { title: `Task ${found.name || id}`, body: [
+    findingsAbout((object) => object.kind === 'task' && object.id === id && object.framework_id === framework),
     tools(isActive(found) && button('Kill task', () => killTask(found))),
     cards(section('Task', about(found)),
-      section('Where', facts([['Framework', frameworkLink(framework)], ['Agent', agentLink(agent)],
+      section('Where', facts([['Service', link(['frameworks', framework, 'services', serviceOf(found)], serviceOf(found))],
+        ['Framework', frameworkLink(framework)], ['Agent', agentLink(agent)],
         ['Executor', link(['agents', agent, 'frameworks', framework, 'executors', executor], executor)], ['Files', [sandboxLink(found), logs]]])),
       found === model().latest.get(taskKey(framework, id)) && section('Launch', part(() => launchTimes(found))),
       isActive(found) && section('Used by its executor', part(() => executorCharts(agent, framework, executor)))),

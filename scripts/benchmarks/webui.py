@@ -1,0 +1,79 @@
+"""How long the pages of the web UI take to load in a large cluster."""
+
+import pathlib
+import string
+import time
+
+from harness import browser
+from harness.cluster import Daemon, OurMaster
+
+from .fleet import Fleet
+from .masters import AGENTS, ROUNDS, TASKS, all_back, cpu
+
+LIMIT_SECONDS = 3.0
+AGENTS_PER_SERVICE = 5
+FRAMEWORK = "frameworks/bench-framework"
+# Name: the address, and the element that shows that the data has arrived.
+PAGES = {
+    "cluster": ("", "#table-tasks tbody tr"),
+    "services": ("services", "#table-services tbody tr"),
+    "services, filtered": ("services?state=running&agent=bench-S00000000", "#table-services tbody tr"),
+    "agents": ("agents", "#table-agents tbody tr"),
+    "agent": ("agents/bench-S00000000", "#table-tasks tbody tr"),
+    "framework": (FRAMEWORK, "#table-tasks tbody tr"),
+    "task": (f"{FRAMEWORK}/tasks/aaaa-00000000-0", "#history tbody tr"),
+}
+# Milliseconds from the start of the navigation to the frame after the one that has the element.
+SHOWN = """return new Promise((resolve) => {
+  const look = () => requestAnimationFrame(document.querySelector(arguments[0]) ? () => resolve(performance.now()) : look)
+  look()
+})"""
+
+
+def name_services(fleet: Fleet) -> None:
+    """Gives each few agents' tasks a name of four letters in place of "task"."""
+    for number, request in enumerate(fleet.reregistrations):
+        letters = "".join(string.ascii_lowercase[number // AGENTS_PER_SERVICE // 26**place % 26] for place in range(4))
+        fleet.reregistrations[number] = request.replace(b"task-", f"{letters}-".encode())
+
+
+def family_cpu(pid: int) -> float:
+    """CPU seconds of a process and its living descendants."""
+    try:
+        lists = pathlib.Path(f"/proc/{pid}/task").glob("*/children")
+        children = [int(child) for file in lists for child in file.read_text().split()]
+        return time.clock_gettime(~pid << 3 | 2) + sum(map(family_cpu, children))
+    except OSError:
+        return 0.0
+
+
+def load(master: Daemon, name: str) -> tuple[float, float, float]:
+    """Seconds, and the CPU seconds of Chromium and the master. The browser is new, so that no other tab has the state."""
+    address, element = PAGES[name]
+    with browser.Browser() as window:
+        window.call("POST", window.session + "/timeouts", script=55_000)
+        window.open(f"http://{master.address}/version")
+        before = family_cpu(window.process.pid), cpu(master)
+        window.open(f"http://{master.address}/#/{address}")
+        seconds = window.run(SHOWN, element) / 1000
+        used = family_cpu(window.process.pid) - before[0], cpu(master) - before[1]
+        window.picture(f"large-{name.replace(', ', '-')}")
+        return seconds, *used
+
+
+def webui() -> int:
+    assert browser.DRIVER, "no chromedriver (Debian package chromium-driver)"
+    fleet, master, slowest = Fleet(AGENTS, TASKS), OurMaster().start(), 0.0
+    print(f"\nThe web UI in a new Chromium, {AGENTS:,} agents with {TASKS} tasks: seconds (CPU seconds of Chromium + master)")
+    try:
+        name_services(fleet)
+        all_back(master, fleet)
+        for name in PAGES:
+            rounds = [load(master, name) for _ in range(ROUNDS)]
+            slowest = max(slowest, *(seconds for seconds, _, _ in rounds))
+            print(f"  {name:20}" + "".join("{:8.2f} ({:.2f} + {:.2f})".format(*one) for one in rounds), flush=True)
+    finally:
+        fleet.close()
+        master.remove()
+    print(f"  slowest: {slowest:.2f} s (limit {LIMIT_SECONDS:.0f} s)")
+    return 0 if slowest <= LIMIT_SECONDS else 1
