@@ -19,7 +19,8 @@ stout::flags! {
         authenticate_frameworks: bool = false, Implemented, deprecated "authenticate";
         /// Assigns principals to running frameworks, so that they keep their tasks when
         /// authentication is enabled: `FRAMEWORK_ID=PRINCIPAL,...`, or `file://PATH` with
-        /// one entry per line. No other principal may subscribe with such an ID.
+        /// one entry per line. Names may be quoted, and `#` starts a comment. No other
+        /// principal may subscribe with such an ID.
         framework_principals: Option<String>, Implemented;
         /// Require agents to authenticate with a principal from `--credentials`.
         authenticate_agents: bool = false, Implemented, deprecated "authenticate_slaves";

@@ -53,7 +53,8 @@ pub(super) fn plan(
     }
 
     let assigned = principals::parse(flags.framework_principals.as_deref().unwrap_or_default());
-    let framework_principals = errors.keep(assigned.map_err(PlanError::flag));
+    let framework_principals =
+        errors.keep(assigned.map_err(|error| PlanError::flag(error.to_string())));
     let plan = SecurityPlan {
         credentials: credentials?,
         realms,
