@@ -209,9 +209,7 @@ def test_a_launch_with_invalid_offers_fails_as_upstream(agents, schedulers, gold
     mine = scheduler.offers()[0]
     other = schedulers(name="second", role="dev").subscribe()
     agents(cpus=1, mem=512, hostname="sim-2")
-    two = eventually(lambda: (scheduler.of_type("OFFERS")[1:] + other.of_type("OFFERS")), what="a second offer")[0]["offers"]["offers"][0]
-    if other.of_type("OFFERS") == [] and name == "another framework's offer":
-        pytest.skip("the allocator gave both offers to one framework")
+    two = other.offers()[0]  # It has the smaller share.
     ids = INVALID_OFFERS[name](mine["id"], two["id"])
     scheduler.accept([{"id": i} for i in ids], [{"type": "LAUNCH", "launch": {"task_infos": [task("t", mine)]}}])
     status = scheduler.update("t")
