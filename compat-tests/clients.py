@@ -63,6 +63,10 @@ def python2_protobuf() -> None:
     python2_environment("python2", "protobuf==3.17.3")
 
 
+def coroutines() -> None:
+    virtual_environment("coroutines", (sys.version_info.minor,), "gevent==24.11.1", "eventlet==0.39.1", "protobuf==5.29.5")
+
+
 def airflow_1() -> None:
     python2_environment("airflow-1", "--no-deps", "-r", HERE / "oracle/airflow-1.txt")
 
@@ -183,7 +187,8 @@ CLIENTS = {
     "PySpark": (pyspark, ["java_driver", "java_driver_calls", "java_state", "spark", "zookeeper_releases"]),
     "pymesos": (pymesos, ["pymesos", "pymesos_operator", "agent_clients", "election_clients", "crowd"]),
     "Python 2.7 without Apache Mesos": (python2_protobuf, ["python_driver", "python_driver_calls", "python_driver_tasks", "python_package",
-                                                           "native_frameworks"]),
+                                                           "native_frameworks", "python_neighbors"]),
+    "gevent and eventlet": (coroutines, ["python_neighbors"]),
     "toil": (toil, ["toil"]),
     "OpenSSL 1.0": (openssl, ["tls", "executor_tokens"]),
 }

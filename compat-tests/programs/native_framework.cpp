@@ -1,6 +1,8 @@
 // The C++ counterpart of native_framework.py. With the single argument MASTER, it checks the drivers' edge cases instead.
 #include <cassert>
+#include <cstdlib>
 #include <iostream>
+#include <memory>
 
 #include <mesos/executor.hpp>
 #include <mesos/scheduler.hpp>
@@ -94,13 +96,21 @@ FrameworkInfo frameworkInfo(const string& name) {
   return info;
 }
 
+MesosSchedulerDriver* newDriver(Scheduler* callbacks, const string& master) {
+  const FrameworkInfo info = frameworkInfo("native");
+  const char* secret = std::getenv("FRAMEWORK_SECRET");
+  if (!secret) return new MesosSchedulerDriver(callbacks, info, master, false);
+  Credential credential;
+  credential.set_principal(info.principal());
+  credential.set_secret(secret);
+  return new MesosSchedulerDriver(callbacks, info, master, false, credential);
+}
+
 Status schedule(const string& master, const string& command) {
   OneTask callbacks(command);
   const TaskInfo& task = callbacks.task;
-  Credential credential;
-  credential.set_principal("alice");
-  credential.set_secret("secret");
-  MesosSchedulerDriver driver(&callbacks, frameworkInfo("native"), master, false, credential);
+  const std::unique_ptr<MesosSchedulerDriver> owned(newDriver(&callbacks, master));
+  MesosSchedulerDriver& driver = *owned;
   TaskStatus query;
   *query.mutable_task_id() = task.task_id();
   driver.start();

@@ -2,10 +2,11 @@
 """A framework for Python 2.7 and 3 that runs one task on its own executor. native_framework.cpp behaves the same.
 
 With the arguments MASTER EXECUTOR_COMMAND it is the scheduler: it prints callbacks as JSON lines, and obeys the input
-lines "message", "reconcile" and "kill". Without arguments it is the executor.
+lines "message", "reconcile" and "kill". It authenticates as "alice" if FRAMEWORK_SECRET is set. Without arguments it is the executor.
 """
 
 import json
+import os
 import sys
 
 from mesos.interface import Executor, Scheduler
@@ -75,7 +76,9 @@ def schedule(master, command):
     scheduler = OneTask(command)
     task = scheduler.task
     info = pb.FrameworkInfo(user="", name="native", principal="alice", checkpoint=True, failover_timeout=600)
-    driver = MesosSchedulerDriver(scheduler, info, master, 1, pb.Credential(principal="alice", secret="secret"))
+    secret = os.environ.get("FRAMEWORK_SECRET")
+    credential = [pb.Credential(principal=info.principal, secret=secret)] if secret else []
+    driver = MesosSchedulerDriver(scheduler, info, master, 1, *credential)
     driver.start()
     for line in iter(sys.stdin.readline, ""):
         if line == "message\n":

@@ -38,9 +38,9 @@ def launch(tmp_path):
     """launch(command, master) starts a scheduler whose executor is the same command, and waits for its task."""
     with contextlib.ExitStack() as stack:
 
-        def start(command, master, enter=()):
+        def start(command, master, enter=(), secret="secret"):
             executor = "exec " + shlex.join(map(str, command))
-            scheduler = LineProcess([*enter, *command, master, executor], plain_environment(), tmp_path / "log")
+            scheduler = LineProcess([*enter, "env", *[f"FRAMEWORK_SECRET={secret}"] * bool(secret), *command, master, executor], plain_environment(), tmp_path / "log")
             stack.callback(scheduler.close)
             scheduler.wait("TASK_RUNNING", seconds=120)
             return scheduler
@@ -100,8 +100,19 @@ def test_authenticated_frameworks_survive_a_master_failover_and_an_agent_restart
     survive(schedulers, leader.kill, restart_agent, agent.work_dir)
 
 
+@pytest.mark.ours_only("the agent of Apache Mesos names only its installed library")
+def test_the_examples_need_no_credential_and_executors_find_the_library_beside_the_agent(daemons, cpp, launch):
+    master = daemons(OurMaster()).start()
+    daemons(OurAgent(master.address)).start()
+    python = f"PYTHONPATH={bindings.PACKAGE} {bindings.python('python3')} -B {PROGRAMS}/native_framework.py"
+    finish(launch([*ENV, cpp], master.address, secret=None))
+    # Only the scheduler is told where the library is.
+    finish(launch(["env", *python.split()], master.address, enter=ENV, secret=None))
+
+
 def test_the_c_interface_rejects_bad_input_and_works_from_one_thread(master, tmp_path):
-    output_of("gcc", "-std=c99", "-Wall", "-Werror", f"-I{bindings.HEADERS}", PROGRAMS / "c_driver.c", BIN_DIR / "libmesos.so", "-o", tmp_path / "c")
+    library = [BIN_DIR / "libmesos.so", f"-Wl,-rpath,{BIN_DIR}"]
+    output_of("gcc", "-std=c99", "-Wall", "-Werror", f"-I{bindings.HEADERS}", PROGRAMS / "c_driver.c", *library, "-o", tmp_path / "c")
     output_of(*ENV, tmp_path / "c", master.address)
     eventually(lambda: framework(master.address, "c", "completed_frameworks"), what="the teardown")
 

@@ -7,10 +7,17 @@ use std::path::{Path, PathBuf};
 /// The library's name, with the version whose API it has.
 const NAME: &str = "libmesos-1.11.0.so";
 
-/// The library that was installed with this program, or the one where packages put it. `None` if there is none.
+/// Its name in a build directory.
+const BUILT_NAME: &str = "libmesos.so";
+
+/// The library that was built or installed with this program, or the one where packages put it. `None` if there is none.
 pub fn find() -> Option<String> {
     let program = std::env::current_exe().ok();
-    let found = find_in(&directories(program.as_deref(), Path::new("/")))?;
+    let beside = program
+        .as_ref()
+        .map(|program| program.with_file_name(BUILT_NAME));
+    let installed = || find_in(&directories(program.as_deref(), Path::new("/")));
+    let found = beside.filter(|path| path.exists()).or_else(installed)?;
     Some(found.to_string_lossy().into_owned())
 }
 

@@ -4,10 +4,12 @@ import atexit
 import os
 import sys
 import threading
+import time
 import traceback
 import weakref
 
 from ._library import Handle
+from ._threads import NativeThread, are_coroutines
 from .interface import mesos_pb2
 
 _TEXT = type(u"")
@@ -62,19 +64,28 @@ def _exit_process(code):
         os._exit(status)
 
 
-class _CallbackThread(threading.Thread):
+class _CallbackThread(NativeThread):
     """Refers to its driver weakly, so that a driver ends when the program drops it."""
 
+    #: For the exit handler. An entry goes when its thread ends.
+    running = set()
+
     def __init__(self, driver, handle):
-        threading.Thread.__init__(self, name="mesos-callbacks")
-        self.daemon = True
+        NativeThread.__init__(self, "mesos-callbacks")
         self.driver_handle = handle
         self.driver = weakref.ref(driver, lambda _: handle.close())
         self.exiting = False
 
+    def start(self):
+        self.running.add(self)
+        NativeThread.start(self)
+
     def run(self):
-        while self.driver_handle.handle_event(self.dispatch):
-            pass
+        try:
+            while self.driver_handle.handle_event(self.dispatch):
+                pass
+        finally:
+            self.running.discard(self)
 
     def dispatch(self, name, values):
         driver = self.driver()
@@ -95,7 +106,8 @@ class _CallbackThread(threading.Thread):
 
 
 def _callback_threads():
-    return [thread for thread in threading.enumerate() if isinstance(thread, _CallbackThread) and thread.is_alive()]
+    """A forked child has none of its parent's threads."""
+    return [thread for thread in list(_CallbackThread.running) if thread.driver_handle.pid == os.getpid()]
 
 
 @atexit.register
@@ -103,8 +115,7 @@ def _close_drivers():
     """Sends what is still queued, such as the teardown of a stop() without join()."""
     for thread in _callback_threads():
         thread.driver_handle.close()
-        if thread is not threading.current_thread():
-            thread.join(1)
+        thread.join(1)
 
 
 class Driver(object):
@@ -136,10 +147,14 @@ class Driver(object):
     def join(self):
         status = mesos_pb2.DRIVER_RUNNING
         while status == mesos_pb2.DRIVER_RUNNING:
-            status = self._call("join", [_JOIN_MILLISECONDS])
+            if are_coroutines():
+                time.sleep(0.02)  # The others run meanwhile.
+                status = self._call("join", [b"0"])
+            else:
+                status = self._call("join", [_JOIN_MILLISECONDS])
         for thread in _callback_threads():
             # The caller must not exit first, with another status.
-            if thread.exiting and thread is not threading.current_thread():
+            if thread.exiting:
                 thread.join(10)
         return status
 

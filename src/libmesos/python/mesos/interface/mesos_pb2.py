@@ -9,6 +9,7 @@ import pkgutil as _pkgutil
 from google.protobuf import descriptor_pb2 as _descriptor_pb2
 from google.protobuf import descriptor_pool as _descriptor_pool
 from google.protobuf import message as _message
+from google.protobuf import symbol_database as _symbol_database
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 
 
@@ -20,13 +21,33 @@ def _message_classes(descriptors):
         members = dict(_message_classes(descriptor.nested_types), DESCRIPTOR=descriptor, __module__=__name__)
         members["__qualname__"] = str(descriptor.full_name.partition(".")[2])
         classes[name] = metaclass(name, (_message.Message,), members)
+        if _is_default:
+            _symbol_database.Default().RegisterMessage(classes[name])  # Unpickling looks nested classes up there.
     return classes
 
 
-# A private pool cannot conflict with a copy of the schema that the program generated itself.
-_pool = _descriptor_pool.DescriptorPool()
-_files = _descriptor_pb2.FileDescriptorSet.FromString(_pkgutil.get_data("mesos.interface", "mesos.desc"))
-_pool.AddSerializedFile(_files.file[0].SerializeToString())
+def _without_json_names(messages):
+    """Generated code omits them, and a pool accepts a file twice only if both copies are equal."""
+    for message in messages:
+        for field in message.field:
+            field.ClearField("json_name")
+        _without_json_names(message.nested_type)
+
+
+def _default_pool_is_free():
+    """It is not if the program has loaded its own copy of the schema, which may be of another release or have another file name."""
+    try:
+        _descriptor_pool.Default().FindMessageTypeByName("mesos.FrameworkID")
+    except KeyError:
+        return True
+    return False
+
+
+_is_default = _default_pool_is_free()
+_pool = _descriptor_pool.Default() if _is_default else _descriptor_pool.DescriptorPool()
+_file = _descriptor_pb2.FileDescriptorSet.FromString(_pkgutil.get_data("mesos.interface", "mesos.desc")).file[0]
+_without_json_names(_file.message_type)
+_pool.AddSerializedFile(_file.SerializeToString())
 DESCRIPTOR = _pool.FindFileByName("mesos/mesos.proto")
 
 globals().update(_message_classes(DESCRIPTOR.message_types_by_name.values()))
