@@ -52,7 +52,7 @@ UNSUPPORTED = {"command": {"value": "true"}, "container": {"type": "DOCKER", "do
 PROVIDER = {"type": "org.apache.mesos.rp.local.storage", "name": "none"}
 
 #: Without credentials. Frameworks and executors have realms of their own.
-PUBLIC = "/health /redirect /version /system/stats.json /help /__processes__ /api/v1/scheduler /api/v1/executor".split()
+PUBLIC = "/health /redirect /version /system/stats.json /help /__processes__ /api/v1/scheduler /api/v1/executor /replica/identity".split()
 
 BOTH = [
     *views("GET_HEALTH GET_VERSION GET_LOGGING_LEVEL GET_OPERATIONS /profiler/start /profiler/stop", "", ""),

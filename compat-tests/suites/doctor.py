@@ -15,9 +15,10 @@ from harness.election import path, zookeeper  # noqa: F401
 from harness.ensemble import Ensemble, findings, run, wait_finding, wait_healthy
 from harness.long import long
 from harness.messages import scalar
+from harness.ports import free_port
 from harness.v1_tasks import dev, task
 from harness.waiting import eventually
-from harness.zookeeper import GenuineMaster
+from harness.zookeeper import ElectedMaster, GenuineMaster
 
 pytestmark = pytest.mark.needs("mesos")
 ours = pytest.mark.ours_only("Apache Mesos has no such report")
@@ -61,6 +62,34 @@ def test_masters_die_one_by_one_and_a_dead_agent_keeps_its_name(daemons, zookeep
     wait_finding(mesos, "no_leader", "has not recovered the registry")
     second.stop()
     wait_finding(mesos, "no_leader", "lists no master")
+
+
+@ours
+def test_without_zookeeper_the_quorum_is_unknown_and_all_masters_are_listed(daemons, tmp_path):
+    closed = f"127.0.0.1:{free_port()}"
+    masters = [daemons(ElectedMaster(f"zk://{closed}/mesos", {"registry": "replicated_log", "quorum": 2})).start() for _ in range(2)]
+    mesos = Mesos(tmp_path, ",".join(master.address for master in masters))
+    text = run(mesos, "mesos doctor --ignore disk_filling").stdout
+    assert [master.address for master in masters if f"{master.address} has no session with ZooKeeper at {closed}" not in text] == []
+    assert "it is unknown whether enough of them vote" in text
+    assert "1 finding." in text
+
+
+@ours
+@long
+def test_listed_masters_that_do_not_reply_are_not_called_missing(daemons, zookeeper, path, tmp_path):  # noqa: F811
+    site = Ensemble(daemons, zookeeper.url(path), tmp_path, zk_session_timeout="60secs")
+    mesos, followers = Mesos(tmp_path, site.leader().address), site.followers()
+    try:
+        for master in followers:
+            master.signal(signal.SIGSTOP)
+        assert followers[0].address in wait_finding(mesos, "masters_unreachable", followers[1].address)
+        assert not {"quorum_lost", "masters_missing"} & set(findings(mesos))
+        assert "it is unknown whether enough of them vote" in run(mesos, "mesos doctor").stdout
+    finally:
+        for master in followers:
+            master.signal(signal.SIGCONT)
+    wait_healthy(mesos)
 
 
 @ours

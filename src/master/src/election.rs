@@ -79,7 +79,7 @@ async fn failed(term: Option<&mut Term>) -> String {
 impl Election {
     /// Contends until this master has to exit; gives the reason.
     pub async fn run(mut self) -> String {
-        let _ = self.membership.subscribe().wait_for(|members| !members.held).await;
+        let _ = self.membership.subscribe().wait_for(|members| members.held.is_none()).await;
         loop {
             let mut term = None;
             let ended = self.contend(&mut term).await;

@@ -6,7 +6,8 @@
 //!   to it, [`registrar`] is where the registry is kept, [`streams`] are the schedulers' event streams,
 //!   [`subscribers`] the operators', and an [`outlet`] writes to one of them through its [`transport`]. [`delays`] are what
 //!   the master must not count against its peers.
-//! * [`election`]: who leads, and what that means for this master; [`membership`]: the other masters; [`doctor`]: what is wrong.
+//! * [`election`]: who leads, and what that means for this master; [`membership`]: the other masters; `identity`: whether they
+//!   share its registry; [`doctor`]: what is wrong.
 //! * `explain`: why a framework gets no offers.
 //! * `hooks` and `allocation_policy`: the calls to these kinds of plug-ins.
 //! * [`http`]: the endpoints and APIs; [`views`]: what they show, built from snapshots; [`metrics`];
@@ -24,6 +25,7 @@ mod explain;
 pub mod flags;
 mod hooks;
 pub mod http;
+mod identity;
 pub mod intake;
 pub mod membership;
 mod memory;

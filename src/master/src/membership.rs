@@ -9,7 +9,7 @@ use std::convert::Infallible;
 use libprocess::{Node, Upid};
 use proto::mesos::MasterInfo;
 use state_store::Log;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::watch;
 use zookeeper::{Group, GroupError, ReplicaGroup};
 
 use crate::doctor::probe;
@@ -22,11 +22,27 @@ pub struct Members {
     pub candidates: Vec<MasterInfo>,
     /// Candidates that have left since the ensemble was last complete, the latest first.
     pub departed: Vec<MasterInfo>,
-    /// This master's replica is empty and not admitted yet.
-    pub held: bool,
+    /// Why this master neither votes nor contends yet.
+    pub held: Option<Hold>,
+    /// The servers of `--zk`.
+    pub zookeeper: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hold {
+    /// The replica is empty: see [`await_room`].
+    Empty,
+    /// The master compares the ID of its registry with those of the others.
+    Identity,
 }
 
 impl Members {
+    /// The servers of ZooKeeper, if the master has no list of members from them. It is on such a list itself.
+    pub fn silent_zookeeper(&self) -> Option<&str> {
+        let unlisted = self.replicas.is_empty() && self.candidates.is_empty();
+        self.zookeeper.as_deref().filter(|_| unlisted)
+    }
+
     fn set_candidates(&mut self, candidates: Vec<MasterInfo>) {
         let earlier = std::mem::replace(&mut self.candidates, candidates);
         self.departed.splice(..0, earlier);
@@ -73,7 +89,7 @@ pub async fn replicate(log: &Log, group: &ReplicaGroup, membership: &Membership)
             if count > ensemble(quorum) {
                 tracing::warn!(
                     "ZooKeeper lists {count} masters, but --quorum={quorum} allows {}: the registry can be lost. \
-                     Set --quorum={} on all masters, or stop the surplus ones",
+                     Stop the surplus masters, and any with another cluster's --zk. Only if all belong to this cluster, set --quorum={} on all",
                     ensemble(quorum),
                     count / 2 + 1
                 );
@@ -89,8 +105,8 @@ pub async fn replicate(log: &Log, group: &ReplicaGroup, membership: &Membership)
     }
 }
 
-/// Releases an empty replica once ZooKeeper lists it among no more masters than the quorum allows.
-pub async fn admit(node: Node, own: Upid, membership: Membership, release: oneshot::Sender<()>) {
+/// Completes once ZooKeeper lists an empty replica among no more masters than the quorum allows.
+pub async fn await_room(node: &Node, own: &Upid, membership: &Membership) {
     let mut changes = membership.subscribe();
     let mut saw_larger_cluster = false;
     loop {
@@ -100,12 +116,12 @@ pub async fn admit(node: Node, own: Upid, membership: Membership, release: onesh
             ..
         } = changes.borrow_and_update().clone();
         let quorum = quorum.unwrap_or(1);
-        if replicas.remove(&own) {
+        if replicas.remove(own) {
             // An outage of the other masters must not make a wrong quorum look right.
             if replicas.len() < ensemble(quorum)
                 && (!saw_larger_cluster || replicas.len() >= quorum)
             {
-                break;
+                return;
             }
             tracing::error!(
                 "This master's replica is empty and --quorum={quorum} is too small for the masters it has seen, \
@@ -113,13 +129,10 @@ pub async fn admit(node: Node, own: Upid, membership: Membership, release: onesh
             );
             if replicas.len() > ensemble(quorum) && !saw_larger_cluster {
                 saw_larger_cluster =
-                    probe::replicas(&node, &replicas).await.len() > ensemble(quorum);
+                    probe::replicas(node, &replicas).await.len() > ensemble(quorum);
             }
         }
-        if changes.changed().await.is_err() {
-            return;
-        }
+        // `membership` is the sender, so this cannot fail.
+        let _ = changes.changed().await;
     }
-    let _ = release.send(());
-    membership.send_modify(|members| members.held = false);
 }

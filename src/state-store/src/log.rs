@@ -88,6 +88,7 @@ pub struct Log {
     commands: mpsc::UnboundedSender<Command>,
     status: watch::Receiver<LogStatus>,
     replica: Upid,
+    started_empty: bool,
 }
 
 impl Log {
@@ -96,18 +97,24 @@ impl Log {
         Self::start_held(node, config, None).await
     }
 
-    /// Like [`Log::start`], but an empty replica stays silent until `release` completes. Any other replica drops `release` at once.
+    /// Like [`Log::start`], but the replica stays silent until `release` completes.
     pub async fn start_held(node: Node, config: LogConfig, release: Option<oneshot::Receiver<()>>) -> Result<Self, LogError> {
         let (stored, done) = mpsc::unbounded_channel();
         let path = config.path.clone();
         let open = move || Storage::open(&path, move |result| drop(stored.send(result)));
         let opened = tokio::task::spawn_blocking(open).await.map_err(|_| LogError::Closed)?;
         let (storage, restored) = opened.map_err(|error| LogError::Storage(Arc::new(error)))?;
+        let started_empty = restored.status() == proto::mesos::internal::log::metadata::Status::Empty;
         let (commands, inbox) = mpsc::unbounded_channel();
         let (published, status) = watch::channel(LogStatus { recovered: false, ensemble_size: 1 });
         let replica = actor::spawn(node, &config, storage, restored, (inbox, release), done, published)
             .map_err(|error| LogError::Process(Arc::new(error)))?;
-        Ok(Self { commands, status, replica })
+        Ok(Self { commands, status, replica, started_empty })
+    }
+
+    /// Whether the replica had never taken part in a log when it was opened.
+    pub fn started_empty(&self) -> bool {
+        self.started_empty
     }
 
     /// The address of this replica, as it is announced to the others.

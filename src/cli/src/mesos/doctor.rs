@@ -63,20 +63,67 @@ pub struct Report {
     masters: Vec<Master>,
     findings: Vec<Finding>,
     not_checked: Vec<String>,
+    /// These two outlast `--ignore`.
+    #[serde(skip)]
+    quorum_lost: bool,
+    #[serde(skip)]
+    has_no_members: bool,
 }
 
 impl Report {
     pub async fn of(mut master: Server) -> Result<Self, Failure> {
         master.access.timeout.get_or_insert(TIMEOUT);
-        master
-            .get("/master/doctor")
-            .await
-            .map_err(|failure| match failure.kind {
+        let mut report: Self =
+            master
+                .get("/master/doctor")
+                .await
+                .map_err(|failure| {
+                    match failure.kind {
                 Kind::NotFound => failure.and(
                     "Apache Mesos and earlier builds cannot examine a cluster: upgrade this master",
                 ),
                 _ => failure,
-            })
+            }
+                })?;
+        let has = |id| report.findings.iter().any(|finding| finding.id == id);
+        (report.quorum_lost, report.has_no_members) =
+            (has("quorum_lost"), has("zookeeper_unreachable"));
+        Ok(report)
+    }
+
+    /// Combines the reports of two masters that do not lead. One that has ZooKeeper knows more, and one without it knows only itself.
+    fn merged(self, other: Self) -> Self {
+        let rank = |report: &Self| (!report.has_no_members, report.findings.len());
+        let (mut base, rest) = if rank(&self) < rank(&other) {
+            (other, self)
+        } else {
+            (self, other)
+        };
+        for master in rest.masters {
+            if base
+                .masters
+                .iter()
+                .all(|known| known.address != master.address)
+            {
+                base.masters.push(master);
+            }
+        }
+        base.masters.sort_by(|a, b| a.address.cmp(&b.address));
+        for finding in rest
+            .findings
+            .into_iter()
+            .filter(|finding| finding.id == "zookeeper_unreachable")
+        {
+            match base
+                .findings
+                .iter_mut()
+                .find(|known| known.id == finding.id)
+            {
+                Some(known) => known.evidence.extend(finding.evidence),
+                None => base.findings.insert(0, finding),
+            }
+        }
+        base
     }
 
     /// One line about the masters.
@@ -88,8 +135,11 @@ impl Report {
             .count();
         let tolerance = self.failure_tolerance;
         match self.quorum {
-            Some(quorum) if voting < quorum => {
+            Some(quorum) if self.quorum_lost => {
                 format!("{voting} voting, quorum {quorum}: THE QUORUM IS LOST")
+            }
+            Some(quorum) if voting < quorum || self.has_no_members => {
+                format!("quorum {quorum}; it is unknown whether enough of them vote")
             }
             Some(quorum) => format!("{voting} voting, quorum {quorum}, {tolerance} more may fail"),
             None => format!(
@@ -120,7 +170,7 @@ impl Report {
             summary: summary.to_owned(),
             evidence: failures.iter().map(ToString::to_string).collect(),
             objects: Vec::new(),
-            remedy: "Check --master and the network, then start ZooKeeper and a quorum of the masters. Tasks keep running meanwhile.".to_owned(),
+            remedy: "Check --master and the network from this machine. If ZooKeeper or the masters are down, start them. Tasks keep running meanwhile.".to_owned(),
         };
         self.findings.insert(0, finding);
     }
@@ -194,12 +244,10 @@ async fn examine(options: &Options) -> Result<Report, Failure> {
                             .with_hostname(&leader.hostname),
                     ));
                 }
-                if partial
-                    .as_ref()
-                    .is_none_or(|other| other.findings.len() < report.findings.len())
-                {
-                    partial = Some(report);
-                }
+                partial = Some(match partial {
+                    Some(earlier) => earlier.merged(report),
+                    None => report,
+                });
             }
             Err(failure) => failures.push(failure),
         }
@@ -217,7 +265,10 @@ async fn examine(options: &Options) -> Result<Report, Failure> {
         return Err(failures.swap_remove(index));
     }
     let mut report = Report::default();
-    report.add_silence("No master answers.", &failures);
+    report.add_silence(
+        "No master answers from here. It is unknown whether one leads.",
+        &failures,
+    );
     Ok(report)
 }
 

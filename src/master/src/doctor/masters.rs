@@ -5,10 +5,11 @@ use master_core::State;
 use proto::mesos::MasterInfo;
 use serde::Serialize;
 
+use super::evidence::{Evidence, Object};
 use super::report::Report;
 use super::report::Severity::{Critical, Warning};
 use super::{Doctor, Survey, master_address};
-use crate::membership::ensemble;
+use crate::membership::{Hold, ensemble};
 
 #[derive(Clone, Serialize)]
 pub(super) struct Master {
@@ -32,6 +33,7 @@ fn describe(address: Address, leader: Option<Address>, survey: &Survey, state: &
     let mut infos = survey.members.candidates.iter().chain([&*state.info]);
     let info = infos.find(|info| master_address(info) == Some(address));
     let (replica, vitals) = (survey.replicas.get(&address), survey.vitals.get(&address));
+    let alone = survey.members.silent_zookeeper().is_some();
     let has_log = survey.members.quorum.is_some();
     Master {
         key: address,
@@ -41,16 +43,24 @@ fn describe(address: Address, leader: Option<Address>, survey: &Survey, state: &
             .map(|info| info.version().to_owned())
             .unwrap_or_default(),
         state: match (replica, vitals) {
+            _ if alone => "follower",
             (None, None) if has_log => "unreachable",
             _ if leader == Some(address) => "leader",
             _ => "follower",
         },
         replica: match replica {
             Some(status) => status.as_str_name().to_lowercase(),
+            None if has_log && alone => "unknown".to_owned(),
             None if has_log => "silent".to_owned(),
             None => "none".to_owned(),
         },
         quorum: vitals.and_then(|vitals| vitals.quorum),
+    }
+}
+
+impl Master {
+    fn evidence(&self, text: String) -> Evidence {
+        Object::new("master", &self.address, &self.hostname).with(text)
     }
 }
 
@@ -62,70 +72,126 @@ pub(super) fn check(report: &mut Report, doctor: &Doctor, survey: &Survey, state
         .map(|address| describe(address, leader, survey, state))
         .collect();
     let own = doctor.node.address();
+    report.quorum = survey.members.quorum;
+    if let Some(servers) = survey.members.silent_zookeeper() {
+        report.add(
+            "zookeeper_unreachable",
+            Critical,
+            "A master cannot reach ZooKeeper. Tasks keep running, but none can start without a leader.",
+            [format!("{own} has no session with ZooKeeper at {servers}")],
+            "Check --zk, the network, and that a majority of the ZooKeeper servers runs. Do not change the masters' work directories.",
+        );
+        let unknown =
+            format!("The leader and the quorum: {own} finds the other masters through ZooKeeper.");
+        report.not_checked.push(unknown);
+        report.masters = masters;
+        return;
+    }
     let cause = match leader {
-        None if survey.members.held && !survey.members.replicas.is_empty() => Some(format!(
+        None if survey.members.held == Some(Hold::Empty) => Some(format!(
             "{own} has an empty replica and stays out of the election"
         )),
-        None => Some(format!("{own} has learned of no leader from ZooKeeper")),
+        None if survey.members.held.is_some() => {
+            report
+                .not_checked
+                .push(format!("The leader: {own} is still starting."));
+            None
+        }
+        None => Some(format!("ZooKeeper names no leader to {own}")),
         Some(leader) if leader == own && !state.is_leading() => Some(format!(
             "{own} is elected, but has not recovered the registry"
         )),
-        Some(leader) => masters
+        Some(_) => None,
+    };
+    // A leader that is silent towards this master may work: `masters_unreachable` names it.
+    let responds = |leader: &Address| {
+        masters
             .iter()
-            .find(|master| master.key == leader && master.state != "leader")
-            .map(|master| format!("{master} is elected, but does not answer")),
+            .all(|master| master.key != *leader || master.state == "leader")
     };
     report.leader = leader
-        .filter(|_| cause.is_none())
+        .filter(|leader| cause.is_none() && responds(leader))
         .map(|address| address.to_string());
     report.add(
         "no_leader",
         Critical,
         "No master leads. Tasks keep running, but none can start.",
         cause,
-        "Check that the masters reach ZooKeeper and that a quorum of them runs.",
+        "Fix the other findings about masters first. If there are none, read the log of the elected master.",
     );
-    report.quorum = survey.members.quorum;
     match survey.members.quorum {
         Some(_) if survey.members.replicas.is_empty() => report
             .not_checked
             .push("The quorum: ZooKeeper has listed no replicas.".to_owned()),
-        Some(quorum) => check_quorum(report, &masters, &survey.members.departed, quorum),
+        Some(quorum) => {
+            check_votes(report, own, &masters, &survey.members.departed, quorum);
+            check_size(report, &masters, quorum);
+        }
         None => report.failure_tolerance = masters.len().saturating_sub(1),
     }
     report.masters = masters;
 }
 
-fn check_quorum(report: &mut Report, masters: &[Master], departed: &[MasterInfo], quorum: usize) {
-    let (voting, idle): (Vec<_>, Vec<_>) = masters
-        .iter()
-        .partition(|master| master.replica == "voting");
-    let (voting, listed, expected) = (voting.len(), masters.len(), ensemble(quorum));
+/// A replica that ZooKeeper lists but that does not reply may well vote, so it never counts as missing.
+fn check_votes(
+    report: &mut Report,
+    own: Address,
+    masters: &[Master],
+    departed: &[MasterInfo],
+    quorum: usize,
+) {
+    let with_replica = |status: &'static str| {
+        masters
+            .iter()
+            .filter(move |master| master.replica == status)
+    };
+    let (voting, silent) = (
+        with_replica("voting").count(),
+        with_replica("silent").count(),
+    );
+    let (listed, expected) = (masters.len(), ensemble(quorum));
     report.failure_tolerance = voting.saturating_sub(quorum);
+    // This master's own replica is silent until it is admitted.
+    let unreachable = with_replica("silent").filter(|master| master.key != own);
+    report.add(
+        "masters_unreachable",
+        if voting < quorum || report.leader.is_none() { Critical } else { Warning },
+        "Masters have a ZooKeeper session, but do not reply to this master.",
+        unreachable.map(|master| master.evidence(format!("ZooKeeper lists {master}, but {own} gets no reply from its replica"))),
+        "Check that firewalls and TLS settings let the masters connect to each other's ports in both directions, and read those masters' logs. \
+         A master that has died is listed until --zk_session_timeout passes.",
+    );
     let count = format!(
         "{voting} of {expected} replicas vote; the quorum is {quorum}; ZooKeeper lists {listed}"
     );
-    let evidence = [count].into_iter().chain(
-        idle.iter()
-            .map(|master| format!("the replica of {master} is {}", master.replica)),
-    );
-    let evidence = evidence.chain(departed.iter().filter_map(|info| {
+    let idle = masters.iter().filter(|master| master.replica != "voting");
+    let idle = idle
+        .map(|master| master.evidence(format!("the replica of {master} is {}", master.replica)));
+    let departed = departed.iter().filter_map(|info| {
         Some(format!(
             "master {} ({}) has left ZooKeeper",
             info.hostname(),
             master_address(info)?
         ))
-    }));
-    if voting < quorum {
-        let remedy = "Start the missing masters with their work directories; a new cluster needs all its masters once. If the directories are lost, use 'mesos registry restore'.";
+    });
+    let evidence = [count.into()]
+        .into_iter()
+        .chain(idle)
+        .chain(departed.map(Evidence::from));
+    if voting + silent < quorum {
+        let outgrown = voting > 0 && voting + with_replica("empty").count() >= expected;
         report.add(
             "quorum_lost",
             Critical,
             "The quorum is lost. The registry cannot be changed or recovered.",
             evidence,
-            remedy,
+            if outgrown {
+                TOO_MANY_EMPTY
+            } else {
+                TOO_FEW_RUNNING
+            },
         );
-    } else if voting < expected {
+    } else if voting + silent < expected {
         report.add(
             "masters_missing",
             Warning,
@@ -134,6 +200,16 @@ fn check_quorum(report: &mut Report, masters: &[Master], departed: &[MasterInfo]
             "Start or replace them before you stop another master.",
         );
     }
+}
+
+const TOO_FEW_RUNNING: &str = "Start the missing masters with their work directories; a new cluster needs all its masters once. \
+    Only if the directories are lost, use 'mesos registry restore'.";
+const TOO_MANY_EMPTY: &str = "Empty replicas can copy the registry only from a quorum. Keep the work directories of the voting masters. \
+    If other masters with the registry exist, start them. Otherwise stop all masters, start one voting master alone with --quorum=1, save its \
+    registry with 'mesos registry backup', and restore that on every master: see 'From one master to three' in docs/operate/high-availability.md.";
+
+fn check_size(report: &mut Report, masters: &[Master], quorum: usize) {
+    let (listed, expected) = (masters.len(), ensemble(quorum));
     let surplus = (listed > expected)
         .then(|| format!("ZooKeeper lists {listed} masters; --quorum={quorum} allows {expected}"));
     let differing = masters.iter().filter_map(|master| {
@@ -142,7 +218,8 @@ fn check_quorum(report: &mut Report, masters: &[Master], departed: &[MasterInfo]
             "{master} has --quorum={other}, the reporting master {quorum}"
         ))
     });
-    let remedy = "Give all masters the same --quorum, more than half their number, or stop the surplus masters.";
+    let remedy = "Stop the surplus masters, and any master of another cluster that has this --zk by mistake: raising the quorum would merge the \
+        clusters. Only if all belong to this cluster, give them the same --quorum, more than half their number.";
     report.add(
         "quorum_wrong",
         Critical,

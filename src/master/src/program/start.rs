@@ -53,7 +53,9 @@ pub async fn start(
     announce(flags, &config, &node)?;
 
     let (metrics, membership) = (Metrics::new(), Membership::default());
-    let storage = storage::open(flags, &plan.registry, &node, &membership).await?;
+    let servers = plan.election.as_ref().map(|url| url.servers.clone());
+    membership.send_modify(|members| members.zookeeper = servers);
+    let (storage, admission) = storage::open(flags, &plan.registry, &node, &membership).await?;
     let registrar = Registrar::new(storage.clone(), services::registrar_timers(&metrics));
 
     let cache = Cache::start();
@@ -115,6 +117,9 @@ pub async fn start(
     let inputs = handle.inputs().clone();
     if let Some(path) = &flags.allocation.whitelist {
         whitelist::follow(path.0.clone(), inputs.clone()).await;
+    }
+    if let Some(admission) = admission {
+        tokio::spawn(admission.run(inputs.clone()));
     }
     let candidate = Candidate {
         config,

@@ -99,7 +99,6 @@ pub fn spawn(
         published,
         origin: Instant::now(),
     };
-    let release = release.filter(|_| actor.core.replica().status() == proto::mesos::internal::log::metadata::Status::Empty);
     tokio::spawn(async move {
         let mut actor = actor;
         if let Some(release) = release {

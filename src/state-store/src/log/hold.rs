@@ -1,4 +1,4 @@
-//! An empty replica that waits for admission.
+//! A replica that waits for admission.
 
 use std::collections::VecDeque;
 

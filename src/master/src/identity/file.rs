@@ -1,0 +1,47 @@
+//! The file `REGISTRY_ID`. It is in the directory of the replica, so it is moved, copied and deleted with the log. LevelDB ignores it.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use super::rules::RegistryId;
+
+#[derive(Clone)]
+pub struct IdFile {
+    directory: PathBuf,
+}
+
+impl IdFile {
+    pub fn new(directory: PathBuf) -> Self {
+        Self { directory }
+    }
+
+    pub fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    pub fn path(&self) -> PathBuf {
+        self.directory.join("REGISTRY_ID")
+    }
+
+    /// An ID beside an empty replica is that of a deleted log, and is removed.
+    pub fn load(&self, replica_is_empty: bool) -> io::Result<Option<RegistryId>> {
+        let text = match fs::read_to_string(self.path()) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            _ if replica_is_empty => return fs::remove_file(self.path()).map(|()| None),
+            text => text?,
+        };
+        let id = RegistryId::try_from(text.trim_start_matches('\u{feff}').trim().to_owned());
+        id.map(Some)
+            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+    }
+
+    pub fn store(&self, id: RegistryId) -> io::Result<()> {
+        let partial = self.path().with_extension("new");
+        let mut file = File::create(&partial)?;
+        writeln!(file, "{id}")?;
+        file.sync_all()?;
+        fs::rename(partial, self.path())?;
+        File::open(&self.directory)?.sync_all()
+    }
+}
