@@ -17,7 +17,7 @@ class Batch:
     """It holds offers only while it launches, so that several can share an agent."""
 
     def __init__(self, master: str, name: str, **framework: Any) -> None:
-        self.scheduler = V1Scheduler(master, name=name, roles=["dev"], checkpoint=True, **{"capabilities": MULTI} | framework)
+        self.scheduler = V1Scheduler(master, name=name, roles=["dev"], **{"capabilities": MULTI, "checkpoint": True} | framework)
         self.scheduler.subscribe(suppressed_roles=["dev"])
         self.statuses: dict[str, list[Json]] = collections.defaultdict(list)
         self.seen = 0

@@ -135,7 +135,7 @@ def test_a_client_certificate_is_presented(secured, pki):
     assert warnings(mesos) == ""
 
 
-@pytest.mark.needs("mesos-agent")
+@pytest.mark.needs("mesos-agent", "mesos-migrate")
 def test_an_agent_is_verified_by_its_host_name(secured, daemons, pki, tmp_path):
     master, mesos = secured()
     environment = variables(enabled=1, cert_file=pki / "other.pem", key_file=pki / "other.key")
@@ -143,7 +143,9 @@ def test_an_agent_is_verified_by_its_host_name(secured, daemons, pki, tmp_path):
     daemons(clusters.OurAgent(master.address, {"log_dir": tmp_path}, environment=environment)).start()
     configure(mesos, 'ca = "server.pem"\n')
     assert "certificate verify failed" in mesos("agent logs localhost --via=agent", status=3)
+    assert "certificate verify failed" in mesos("migrate plan --timeout=60s")
     configure(mesos, '[agent]\nca = "other.pem"\n')
+    assert "1 of 1 master and 1 of 1 agent" in mesos("migrate plan --timeout=60s")
     assert mesos("agent logs localhost --via=agent")
 
 

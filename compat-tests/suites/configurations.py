@@ -14,6 +14,7 @@ import pytest
 
 from harness import cluster as clusters
 from harness import http
+from harness.cli import Mesos
 from suites.cgroups import matching, why_not
 
 PUBLISHED = [json.loads(line) for line in (clusters.REPOSITORY / "compat-tests/configurations.jsonl").read_text().splitlines()]
@@ -80,13 +81,20 @@ def telling(kind):
 
 
 @pytest.fixture(scope="module")
-def effective(target, request, tmp_path_factory):
+def masters():
+    """The addresses of those that `effective` has started. The first has all agents."""
+    return []
+
+
+@pytest.fixture(scope="module")
+def effective(target, request, tmp_path_factory, masters):
     """By number: what each daemon shows, or why it does not start. All are started side by side."""
     before = request.session.testsfailed
     known = tmp_path_factory.mktemp("configurations") / "credentials.json"
     known.write_text(json.dumps(FILES["credentials"]))
     leader = clusters.start_master(target, credentials=known)
     daemons = [leader]
+    masters.append(leader.address)
 
     def start(number):
         directory = clusters.scratch(f"configuration-{number}")
@@ -105,6 +113,8 @@ def effective(target, request, tmp_path_factory):
         daemons.append(daemon)
         try:
             daemon.start()
+            if published["daemon"] == "master":
+                masters.append(daemon.address)
             return {name: value.replace(str(directory), "<directory>") for name, value in state(daemon)["flags"].items() if name in names}
         except AssertionError as error:
             return str(error)
@@ -123,3 +133,15 @@ def effective(target, request, tmp_path_factory):
 def test_a_daemon_starts_with_the_flags_of_its_users(effective, golden, number):
     assert isinstance(effective[number], dict), effective[number]
     golden.check(f"{number} {PUBLISHED[number - 1]['origin']}", effective[number])
+
+
+@pytest.mark.needs("mesos", "mesos-migrate")
+def test_a_plan_reads_all_these_flags_back_and_finds_no_problem(effective, masters, tmp_path):
+    checked = 0
+    for address in masters:
+        mesos = Mesos(tmp_path, address)
+        mesos.environment["MESOS_CLI_SECRET"] = CREDENTIAL["secret"]
+        plan = mesos.json("migrate plan --principal=mesos --timeout=60s")
+        assert [finding for finding in plan["findings"] if finding["severity"] != "warning" and finding["machines"]] == []
+        checked += plan["masters"]["checked"] + plan["agents"]["checked"]
+    assert checked == len(PUBLISHED) + 1

@@ -27,6 +27,8 @@ class Inbound(asyncio.Protocol):
         self.agent, self.unread = agent, b""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        assert isinstance(transport, asyncio.Transport)
+        self.transport = transport
         self.agent.transports.append(transport)
 
     def data_received(self, data: bytes) -> None:
@@ -40,7 +42,10 @@ class Inbound(asyncio.Protocol):
                 start, end = size_end + 2, size_end + 2 + int(data[start:size_end], 16)
                 if (following := end + len(b"\r\n0\r\n\r\n")) > len(data):
                     break
-            self.agent.receive(head[: head.find(b" HTTP/")].rpartition(b".")[2], head, data[start:end])
+            if head.startswith(b"GET "):
+                self.agent.serve_page(head, self.transport)
+            else:
+                self.agent.receive(head[: head.find(b" HTTP/")].rpartition(b".")[2], head, data[start:end])
             position = following
         self.unread = data[position:]
 
@@ -98,6 +103,17 @@ class Agent(asyncio.Protocol):
         elif name in (b"ShutdownMessage", b"KillTaskMessage", b"ShutdownExecutorMessage"):
             self.note_harm(name.decode())
 
+    def serve_page(self, head: bytes, transport: asyncio.Transport) -> None:
+        pages = self.agents.pages.get(self.group, {})
+        if b"\r\nauthorization:" in head.lower():
+            self.agents.given_passwords.add(self.group)
+        if pages == "drop":
+            transport.abort()
+        elif isinstance(pages, dict):
+            page = pages.get(head.split()[1].decode().removeprefix(f"/{self.pid.partition('@')[0]}"))
+            body = json.dumps(page).replace(payloads.NUMBER, self.id.rpartition("-")[2]).encode()
+            transport.write(b"HTTP/1.1 %s\r\nContent-Length: %d\r\n\r\n%s" % (b"200 OK" if page else b"404 Not Found", len(body), body))
+
     def measure_ping(self) -> None:
         if self.ping_due is not None and not self.leaving:
             self.agents.ping_lateness = max(self.agents.ping_lateness, self.agents.stalls.waited_since(self.ping_due))
@@ -120,6 +136,14 @@ class Agents:
         self.shut_down: set[bytes] = set()
         self.stalls = Stalls()
         self.pings, self.ping_lateness = 0, 0.0
+        self.pages: dict[str, Json | str] = {}
+        self.given_passwords: set[str] = set()
+
+    async def serve_pages(self, group: str, pages: Json | str) -> None:
+        self.pages[group] = pages
+
+    async def groups_with_passwords(self) -> list[str]:
+        return sorted(self.given_passwords)
 
     async def join(self, group: str, count: int, owners: list[str], stateful: bool) -> None:
         await self._connect(group, count, payloads.reregistration(group, owners, stateful))

@@ -70,6 +70,11 @@ fn is_built_in(name: &str) -> bool {
         || is_instance_of(name, COMMAND_ISOLATOR)
 }
 
+/// What to use in place of a C++ module. `None` if it is built in.
+pub fn replacement(name: &str) -> Option<&'static str> {
+    (!is_built_in(name)).then(|| replacements::advice(name))
+}
+
 /// Keys and values in the order given.
 pub type Parameters = Vec<(String, String)>;
 

@@ -20,6 +20,7 @@ pub fn install(metrics: &Metrics) {
     let build = crate::build_version();
     let build = Labels::new([
         ("version", build.version),
+        ("release", logging::version::RELEASE.to_owned()),
         ("revision", build.git_sha.unwrap_or_default()),
         ("build_date", build.build_date),
     ]);

@@ -4,7 +4,7 @@ use std::io::IsTerminal as _;
 use std::os::unix::fs::MetadataExt as _;
 
 /// The release number of Mesos in Rust. `scripts/package` reads the same file.
-const RELEASE: &str = include_str!("../../../RELEASE").trim_ascii();
+pub const RELEASE: &str = include_str!("../../../RELEASE").trim_ascii();
 
 /// Tells this build from Apache's, on standard error. Not where a program reads that together with standard output: it may
 /// take the last word for the version.

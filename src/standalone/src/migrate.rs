@@ -3,7 +3,10 @@
 //! The command line is declared in `cli::mesos::migrate`. Settings, credentials, TLS and output are those of `mesos`.
 //! [`fleet`] lists the daemons, and [`survey`] sends requests to all of them.
 
+mod build;
 mod fleet;
+mod next_step;
+mod plan;
 mod status;
 mod survey;
 
@@ -14,6 +17,7 @@ use cli::mesos::migrate::Command;
 /// Runs the program.
 pub fn main() -> ExitCode {
     cli::mesos::migrate::main(async |command, options| match command {
+        Command::Plan => plan::run(options).await,
         Command::Status => status::run(options).await,
     })
 }

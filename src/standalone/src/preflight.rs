@@ -6,19 +6,22 @@
 //! [`flags`] asks the daemon what is wrong with them, all of it and not only the first; [`master`] and [`agent`] look at
 //! what each needs; [`peers`] asks who serves an address; [`libraries`] finds who needs what else Apache
 //! Mesos installed, [`way_back`] what it would not take. What it prints has no [`secrets`] in it.
-//! [`upgrade`] and [`rollback`] have the rules for each older [`release`].
+//! [`upgrade`] and [`rollback`] have the rules for each older [`release`]. [`tasks`] names those that a restart would end.
 
 mod agent;
+mod executors;
 mod flags;
 mod libraries;
 mod master;
 mod peers;
-mod release;
+pub(crate) mod release;
 mod rollback;
 mod secrets;
-mod upgrade;
+mod tasks;
+pub(crate) mod upgrade;
 mod way_back;
 
+use std::cell::RefCell;
 use std::io::Write as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};
@@ -26,13 +29,17 @@ use std::process::{Command, ExitCode};
 use release::Release;
 
 const USAGE: &str = "\
-Usage: mesos-preflight [--rollback-to=RELEASE] PID
-       mesos-preflight [--rollback-to=RELEASE] master|agent [FLAGS]
+Usage: mesos-preflight [-o json] [--rollback-to=RELEASE] PID
+       mesos-preflight [-o json] [--rollback-to=RELEASE] master|agent [FLAGS]
 
 Checks whether this build's mesos-master or mesos-agent would start on this machine. Changes nothing.
 
 With a PID, uses the flags, environment and working directory of that running master or agent.
 Otherwise, uses FLAGS and the MESOS_* environment variables as the daemon would.
+
+For an agent, it names the tasks that the restart would end. Those of frameworks without checkpoint are warnings.
+
+With -o json or --output=json, it prints one JSON object.
 
 With --rollback-to, such as --rollback-to=1.7, it also reports what keeps that release of Apache Mesos (1.4 to 1.11)
 from taking over from this build. The rules are those of its last patch release.
@@ -48,6 +55,9 @@ struct Report {
     problems: Vec<String>,
     /// What none of its texts may show.
     secrets: Vec<String>,
+    /// With `-o json`, the lines so far with their kinds. Otherwise they are printed at once.
+    json: Option<RefCell<Vec<(String, String)>>>,
+    ending_tasks: Vec<tasks::Ending>,
 }
 
 impl Report {
@@ -72,7 +82,31 @@ impl Report {
         let shown = self.secrets.iter().fold(text.to_owned(), |text, secret| {
             text.replace(secret, secrets::HIDDEN)
         });
-        say(&format!("{kind} {shown}"));
+        match &self.json {
+            Some(lines) => {
+                let line = (kind.trim_end().to_owned(), secrets::hide(&shown));
+                lines.borrow_mut().push(line);
+            }
+            None => say(&format!("{kind} {shown}")),
+        }
+    }
+
+    /// The whole output of `-o json`; `None` without that option.
+    fn to_json(&self, daemon: &str, rollback_to: Option<Release>) -> Option<serde_json::Value> {
+        let lines = self.json.as_ref()?.borrow();
+        let texts = |wanted: &str| -> Vec<&String> {
+            let found = lines.iter().filter(|(kind, _)| kind == wanted);
+            found.map(|(_, text)| text).collect()
+        };
+        Some(serde_json::json!({
+            "daemon": daemon,
+            "rollback_to": rollback_to.map(|release| release.to_string()),
+            "ok": self.problems.is_empty(),
+            "problems": texts("PROBLEM"),
+            "warnings": texts("warning"),
+            "passed": texts("ok"),
+            "ending_tasks": self.ending_tasks,
+        }))
     }
 }
 
@@ -93,11 +127,15 @@ pub fn main() -> ExitCode {
         );
         return usage();
     };
-    let Some(what) = arguments.get(1) else {
+    let Some(is_json) = take_format(&mut arguments) else {
+        logging::errln!("The output format must be json or table\n");
+        return usage();
+    };
+    let Some(what) = arguments.get(1).cloned() else {
         return usage();
     };
     if let Ok(pid) = what.parse::<u32>() {
-        let error = become_like(pid, rollback_to)
+        let error = become_like(pid, rollback_to, is_json)
             .unwrap_or_else(|error| format!("process {pid}: {}", stout::strerror(&error)));
         logging::errln!("{error}");
         return ExitCode::from(2);
@@ -116,6 +154,7 @@ pub fn main() -> ExitCode {
     argv.extend(arguments.into_iter().skip(2));
     let mut report = Report {
         secrets: secrets::values(&argv, &flags::environment()),
+        json: is_json.then(RefCell::default),
         ..Report::default()
     };
     let given = flags::given(&argv);
@@ -128,9 +167,23 @@ pub fn main() -> ExitCode {
     }
     libraries::check(&report);
     runtime.shutdown_background();
+    match report.to_json(&what, rollback_to) {
+        Some(json) => {
+            let _ = writeln!(std::io::stdout(), "{json:#}");
+            ExitCode::from(u8::from(!report.problems.is_empty()))
+        }
+        None => conclude(&report, rollback_to),
+    }
+}
+
+/// Prints the verdict.
+fn conclude(report: &Report, rollback_to: Option<Release>) -> ExitCode {
     match report.problems.len() {
         0 => {
             say("\nIt would start here.");
+            if !report.ending_tasks.is_empty() {
+                say("The restart would end tasks: see the warnings.");
+            }
             if let Some(target) = rollback_to {
                 say(&format!(
                     "No obstacle to a rollback to Mesos {target} was found."
@@ -171,13 +224,32 @@ fn take_rollback_target(arguments: &mut Vec<String>) -> Result<Option<Release>, 
         .ok_or(())
 }
 
+/// Removes `-o FORMAT` in its usual spellings, and returns whether that is JSON. `None` for an unknown format.
+fn take_format(arguments: &mut Vec<String>) -> Option<bool> {
+    let is_option = |argument: &String| {
+        argument.starts_with("-o") || argument == "--output" || argument.starts_with("--output=")
+    };
+    let Some(at) = arguments.iter().position(is_option) else {
+        return Some(false);
+    };
+    let option = arguments.remove(at);
+    let attached = option.strip_prefix("--output").unwrap_or(&option[2..]);
+    let format = match attached {
+        "" if at < arguments.len() => arguments.remove(at),
+        _ => attached.trim_start_matches('=').to_owned(),
+    };
+    ["json", "table"]
+        .contains(&format.as_str())
+        .then(|| format == "json")
+}
+
 fn usage() -> ExitCode {
     logging::errln!("{}", USAGE.trim_end());
     ExitCode::from(2)
 }
 
 /// Starts this program anew with the flags, environment and working directory of a daemon. Returns only if that fails.
-fn become_like(pid: u32, rollback_to: Option<Release>) -> std::io::Result<String> {
+fn become_like(pid: u32, rollback_to: Option<Release>, is_json: bool) -> std::io::Result<String> {
     let texts = |file: &str| -> std::io::Result<Vec<String>> {
         let bytes = std::fs::read(format!("/proc/{pid}/{file}"))?;
         let texts = bytes
@@ -202,10 +274,13 @@ fn become_like(pid: u32, rollback_to: Option<Release>) -> std::io::Result<String
             ));
         }
     };
-    say(&format!("{}\n", secrets::hide_arguments(&command)));
+    if !is_json {
+        say(&format!("{}\n", secrets::hide_arguments(&command)));
+    }
     let variables = environment.iter().filter_map(|text| text.split_once('='));
     let error = Command::new(std::env::current_exe()?)
         .args(rollback_to.map(|release| format!("{ROLLBACK_TO}{release}")))
+        .arg(if is_json { "-ojson" } else { "-otable" })
         .arg(what)
         .args(&command[1..])
         .env_clear()

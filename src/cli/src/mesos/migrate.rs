@@ -23,6 +23,12 @@ Exit status: 0 done, 1 failed or wrong usage, 3 no leading master responds,
 
 #[derive(clap::Subcommand)]
 pub enum Command {
+    /// Check the flags of all daemons, and list the tasks that are at risk
+    #[command(
+        after_help = "Example: mesos migrate plan --master=zk://zk1:2181/mesos\n\n\
+        Exit status: 0 no problem (there may be warnings, and things that were not checked), 7 problems."
+    )]
+    Plan,
     /// Show which build each machine runs, and the next safe step
     #[command(after_help = "Example: mesos migrate status -o json")]
     Status,

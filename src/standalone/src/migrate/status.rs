@@ -1,23 +1,123 @@
-//! `mesos migrate status`.
+//! `mesos migrate status`: the build of each machine, and the next safe step.
+
+use std::collections::BTreeMap;
 
 use cli::mesos::Failure;
 use cli::mesos::options::Options;
+use cli::mesos::output::{self, Format, say};
 use cli::mesos::table::Table;
-use serde_json::Value;
+use serde::Serialize;
 
-use super::{fleet, survey};
+use super::build::{self, Build};
+use super::fleet::{self, Machine, Role};
+use super::{next_step, survey};
+
+#[derive(Serialize)]
+struct Row<'a> {
+    name: &'a str,
+    daemon: &'static str,
+    state: &'a str,
+    address: Option<String>,
+    agent_id: Option<&'a str>,
+    build: &'static str,
+    description: String,
+    /// Of other builds than this one.
+    version: Option<&'a str>,
+    release: Option<&'a str>,
+    /// Why the build is not known exactly.
+    error: Option<String>,
+}
+
+impl<'a> Row<'a> {
+    fn of(machine: &'a Machine) -> Self {
+        let (daemon, state) = match &machine.role {
+            Role::Master {
+                is_leader: true, ..
+            } => ("master", "leader"),
+            Role::Master { .. } if machine.build == Build::Unknown => ("master", "unknown"),
+            Role::Master {
+                has_joined: Some(false),
+                ..
+            } => ("master", "recovering"),
+            Role::Master { .. } => ("master", "follower"),
+            Role::Agent(agent) => ("agent", agent.state.as_str()),
+        };
+        let (release, error) = match (&machine.build, &machine.flags) {
+            (Build::Ours { release, .. }, _) => (release.as_deref(), None),
+            (_, Err(failure)) => (None, Some(failure.to_string())),
+            (Build::Unknown, Ok(_)) => {
+                (None, Some("It does not serve /version or /help".to_owned()))
+            }
+            _ => (None, None),
+        };
+        Self {
+            name: &machine.name,
+            daemon,
+            state,
+            address: machine.address(),
+            agent_id: machine.agent().map(|agent| agent.id.as_str()),
+            build: machine.build.id(),
+            description: machine.build.to_string(),
+            version: machine.build.other_version(),
+            release,
+            error,
+        }
+    }
+}
 
 pub async fn run(options: &Options) -> Result<u8, Failure> {
-    let cluster = fleet::connect(options).await?;
-    let (names, servers): (Vec<_>, Vec<_>) = fleet::daemons(&cluster).await?.into_iter().unzip();
-    let ask = |server| async move { survey::get::<Value>(&server, "/version").await };
-    let mut table = Table::new(&["Machine", "Version"], &[]);
-    for (name, answer) in names
-        .iter()
-        .zip(survey::ask_all("Asking daemons", servers, ask).await)
-    {
-        let answer = answer.unwrap_or_default();
-        table.row(&[name, &answer["version"].as_str().unwrap_or("unknown")]);
+    let mut machines = fleet::examine(&fleet::connect(options).await?).await?;
+    add_releases(&mut machines).await;
+    let step = next_step::of(&machines);
+    let rows: Vec<_> = machines.iter().map(Row::of).collect();
+    if options.output == Format::Json {
+        return output::json(&serde_json::json!({ "machines": rows, "next_step": step }))
+            .map(|()| 0);
     }
-    table.print(options.output).map(|()| 0)
+    let mut table = Table::new(
+        &["Machine", "Daemon", "State", "Build"],
+        &["Address", "ID", "Error"],
+    );
+    let mut totals = BTreeMap::new();
+    for row in &rows {
+        let [address, id, error] = [row.address.as_deref(), row.agent_id, row.error.as_deref()]
+            .map(Option::unwrap_or_default);
+        table.row(&[
+            &row.name,
+            &row.daemon,
+            &row.state,
+            &row.description,
+            &address,
+            &id,
+            &error,
+        ]);
+        *totals
+            .entry((row.daemon == "agent", &row.description))
+            .or_insert(0) += 1;
+    }
+    table.print(options.output)?;
+    say("")?;
+    for ((is_agent, build), count) in totals {
+        say(&format!(
+            "{}: {build}",
+            output::counted(count, if is_agent { "agent" } else { "master" })
+        ))?;
+    }
+    output::heading(&format!("Next: {}.", step.text)).map(|()| 0)
+}
+
+async fn add_releases(machines: &mut [Machine]) {
+    let (mut servers, mut releases) = (Vec::new(), Vec::new());
+    for machine in machines {
+        if let (Some(server), Build::Ours { release, .. }) = (&machine.server, &mut machine.build) {
+            servers.push(server.clone());
+            releases.push(release);
+        }
+    }
+    for (release, answer) in releases
+        .into_iter()
+        .zip(survey::ask_all("Reading releases", servers, build::release).await)
+    {
+        *release = answer.ok().flatten();
+    }
 }

@@ -51,17 +51,22 @@ where
 /// A GET that sends the password only if the daemon refuses without it.
 ///
 /// Agents choose the addresses that the master lists, and the address of a dead agent may belong to another program by now.
-pub async fn get<T: DeserializeOwned>(server: &Server, path: &str) -> Result<T, Failure> {
+pub async fn read(server: &Server, path: &str) -> Result<Vec<u8>, Failure> {
     let mut anonymous = server.clone();
     let has_credential = anonymous.access.credential.take().is_some();
-    match anonymous.get(path).await {
-        Err(failure) if failure.kind == Kind::Denied && has_credential => server.get(path).await,
+    match anonymous.read(path).await {
+        Err(failure) if failure.kind == Kind::Denied && has_credential => server.read(path).await,
         answered => answered,
     }
 }
 
+/// [`read`] for JSON.
+pub async fn get<T: DeserializeOwned>(server: &Server, path: &str) -> Result<T, Failure> {
+    server.parse(&read(server, path).await?)
+}
+
 /// A counter on standard error, if that is a terminal. It is erased at the end.
-struct Progress<'a> {
+pub struct Progress<'a> {
     label: &'a str,
     total: usize,
     is_terminal: bool,
@@ -69,7 +74,7 @@ struct Progress<'a> {
 }
 
 impl<'a> Progress<'a> {
-    fn new(label: &'a str, total: usize) -> Self {
+    pub fn new(label: &'a str, total: usize) -> Self {
         Self {
             label,
             total,
@@ -78,7 +83,7 @@ impl<'a> Progress<'a> {
         }
     }
 
-    fn show(&mut self, done: usize) {
+    pub fn show(&mut self, done: usize) {
         // The last daemons are the slow ones, so their count must not lag.
         let is_due = self.total - done < MOST_AT_ONCE
             || self

@@ -10,7 +10,7 @@ use agent_core::{Agent, Effect, Event, Time};
 use libprocess::Address;
 
 use super::release::{self, Release};
-use super::{Report, flags, peers, rollback, upgrade};
+use super::{Report, flags, peers, rollback, tasks, upgrade};
 
 /// Checks the flags `argv`, and what they point at.
 pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut Report) {
@@ -49,12 +49,14 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         Err(text) => return report.problem(text),
     };
     let address = place.advertised;
-    if let Some((_, version)) = upgrade::check_predecessor(&place, upgrade::OF_AGENT, report).await
-    {
+    let running = upgrade::check_predecessor(&place, upgrade::OF_AGENT, report).await;
+    if let Some((_, version)) = &running {
         report.warn(format!(
-            "version {version} serves {address}: it has to end first; its tasks go on"
+            "version {version} serves {address}: it has to end first"
         ));
     }
+    let running = running.as_ref().map(|(address, _)| address.as_str());
+    tasks::check(&flags, running, report).await;
     match flags.registration.master_address() {
         Ok(place) => {
             if let Err(error) = peers::check_place(place).await {

@@ -36,6 +36,17 @@ pub async fn version(address: &str) -> Option<String> {
     tokio::time::timeout(PATIENCE, ask).await.ok().flatten()
 }
 
+/// The JSON at `path`; `None` if it is not served without credentials.
+pub async fn json<T: serde::de::DeserializeOwned>(address: &str, path: &str) -> Option<T> {
+    let ask = async {
+        let connection = Connection::connect(address).await.ok()?;
+        let request = connection.request(Method::GET, path, HeaderMap::new(), "");
+        let body = request.await.ok()?.read_all(1 << 30).await.ok()?;
+        serde_json::from_str(&String::from_utf8_lossy(&body)).ok()
+    };
+    tokio::time::timeout(PATIENCE, ask).await.ok().flatten()
+}
+
 /// Whether anything accepts connections at `host:port`.
 pub async fn listens(address: &str) -> bool {
     let connect = tokio::net::TcpStream::connect(address);

@@ -9,7 +9,7 @@ use super::release::Release;
 use super::{Report, flags, peers};
 
 /// Changes that users notice, with the release that made them.
-type Changes = &'static [(Release, &'static str)];
+pub type Changes = &'static [(Release, &'static str)];
 
 const JSON_NAMES: (Release, &str) = (
     Release(8),
@@ -45,7 +45,7 @@ pub const OF_AGENT: Changes = &[
 ];
 
 /// Where a daemon with these flags is reached.
-pub struct Place {
+pub(super) struct Place {
     /// By other machines.
     pub advertised: Address,
     /// On this machine.
@@ -76,7 +76,7 @@ impl Place {
 }
 
 /// Asks the daemon to be replaced for its version, and warns of the changes since. Returns the address that answered, and the version.
-pub async fn check_predecessor(
+pub(super) async fn check_predecessor(
     place: &Place,
     changes: Changes,
     report: &Report,
@@ -101,15 +101,22 @@ pub async fn check_predecessor(
     None
 }
 
-fn warn_of_changes(running: Release, changes: Changes, report: &Report) {
-    if running < Release::OLDEST {
-        report.warn(format!(
+/// The warnings for a daemon that runs this release.
+pub fn changes_since(running: Release, changes: Changes) -> Vec<String> {
+    let untested = (running < Release::OLDEST).then(|| {
+        format!(
             "a migration from {running} is untested: upgrade to Apache Mesos {} first",
             Release::OLDEST
-        ));
-    }
-    for (release, change) in changes.iter().filter(|(release, _)| *release > running) {
-        report.warn(format!("since Mesos {release}, {change}"));
+        )
+    });
+    let later = changes.iter().filter(|(release, _)| *release > running);
+    let later = later.map(|(release, change)| format!("since Mesos {release}, {change}"));
+    untested.into_iter().chain(later).collect()
+}
+
+fn warn_of_changes(running: Release, changes: Changes, report: &Report) {
+    for text in changes_since(running, changes) {
+        report.warn(text);
     }
     if running < Release(9)
         && flags::is_tls_set("VERIFY_CERT")
@@ -120,7 +127,7 @@ fn warn_of_changes(running: Release, changes: Changes, report: &Report) {
 }
 
 /// Names the credential files that have lines of a principal and a secret, which releases before 1.11 accept.
-pub fn check_credentials(given: &BTreeMap<String, String>, report: &mut Report) {
+pub(super) fn check_credentials(given: &BTreeMap<String, String>, report: &mut Report) {
     for name in ["credential", "credentials", "http_credentials"] {
         let Some(value) = given.get(name) else {
             continue;
@@ -135,7 +142,7 @@ pub fn check_credentials(given: &BTreeMap<String, String>, report: &mut Report) 
 }
 
 /// Demands that every master is upgraded before an agent. `place` is the agent's `--master`.
-pub async fn check_masters(place: &str, leader: Option<peers::Master>, report: &mut Report) {
+pub(super) async fn check_masters(place: &str, leader: Option<peers::Master>, report: &mut Report) {
     for master in leader.into_iter().chain(peers::candidates(place).await) {
         let reason = match Release::of(&master.version) {
             Some(Release(5..=7)) => {

@@ -1,0 +1,111 @@
+"""`mesos-preflight` names the tasks that a restart of their agent would end, and prints JSON."""
+
+import json
+import os
+import subprocess
+
+import pytest
+from harness import cluster as clusters
+from harness import messages
+from harness.batch import Batch
+from harness.cluster import BIN_DIR, plain_environment
+from harness.long import long
+from harness.preflight import preflight
+from harness.tasks import command_task
+from harness.waiting import eventually
+
+pytestmark = [pytest.mark.ours_only("mesos-preflight is ours"), pytest.mark.needs("mesos-preflight", "mesos-agent", *clusters.Cluster.HELPERS)]
+SLEEP = "exec sleep 1000"
+
+
+def report(*arguments, status=0):
+    done = subprocess.run([BIN_DIR / "mesos-preflight", "-o", "json", *map(str, arguments)], capture_output=True, env=plain_environment(), timeout=120)
+    assert done.returncode == status, done
+    return json.loads(done.stdout)
+
+
+def causes(found):
+    return {task["task_id"] or f"executor {task['executor_id']}": task["cause"] for task in found["ending_tasks"]}
+
+
+def successor(agent, **flags):
+    """An agent in the same place, not yet started."""
+    return clusters.OurAgent(agent.master, agent.flags | flags, port=agent.port, directory=agent.directory)
+
+
+@pytest.fixture
+def start(daemons):
+    """start(**agent_flags) returns an agent, and a framework with checkpoint whose task `db` runs there."""
+    master, agents = daemons(clusters.OurMaster({"allocation_interval": "50ms"})).start(), []
+
+    def start(enter=(), **flags):
+        agent = daemons(clusters.OurAgent(master.address, {"registration_backoff_factor": "10ms"} | flags))
+        agent.enter = list(enter)
+        agents.append(agent.start())
+        durable = Batch(master.address, "durable")
+        durable.start("db", SLEEP)
+        return agent, durable
+
+    yield start
+    for agent in agents:
+        agent.kill()
+        agent.reap()
+
+
+def test_a_task_without_checkpoint_is_named_and_is_the_only_one_that_ends(start, daemons):
+    agent, durable = start(executor_reregistration_timeout="15secs")
+    assert causes(report(agent.process.pid)) == {}
+    fragile = Batch(agent.master, "frag\x1bile", checkpoint=False)
+    fragile.start("web", SLEEP)
+    found = report(agent.process.pid)
+    assert found["ok"] and found["daemon"] == "agent" and causes(found) == {"web": "no_checkpoint"}
+    (warning,) = [text for text in preflight(agent.process.pid, status=0)["warning"] if "a restart" in text]
+    assert warning.startswith(r"a restart ends task 'web' of framework 'frag\u{1b}ile'") and warning in found["warnings"]
+    agent.kill()
+    fragile.wait(["web"])
+    assert durable.states("db")[-1] == "TASK_RUNNING"
+
+
+def test_flags_that_would_end_tasks_with_checkpoint_are_problems(start, tmp_path):
+    agent, _ = start()
+    for flags, cause in [({"recover": "cleanup"}, "recover_cleanup"), ({"work_dir": tmp_path}, "other_work_dir"),
+                         ({"containerizers": "docker"}, "missing_containerizer")]:
+        found = report("agent", *successor(agent, **flags).arguments(), status=1)
+        assert causes(found) == {"db": cause} and any("a restart ends task 'db'" in text for text in found["problems"])
+
+
+def test_executors_are_named_if_the_agent_hides_its_tasks(start, tmp_path):
+    (tmp_path / "users").write_text('{"credentials": [{"principal": "ops", "secret": "hunter2"}]}')
+    agent, _ = start(authenticate_http_readonly="true", http_credentials=tmp_path / "users", recovery_timeout="30secs")
+    Batch(agent.master, "fragile", checkpoint=False).start("web", SLEEP)
+    assert causes(report(agent.process.pid)) == {"executor db": "short_recovery_timeout", "executor web": "no_checkpoint"}
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounts and namespaces need root")
+def test_tasks_end_with_an_agent_that_is_pid_1_of_their_namespace(start):
+    agent, _ = start(enter=["unshare", "--pid", "--mount-proc", "--kill-child"])
+    assert causes(report("agent", *agent.arguments(), status=1)) == {"db": "agent_in_container"}
+
+
+@long
+def test_a_task_group_is_named_if_its_executor_would_need_a_token_and_ends_then(start, daemons, tmp_path):
+    agent, durable = start(executor_reregistration_timeout="15secs")
+    executor = {"type": "DEFAULT", "executor_id": {"value": "pod"}, "framework_id": {"value": durable.scheduler.framework_id},
+                "resources": messages.resources(0.1, 64, 32, role="dev")}
+    durable.accept(lambda offer: [{"type": "LAUNCH_GROUP", "launch_group": {"executor": executor, "task_group": {"tasks": [command_task("in", offer, SLEEP)]}}}])
+    durable.wait(["in"], ["TASK_RUNNING"])
+    (tmp_path / "key").write_text("key")
+    secured = successor(agent, authenticate_http_executors="true", jwt_secret_key=tmp_path / "key")
+    assert causes(report("agent", *secured.arguments(), status=1)) == {"in": "executor_authentication"}
+    agent.kill()
+    eventually(lambda: not clusters.agent_active(agent.master), 60, "the master has noticed")
+    daemons(secured).start(wait=False)
+    durable.wait(["in"])
+    assert durable.states("db")[-1] == "TASK_RUNNING"
+
+
+def test_json_has_the_problems_without_secrets():
+    found = report("master", "--zk=zk://ops:hunter2@/", "--nonsense", "--ip=127.0.0.1", "--port=0", "--rollback-to=1.9", status=1)
+    assert (found["ok"], found["daemon"], found["rollback_to"]) == (False, "master", "1.9")
+    assert any("nonsense" in text for text in found["problems"]) and "hunter2" not in str(found)
+    assert subprocess.run([BIN_DIR / "mesos-preflight", "--output=yaml", "master"], capture_output=True).returncode == 2

@@ -1,0 +1,91 @@
+//! `mesos migrate plan`: what stands in the way of a migration, as far as the HTTP APIs show it.
+//!
+//! [`printed`] turns a daemon's `/flags` back into arguments, and [`flags`] checks those with the daemons' own rules.
+//! [`modules`] names the C++ modules. [`tasks`] applies the rule for restarts and those of [`launches`]. [`report`] groups it all.
+
+mod flags;
+mod launches;
+mod modules;
+mod printed;
+mod report;
+mod tasks;
+mod text_format;
+
+use cli::mesos::migrate::FOUND;
+use cli::mesos::options::Options;
+use cli::mesos::{Failure, Kind};
+use daemon::forks::{self, Daemon};
+
+use self::report::{Finding, Report};
+use super::build::Build;
+use super::fleet::{self, Machine};
+use super::survey::Progress;
+use crate::preflight::upgrade;
+
+const ONLY_PREFLIGHT: &str = "Only mesos-preflight can check a machine's files, environment, kernel, checkpoints and service manager, \
+                              and the misspelled ACL names that Apache Mesos ignores. Run it on each machine";
+
+pub async fn run(options: &Options) -> Result<u8, Failure> {
+    let cluster = fleet::connect(options).await?;
+    let frameworks = tasks::read(&cluster).await?;
+    let machines = fleet::examine(&cluster).await?;
+    let mut report = Report::new(&machines);
+    let checker = flags::Checker::new();
+    let mut progress = Progress::new("Checking flags", machines.len());
+    for (done, machine) in machines.iter().enumerate() {
+        progress.show(done);
+        of_machine(machine, &checker)
+            .into_iter()
+            .for_each(|finding| report.add_machine(finding, machine));
+    }
+    drop(progress);
+    tasks::check(&frameworks, &machines, &mut report);
+    report.add(Finding::not_checked(ONLY_PREFLIGHT));
+    if let Some(text) = fleet::missing_masters(&machines) {
+        report.add(Finding::not_checked(text));
+    }
+    match report.print(options.output) {
+        Err(failure) if failure.kind != Kind::OutputClosed => Err(failure),
+        _ => Ok(if report.problems() > 0 { FOUND } else { 0 }),
+    }
+}
+
+fn of_machine(machine: &Machine, checker: &flags::Checker) -> Vec<Finding> {
+    let mut findings = changes_since(machine);
+    let given = match &machine.flags {
+        Ok(given) => given,
+        Err(failure) => {
+            findings.push(Finding::not_checked(match failure.kind {
+                Kind::Unreachable => "The daemon does not answer",
+                Kind::Denied => "The daemon does not show /flags to this principal",
+                _ => "The daemon's /flags cannot be read",
+            }));
+            return findings;
+        }
+    };
+    findings.extend(checker.check(machine.daemon(), given));
+    findings.extend(modules::check(given, &machine.build));
+    if let Build::Fork(fork, _) = machine.build {
+        findings.extend(
+            forks::notes(fork, machine.daemon(), given)
+                .iter()
+                .map(Finding::warning),
+        );
+    }
+    findings
+}
+
+/// The changes between a machine's release and 1.11.0 that users notice.
+fn changes_since(machine: &Machine) -> Vec<Finding> {
+    let Some(running) = machine.build.other_release() else {
+        return Vec::new();
+    };
+    let changes = match machine.daemon() {
+        Daemon::Master => upgrade::OF_MASTER,
+        Daemon::Agent => upgrade::OF_AGENT,
+    };
+    upgrade::changes_since(running, changes)
+        .iter()
+        .map(Finding::warning)
+        .collect()
+}

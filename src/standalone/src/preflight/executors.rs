@@ -1,0 +1,236 @@
+//! The executors of an agent as `/proc` shows them, and what would kill them together with the agent.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use launch::program::Call;
+
+const AGENTS: [&str; 4] = [
+    "mesos-agent",
+    "mesos-slave",
+    "lt-mesos-agent",
+    "lt-mesos-slave",
+];
+/// Programs that run as PID 1 of a container, and exit when their child does.
+const CONTAINER_INITS: [&str; 4] = ["catatonit", "docker-init", "dumb-init", "tini"];
+/// Bounds a walk through parents, which may change meanwhile.
+const MOST_ANCESTORS: usize = 64;
+const SYSTEMCTL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A framework ID and an executor ID.
+pub type Key = (String, String);
+
+/// A running executor.
+pub struct Executor {
+    pub checkpoint: bool,
+    /// The value of `--recovery_timeout` at its launch.
+    pub recovery_timeout: Option<String>,
+    pub is_in_agents_container: bool,
+    pub killing_unit: Option<String>,
+}
+
+struct Process {
+    name: String,
+    parent: u32,
+    /// It is PID 1 of its PID namespace.
+    is_init: bool,
+}
+
+type Processes = BTreeMap<u32, Process>;
+
+/// The executors of the agent with this ID. Only root can read the environment of other users' processes.
+pub fn find(agent_id: &str) -> BTreeMap<Key, Executor> {
+    let processes = processes();
+    let members: BTreeMap<_, _> = processes
+        .keys()
+        .filter_map(|pid| Some((*pid, membership(*pid, agent_id)?)))
+        .collect();
+    let (mut executors, mut verdicts) = (BTreeMap::new(), BTreeMap::new());
+    for (pid, (key, variables)) in &members {
+        // Tasks inherit their executor's variables.
+        let is_child = members
+            .get(&processes[pid].parent)
+            .is_some_and(|(of_parent, _)| of_parent == key);
+        if is_child || executors.contains_key(key) {
+            continue;
+        }
+        let kills = |unit: &String| {
+            *verdicts
+                .entry(unit.clone())
+                .or_insert_with(|| kills_with_agent(unit, &processes))
+        };
+        let executor = Executor {
+            checkpoint: variables["MESOS_CHECKPOINT"] == "1",
+            recovery_timeout: variables.get("MESOS_RECOVERY_TIMEOUT").cloned(),
+            is_in_agents_container: is_in_agents_container(*pid, &processes),
+            killing_unit: service(&read(*pid, "cgroup")).filter(kills),
+        };
+        executors.insert(key.clone(), executor);
+    }
+    executors
+}
+
+/// Empty if the process is gone or is another user's.
+fn read(pid: u32, file: &str) -> String {
+    String::from_utf8_lossy(&std::fs::read(format!("/proc/{pid}/{file}")).unwrap_or_default())
+        .into_owned()
+}
+
+fn processes() -> Processes {
+    let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    pids.filter_map(|pid| Some((pid, parse_status(pid, &read(pid, "status"))?)))
+        .collect()
+}
+
+fn parse_status(pid: u32, status: &str) -> Option<Process> {
+    let field = |name| {
+        status
+            .lines()
+            .find_map(|line| Some(line.strip_prefix(name)?.trim()))
+    };
+    Some(Process {
+        name: field("Name:")?.to_owned(),
+        parent: field("PPid:")?.parse().ok()?,
+        // Linux before 4.1 lacks this line.
+        is_init: pid == 1 || field("NSpid:").is_some_and(|pids| pids.ends_with("\t1")),
+    })
+}
+
+/// The executor that a process belongs to, and its variables.
+fn membership(pid: u32, agent_id: &str) -> Option<(Key, BTreeMap<String, String>)> {
+    let environment = read(pid, "environ");
+    let variables = environment
+        .split('\0')
+        .filter(|text| text.starts_with("MESOS_"))
+        .filter_map(|text| text.split_once('='));
+    let variables: BTreeMap<_, _> = variables
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .collect();
+    let key = (
+        variables.get("MESOS_FRAMEWORK_ID")?.clone(),
+        variables.get("MESOS_EXECUTOR_ID")?.clone(),
+    );
+    let is_member =
+        variables.get("MESOS_SLAVE_ID")? == agent_id && variables.contains_key("MESOS_CHECKPOINT");
+    is_member.then_some((key, variables))
+}
+
+/// Whether `pid` is an agent, or the wrapper that waits for one.
+fn runs_agent(pid: u32, processes: &Processes) -> bool {
+    let is_agent = |process: &Process| AGENTS.contains(&process.name.as_str());
+    processes
+        .iter()
+        .any(|(own, process)| is_agent(process) && (*own == pid || process.parent == pid))
+}
+
+/// The kernel kills all processes of a PID namespace when its PID 1 exits.
+fn is_in_agents_container(pid: u32, processes: &Processes) -> bool {
+    let ancestors = std::iter::successors(Some(pid), |pid| Some(processes.get(pid)?.parent));
+    ancestors.take(MOST_ANCESTORS).any(|pid| {
+        processes
+            .get(&pid)
+            .filter(|process| process.is_init)
+            .is_some_and(|init| {
+                let name = init.name.as_str();
+                AGENTS.contains(&name)
+                    || CONTAINER_INITS.contains(&name) && runs_agent(pid, processes)
+            })
+    })
+}
+
+/// The system service that contains a process, from its `/proc/PID/cgroup`.
+fn service(cgroups: &str) -> Option<String> {
+    let path_in = |hierarchy| {
+        cgroups
+            .lines()
+            .find_map(|line| Some(line.split_once(hierarchy)?.1))
+    };
+    let path = path_in(":name=systemd:").or_else(|| path_in("0::"))?;
+    path.split('/')
+        .find(|name| name.ends_with(".service"))
+        .map(str::to_owned)
+}
+
+fn kills_with_agent(unit: &str, processes: &Processes) -> bool {
+    let arguments = [
+        "show",
+        "--property=KillMode",
+        "--property=MainPID",
+        "--",
+        unit,
+    ];
+    let shown = Call::new("systemctl")
+        .args(arguments)
+        .timeout(SYSTEMCTL_TIMEOUT)
+        .run();
+    shown.is_ok_and(|shown| is_agents_unit_and_kills_all(&shown.text(), processes))
+}
+
+fn is_agents_unit_and_kills_all(properties: &str, processes: &Processes) -> bool {
+    let property = |name| properties.lines().find_map(|line| line.strip_prefix(name));
+    let main = property("MainPID=")
+        .and_then(|pid| pid.parse().ok())
+        .filter(|pid| *pid != 0);
+    matches!(property("KillMode="), Some("control-group" | "mixed"))
+        && main.is_some_and(|pid| runs_agent(pid, processes))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each process is the child of the one before it. The first has the PID 1 in a namespace, and 10 outside.
+    fn lineage(names: &[&str]) -> Processes {
+        let process = |(pid, name): (u32, &&str)| {
+            let status = format!(
+                "Name:\t{name}\nPPid:\t{}\nNSpid:\t{pid}\t{}\n",
+                pid - 1,
+                pid - 9
+            );
+            (pid, parse_status(pid, &status).unwrap())
+        };
+        (10..).zip(names).map(process).collect()
+    }
+
+    #[test]
+    fn an_executor_ends_with_an_agent_that_is_the_main_program_of_a_container() {
+        assert!(is_in_agents_container(
+            11,
+            &lineage(&["mesos-agent", "mesos-executor"])
+        ));
+        assert!(is_in_agents_container(
+            12,
+            &lineage(&["tini", "mesos-slave", "mesos-executor"])
+        ));
+        assert!(!is_in_agents_container(
+            12,
+            &lineage(&["systemd", "mesos-agent", "mesos-executor"])
+        ));
+        assert!(!is_in_agents_container(
+            13,
+            &lineage(&["tini", "supervisord", "mesos-agent", "mesos-executor"])
+        ));
+    }
+
+    #[test]
+    fn the_service_is_read_from_the_hierarchy_of_systemd() {
+        let v1 = "4:cpu:/system.slice/a.service\n1:name=systemd:/mesos_executors.slice\n0::/system.slice/a.service\n";
+        assert_eq!(service(v1), None);
+        assert_eq!(
+            service("0::/system.slice/a.service/below\n").as_deref(),
+            Some("a.service")
+        );
+    }
+
+    #[test]
+    fn only_the_agents_own_unit_counts_and_only_if_it_kills_all_processes() {
+        let processes = lineage(&["runner", "bash", "mesos-agent"]);
+        let kills = |properties| is_agents_unit_and_kills_all(properties, &processes);
+        assert!(
+            kills("MainPID=12\nKillMode=control-group\n") && kills("KillMode=mixed\nMainPID=11\n")
+        );
+        assert!(!kills("MainPID=12\nKillMode=process\n"));
+        assert!(!kills("MainPID=10\nKillMode=control-group\n"));
+    }
+}
