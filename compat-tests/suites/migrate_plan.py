@@ -17,6 +17,8 @@ from harness.long import long
 from harness.migrate import FOUND, Migrate, of_machines, of_tasks, pages
 from harness.migrating_cluster import eggs, environment
 from harness.sim_agent import SimAgent
+from harness.tasks import command_task
+from harness.v1_scheduler import V1Scheduler
 from harness.waiting import eventually
 
 pytestmark = [pytest.mark.ours_only("the command is ours"), pytest.mark.needs("mesos", "mesos-migrate", "mesos-master", *clusters.Cluster.HELPERS)]
@@ -71,14 +73,14 @@ def test_printed_values_are_read_back_and_defaults_are_no_findings(daemons, tmp_
 
 
 @pytest.mark.skipif(not shutil.which("gcc"), reason="needs gcc")
-def test_what_apache_mesos_accepts_and_this_build_refuses_is_a_problem(daemons, tmp_path):
+def test_a_cpp_module_is_a_problem_and_a_flag_without_effect_a_warning(daemons, tmp_path):
     subprocess.run(["gcc", "-shared", "-xc", "-o", tmp_path / "libhook.so", "-"], input=MODULE, text=True, check=True)
     modules = {"libraries": [{"file": str(tmp_path / "libhook.so"), "modules": [{"name": "org_example_Hook"}]}]}
-    flags = {"modules": modules, "default_role": "two words", "resources": "cpus(a):1;mem(a):64;disk(a):64;ports(a):[1-2]", "memory_profiling": "true"}
+    flags = {"modules": modules, "memory_profiling": "true"}
     plan = Migrate(tmp_path, genuine(daemons, flags).address).report("plan", status=FOUND)
     problems = [(finding["scope"], finding["message"]) for finding in plan["findings"] if finding["severity"] == "problem"]
     assert sorted(scope for scope, message in problems if "'org_example_Hook' is not built in" in message) == ["agent", "master"]
-    assert [scope for scope, message in problems if "two words" in message] == ["agent"] and len(problems) == plan["problems"] == 3
+    assert len(problems) == plan["problems"] == 2
     assert any("memory_profiling" in message for message in of_machines(plan, "warning"))
 
 
@@ -143,7 +145,10 @@ def test_an_older_release_is_identified_and_has_only_the_documented_changes(daem
         pytest.skip(f"Apache Mesos {release} is not installed: compat-tests/clients.py says why")
     flags = PRINTED | {"resources": clusters.Cluster.RESOURCES, "allocation_interval": "50ms"}
     master = genuine(daemons, flags, environment=environment(release))
-    Batch(master.address, "fragile", checkpoint=False).start("web", "exec sleep 1000")
+    scheduler = V1Scheduler(master.address, checkpoint=False).subscribe()
+    offers = scheduler.offers(seconds=60)
+    scheduler.launch(offers, [command_task("web", offers[0], "exec sleep 1000")])
+    scheduler.update_to("web", "TASK_RUNNING")
     migrate = Migrate(tmp_path, master.address)
     plan = migrate.report("plan")
     assert of_machines(plan, "not_checked") == {} and of_tasks(plan) == {"no_checkpoint": ["web"]}

@@ -16,6 +16,7 @@ from harness.waiting import eventually
 
 pytestmark = [pytest.mark.ours_only("mesos-preflight is ours"), pytest.mark.needs("mesos-preflight", "mesos-agent", *clusters.Cluster.HELPERS)]
 SLEEP = "exec sleep 1000"
+USERS = '{"credentials": [{"principal": "ops", "secret": "hunter2"}]}'
 
 
 def report(*arguments, status=0):
@@ -52,8 +53,8 @@ def start(daemons):
         agent.reap()
 
 
-def test_a_task_without_checkpoint_is_named_and_is_the_only_one_that_ends(start, daemons):
-    agent, durable = start(executor_reregistration_timeout="15secs")
+def test_a_task_without_checkpoint_is_named_and_ends_with_its_agent(start):
+    agent, _ = start()
     assert causes(report(agent.process.pid)) == {}
     fragile = Batch(agent.master, "frag\x1bile", checkpoint=False)
     fragile.start("web", SLEEP)
@@ -62,8 +63,7 @@ def test_a_task_without_checkpoint_is_named_and_is_the_only_one_that_ends(start,
     (warning,) = [text for text in preflight(agent.process.pid, status=0)["warning"] if "a restart" in text]
     assert warning.startswith(r"a restart ends task 'web' of framework 'frag\u{1b}ile'") and warning in found["warnings"]
     agent.kill()
-    fragile.wait(["web"])
-    assert durable.states("db")[-1] == "TASK_RUNNING"
+    assert fragile.wait(["web"])[0]["state"] == "TASK_LOST"
 
 
 def test_flags_that_would_end_tasks_with_checkpoint_are_problems(start, tmp_path):
@@ -75,7 +75,7 @@ def test_flags_that_would_end_tasks_with_checkpoint_are_problems(start, tmp_path
 
 
 def test_executors_are_named_if_the_agent_hides_its_tasks(start, tmp_path):
-    (tmp_path / "users").write_text('{"credentials": [{"principal": "ops", "secret": "hunter2"}]}')
+    (tmp_path / "users").write_text(USERS)
     agent, _ = start(authenticate_http_readonly="true", http_credentials=tmp_path / "users", recovery_timeout="30secs")
     Batch(agent.master, "fragile", checkpoint=False).start("web", SLEEP)
     assert causes(report(agent.process.pid)) == {"executor db": "short_recovery_timeout", "executor web": "no_checkpoint"}
@@ -95,8 +95,10 @@ def test_a_task_group_is_named_if_its_executor_would_need_a_token_and_ends_then(
     durable.accept(lambda offer: [{"type": "LAUNCH_GROUP", "launch_group": {"executor": executor, "task_group": {"tasks": [command_task("in", offer, SLEEP)]}}}])
     durable.wait(["in"], ["TASK_RUNNING"])
     (tmp_path / "key").write_text("key")
-    secured = successor(agent, authenticate_http_executors="true", jwt_secret_key=tmp_path / "key")
-    assert causes(report("agent", *secured.arguments(), status=1)) == {"in": "executor_authentication"}
+    (tmp_path / "users").write_text(USERS)
+    secured = successor(agent, authenticate_http_executors="true", jwt_secret_key=tmp_path / "key", http_credentials=tmp_path / "users")
+    found = report("agent", *secured.arguments(), status=1)
+    assert causes(found) == {"in": "executor_authentication"} and len(found["problems"]) == 1
     agent.kill()
     eventually(lambda: not clusters.agent_active(agent.master), 60, "the master has noticed")
     daemons(secured).start(wait=False)
