@@ -16,7 +16,8 @@ use tokio::task::JoinHandle;
 use tonic::body::Body;
 
 use crate::grpc::{Encoded, ReceiveError, Received};
-use crate::{Error, ErrorKind, MODULE_METADATA, Method};
+use crate::socket::Stream;
+use crate::{Code, Error, ErrorKind, MODULE_METADATA, Method};
 
 /// The largest answer, in bytes.
 const MAX_ANSWER: usize = 16 << 20;
@@ -24,20 +25,50 @@ const MAX_ANSWER: usize = 16 << 20;
 /// The longest deadline that is announced to a plug-in. The header has a limited range.
 const MAX_ANNOUNCED_DEADLINE: Duration = Duration::from_secs(365 * 24 * 3600);
 
+/// Why a call has no answer.
+#[derive(Debug, Clone, thiserror::Error)]
+pub(crate) enum Failure {
+    /// The program has not begun the call, so it can be sent again.
+    #[error("its program did not accept the call")]
+    NotAccepted,
+    #[error("{0}")]
+    Failed(Error),
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::NotAccepted => Self::new(ErrorKind::Down, failure),
+            Failure::Failed(error) => error,
+        }
+    }
+}
+
+/// A task that completes when its connection takes no more calls.
+pub(crate) type Closed = JoinHandle<hyper::Result<()>>;
+
 #[derive(Debug, Clone)]
 pub(crate) struct Connection(SendRequest<Body>);
 
 impl Connection {
-    /// Also returns a task that completes when the connection closes.
-    pub(crate) async fn open(
-        stream: UnixStream,
-    ) -> hyper::Result<(Self, JoinHandle<hyper::Result<()>>)> {
-        let (sender, driver) = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await?;
-        Ok((Self(sender), tokio::spawn(driver)))
-    }
-
-    pub(crate) fn is_open(&self) -> bool {
-        !self.0.is_closed()
+    /// Waits for the program's first bytes: the socket of a process that is exiting can still be connected to.
+    pub(crate) async fn open(stream: UnixStream) -> Option<(Self, Closed)> {
+        let (stream, accepted) = Stream::new(stream);
+        let (sender, driver) = http2::Builder::new(TokioExecutor::new())
+            // The text of an error is a header.
+            .max_header_list_size(MAX_ANSWER as u32)
+            .handshake(TokioIo::new(stream))
+            .await
+            .ok()?;
+        let closed = tokio::spawn(driver);
+        accepted.await.ok()?;
+        Some((Self(sender), closed))
     }
 
     /// Announces `deadline` to the plug-in; the caller enforces it.
@@ -47,7 +78,7 @@ impl Connection {
         path: &'static str,
         request: Bytes,
         deadline: Duration,
-    ) -> Result<Bytes, Error> {
+    ) -> Result<Bytes, Failure> {
         let mut request = tonic::Request::new(request);
         request.set_timeout(deadline.min(MAX_ANNOUNCED_DEADLINE));
         let module = module
@@ -65,10 +96,10 @@ impl Connection {
             Err(status) => {
                 let from_transport = status
                     .source()
-                    .and_then(|source| source.downcast_ref::<Error>());
+                    .and_then(|source| source.downcast_ref::<Failure>());
                 Err(from_transport
                     .cloned()
-                    .unwrap_or_else(|| Error::from_status(&status)))
+                    .unwrap_or_else(|| Error::from_status(&status).into()))
             }
         }
     }
@@ -78,28 +109,52 @@ impl Connection {
 /// for a status that the plug-in sent.
 impl tower_service::Service<http::Request<Body>> for Connection {
     type Response = http::Response<Body>;
-    type Error = Error;
-    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Error>> + Send>>;
+    type Error = Failure;
+    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Failure>> + Send>>;
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Error>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Failure>> {
         Poll::Ready(Ok(()))
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let response = self.0.send_request(request);
         Box::pin(async move {
-            match Received::read(response.await, MAX_ANSWER).await {
-                Ok(received) => Ok(received.into_response()),
-                Err(ReceiveError::TooLarge) => Err(Error::new(
-                    ErrorKind::Invalid,
-                    format_args!("it is larger than {} MB", MAX_ANSWER >> 20),
-                )),
-                Err(ReceiveError::Broken(_)) => Err(Error::new(
-                    ErrorKind::Down,
-                    "the connection broke during the call",
-                )),
+            let response = response.await;
+            if response.as_ref().is_err_and(was_not_accepted) {
+                return Err(Failure::NotAccepted);
             }
+            let received = Received::read(response, MAX_ANSWER).await;
+            Ok(received.map_err(describe)?.into_response())
         })
+    }
+}
+
+/// The reset or GOAWAY by which the program ended a call.
+fn sent_by_program(error: &hyper::Error) -> Option<&h2::Error> {
+    let error = error.source()?.downcast_ref::<h2::Error>()?;
+    error.is_remote().then_some(error)
+}
+
+/// hyper cancels or drops the requests that it has not written when a connection closes. A GOAWAY fails only those that the
+/// server has not seen.
+fn was_not_accepted(error: &hyper::Error) -> bool {
+    let refused = |error: &h2::Error| {
+        error.is_go_away() || error.reason() == Some(h2::Reason::REFUSED_STREAM)
+    };
+    error.is_canceled() || error.is_user() || sent_by_program(error).is_some_and(refused)
+}
+
+fn describe(error: ReceiveError) -> Error {
+    let ReceiveError::Broken(cause) = error else {
+        let text = format_args!("it is larger than {} MB", MAX_ANSWER >> 20);
+        return Error::new(ErrorKind::Invalid, text);
+    };
+    let reset = cause.downcast_ref().and_then(sent_by_program);
+    match reset.and_then(h2::Error::reason) {
+        Some(h2::Reason::CANCEL) => {
+            Error::new(ErrorKind::Down, "it cancelled the call").with_code(Code::Cancelled)
+        }
+        _ => Error::new(ErrorKind::Down, "the connection broke during the call"),
     }
 }
 

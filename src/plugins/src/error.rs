@@ -63,9 +63,13 @@ impl Error {
         } else {
             status.message()
         };
+        Self::new(kind, text).with_code(status.code())
+    }
+
+    pub(crate) fn with_code(self, code: Code) -> Self {
         Self {
-            code: Some(status.code()),
-            ..Self::new(kind, text)
+            code: Some(code),
+            ..self
         }
     }
 

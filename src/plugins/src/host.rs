@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -25,8 +26,24 @@ pub(crate) struct Hosted {
     pub(crate) module: Module,
     pub(crate) program: Arc<Supervisor>,
     pub(crate) counters: Counters,
+    /// Later generations are reported as down. See [`Plugin::report_up_to`].
+    pub(crate) up_to: AtomicU64,
     /// Set by [`Host::start`].
     pub(crate) runtime: Arc<OnceLock<Handle>>,
+}
+
+impl Hosted {
+    /// Whether the module can do all that the daemon uses it for.
+    fn is_up(&self) -> bool {
+        let State::Up(instance) = &*self.program.state.borrow() else {
+            return false;
+        };
+        let used = self.program.used();
+        let mut own = used.iter().filter(|(name, _)| *name == self.module.name);
+        instance.link.is_open()
+            && instance.generation <= self.up_to.load(Ordering::Relaxed)
+            && own.all(|(name, kind)| instance.declares(name, *kind))
+    }
 }
 
 impl Host {
@@ -49,12 +66,15 @@ impl Host {
                 work_dir: work_dir.map(str::to_owned),
                 state: watch::Sender::new(State::Starting),
                 generation: watch::Sender::new(0),
+                used: Mutex::default(),
+                handovers: Mutex::default(),
             });
             for module in &program.modules {
                 let hosted = Hosted {
                     module: module.clone(),
                     program: program.clone(),
                     counters: Counters::default(),
+                    up_to: AtomicU64::new(u64::MAX),
                     runtime: host.runtime.clone(),
                 };
                 host.modules.insert(module.name.clone(), Arc::new(hosted));
@@ -79,18 +99,17 @@ impl Host {
 
     /// The module with this name, to be called as `kind`. Whether it is of that kind shows when its program has started.
     pub fn plugin(&self, module: &str, kind: Kind) -> Option<Plugin> {
-        self.modules
-            .get(module)
-            .map(|hosted| Plugin::new(hosted.clone(), kind))
+        let hosted = self.modules.get(module)?;
+        hosted.program.used().insert((module.to_owned(), kind));
+        Some(Plugin::new(hosted.clone(), kind))
     }
 
     /// Names and values for `/metrics/snapshot`.
     pub fn metrics(&self) -> Vec<(String, f64)> {
         let mut all = Vec::new();
         for (module, hosted) in &self.modules {
-            let up = matches!(&*hosted.program.state.borrow(), State::Up(instance) if instance.connection.is_open());
             let process = [
-                ("up", f64::from(up)),
+                ("up", f64::from(hosted.is_up())),
                 ("starts", *hosted.program.generation.borrow() as f64),
             ];
             let values = process.into_iter().chain(hosted.counters.values());

@@ -1,13 +1,14 @@
 //! A program from one successful start to its end, as its callers see it.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use tokio::sync::{Notify, RwLock};
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use crate::Kind;
-use crate::connection::Connection;
+use crate::link::Link;
+use crate::queue::{Place, Queue};
 
 /// After this many missed deadlines in a row, the process is replaced.
 pub(crate) const MAX_MISSES: u32 = 3;
@@ -16,14 +17,42 @@ pub(crate) const MAX_MISSES: u32 = 3;
 pub(crate) struct Instance {
     /// Counts the program's successful starts, from 1.
     pub(crate) generation: u64,
-    pub(crate) connection: Connection,
+    pub(crate) link: Link,
     /// What each module declared.
     pub(crate) kinds: BTreeMap<String, Vec<Kind>>,
-    /// Calls hold a read lock, so the write lock waits for those in flight.
-    pub(crate) calls: RwLock<()>,
+    /// Each [`Lease`] has a receiver.
+    leases: watch::Sender<()>,
     /// Notified at [`MAX_MISSES`].
     pub(crate) stuck: Notify,
     misses: Mutex<Misses>,
+    queue: Mutex<Queue>,
+}
+
+/// Keeps a replaced process running for a call.
+pub(crate) struct Lease {
+    pub(crate) instance: Arc<Instance>,
+    _held: watch::Receiver<()>,
+}
+
+/// A call in flight. Dropping it leaves the queue.
+pub(crate) struct Queued<'a>(&'a Instance, Place);
+
+impl Queued<'_> {
+    /// See [`Queue::started`].
+    pub(crate) fn started(&self) -> Option<Instant> {
+        self.0.queue().started(self.1)
+    }
+
+    pub(crate) fn responded(self) {
+        self.0.queue().responded(self.1, Instant::now());
+        *self.0.misses.lock().unwrap_or_else(PoisonError::into_inner) = Misses::default();
+    }
+}
+
+impl Drop for Queued<'_> {
+    fn drop(&mut self) {
+        self.0.queue().leave(self.1);
+    }
 }
 
 /// The deadlines missed since the last answer.
@@ -47,23 +76,42 @@ impl Misses {
 }
 
 impl Instance {
-    pub(crate) fn new(
-        generation: u64,
-        connection: Connection,
-        kinds: BTreeMap<String, Vec<Kind>>,
-    ) -> Self {
+    pub(crate) fn new(generation: u64, link: Link) -> Self {
         Self {
             generation,
-            connection,
-            kinds,
-            calls: RwLock::new(()),
+            link,
+            kinds: BTreeMap::new(),
+            leases: watch::Sender::new(()),
             stuck: Notify::new(),
             misses: Mutex::default(),
+            queue: Mutex::default(),
         }
     }
 
-    pub(crate) fn record_answer(&self) {
-        *self.misses.lock().unwrap_or_else(PoisonError::into_inner) = Misses::default();
+    pub(crate) fn declares(&self, module: &str, kind: Kind) -> bool {
+        self.kinds
+            .get(module)
+            .is_some_and(|kinds| kinds.contains(&kind))
+    }
+
+    pub(crate) fn lease(self: &Arc<Self>) -> Lease {
+        Lease {
+            instance: self.clone(),
+            _held: self.leases.subscribe(),
+        }
+    }
+
+    /// Completes when there is no lease.
+    pub(crate) async fn idle(&self) {
+        self.leases.closed().await;
+    }
+
+    fn queue(&self) -> MutexGuard<'_, Queue> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn enter_queue(&self) -> Queued<'_> {
+        Queued(self, self.queue().enter(Instant::now()))
     }
 
     /// Records that a call which was sent at `began` missed its deadline.

@@ -9,21 +9,26 @@
 //!    └── start failed ──► Down ── a later start succeeds ──► Up
 //! ```
 //!
-//! Calls wait within their deadline while a program is `Starting`, and fail at once while it is `Down`.
+//! Calls wait within their deadline while a program is `Starting`, and fail at once while it is `Down`. With `plugin_overlap`, a
+//! program that is replaced stays `Up`.
 //!
 //! | Module | Responsibility |
 //! |---|---|
 //! | `module`, `program_file` | What the operator configured, and whether the file may be executed |
 //! | `host`, `plugin` | The daemon's interface |
-//! | `supervisor`, `instance` | The life cycle above, and one successful start |
+//! | `supervisor`, `start`, `upgrade`, `instance` | The life cycle above, one start, a start beside the old process, and a started process |
+//! | `exchange`, `queue` | One call, and when its deadline begins |
 //! | `process`, `output` | The operating system's process, and its lines in the log |
-//! | `connection`, [`grpc`] | gRPC over a Unix socket, and the parts of it that CSI shares |
+//! | `link`, `socket`, `connection`, [`grpc`] | Reconnecting, gRPC over a Unix socket, and the parts of it that CSI shares |
+//! | [`recovery`] | An isolator's `Recover` within a server's size limit |
 
 mod connection;
 mod error;
+mod exchange;
 pub mod grpc;
 mod host;
 mod instance;
+mod link;
 mod method;
 mod metrics;
 mod module;
@@ -31,8 +36,13 @@ mod output;
 mod plugin;
 mod process;
 mod program_file;
+mod queue;
+pub mod recovery;
 mod server;
+mod socket;
+mod start;
 mod supervisor;
+mod upgrade;
 
 pub use error::{Error, ErrorKind};
 pub use host::Host;
@@ -42,6 +52,7 @@ pub use plugin::Plugin;
 pub use program_file::FileError;
 pub use server::Server;
 pub use tonic::{Code, Status};
+pub use upgrade::{Commit, Handover, Successor};
 pub use v1::{Daemon, Kind};
 
 /// The contract, generated from `proto/mesos/plugin/v1`.

@@ -5,8 +5,13 @@ use std::time::Duration;
 
 use crate::program_file::{self, FileError};
 
-/// The parameter that the host reads itself.
+// The parameters that the host reads itself.
 const DEADLINE: &str = "plugin_deadline";
+const QUEUE_TIMEOUT: &str = "plugin_queue_timeout";
+const OVERLAP: &str = "plugin_overlap";
+const MANDATORY: &str = "plugin_mandatory";
+
+const DEFAULT_QUEUE_TIMEOUT: Duration = Duration::from_secs(60);
 
 const MAX_DEADLINE: Duration = Duration::from_secs(24 * 3600);
 
@@ -17,8 +22,46 @@ pub struct Module {
     /// An absolute path.
     pub(crate) file: PathBuf,
     pub(crate) parameters: Vec<(String, String)>,
+    pub(crate) settings: Settings,
+}
+
+/// What the parameters tell the host.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Settings {
     /// Replaces the default deadline of every call.
     pub(crate) deadline: Option<Duration>,
+    pub(crate) queue_timeout: Duration,
+    /// Two processes may run at once.
+    pub(crate) overlap: bool,
+    pub(crate) mandatory: bool,
+}
+
+impl Settings {
+    /// Removes its own from `parameters`. The last value of each counts.
+    fn take(parameters: &mut Vec<(String, String)>) -> Result<Self, ModuleError> {
+        let mut take = |name: &str| {
+            let values = parameters.extract_if(.., |(key, _)| key == name);
+            values.last().map(|(_, value)| value)
+        };
+        let deadline = take(DEADLINE).map(|text| {
+            parse_duration(&text, Duration::from_millis(1)).ok_or(ModuleError::Deadline(text))
+        });
+        let queue_timeout = take(QUEUE_TIMEOUT).map(|text| {
+            parse_duration(&text, Duration::ZERO).ok_or(ModuleError::QueueTimeout(text))
+        });
+        let mut switch = |name| {
+            take(name).map_or(Ok(false), |text| {
+                let value = text.trim().to_ascii_lowercase().parse();
+                value.map_err(|_| ModuleError::Switch(name, text))
+            })
+        };
+        Ok(Self {
+            deadline: deadline.transpose()?,
+            queue_timeout: queue_timeout.unwrap_or(Ok(DEFAULT_QUEUE_TIMEOUT))?,
+            overlap: switch(OVERLAP)?,
+            mandatory: switch(MANDATORY)?,
+        })
+    }
 }
 
 /// Why a module cannot be a plug-in.
@@ -32,6 +75,12 @@ pub enum ModuleError {
         "the parameter '{DEADLINE}' must be a duration between 1ms and 1days, such as '5secs', not '{0}'"
     )]
     Deadline(String),
+    #[error(
+        "the parameter '{QUEUE_TIMEOUT}' must be a duration between 0secs and 1days, such as '30secs', not '{0}'"
+    )]
+    QueueTimeout(String),
+    #[error("the parameter '{0}' must be 'true' or 'false', not '{1}'")]
+    Switch(&'static str, String),
 }
 
 impl Module {
@@ -54,14 +103,12 @@ impl Module {
         {
             return Err(ModuleError::Name);
         }
-        let deadline = parameters.iter().rfind(|(key, _)| key == DEADLINE);
-        let deadline = deadline.map(|(_, text)| parse_deadline(text)).transpose()?;
-        parameters.retain(|(key, _)| key != DEADLINE);
+        let settings = Settings::take(&mut parameters)?;
         Ok(Self {
             name: name.to_owned(),
             file: path,
             parameters,
-            deadline,
+            settings,
         })
     }
 
@@ -71,13 +118,12 @@ impl Module {
     }
 }
 
-fn parse_deadline(text: &str) -> Result<Duration, ModuleError> {
-    let deadline = stout::Duration::parse(text.trim())
-        .ok()
-        .map(stout::Duration::to_std);
-    let deadline =
-        deadline.filter(|deadline| (Duration::from_millis(1)..=MAX_DEADLINE).contains(deadline));
-    deadline.ok_or_else(|| ModuleError::Deadline(text.to_owned()))
+fn parse_duration(text: &str, least: Duration) -> Option<Duration> {
+    let text = Some(text.trim()).filter(|text| !text.starts_with('-'))?;
+    let duration = stout::Duration::parse(text).ok()?.to_std();
+    (least..=MAX_DEADLINE)
+        .contains(&duration)
+        .then_some(duration)
 }
 
 #[cfg(test)]
@@ -95,7 +141,7 @@ mod tests {
     #[test]
     fn the_deadline_is_not_passed_to_the_program() {
         let module = with_deadline("250ms\r\n").unwrap();
-        assert_eq!(module.deadline, Some(Duration::from_millis(250)));
+        assert_eq!(module.settings.deadline, Some(Duration::from_millis(250)));
         assert_eq!(module.parameters, []);
     }
 
@@ -106,6 +152,21 @@ mod tests {
                 matches!(with_deadline(text), Err(ModuleError::Deadline(_))),
                 "{text}"
             );
+        }
+    }
+
+    #[test]
+    fn the_other_settings_are_checked_and_not_passed_to_the_program() {
+        let with = |key: &str, text: &str| {
+            Module::new("org_a", "/bin/sh", vec![(key.to_owned(), text.to_owned())])
+        };
+        let module = with(OVERLAP, " True\r\n").unwrap();
+        assert!(module.settings.overlap && !module.settings.mandatory);
+        assert_eq!(module.parameters, []);
+        let settings = with(QUEUE_TIMEOUT, "0secs").unwrap().settings;
+        assert_eq!(settings.queue_timeout, Duration::ZERO);
+        for (key, text) in [(MANDATORY, "yes"), (OVERLAP, ""), (QUEUE_TIMEOUT, "-1secs")] {
+            assert!(with(key, text).unwrap_err().to_string().contains(key));
         }
     }
 

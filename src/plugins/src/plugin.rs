@@ -1,20 +1,20 @@
 //! Calls to one module.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message;
 use tokio::time::{Instant, timeout_at};
 
+use crate::connection::{self, Failure};
+use crate::exchange::Exchange;
 use crate::host::Hosted;
-use crate::instance::Instance;
+use crate::instance::{Instance, Lease};
 use crate::supervisor::State;
-use crate::{Error, ErrorKind, Kind, Method, connection};
-
-/// Added to the deadline that a plug-in is told, so that its own timer does not expire before ours.
-const ANNOUNCED_SLACK: Duration = Duration::from_millis(100);
+use crate::{Error, ErrorKind, Handover, Kind, Method, Successor};
 
 /// A module, used as one kind. Cheap to clone.
 #[derive(Clone)]
@@ -23,6 +23,8 @@ pub struct Plugin {
     kind: Kind,
     /// The only generation that calls may reach.
     pin: Option<u64>,
+    /// Gets the calls in place of the current process.
+    successor: Option<Successor>,
 }
 
 impl Plugin {
@@ -31,6 +33,7 @@ impl Plugin {
             hosted,
             kind,
             pin: None,
+            successor: None,
         }
     }
 
@@ -44,10 +47,16 @@ impl Plugin {
 
     /// The operator's deadline for this module, or else `default`.
     pub fn deadline(&self, default: Duration) -> Duration {
-        self.hosted.module.deadline.unwrap_or(default)
+        self.hosted.module.settings.deadline.unwrap_or(default)
     }
 
-    /// Calls `method` once. [`Self::deadline`] includes any wait for a program that is starting. The caller logs errors.
+    /// Whether the operator wants a launch to fail if this hook does.
+    pub fn is_mandatory(&self) -> bool {
+        self.hosted.module.settings.mandatory
+    }
+
+    /// Calls `method` once. [`Self::deadline`] bounds the wait for a program that is starting, and then the program's work. Time behind
+    /// other calls does not count. The caller logs errors.
     pub async fn call<Q: Message, A: Message + Default>(
         &self,
         method: Method<Q, A>,
@@ -58,6 +67,20 @@ impl Plugin {
             .exchange(method.path, request.encode_to_vec().into(), deadline)
             .await;
         self.decode(method, answer)
+    }
+
+    /// [`Self::call`] for a method that a program need not implement. `None` if it does not, which is not counted as an error.
+    pub async fn call_optional<Q: Message, A: Message + Default>(
+        &self,
+        method: Method<Q, A>,
+        request: &Q,
+        deadline: Duration,
+    ) -> Result<Option<A>, Error> {
+        let request = request.encode_to_vec().into();
+        match self.exchange(method.path, request, deadline).await {
+            Err(error) if error.kind() == ErrorKind::Unimplemented => Ok(None),
+            answer => self.decode(method, answer).map(Some),
+        }
     }
 
     /// [`Self::call`] for a thread that may block.
@@ -97,11 +120,9 @@ impl Plugin {
 
     /// Waits for a program that is starting, as a call does, and returns its generation.
     pub async fn ready(&self, deadline: Duration) -> Result<u64, Error> {
-        let instance = self
-            .instance(Instant::now() + self.deadline(deadline))
-            .await;
-        instance
-            .map(|instance| instance.generation)
+        let lease = self.lease(Instant::now() + self.deadline(deadline)).await;
+        lease
+            .map(|lease| lease.instance.generation)
             .map_err(|error| self.failed(None, error))
     }
 
@@ -120,35 +141,58 @@ impl Plugin {
         }
     }
 
+    /// Lets `handover` prepare each process that overlaps with its predecessor.
+    pub fn on_upgrade(&self, handover: Weak<dyn Handover>) {
+        let all = self.hosted.program.handovers.lock();
+        all.unwrap_or_else(PoisonError::into_inner).push(handover);
+    }
+
+    /// A handle whose calls go to a process that has not taken over yet.
+    pub fn reaching(&self, successor: &Successor) -> Self {
+        Self {
+            successor: Some(successor.clone()),
+            ..self.pinned(successor.generation())
+        }
+    }
+
+    /// The metric `up` is 0 for later generations: for a caller that must prepare each process before it is of use.
+    pub fn report_up_to(&self, generation: u64) {
+        self.hosted.up_to.store(generation, Ordering::Relaxed);
+    }
+
     fn usable<'a>(&self, state: &'a State) -> Option<&'a Arc<Instance>> {
         let State::Up(instance) = state else {
             return None;
         };
-        let declared = instance
-            .kinds
-            .get(self.name())
-            .is_some_and(|kinds| kinds.contains(&self.kind));
-        (declared && instance.connection.is_open()).then_some(instance)
+        (instance.declares(self.name(), self.kind) && instance.link.is_open()).then_some(instance)
     }
 
-    async fn instance(&self, end: Instant) -> Result<Arc<Instance>, Error> {
+    /// Waits until `end` for a program that is starting.
+    async fn lease(&self, end: Instant) -> Result<Lease, Error> {
+        if let Some(Successor(instance)) = &self.successor {
+            return self.lease_in(&State::Up(instance.clone()));
+        }
         let settled = |state: &State| match state {
             State::Starting => self.pin.is_some(),
-            State::Up(instance) => instance.connection.is_open() || self.pin.is_some(),
+            State::Up(instance) => instance.link.is_open() || self.pin.is_some(),
             State::Down(_) => true,
         };
         let mut state = self.hosted.program.state.subscribe();
-        let state = match timeout_at(end, state.wait_for(settled)).await {
-            Ok(Ok(state)) => state.clone(),
-            _ => State::Starting,
-        };
-        let why = match (self.usable(&state), &state) {
+        // The lease is taken while the state is borrowed, so that the process cannot be replaced and stopped in between.
+        match timeout_at(end, state.wait_for(settled)).await {
+            Ok(Ok(state)) => self.lease_in(&state),
+            _ => self.lease_in(&State::Starting),
+        }
+    }
+
+    fn lease_in(&self, state: &State) -> Result<Lease, Error> {
+        let why = match (self.usable(state), state) {
             (Some(instance), _) if self.pin.is_none_or(|pin| pin == instance.generation) => {
-                return Ok(instance.clone());
+                return Ok(instance.lease());
             }
             (Some(_), _) => "its program was restarted".to_owned(),
             (None, State::Down(why)) => why.clone(),
-            (None, State::Up(instance)) if instance.connection.is_open() => {
+            (None, State::Up(instance)) if instance.link.is_open() => {
                 format!("it does not declare the kind {}", self.kind.as_str_name())
             }
             (None, _) => "its program is starting".to_owned(),
@@ -163,28 +207,20 @@ impl Plugin {
         deadline: Duration,
     ) -> Result<Bytes, Error> {
         let (began, deadline) = (Instant::now(), self.deadline(deadline));
+        let exchange = Exchange {
+            module: self.name(),
+            path,
+            request,
+            deadline,
+            queue_timeout: self.hosted.module.settings.queue_timeout,
+        };
         let answer = async {
-            let instance = self.instance(began + deadline).await?;
-            let (sent, end) = (Instant::now(), began + deadline);
-            let call = async {
-                let _in_flight = instance.calls.read().await;
-                instance
-                    .connection
-                    .call(self.name(), path, request, end - sent + ANNOUNCED_SLACK)
-                    .await
-            };
-            match timeout_at(end, call).await {
-                // An error after the deadline is the plug-in's own timer.
-                Ok(answer) if answer.is_ok() || Instant::now() < end => {
-                    instance.record_answer();
-                    answer
-                }
-                _ => {
-                    instance.record_miss(sent);
-                    Err(Error::new(
-                        ErrorKind::Timeout,
-                        format_args!("within {}", stout::Duration::from(deadline)),
-                    ))
+            loop {
+                let lease = self.lease(began + deadline).await?;
+                match exchange.run(&lease.instance).await {
+                    // The next process gets the call.
+                    Err(Failure::NotAccepted) => {}
+                    answer => return Ok(answer?),
                 }
             }
         };

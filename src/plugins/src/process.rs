@@ -3,6 +3,9 @@
 //! The program shares a process group with a *watchdog*, a shell that reads a pipe from the daemon. When the pipe closes, however the
 //! daemon ended, the watchdog kills the group. Unlike a parent-death signal, this also reaches the children of a wrapper script
 //! and programs that change their user.
+//!
+//! Its output passes through a *relay* outside that group, which ends with the last writer. A child that has left the group would
+//! otherwise get SIGPIPE once the daemon is gone.
 
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -15,15 +18,18 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, mkdtemp};
 use tokio::io::AsyncWriteExt;
 use tokio::net::UnixStream;
-use tokio::net::unix::pipe;
 use tokio::process::{Child, Command};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
+use crate::socket::Socket;
 use crate::{SOCKET_VARIABLE, output};
 
 /// `$1` is the socket's directory. One line on standard input says that the daemon has removed it.
 const WATCHDOG: &str =
     r#"trap '' HUP INT TERM; read -r line || rm -rf -- "$1"; read -r line; kill -s KILL 0"#;
+
+/// The first `cat` ends when the daemon does.
+const RELAY: &str = "PATH=/usr/bin:/bin:$PATH; cat; exec cat >/dev/null";
 
 /// The variables that a program inherits. Others may hold the daemon's secrets.
 const INHERITED: [&str; 11] = [
@@ -42,8 +48,6 @@ const INHERITED: [&str; 11] = [
 
 /// The longest parent directory for which the socket's path fits into `sun_path`.
 const MAX_PARENT_BYTES: usize = 70;
-
-const CONNECT_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The time between SIGTERM and SIGKILL.
 const GRACE_PERIOD: Duration = Duration::from_secs(2);
@@ -76,8 +80,7 @@ impl Process {
         let group = watchdog.id().ok_or(io::ErrorKind::NotFound)?.cast_signed();
 
         let socket = directory.join("socket");
-        let (reader, writer) = io::pipe()?;
-        let reader = pipe::Receiver::from_owned_fd(reader.into())?;
+        let writer = relay_to_log(file)?;
         let mut program = command(file, group);
         program
             .env(SOCKET_VARIABLE, &socket)
@@ -88,7 +91,6 @@ impl Process {
             .stderr(writer)
             .kill_on_drop(true)
             .spawn()?;
-        tokio::spawn(output::log(file.display().to_string(), reader));
         let pid = program.id().unwrap_or_default();
         Ok(Self {
             program,
@@ -105,16 +107,9 @@ impl Process {
     }
 
     /// Completes when the program listens.
-    pub(crate) fn connect(&self) -> impl Future<Output = UnixStream> + use<> {
-        let socket = self.socket.clone();
-        async move {
-            loop {
-                match UnixStream::connect(&socket).await {
-                    Ok(stream) => return stream,
-                    Err(_) => sleep(CONNECT_INTERVAL).await,
-                }
-            }
-        }
+    pub(crate) fn listening(&self) -> impl Future<Output = (Socket, UnixStream)> + use<> {
+        let path = self.socket.clone();
+        async move { Socket::listening(&path).await }
     }
 
     /// After this, nobody else can connect.
@@ -142,6 +137,25 @@ impl Process {
         let _ = timeout(GRACE_PERIOD, self.program.kill()).await;
         let _ = timeout(GRACE_PERIOD, self.watchdog.wait()).await;
     }
+}
+
+/// A pipe whose lines are logged as the output of `file`.
+fn relay_to_log(file: &Path) -> io::Result<io::PipeWriter> {
+    let (reader, writer) = io::pipe()?;
+    let mut relay = command(Path::new("/bin/sh"), 0)
+        .args(["-c", RELAY, "mesos-plugin-output"])
+        .current_dir("/")
+        .stdin(reader)
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()?;
+    let lines = relay.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
+    let name = file.display().to_string();
+    tokio::spawn(async move {
+        output::log(name, lines).await;
+        relay.wait().await
+    });
+    Ok(writer)
 }
 
 /// A new directory with mode 0700. It is not under the work directory, whose path may be too long for a socket.
