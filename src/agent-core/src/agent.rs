@@ -340,6 +340,8 @@ impl Agent {
             Event::ResourcesUpdated { ticket, result } => self.resources_updated(ticket, result),
             Event::LimitExceeded { ticket, limitation } => self.limit_exceeded(ticket, *limitation),
             Event::ContainerStatus { ticket, status } => self.container_status(ticket, status.map(|s| *s)),
+            Event::ContainerStatusIncomplete { ticket } => self.container_status_incomplete(ticket),
+            Event::TaskLabelsFailed { ticket, message } => self.task_labels_failed(ticket, &message),
             Event::TaskLabels { ticket, labels } => self.task_labels(ticket, labels),
             Event::StatusDecorated { ticket, status } => self.status_decorated(ticket, &status),
             Event::ContainerExited { container, termination } => {

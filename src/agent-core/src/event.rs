@@ -146,6 +146,18 @@ pub enum Event {
         /// `None` if the container is unknown or the query failed.
         status: Option<Box<mesos::ContainerStatus>>,
     },
+    /// Precedes [`Event::ContainerStatus`] if an isolator plug-in has not reported on the container since the agent started.
+    ContainerStatusIncomplete {
+        /// Of the query.
+        ticket: Ticket,
+    },
+    /// In place of [`Event::TaskLabels`]: a mandatory hook has failed.
+    TaskLabelsFailed {
+        /// Of the call.
+        ticket: Ticket,
+        /// For the framework.
+        message: String,
+    },
     /// The hooks have seen the tasks of a launch.
     TaskLabels {
         /// Of the call.

@@ -9,7 +9,7 @@ use crate::ids::Ticket;
 /// One call of all hooks. Calls with a ticket must be answered, also if a hook fails. Answers may come in any order.
 #[derive(Debug, Clone)]
 pub enum HookCall {
-    /// Answered by [`Event::TaskLabels`](crate::Event::TaskLabels).
+    /// Answered by [`Event::TaskLabels`](crate::Event::TaskLabels) or [`Event::TaskLabelsFailed`](crate::Event::TaskLabelsFailed).
     TaskLabels {
         /// Of the answer.
         ticket: Ticket,

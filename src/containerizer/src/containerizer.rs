@@ -505,6 +505,11 @@ impl Containerizer {
         })
     }
 
+    /// Whether [`Self::status`] lacks what an isolator plug-in has yet to report.
+    pub fn status_is_pending(&self, id: &str) -> bool {
+        self.shared.isolators.status_is_pending(&ContainerId::parse(id))
+    }
+
     /// The limit that a container has just exceeded, if any. The container ends because of it, or has ended.
     pub fn exceeded(&self, id: &str) -> Option<proto::mesos::slave::ContainerLimitation> {
         self.shared.isolators.exceeded(&ContainerId::parse(id))

@@ -5,6 +5,7 @@
 //! Upstream: `include/mesos/hook.hpp`, `src/hook/manager.cpp`.
 
 pub(crate) mod launch;
+mod variables;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -16,6 +17,7 @@ use proto::mesos::{
     FrameworkInfo, Labels, Resource, SlaveInfo, TaskInfo, TaskStatus,
 };
 
+pub use self::variables::{Undeliverable, reveal_secrets};
 use crate::ContainerId;
 
 /// Why a hook has no answer.
@@ -62,6 +64,16 @@ fn unchanged<'a, T: Send + 'a>() -> Answer<'a, T> {
 pub trait Hook: Debug + Send + Sync {
     /// The module's name.
     fn name(&self) -> &str;
+
+    /// Whether a launch fails if this hook does.
+    fn is_mandatory(&self) -> bool {
+        false
+    }
+
+    /// Counts and describes an answer that the caller found to be invalid.
+    fn invalid(&self, why: HookError) -> HookError {
+        why
+    }
 
     /// Labels that replace the task's.
     fn task_labels<'a>(&'a self, _launch: TaskLaunch<'a>) -> Answer<'a, Labels> {
@@ -127,4 +139,29 @@ pub fn or_warn<T>(what: &str, hook: &dyn Hook, answer: Result<Option<T>, HookErr
         );
         None
     })
+}
+
+/// A mandatory hook has failed, and with it a launch.
+#[derive(Debug, thiserror::Error)]
+#[error("Mandatory {what} hook failed for module '{module}': {error}")]
+pub struct MandatoryFailure {
+    what: &'static str,
+    module: String,
+    error: HookError,
+}
+
+/// [`or_warn`] for a call that is part of a launch.
+pub fn or_fail_launch<T>(
+    what: &'static str,
+    hook: &dyn Hook,
+    answer: Result<Option<T>, HookError>,
+) -> Result<Option<T>, MandatoryFailure> {
+    match answer {
+        Err(error) if hook.is_mandatory() => Err(MandatoryFailure {
+            what,
+            module: hook.name().to_owned(),
+            error,
+        }),
+        answer => Ok(or_warn(what, hook, answer)),
+    }
 }

@@ -128,6 +128,11 @@ pub trait Isolator: Debug + Send + Sync {
         Ok(ContainerStatus::default())
     }
 
+    /// Whether `status` is incomplete, because another program has not been asked since the agent started.
+    fn status_is_pending(&self, _id: &ContainerId) -> bool {
+        false
+    }
+
     /// Gauges for `/metrics/snapshot`. Must be quick.
     fn metrics(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
@@ -275,6 +280,11 @@ impl Isolators {
             }
         }
         all
+    }
+
+    /// See [`Isolator::status_is_pending`].
+    pub fn status_is_pending(&self, id: &ContainerId) -> bool {
+        self.of(id).any(|isolator| isolator.status_is_pending(id))
     }
 
     /// Asks all. Returns those that failed, with their errors.

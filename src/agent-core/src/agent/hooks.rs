@@ -11,7 +11,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use proto::mesos;
+use proto::mesos::TaskState;
 use proto::mesos::internal::StatusUpdate;
+use proto::mesos::task_status::Reason;
 
 use super::{Agent, UpdateSource};
 use crate::effect::{Effect, Write};
@@ -83,6 +85,39 @@ impl Agent {
         drop(launches);
         // If the launch was killed meanwhile, later ones may still be queued behind it.
         self.no_longer_awaited(&id, &awaited);
+    }
+
+    /// Ends the tasks as if their container had failed to launch, which is the result of the other mandatory hooks.
+    pub(super) fn task_labels_failed(&mut self, ticket: Ticket, message: &str) {
+        let Some(Hooked::Launch(id)) = self.hooked.remove(&ticket) else {
+            return;
+        };
+        let awaited = Awaited::Labels(ticket);
+        let launch = self.framework(&id).and_then(|framework| {
+            let mut launches = framework.pending.iter();
+            launches
+                .find(|launch| launch.awaited.contains(&awaited))
+                .cloned()
+        });
+        for task in launch.iter().flat_map(|launch| &launch.tasks) {
+            let (state, reason) = (TaskState::TaskFailed, Reason::ContainerLaunchFailed);
+            self.agent_update(
+                &id,
+                &TaskId::from(&task.task_id),
+                None,
+                state,
+                reason,
+                message,
+            );
+        }
+        // The terminal updates remove the launch, unless the agent ignores them because it or the framework is ending.
+        if let Some(framework) = self.framework_mut(&id) {
+            framework
+                .pending
+                .retain(|launch| !launch.awaited.contains(&awaited));
+        }
+        self.launch_ready(&id);
+        self.remove_framework_if_idle(&id);
     }
 
     pub(super) fn ask_for_status(&mut self, update: &StatusUpdate, hooked: Hooked) -> Ticket {

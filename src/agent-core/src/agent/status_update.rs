@@ -45,6 +45,8 @@ pub(crate) struct StatusQuery {
     ticket: Ticket,
     /// The call of the hooks that it waits for, too.
     pub(super) hook: Option<Ticket>,
+    /// The answer lacks what an isolator plug-in knows.
+    incomplete: bool,
     pub(super) update: StatusUpdate,
     source: UpdateSource,
     executor: ExecutorId,
@@ -205,7 +207,7 @@ impl Agent {
         let own = update.status.container_status.as_ref().and_then(|status| status.container_id.as_ref());
         let container = own.map_or_else(|| container.clone(), ContainerId::with_parents);
         let hook = self.config.hooks.then(|| self.ask_for_status(&update, Hooked::Query(framework.clone(), task.clone())));
-        let query = StatusQuery { ticket, hook, update, source, executor: executor.clone(), answer: None, outdated: false };
+        let query = StatusQuery { ticket, hook, update, source, executor: executor.clone(), answer: None, outdated: false, incomplete: false };
         self.status_queries.entry((framework, task)).or_default().push_back(query);
         self.effects.push(Effect::QueryContainerStatus { ticket, container });
     }
@@ -227,6 +229,27 @@ impl Agent {
         status.limitation = Some(mesos::TaskResourceLimitation { resources: limitation.resources });
     }
 
+    pub(super) fn container_status_incomplete(&mut self, ticket: Ticket) {
+        let Some(Continuation::ContainerStatus { framework, task }) = self.continuations.get(&ticket) else { return };
+        let queries = self.status_queries.get_mut(&(framework.clone(), task.clone()));
+        if let Some(query) = queries.into_iter().flatten().find(|query| query.ticket == ticket) {
+            query.incomplete = true;
+        }
+    }
+
+    /// Gives an update the networks of its container's last status, which the checkpoints of updates keep across a restart.
+    fn repeat_networks(&self, framework: &FrameworkId, task: &TaskId, query: &mut StatusQuery) {
+        let (Some(executor), Some(Some(answer))) = (self.executor(framework, &query.executor), &mut query.answer) else { return };
+        let tasks = executor.launched_tasks.get(task).into_iter().chain(executor.launched_tasks.values());
+        let mut earlier = tasks.flat_map(|task| task.statuses.iter().rev()).filter_map(|status| status.container_status.as_ref());
+        let Some(last) = earlier.find(|status| status.container_id == answer.container_id) else { return };
+        // They include those that the executor and the hooks add.
+        answer.network_infos.clone_from(&last.network_infos);
+        if let Some(own) = &mut query.update.status.container_status {
+            own.network_infos.clear();
+        }
+    }
+
     pub(super) fn container_status(&mut self, ticket: Ticket, status: Option<mesos::ContainerStatus>) {
         let (framework, task) = match self.continuations.get(&ticket) {
             Some(Continuation::ContainerStatus { framework, task }) => (framework.clone(), task.clone()),
@@ -246,7 +269,7 @@ impl Agent {
         let key = (framework, task);
         while let Some(queries) = self.status_queries.get_mut(&key)
             && queries.front().is_some_and(|query| query.answer.is_some() && query.hook.is_none())
-            && let Some(query) = queries.pop_front()
+            && let Some(mut query) = queries.pop_front()
         {
             let empty = queries.is_empty();
             if empty {
@@ -255,6 +278,9 @@ impl Agent {
             if query.outdated && self.has_task(&key.0, &key.1) {
                 self.tell_executor(&query.update, &query.source);
                 continue;
+            }
+            if query.incomplete {
+                self.repeat_networks(&key.0, &key.1, &mut query);
             }
             self.with_container_status(query.update, query.source, &query.executor, query.answer.flatten(), false);
         }

@@ -1,4 +1,4 @@
-//! Runs the hook calls of the core off its loop. A failed hook changes nothing, and the core always gets its answer.
+//! Runs the hook calls of the core off its loop. A failed hook changes nothing unless it is mandatory, and the core always gets its answer.
 //!
 //! Upstream: `src/hook/manager.cpp`.
 
@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use agent_core::Event;
 use agent_core::hooks::{HookCall, decorate};
-use containerizer::hooks::{Hook, Hooks, TaskLaunch, or_warn};
+use containerizer::hooks::{Hook, Hooks, TaskLaunch, or_fail_launch, or_warn};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::JoinHandle;
 
@@ -96,9 +96,14 @@ async fn run(hooks: &[Box<dyn Hook>], call: HookCall) -> Option<Event> {
                         framework: &framework,
                         agent: &agent,
                     };
-                    task.labels =
-                        or_warn("label decorator", &**hook, hook.task_labels(launch).await)
-                            .or(task.labels);
+                    let answer = hook.task_labels(launch).await;
+                    match or_fail_launch("label decorator", &**hook, answer) {
+                        Ok(labels) => task.labels = labels.or(task.labels),
+                        Err(failure) => {
+                            let message = failure.to_string();
+                            return Some(Event::TaskLabelsFailed { ticket, message });
+                        }
+                    }
                 }
                 labels.extend(task.labels.map(|new| ((&task.task_id).into(), new)));
             }

@@ -5,9 +5,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use containerizer::ContainerId;
-use containerizer::hooks::{Answer, DockerLaunch, Hook, TaskLaunch};
+use containerizer::hooks::{Answer, DockerLaunch, Hook, HookError, TaskLaunch};
 use plugins::v1::{self, agent_hook};
-use plugins::{ErrorKind, Method, Plugin};
+use plugins::{Method, Plugin};
 use prost::Message;
 use proto::evolve::reinterpret;
 use proto::mesos::{
@@ -38,7 +38,7 @@ impl PluginHook {
         self.missing.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A method that the program lacks is not called again until a new process is up.
+    /// A method that the program lacks is not called again until a new process is up. A mandatory hook that is down fails.
     fn call<'a, Q, A, T>(
         &'a self,
         (method, deadline): (Method<Q, A>, Duration),
@@ -54,19 +54,22 @@ impl PluginHook {
             if self
                 .missing()
                 .get(method.name())
-                .is_some_and(|then| generation.is_none_or(|now| now == *then))
+                .is_some_and(|then| generation.map_or(!self.is_mandatory(), |now| now == *then))
             {
                 return Ok(None);
             }
             self.missing().remove(method.name());
-            match self.plugin.call(method, &request(), deadline).await {
-                Ok(response) => Ok(read(response)),
-                Err(error) if error.kind() == ErrorKind::Unimplemented => {
+            match self
+                .plugin
+                .call_optional(method, &request(), deadline)
+                .await?
+            {
+                Some(response) => Ok(read(response)),
+                None => {
                     self.missing()
                         .insert(method.name(), generation.unwrap_or_default());
                     Ok(None)
                 }
-                Err(error) => Err(error.into()),
             }
         })
     }
@@ -75,6 +78,14 @@ impl PluginHook {
 impl Hook for PluginHook {
     fn name(&self) -> &str {
         self.plugin.name()
+    }
+
+    fn is_mandatory(&self) -> bool {
+        self.plugin.is_mandatory()
+    }
+
+    fn invalid(&self, why: HookError) -> HookError {
+        self.plugin.invalid(why).into()
     }
 
     fn task_labels<'a>(&'a self, launch: TaskLaunch<'a>) -> Answer<'a, Labels> {

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use containerizer::Error;
+use containerizer::hooks::reveal_secrets;
 use containerizer::isolator::{Isolator, Limited, Processes, Recovered, Update, launched_with};
 use containerizer::{ContainerId, checkpoint, paths};
 use plugins::v1::{self, isolator};
@@ -66,7 +67,7 @@ impl PluginIsolator {
         Ok(Self {
             nested: switch(&plugin, "nested_containers")?,
             standalone: switch(&plugin, "standalone_containers")?,
-            session: Arc::new(Session::new(plugin)),
+            session: Session::new(plugin),
             runtime_dir: runtime_dir.to_owned(),
             usage_timed_out: Mutex::default(),
         })
@@ -134,10 +135,18 @@ impl Isolator for PluginIsolator {
             };
             process.call(isolator::PREPARE, &request, DEADLINE).await
         });
-        Ok(prepared
-            .map_err(Error::from)?
-            .launch_info
-            .unwrap_or_default())
+        let mut info = prepared?.launch_info.unwrap_or_default();
+        // `task_environment` becomes an argument of the executor.
+        for (environment, hidden) in [
+            (&mut info.environment, true),
+            (&mut info.task_environment, false),
+        ] {
+            if let Err(why) = reveal_secrets(environment.as_mut(), |_| false, |_, _| hidden) {
+                let error = self.session.plugin.invalid(why);
+                tracing::warn!("Launching container {id} without some variables: {error}");
+            }
+        }
+        Ok(info)
     }
 
     fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), Error> {
@@ -190,7 +199,7 @@ impl Isolator for PluginIsolator {
         if known.is_some()
             && let Err(error) = block_on(async {
                 self.session
-                    .send_update(&self.session.running_process()?, id)
+                    .send_update(&self.session.running_process().await?, id)
                     .await
             })
         {
@@ -200,7 +209,7 @@ impl Isolator for PluginIsolator {
         Ok(())
     }
 
-    /// Few, because the time that a call is queued in the plug-in counts against its deadline.
+    /// Few, so that statistics do not occupy all workers of the plug-in.
     fn usage_concurrency(&self) -> Option<usize> {
         Some(4)
     }
@@ -226,7 +235,8 @@ impl Isolator for PluginIsolator {
         };
         match block_on(async {
             self.session
-                .running_process()?
+                .running_process()
+                .await?
                 .call(isolator::USAGE, &request, SHORT_DEADLINE)
                 .await
         }) {
@@ -245,7 +255,14 @@ impl Isolator for PluginIsolator {
         Ok(self
             .session
             .with(id, |container| container.status.clone())
+            .flatten()
             .unwrap_or_default())
+    }
+
+    fn status_is_pending(&self, id: &ContainerId) -> bool {
+        self.session
+            .with(id, |container| container.status.is_none())
+            == Some(true)
     }
 
     fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {

@@ -2,18 +2,19 @@
 //! it has missed. A background task repeats those, and polls for exceeded limits.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use containerizer::ContainerId;
 use containerizer::isolator::Update;
 use plugins::v1::{self, isolator};
-use plugins::{ErrorKind, Method, Plugin};
+use plugins::{Commit, ErrorKind, Handover, Method, Plugin, Successor, recovery};
 use prost::Message;
 use proto::evolve::reinterpret;
 use proto::mesos::slave::{ContainerConfig, ContainerLimitation};
 use proto::mesos::{self, ContainerStatus};
-use tokio::sync::watch;
+use tokio::sync::{OwnedRwLockReadGuard, RwLock, watch};
 
 /// Of Recover, Prepare, Isolate and Cleanup.
 pub(super) const DEADLINE: Duration = Duration::from_secs(30);
@@ -54,8 +55,11 @@ pub(super) fn wire_id(id: &ContainerId) -> mesos::v1::ContainerId {
     reinterpret(&id.to_proto())
 }
 
-/// One process of the plug-in.
-pub(super) struct Process(Plugin);
+/// One process of the plug-in. No other takes over while this exists.
+pub(super) struct Process {
+    plugin: Plugin,
+    _in_use: OwnedRwLockReadGuard<()>,
+}
 
 impl Process {
     /// A method that the program lacks has an empty response.
@@ -65,10 +69,8 @@ impl Process {
         request: &Q,
         deadline: Duration,
     ) -> Result<A, Failure> {
-        match self.0.call(method, request, deadline).await {
-            Err(error) if error.kind() == ErrorKind::Unimplemented => Ok(A::default()),
-            result => Ok(result?),
-        }
+        let response = self.plugin.call_optional(method, request, deadline).await?;
+        Ok(response.unwrap_or_default())
     }
 }
 
@@ -79,7 +81,7 @@ pub(super) struct Container {
     pub orphan: bool,
     pub exceeded: watch::Sender<Option<ContainerLimitation>>,
     /// The latest response to Status.
-    pub status: ContainerStatus,
+    pub status: Option<ContainerStatus>,
     pub status_outdated: bool,
     /// The latest update, until the plug-in has answered it.
     pub update: Option<v1::IsolatorUpdateRequest>,
@@ -120,15 +122,45 @@ pub(super) struct Session {
     state: Mutex<State>,
     /// Held during Recover.
     recovering: tokio::sync::Mutex<()>,
+    /// Shared by each [`Process`], and exclusive during a handover.
+    in_use: Arc<RwLock<()>>,
+}
+
+/// The new process is told of the containers while no call changes them, so it misses none that the old one has prepared.
+impl Handover for Session {
+    fn prepare(
+        self: Arc<Self>,
+        successor: Successor,
+    ) -> Pin<Box<dyn Future<Output = Result<Commit, plugins::Error>> + Send>> {
+        Box::pin(async move {
+            let exclusive = self.in_use.clone().write_owned().await;
+            let started = self.state().started;
+            if started {
+                let plugin = self.plugin.reaching(&successor);
+                recovery::recover(&plugin, self.recover_request(), DEADLINE).await?;
+            }
+            let commit: Commit = Box::new(move || {
+                if started {
+                    self.recovered(successor.generation());
+                }
+                drop(exclusive);
+            });
+            Ok(commit)
+        })
+    }
 }
 
 impl Session {
-    pub(super) fn new(plugin: Plugin) -> Self {
-        Self {
+    pub(super) fn new(plugin: Plugin) -> Arc<Self> {
+        plugin.report_up_to(0);
+        let session = Arc::new(Self {
             plugin,
             state: Mutex::default(),
             recovering: tokio::sync::Mutex::default(),
-        }
+            in_use: Arc::default(),
+        });
+        session.plugin.on_upgrade(Arc::<Self>::downgrade(&session));
+        session
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -178,43 +210,60 @@ impl Session {
         if !self.state().started {
             return Err(self.not_ready());
         }
+        let in_use = self.in_use.clone().read_owned().await;
         let generation = self.plugin.ready(DEADLINE).await?;
-        let process = Process(self.plugin.pinned(generation));
+        let plugin = self.plugin.pinned(generation);
         let turn =
             tokio::time::timeout(self.plugin.deadline(DEADLINE), self.recovering.lock()).await;
         let _turn = turn.map_err(|_| self.not_ready())?;
         if self.state().recovered < generation {
-            process
-                .call(isolator::RECOVER, &self.recover_request(), DEADLINE)
-                .await?;
-            self.state().recovered = generation;
+            recovery::recover(&plugin, self.recover_request(), DEADLINE).await?;
+            self.recovered(generation);
         }
-        Ok(process)
+        Ok(Process {
+            plugin,
+            _in_use: in_use,
+        })
     }
 
-    /// As [`Self::process`], for calls that can be skipped or repeated: does not wait for a start or for Recover.
-    pub(super) fn running_process(&self) -> Result<Process, Failure> {
+    /// As [`Self::process`], for calls that can be skipped or repeated: does not wait for a start, and only briefly for a handover.
+    pub(super) async fn running_process(&self) -> Result<Process, Failure> {
+        let in_use = tokio::time::timeout(
+            self.plugin.deadline(SHORT_DEADLINE),
+            self.in_use.clone().read_owned(),
+        );
+        let in_use = in_use.await.map_err(|_| self.not_ready())?;
         let generation = self
             .plugin
             .generation()
             .filter(|now| *now == self.state().recovered);
-        generation
-            .map(|generation| Process(self.plugin.pinned(generation)))
-            .ok_or_else(|| self.not_ready())
+        Ok(Process {
+            plugin: self
+                .plugin
+                .pinned(generation.ok_or_else(|| self.not_ready())?),
+            _in_use: in_use,
+        })
+    }
+
+    fn recovered(&self, generation: u64) {
+        let mut state = self.state();
+        state.recovered = generation;
+        for container in state.containers.values_mut() {
+            container.status_outdated = container.pid.is_some() && !container.orphan;
+        }
+        self.plugin.report_up_to(generation);
     }
 
     fn recover_request(&self) -> v1::IsolatorRecoverRequest {
-        let describe = |(id, container): (&ContainerId, &mut Container)| {
-            container.status_outdated = container.pid.is_some() && !container.orphan;
-            v1::isolator_recover_request::Container {
+        let describe =
+            |(id, container): (&ContainerId, &Container)| v1::isolator_recover_request::Container {
                 container_id: wire_id(id),
                 config: container.config.clone(),
                 pid: container.pid,
                 orphan: container.orphan.then_some(true),
-            }
-        };
+            };
         v1::IsolatorRecoverRequest {
-            containers: self.state().containers.iter_mut().map(describe).collect(),
+            containers: self.state().containers.iter().map(describe).collect(),
             detail: None,
         }
     }
@@ -233,11 +282,8 @@ impl Session {
         self.with(id, |container| {
             container.status_outdated = must_repeat(&response);
             if let Ok(response) = &response {
-                container.status = response
-                    .status
-                    .as_ref()
-                    .map(reinterpret)
-                    .unwrap_or_default();
+                let status = response.status.as_ref().map(reinterpret);
+                container.status = Some(status.unwrap_or_default());
             }
         });
         response.map(drop)
@@ -276,7 +322,7 @@ impl Session {
         if self.state().containers.remove(id).is_none() {
             return Ok(());
         }
-        let result = async { send_cleanup(&self.running_process()?, id).await }.await;
+        let result = async { send_cleanup(&self.running_process().await?, id).await }.await;
         if must_repeat(&result) {
             self.state().missed_cleanups.insert(id.clone());
             return result.or_else(|error| {

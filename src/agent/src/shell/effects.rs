@@ -54,6 +54,9 @@ impl Shell {
                 if let Some(limitation) = self.containerizer.exceeded(container.as_str()) {
                     self.answer(Event::LimitExceeded { ticket, limitation: Box::new(limitation) });
                 }
+                if self.containerizer.status_is_pending(container.as_str()) {
+                    self.answer(Event::ContainerStatusIncomplete { ticket });
+                }
                 let status = self.containerizer.status(container.as_str()).map(Box::new);
                 self.answer(Event::ContainerStatus { ticket, status });
             }

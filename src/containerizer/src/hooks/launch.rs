@@ -8,7 +8,9 @@ use proto::mesos::Environment;
 use proto::mesos::environment::{Variable, variable};
 use proto::mesos::slave::{ContainerClass, ContainerConfig};
 
-use super::{DockerLaunch, Hook, HookError, or_warn};
+use super::{
+    DockerLaunch, Hook, HookError, MandatoryFailure, Undeliverable, or_fail_launch, reveal_secrets,
+};
 use crate::containerizer::{Container, LaunchRequest, Owner, Shared};
 
 async fn unless_destroyed(
@@ -36,6 +38,16 @@ fn check(environment: Option<&Environment>) -> Result<(), HookError> {
     }
 }
 
+/// The rest of the hook's answer still applies, unless the hook is mandatory.
+fn report_secrets(
+    what: &'static str,
+    hook: &dyn Hook,
+    revealed: Result<(), Undeliverable>,
+) -> Result<(), MandatoryFailure> {
+    let answer = revealed.map_err(|error| hook.invalid(error.into()));
+    or_fail_launch(what, hook, answer.map(Some)).map(drop)
+}
+
 fn pairs(variables: impl IntoIterator<Item = Variable>) -> impl Iterator<Item = (String, String)> {
     let plain = variables
         .into_iter()
@@ -54,54 +66,61 @@ pub(crate) async fn before(
         return Ok(());
     }
     let calls = async {
-        let custom_in_docker = container
-            .docker
-            .as_ref()
-            .is_some_and(|docker| !docker.command_task);
-        decorate_environment(hooks, request, custom_in_docker).await;
+        let decorated = decorate_environment(hooks, container, request).await;
+        decorated.map_err(|failure| failure.to_string())?;
         decorate_docker(shared, container, request).await
     };
     // Boxed, so that launches without hooks do not carry its state.
     Box::pin(unless_destroyed(container, calls)).await
 }
 
-/// The executor's own variables override those of hooks, except for a custom executor in Docker (`hooks_win`).
+/// The executor's own variables override those of hooks, except for a custom executor in Docker.
 async fn decorate_environment(
     hooks: &[Box<dyn Hook>],
+    container: &Container,
     request: &mut LaunchRequest,
-    hooks_win: bool,
-) {
+) -> Result<(), MandatoryFailure> {
+    const WHAT: &str = "environment decorator";
     let Some(mut executor) = request.config.executor_info.clone() else {
-        return;
+        return Ok(());
     };
+    let docker = container.docker.as_ref();
+    let hooks_win = docker.is_some_and(|docker| !docker.command_task);
     let own = executor
         .command
         .as_ref()
         .and_then(|command| command.environment.clone());
-    for hook in hooks {
-        let answer = hook.executor_environment(&executor).await;
-        let answer =
-            answer.and_then(|environment| check(environment.as_ref()).map(|()| environment));
-        if let Some(environment) = or_warn("environment decorator", &**hook, answer) {
-            executor.command.get_or_insert_default().environment = Some(environment);
-        }
-    }
     let own: BTreeMap<&str, &Variable> = own
         .iter()
         .flat_map(|own| &own.variables)
         .map(|one| (one.name.as_str(), one))
         .collect();
+    let is_own = |one: &Variable| {
+        own.get(one.name.as_str())
+            .is_some_and(|own| !hooks_win || *own == one)
+    };
+    let can_hide = |name: &str, value: &str| docker.is_none() || docker::can_hide(name, value);
+    for hook in hooks {
+        let answer = hook.executor_environment(&executor).await;
+        let answer = answer.and_then(|environment| {
+            check(environment.as_ref()).map_err(|why| hook.invalid(why))?;
+            Ok(environment)
+        });
+        if let Some(mut environment) = or_fail_launch(WHAT, &**hook, answer)? {
+            let revealed = reveal_secrets(Some(&mut environment), is_own, can_hide);
+            report_secrets(WHAT, &**hook, revealed)?;
+            executor.command.get_or_insert_default().environment = Some(environment);
+        }
+    }
     let mut decorated = executor
         .command
         .and_then(|command| command.environment)
         .unwrap_or_default()
         .variables;
     // A task's variables must not become the agent's, which executors that run as root are given.
-    decorated.retain(|one| {
-        own.get(one.name.as_str())
-            .is_none_or(|own| hooks_win && *own != one)
-    });
+    decorated.retain(|one| !is_own(one));
     request.environment.extend(pairs(decorated));
+    Ok(())
 }
 
 /// All hooks see the same launch, and the last one wins a conflict.
@@ -139,11 +158,16 @@ async fn decorate_docker(
             .await
             .map_err(failed)?
             .unwrap_or_default();
-        for (all, added) in [
-            (&mut for_executor, info.executor_environment),
-            (&mut for_task, info.task_environment),
+        // A command task's variables are arguments of its executor.
+        for (all, mut added, visible) in [
+            (&mut for_executor, info.executor_environment, false),
+            (&mut for_task, info.task_environment, facts.command_task),
         ] {
-            check(added.as_ref()).map_err(failed)?;
+            check(added.as_ref()).map_err(|why| failed(hook.invalid(why)))?;
+            let can_hide = |name: &str, value: &str| !visible && docker::can_hide(name, value);
+            let revealed = reveal_secrets(added.as_mut(), |_| false, can_hide);
+            report_secrets("pre-launch Docker", &**hook, revealed)
+                .map_err(|failure| failure.to_string())?;
             all.extend(pairs(added.unwrap_or_default().variables));
         }
     }
@@ -178,11 +202,9 @@ pub(crate) fn post_fetch<'a>(
         };
         let calls = async {
             for hook in hooks.iter() {
-                or_warn(
-                    "post fetch",
-                    &**hook,
-                    hook.post_fetch(container.name(), &sandbox).await,
-                );
+                let answer = hook.post_fetch(container.name(), &sandbox).await;
+                or_fail_launch("post fetch", &**hook, answer)
+                    .map_err(|failure| failure.to_string())?;
             }
             Ok(())
         };
