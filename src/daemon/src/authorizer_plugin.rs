@@ -31,7 +31,7 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// Agents and frameworks have no claims.
+    /// Without claims.
     pub fn named(name: Option<String>) -> Self {
         Self {
             name,

@@ -87,7 +87,7 @@ pub enum Effect {
     /// Asks the authorizer plug-in. Answered by exactly one [`Event::PermissionsFetched`](crate::Event::PermissionsFetched).
     FetchPermissions {
         /// Of an agent or a framework, if it has one.
-        principal: Option<String>,
+        principal: crate::Grantee,
     },
     /// For the log and the audit file.
     Log(record::Record),

@@ -28,6 +28,8 @@ pub struct NewStream {
     pub stream_id: String,
     /// The negotiated form of its records.
     pub content_type: ContentType,
+    /// Of the subscriber. The authorizer plug-in gets them for as long as the stream lasts.
+    pub claims: crate::ids::Claims,
 }
 
 /// An input of [`Master::take`](crate::Master::take).
@@ -105,7 +107,7 @@ pub enum Event {
     /// The answer to [`Effect::FetchPermissions`](crate::Effect::FetchPermissions).
     PermissionsFetched {
         /// As in the effect.
-        principal: Option<String>,
+        principal: crate::Grantee,
         /// `None`: the plug-in gave no valid answer.
         grant: Option<crate::Grant>,
     },

@@ -189,6 +189,9 @@ impl FromStr for Pid {
     }
 }
 
+/// What an authenticator plug-in says about a principal, such as its groups.
+pub type Claims = std::sync::Arc<std::collections::BTreeMap<String, String>>;
+
 /// The principal that an authenticator established for a request or a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Principal {

@@ -60,7 +60,7 @@ pub use hints::Allowance;
 pub use master::Master;
 pub use operator::{KillTask, OperatorCall};
 pub use message::{IncomingMessage, OutgoingMessage};
-pub use permissions::Grant;
+pub use permissions::{Grant, Grantee};
 pub use resources::Resources;
 pub use state::State;
 pub use time::{Instant, Now, WallTime};

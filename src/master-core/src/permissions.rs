@@ -8,11 +8,12 @@
 //! Only registrations wait for the plug-in. The permissions of a connected framework are renewed in the background, so its
 //! calls are decided at once and stay in order. Permissions that no connected framework uses expire.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use authorizer::Permissions;
+use authorizer::{Authorizer, Permissions};
 use proto::mesos::internal::RegisterSlaveMessage;
 use proto::mesos::scheduler::call::Subscribe;
 use record::warning;
@@ -20,8 +21,9 @@ use record::warning;
 use crate::agents::Reregistration;
 use crate::effect::Effect;
 use crate::event::NewStream;
-use crate::ids::{FrameworkId, Pid, Principal, RequestId};
+use crate::ids::{Claims, FrameworkId, Pid, Principal, RequestId};
 use crate::master::Master;
+use crate::state::Framework;
 use crate::time::Instant;
 use crate::timers::Timer;
 
@@ -46,6 +48,28 @@ pub struct Grant {
     pub lifetime: Duration,
 }
 
+/// Whom permissions are for. Frameworks with the same name and different claims do not share them.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Grantee {
+    /// `None` is the anonymous subject.
+    pub name: Option<String>,
+    /// Empty except for a framework that has subscribed over HTTP.
+    pub claims: Claims,
+}
+
+impl Grantee {
+    fn new(name: Option<&str>, claims: Option<&Claims>) -> Self {
+        Self {
+            name: name.map(str::to_owned),
+            claims: claims.cloned().unwrap_or_default(),
+        }
+    }
+}
+
+fn claims_of(framework: &Framework) -> Option<&Claims> {
+    framework.http().map(|http| &http.claims)
+}
+
 /// A request to join the cluster.
 #[derive(Debug)]
 pub(crate) enum Registration {
@@ -63,17 +87,19 @@ impl Registration {
         }
     }
 
-    fn principal(&self) -> Option<&str> {
+    fn grantee(&self) -> Grantee {
         match self {
             Self::NewAgent(.., principal) | Self::ReturningAgent(.., principal) => {
-                name_of(principal.as_ref())
+                Grantee::new(name_of(principal.as_ref()), None)
             }
-            Self::Driver(_, call, principal) => call
-                .framework_info
-                .principal
-                .as_deref()
-                .or(name_of(principal.as_ref())),
-            Self::Http(_, call, _) => call.framework_info.principal.as_deref(),
+            Self::Driver(_, call, principal) => {
+                let stated = call.framework_info.principal.as_deref();
+                Grantee::new(stated.or(name_of(principal.as_ref())), None)
+            }
+            Self::Http(_, call, stream) => Grantee::new(
+                call.framework_info.principal.as_deref(),
+                Some(&stream.claims),
+            ),
         }
     }
 }
@@ -95,13 +121,15 @@ struct Waiting {
     caller: Option<(Option<Principal>, SocketAddr)>,
 }
 
-/// The exchange with the plug-in. The permissions themselves are in `Config::authorizer`.
+/// The exchange with the plug-in. The permissions of principals without claims are in `Config::authorizer`.
 #[derive(Debug, Default)]
 pub(crate) struct PermissionRequests {
+    /// An authorizer for each set of claims, with how many names it knows.
+    with_claims: BTreeMap<Claims, (Authorizer, usize)>,
     /// Unanswered requests by principal, with the registrations that wait for them.
-    pending: BTreeMap<Option<String>, Vec<Waiting>>,
+    pending: BTreeMap<Grantee, Vec<Waiting>>,
     /// When the other principals' timers are due.
-    renewals: BTreeMap<Option<String>, Instant>,
+    renewals: BTreeMap<Grantee, Instant>,
     /// How many registrations wait.
     waiting: BTreeMap<Peer, usize>,
     /// Until when absent peers are not removed.
@@ -109,22 +137,64 @@ pub(crate) struct PermissionRequests {
 }
 
 impl Master {
+    /// What decides about principals with these claims.
+    pub(crate) fn authorizer_for(&self, claims: Option<&Claims>) -> Cow<'_, Authorizer> {
+        let own = &self.config.authorizer;
+        let Some(claims) = claims.filter(|claims| own.is_delegated() && !claims.is_empty()) else {
+            return Cow::Borrowed(own);
+        };
+        let known = self.permission_requests.with_claims.get(claims);
+        known.map_or_else(
+            || Cow::Owned(Authorizer::delegated()),
+            |(known, _)| Cow::Borrowed(known),
+        )
+    }
+
+    pub(crate) fn authorizer_of(&self, framework: &Framework) -> Cow<'_, Authorizer> {
+        self.authorizer_for(claims_of(framework))
+    }
+
+    fn set_permissions(
+        &mut self,
+        Grantee { name, claims }: &Grantee,
+        permissions: Option<Permissions>,
+    ) {
+        let name = name.as_deref();
+        if claims.is_empty() {
+            return self.config.authorizer.set_permissions(name, permissions);
+        }
+        let all = &mut self.permission_requests.with_claims;
+        let (authorizer, names) = all
+            .entry(claims.clone())
+            .or_insert_with(|| (Authorizer::delegated(), 0));
+        *names += usize::from(permissions.is_some());
+        *names -= usize::from(authorizer.permissions(name).is_some());
+        authorizer.set_permissions(name, permissions);
+        if *names == 0 {
+            all.remove(claims);
+        }
+    }
+
     /// Whether a plug-in decides, and its answer for this principal is not at hand.
-    pub(crate) fn lacks_permissions(&self, principal: Option<&str>) -> bool {
+    pub(crate) fn lacks_permissions(
+        &self,
+        principal: Option<&str>,
+        claims: Option<&Claims>,
+    ) -> bool {
         self.config.authorizer.is_delegated()
-            && self.config.authorizer.permissions(principal).is_none()
+            && self.authorizer_for(claims).permissions(principal).is_none()
     }
 
     /// False for an agent that is refused anyway, because it has not authenticated.
     pub(crate) fn agent_lacks_permissions(&self, principal: Option<&Principal>) -> bool {
-        self.lacks_permissions(name_of(principal))
+        self.lacks_permissions(name_of(principal), None)
             && (principal.is_some() || !self.config.authenticate_agents)
     }
 
     pub(crate) fn framework_lacks_permissions(&self, id: &FrameworkId) -> bool {
         let lacks = || {
             self.framework(id).is_some_and(|framework| {
-                self.lacks_permissions(framework.info.principal.as_deref())
+                self.lacks_permissions(framework.info.principal.as_deref(), claims_of(framework))
             })
         };
         self.config.authorizer.is_delegated() && lacks()
@@ -132,7 +202,7 @@ impl Master {
 
     /// Holds a registration until the plug-in has answered for its principal.
     pub(crate) fn await_permissions(&mut self, registration: Registration) {
-        let principal = registration.principal().map(str::to_owned);
+        let principal = registration.grantee();
         self.fetch_permissions(&principal);
         let requests = &mut self.permission_requests;
         match requests
@@ -151,7 +221,7 @@ impl Master {
         }
     }
 
-    fn fetch_permissions(&mut self, principal: &Option<String>) {
+    fn fetch_permissions(&mut self, principal: &Grantee) {
         if let Some(due) = self.permission_requests.renewals.remove(principal) {
             self.timers
                 .clear(due, Timer::Permissions(principal.clone()));
@@ -166,15 +236,13 @@ impl Master {
         }
     }
 
-    pub(crate) fn permissions_fetched(&mut self, principal: Option<String>, grant: Option<Grant>) {
+    pub(crate) fn permissions_fetched(&mut self, principal: Grantee, grant: Option<Grant>) {
         // An answer may be for the master that this one succeeded.
         let Some(all) = self.permission_requests.pending.remove(&principal) else {
             return;
         };
         let lifetime = grant.as_ref().map(|grant| grant.lifetime);
-        self.config
-            .authorizer
-            .set_permissions(principal.as_deref(), grant.map(|grant| grant.permissions));
+        self.set_permissions(&principal, grant.map(|grant| grant.permissions));
         let due = self.now.instant + lifetime.unwrap_or_default().max(RETRY_INTERVAL);
         self.permission_requests
             .renewals
@@ -233,17 +301,24 @@ impl Master {
     }
 
     /// A timer: the permissions are old, or the last request failed. They stay in force until the new request is answered.
-    pub(crate) fn renew_permissions(&mut self, principal: Option<String>) {
-        let mut frameworks = self.state.frameworks.values();
-        if frameworks
-            .any(|framework| framework.connected() && framework.info.principal == principal)
+    pub(crate) fn renew_permissions(&mut self, principal: Grantee) {
+        let uses = |framework: &Framework| {
+            framework.connected()
+                && framework.info.principal == principal.name
+                && claims_of(framework).map_or(principal.claims.is_empty(), |claims| {
+                    *claims == principal.claims
+                })
+        };
+        if self
+            .state
+            .frameworks
+            .values()
+            .any(|framework| uses(framework))
         {
             self.fetch_permissions(&principal);
         } else {
             self.permission_requests.renewals.remove(&principal);
-            self.config
-                .authorizer
-                .set_permissions(principal.as_deref(), None);
+            self.set_permissions(&principal, None);
         }
     }
 

@@ -24,7 +24,7 @@ pub(crate) enum Timer {
     /// `--registry_gc_interval`.
     RegistryGc,
     /// The lifetime of a principal's permissions.
-    Permissions(Option<String>),
+    Permissions(crate::Grantee),
 }
 
 /// A set of timers in the order in which they are due.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use daemon::modules::{COMMAND_HOOK, DOCKERCFG_REMOVER, Named, is_instance_of};
 use master_core::Event;
-use master_core::hooks::{Decorator, HookAnswer, HookCall, LaunchHooks};
+use master_core::hooks::{Decorator, HookAnswer, HookCall, LaunchHooks, Refusal};
 use plugins::v1::master_hook::{AGENT_LOST, DECORATE_LAUNCH_LABELS, DECORATE_LAUNCH_RESOURCES};
 use plugins::v1::{AgentLostRequest, LaunchLabelsRequest, LaunchResourcesRequest};
 use plugins::{Error, ErrorKind, Host, Kind, Method, Plugin};
@@ -19,6 +19,9 @@ use crate::shell::{Input, Inputs};
 
 /// Short, because all calls of the framework wait meanwhile.
 const DEADLINE: Duration = Duration::from_secs(2);
+
+/// The longest text of a rejection, in bytes.
+const MAX_REJECTION: usize = 1024;
 
 /// How many lost agents may be queued for one module.
 const MAX_LOST_AGENTS: usize = 100_000;
@@ -74,17 +77,23 @@ impl<Q: Message, A: Message + Default> Hook<Q, A> {
         if generation == Some(self.missing_in.load(Ordering::Relaxed)) {
             return Ok(A::default());
         }
-        match self.plugin.call(self.method, &request(), DEADLINE).await {
-            Err(error) if error.kind() == ErrorKind::Unimplemented => {
-                self.missing_in.store(
-                    generation.or_else(|| self.plugin.generation()).unwrap_or(0),
-                    Ordering::Relaxed,
-                );
-                Ok(A::default())
-            }
-            result => result,
-        }
+        let response = self
+            .plugin
+            .call_optional(self.method, &request(), DEADLINE)
+            .await?;
+        Ok(response.unwrap_or_else(|| {
+            let generation = generation.or_else(|| self.plugin.generation());
+            self.missing_in
+                .store(generation.unwrap_or(0), Ordering::Relaxed);
+            A::default()
+        }))
     }
+}
+
+/// What a module says about a task.
+enum Verdict {
+    Accepted(Option<HookAnswer>),
+    Rejected(String),
 }
 
 struct Module {
@@ -106,16 +115,14 @@ impl Module {
         }
     }
 
-    async fn decorate(
-        &self,
-        launch: &LaunchHooks,
-        call: HookCall<'_>,
-    ) -> Result<HookAnswer, Error> {
-        let answer = match call.decorator {
+    async fn decorate(&self, launch: &LaunchHooks, call: HookCall<'_>) -> Result<Verdict, Error> {
+        // The tasks of a group have its executor too.
+        let executor = || call.task.executor.as_ref().map(reinterpret);
+        let (answer, rejection) = match call.decorator {
             Decorator::Resources => {
                 let request = || LaunchResourcesRequest {
                     task: reinterpret(call.task),
-                    executor: None,
+                    executor: executor(),
                     agent_resources: launch
                         .agent_resources
                         .to_proto()
@@ -123,27 +130,40 @@ impl Module {
                         .map(reinterpret)
                         .collect(),
                 };
-                let list = self.resources.call(request).await?.resources;
-                list.map(|list| {
+                let response = self.resources.call(request).await?;
+                let answer = response.resources.map(|list| {
                     HookAnswer::Resources(list.resources.iter().map(reinterpret).collect())
-                })
+                });
+                (answer, response.rejection)
             }
             Decorator::Labels => {
                 let request = || LaunchLabelsRequest {
                     task: reinterpret(call.task),
-                    executor: None,
+                    executor: executor(),
                     framework: reinterpret(&*launch.framework),
                     agent: reinterpret(&launch.agent),
                 };
-                self.labels
-                    .call(request)
-                    .await?
-                    .labels
-                    .map(|labels| HookAnswer::Labels(reinterpret(&labels)))
+                let response = self.labels.call(request).await?;
+                let labels = response.labels.as_ref().map(reinterpret);
+                (labels.map(HookAnswer::Labels), response.rejection)
             }
         };
-        Ok(answer.unwrap_or(HookAnswer::Unchanged))
+        Ok(rejection.map_or(Verdict::Accepted(answer), Verdict::Rejected))
     }
+}
+
+/// A program that hangs while it starts is reported as down, but costs the same time.
+fn is_late(error: &Error, took: Duration, plugin: &Plugin) -> bool {
+    error.kind() == ErrorKind::Timeout
+        || error.kind() == ErrorKind::Down && took >= plugin.deadline(DEADLINE)
+}
+
+fn rejection(module: &str, task: &str, text: &str) -> Refusal {
+    let text = &text[..text.floor_char_boundary(MAX_REJECTION)];
+    let colon = if text.is_empty() { "" } else { ": " };
+    Refusal::Rejected(format!(
+        "Hook '{module}' rejected task '{task}'{colon}{text}"
+    ))
 }
 
 async fn report_lost_agents(
@@ -200,33 +220,46 @@ impl Hooks {
 
     async fn call_all(&self, launch: &mut LaunchHooks) {
         while let Some(call) = launch.next_call() {
-            let (module, task, began) = (
-                &self.0[call.module],
-                call.task.task_id.value.clone(),
-                Instant::now(),
-            );
+            let (position, index, task) =
+                (call.module, call.index, call.task.task_id.value.clone());
+            let (module, began) = (&self.0[position], Instant::now());
+            let plugin = &module.plugin;
             let (answer, error) = match module.decorate(launch, call).await {
-                Ok(answer) => (answer, None),
-                // A program that hangs while it starts is reported as down, but costs the same time.
-                Err(error) if began.elapsed() >= module.plugin.deadline(DEADLINE) => {
+                Ok(Verdict::Accepted(answer)) => (answer.unwrap_or(HookAnswer::Unchanged), None),
+                Ok(Verdict::Rejected(text)) => {
+                    launch.refuse(index, rejection(plugin.name(), &task, &text));
+                    continue;
+                }
+                Err(error) if is_late(&error, began.elapsed(), plugin) => {
                     (HookAnswer::TimedOut, Some(error))
                 }
                 Err(error) => (HookAnswer::Unchanged, Some(error)),
             };
-            let scope = if matches!(answer, HookAnswer::TimedOut) {
+            let late = matches!(answer, HookAnswer::TimedOut);
+            let invalid = launch.answer(answer).err().map(|why| plugin.invalid(why));
+            let Some(error) = error.or(invalid) else {
+                continue;
+            };
+            let framework = launch.framework.id.as_ref().map_or("", |id| &id.value);
+            let scope = if late {
                 " and the launches queued behind it"
             } else {
                 ""
             };
-            let invalid = launch
-                .answer(answer)
-                .err()
-                .map(|why| module.plugin.invalid(why));
-            if let Some(error) = error.or(invalid) {
-                let framework = launch.framework.id.as_ref().map_or("", |id| &id.value);
+            if !plugin.is_mandatory() {
                 tracing::warn!(
                     "Skipping a master hook for task {task:?} of framework {framework}{scope}: {error}"
                 );
+                continue;
+            }
+            tracing::warn!(
+                "A mandatory master hook fails task {task:?} of framework {framework}{scope}: {error}"
+            );
+            let refusal = Refusal::HookFailed(format!("A mandatory hook failed: {error}"));
+            if late {
+                launch.refuse_from(index, position, refusal);
+            } else {
+                launch.refuse(index, refusal);
             }
         }
     }

@@ -217,6 +217,7 @@ impl World {
                 connection: ConnectionId(stream),
                 stream_id: stream.to_string(),
                 content_type: ContentType::Protobuf,
+                claims: Default::default(),
             };
             // Each subscription has a connection of its own.
             let client = (address(node).ip(), (stream >> 8) as u16).into();

@@ -187,8 +187,7 @@ impl Master {
                 self.discard_offer(offer, None);
             }
         }
-        let aware = self.framework(id).is_some_and(|framework| framework.capabilities.partition_aware);
-        let state = if aware { TaskState::TaskDropped } else { TaskState::TaskLost };
+        let state = self.dropped_state(id);
         let message = format!("Task launched with invalid offers: {text}");
         let update = MasterUpdate::new(state, task_status::Reason::InvalidOffers, message);
         for operation in operations {
@@ -202,10 +201,23 @@ impl Master {
         }
     }
 
+    /// TASK_DROPPED, or TASK_LOST for a framework that does not know that.
+    pub(crate) fn dropped_state(&self, id: &FrameworkId) -> TaskState {
+        let aware = self.framework(id).is_some_and(|framework| framework.capabilities.partition_aware);
+        if aware { TaskState::TaskDropped } else { TaskState::TaskLost }
+    }
+
     /// Tells the end of tasks that never began.
     pub(super) fn refuse_tasks(&mut self, id: &FrameworkId, tasks: &[TaskInfo], update: &MasterUpdate) {
         for task in tasks {
             self.hint_on_refused_task(id, task, update);
+            self.end_unlaunched_tasks(id, std::slice::from_ref(task), update);
+        }
+    }
+
+    /// [`Self::refuse_tasks`] without hints about offers and resources.
+    pub(crate) fn end_unlaunched_tasks(&mut self, id: &FrameworkId, tasks: &[TaskInfo], update: &MasterUpdate) {
+        for task in tasks {
             let agent = AgentId::from(&task.slave_id);
             let update = self.make_update(id, Some(&agent), &TaskId::from(&task.task_id), None, update);
             self.count_end(&update.status);

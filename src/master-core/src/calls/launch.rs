@@ -17,6 +17,9 @@ use crate::validation;
 impl Master {
     pub(super) fn launch(&mut self, id: &FrameworkId, agent: &AgentId, task: TaskInfo, budget: &mut Budget) {
         let labels = self.hooks.decorations.next_labels();
+        if self.refused_by_hooks(id, std::slice::from_ref(&task), task_status::Reason::TaskInvalid) {
+            return;
+        }
         let (Some(framework), Some(entry)) = (self.framework(id), self.agent(agent)) else { return };
         if let Err((reason, text)) = self.may_launch(framework, entry, &task, budget.available()) {
             self.refuse_tasks(id, &[task], &MasterUpdate::new(TaskState::TaskError, reason, text));
@@ -72,7 +75,7 @@ impl Master {
         task: &TaskInfo,
         available: validation::Available<'_>,
     ) -> Result<(), (task_status::Reason, String)> {
-        authorization::task(&self.config.authorizer, &framework.info, task).map_err(|text| {
+        authorization::task(&self.authorizer_of(framework), &framework.info, task).map_err(|text| {
             let text = format!("Principal '{}' no authorized to {text}", framework.info.principal());
             (task_status::Reason::TaskUnauthorized, text)
         })?;

@@ -26,16 +26,19 @@ impl Master {
         budget: &mut Budget,
     ) {
         let labels = self.hooks.decorations.next_group_labels(group.task_group.tasks.len());
+        if self.refused_by_hooks(id, &group.task_group.tasks, task_status::Reason::TaskGroupInvalid) {
+            return;
+        }
         let (Some(framework), Some(entry)) = (self.framework(id), self.agent(agent)) else { return };
         let operation::LaunchGroup { executor, task_group } = group;
         // As upstream, the last task that may not run is the one that is told of.
         let forbidden = task_group.tasks.iter().rev().find_map(|task| {
-            let text = authorization::task(&self.config.authorizer, &framework.info, task).err()?;
+            let text = authorization::task(&self.authorizer_of(framework), &framework.info, task).err()?;
             Some(format!("Task '{}' is not authorized to{text}", task.task_id.value))
         });
         let forbidden = forbidden.or_else(|| {
             let guard = self.config.executor_user_guard.as_ref()?;
-            let user = authorization::other_user(&self.config.authorizer, &framework.info, &executor, &task_group.tasks)?;
+            let user = authorization::other_user(&self.authorizer_of(framework), &framework.info, &executor, &task_group.tasks)?;
             Some(format!("Task group is not authorized to run its executor or a check under user '{user}'{guard}"))
         });
         if let Some(text) = forbidden {

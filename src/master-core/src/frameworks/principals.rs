@@ -2,6 +2,7 @@
 
 use proto::mesos::FrameworkInfo;
 
+use crate::ids::Claims;
 use crate::master::Master;
 use crate::validation::framework::validate_update;
 
@@ -13,7 +14,11 @@ impl Master {
     }
 
     /// Checks the ACLs. An assigned ID is refused to other principals even before any agent has reported its framework.
-    pub(super) fn authorize_subscription(&self, info: &FrameworkInfo) -> Result<(), String> {
+    pub(super) fn authorize_subscription(
+        &self,
+        info: &FrameworkInfo,
+        claims: Option<&Claims>,
+    ) -> Result<(), String> {
         if let (Some(assigned), Some(stated)) = (self.assigned_principal(info), &info.principal)
             && assigned != stated
         {
@@ -21,7 +26,7 @@ impl Master {
                 "The master's --framework_principals assigns this framework to a principal other than '{stated}'"
             ));
         }
-        crate::authorization::framework(&self.config.authorizer, info)
+        crate::authorization::framework(&self.authorizer_for(claims), info)
     }
 
     /// Whether a known framework may subscribe again as `new`.

@@ -232,6 +232,7 @@ impl Master {
             connection: stream.connection,
             stream_id: stream.stream_id.clone(),
             content_type: stream.content_type,
+            claims: stream.claims.clone(),
         })
     }
 }

@@ -17,7 +17,7 @@ use crate::validation;
 
 impl Master {
     pub(crate) fn subscribe_http(&mut self, request: RequestId, mut call: call::Subscribe, stream: NewStream) {
-        if self.lacks_permissions(call.framework_info.principal.as_deref()) {
+        if self.lacks_permissions(call.framework_info.principal.as_deref(), Some(&stream.claims)) {
             return self.await_permissions(Registration::Http(request, Box::new(call), stream));
         }
         self.count_subscription(&call.framework_info);
@@ -29,7 +29,7 @@ impl Master {
             .validate_framework(&call.framework_info, &call.suppressed_roles)
             .and_then(|()| self.offer_constraints(stated))
             .and_then(|constraints| {
-                self.authorize_subscription(&call.framework_info)?;
+                self.authorize_subscription(&call.framework_info, Some(&stream.claims))?;
                 Ok(constraints)
             });
         let constraints = match valid {

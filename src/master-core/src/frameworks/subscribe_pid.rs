@@ -50,7 +50,7 @@ impl Master {
 
     pub(crate) fn subscribe_pid(&mut self, from: &Pid, mut call: call::Subscribe, principal: Option<&Principal>) {
         let name = call.framework_info.principal.as_deref().or(name_of(principal));
-        if self.lacks_permissions(name) && self.validate_authentication(from, &call, principal).is_ok() {
+        if self.lacks_permissions(name, None) && self.validate_authentication(from, &call, principal).is_ok() {
             return self.await_permissions(Registration::Driver(from.clone(), Box::new(call), principal.cloned()));
         }
         self.count_subscription(&call.framework_info);
@@ -79,7 +79,7 @@ impl Master {
             warning!(self, [from], "Framework at {from} has no principal: it gets the authenticated one, '{name}'");
             call.framework_info.principal = Some(name);
         }
-        if let Err(text) = self.authorize_subscription(&call.framework_info) {
+        if let Err(text) = self.authorize_subscription(&call.framework_info, None) {
             info!(
                 self,
                 [call.framework_info.id, (Field::Object, &call.framework_info.name), self.refusal("SUBSCRIBE", &text)],

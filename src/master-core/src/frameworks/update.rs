@@ -67,7 +67,7 @@ impl Master {
         if self.framework_lacks_permissions(id) {
             return Err((503, crate::permissions::UNAVAILABLE.to_owned()));
         }
-        authorization::framework(&self.config.authorizer, &call.framework_info).map_err(|text| (403, text))?;
+        authorization::framework(&self.authorizer_of(&framework), &call.framework_info).map_err(|text| (403, text))?;
         info!(self, [id, self.accepted("UPDATE_FRAMEWORK")], "Processing UPDATE_FRAMEWORK call for framework {id}");
         let changed = *framework.info != call.framework_info;
         let subscription = Subscription {

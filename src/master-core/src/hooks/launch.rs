@@ -1,6 +1,6 @@
 //! The hook calls for one ACCEPT, and how their answers are merged (upstream: src/hook/manager.cpp).
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use proto::mesos::{FrameworkInfo, Labels, Resource, SlaveInfo, TaskInfo};
@@ -24,6 +24,8 @@ pub struct HookCall<'a> {
     pub decorator: Decorator,
     /// The task with the changes of all earlier calls.
     pub task: &'a TaskInfo,
+    /// The task's position in the ACCEPT.
+    pub index: usize,
 }
 
 /// The result of a [`HookCall`].
@@ -37,6 +39,15 @@ pub enum HookAnswer {
     Labels(Labels),
     /// The module missed its deadline. It is skipped for the rest of this call, and for the calls that are queued behind it.
     TimedOut,
+}
+
+/// Why hooks keep a task, and the rest of its group, from being launched. With the message for the framework.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// A hook has decided so.
+    Rejected(String),
+    /// A mandatory hook has not decided.
+    HookFailed(String),
 }
 
 /// A module returned resources that are not valid. The task keeps those that it had.
@@ -61,7 +72,10 @@ pub struct LaunchHooks {
     pub(super) tasks: Vec<TaskInfo>,
     /// The modules to call. Never empty.
     pub(super) modules: Vec<usize>,
-    pub(super) timed_out: BTreeSet<usize>,
+    /// With the refusal for the queued launches, if the module is mandatory.
+    pub(super) timed_out: BTreeMap<usize, Option<Refusal>>,
+    /// One item for each task.
+    pub(super) refusals: Vec<Option<Refusal>>,
     /// How many calls were made or skipped.
     pub(super) position: usize,
 }
@@ -74,6 +88,7 @@ impl LaunchHooks {
             module: self.modules[self.position % self.modules.len()],
             decorator: [Decorator::Resources, Decorator::Labels][round % 2],
             task: self.tasks.get(round / 2)?,
+            index: round / 2,
         })
     }
 
@@ -91,16 +106,34 @@ impl LaunchHooks {
                     normalize(resources, &self.role).map(|resources| task.resources = resources)
             }
             HookAnswer::Labels(labels) => task.labels = Some(labels),
-            HookAnswer::TimedOut => drop(self.timed_out.insert(module)),
+            HookAnswer::TimedOut => drop(self.timed_out.insert(module, None)),
         }
         self.position += 1;
-        while self
-            .next_call()
-            .is_some_and(|call| self.timed_out.contains(&call.module))
-        {
+        self.skip_calls();
+        merged
+    }
+
+    /// Refuses the task of an earlier call. No module is asked about it again.
+    pub fn refuse(&mut self, index: usize, refusal: Refusal) {
+        self.refusals[index].get_or_insert(refusal);
+        self.skip_calls();
+    }
+
+    /// A mandatory module has timed out. The later tasks, and the launches that are queued, fail too instead of skipping it.
+    pub fn refuse_from(&mut self, index: usize, module: usize, refusal: Refusal) {
+        for later in &mut self.refusals[index..] {
+            later.get_or_insert_with(|| refusal.clone());
+        }
+        self.timed_out.insert(module, Some(refusal));
+        self.skip_calls();
+    }
+
+    pub(super) fn skip_calls(&mut self) {
+        while self.next_call().is_some_and(|call| {
+            self.timed_out.contains_key(&call.module) || self.refusals[call.index].is_some()
+        }) {
             self.position += 1;
         }
-        merged
     }
 }
 

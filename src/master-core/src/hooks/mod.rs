@@ -2,25 +2,28 @@
 
 mod launch;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use proto::mesos::offer::Operation;
-use proto::mesos::{Labels, Resource, TaskInfo};
+use proto::mesos::task_status::Reason;
+use proto::mesos::{Labels, Resource, TaskInfo, TaskState};
 
-pub use launch::{Decorator, HookAnswer, HookCall, InvalidResources, LaunchHooks};
+pub use launch::{Decorator, HookAnswer, HookCall, InvalidResources, LaunchHooks, Refusal};
 
 use crate::calls::{complete_launch, tasks_of};
 use crate::effect::Effect;
 use crate::ids::{CallTicket, FrameworkId, OfferId};
 use crate::master::Master;
+use crate::tasks::MasterUpdate;
 use crate::validation;
 use crate::waiting::Entry;
 
-/// What the hooks made of the tasks of one ACCEPT. Both lists have one item for each task of a well-formed operation, in order.
+/// What the hooks made of the tasks of one ACCEPT. All lists have one item for each task of a well-formed operation, in order.
 #[derive(Debug, Default)]
 pub(crate) struct Decorations {
     resources: VecDeque<Vec<Resource>>,
     labels: VecDeque<Option<Labels>>,
+    refusals: VecDeque<Option<Refusal>>,
 }
 
 impl Decorations {
@@ -51,10 +54,43 @@ pub(crate) struct Hooks {
     pub(crate) decorations: Decorations,
     /// By framework and module: calls with lower tickets skip the module. Otherwise each queued launch would wait for the full
     /// deadline of a module that hangs.
-    skipped: BTreeMap<FrameworkId, BTreeMap<usize, CallTicket>>,
+    skipped: BTreeMap<FrameworkId, BTreeMap<usize, Skip>>,
+}
+
+#[derive(Debug)]
+struct Skip {
+    until: CallTicket,
+    /// Set for a mandatory module.
+    refusal: Option<Refusal>,
 }
 
 impl Master {
+    /// Ends the next task, or all tasks of the next group, if hooks have refused one. Their resources stay in the offer.
+    pub(crate) fn refused_by_hooks(
+        &mut self,
+        id: &FrameworkId,
+        tasks: &[TaskInfo],
+        invalid: Reason,
+    ) -> bool {
+        let refusals = &mut self.hooks.decorations.refusals;
+        let Some(refusal) = refusals
+            .drain(..tasks.len().min(refusals.len()))
+            .flatten()
+            .next()
+        else {
+            return false;
+        };
+        let update = match refusal {
+            Refusal::Rejected(text) => MasterUpdate::new(TaskState::TaskError, invalid, text),
+            // As when the authorizer is unavailable: frameworks launch such tasks again.
+            Refusal::HookFailed(text) => {
+                MasterUpdate::new(self.dropped_state(id), Reason::InvalidOffers, text)
+            }
+        };
+        self.end_unlaunched_tasks(id, tasks, &update);
+        true
+    }
+
     /// Asks the shell to decorate the tasks of a call. Returns false if there are none.
     pub(crate) fn ask_hooks(&mut self, id: &FrameworkId, entry: &Entry) -> bool {
         let Some(hooks) = self.launch_hooks(id, entry) else {
@@ -65,11 +101,16 @@ impl Master {
     }
 
     fn launch_hooks(&self, id: &FrameworkId, entry: &Entry) -> Option<LaunchHooks> {
-        let skipped =
-            |module: &usize| Some(entry.ticket < *self.hooks.skipped.get(id)?.get(module)?);
+        let skip = |module: &usize| {
+            let skip = self.hooks.skipped.get(id)?.get(module)?;
+            (entry.ticket < skip.until).then_some(skip)
+        };
         let modules: Vec<usize> = (0..self.config.hook_modules)
-            .filter(|module| skipped(module) != Some(true))
+            .filter(|module| skip(module).is_none_or(|skip| skip.refusal.is_some()))
             .collect();
+        let refusal = modules
+            .iter()
+            .find_map(|module| skip(module)?.refusal.clone());
         if modules.is_empty() {
             return None;
         }
@@ -84,18 +125,21 @@ impl Master {
             .filter_map(|operation| prepared_tasks(operation, id, &offer.role))
             .flatten()
             .collect();
-        (!tasks.is_empty()).then(|| LaunchHooks {
+        let mut hooks = (!tasks.is_empty()).then(|| LaunchHooks {
             framework: framework.info.clone(),
             agent: agent.info.to_proto(),
             agent_resources: agent.total_resources.clone(),
             ticket: entry.ticket,
             framework_id: id.clone(),
             role: offer.role.clone(),
+            refusals: vec![refusal; tasks.len()],
             tasks,
             modules,
-            timed_out: BTreeSet::new(),
+            timed_out: BTreeMap::new(),
             position: 0,
-        })
+        })?;
+        hooks.skip_calls();
+        Some(hooks)
     }
 
     pub(crate) fn decorated(&mut self, hooks: LaunchHooks) {
@@ -104,21 +148,27 @@ impl Master {
             framework_id: id,
             tasks,
             timed_out,
+            refusals,
             ..
         } = hooks;
-        for module in timed_out {
+        let until = self.waiting.next_ticket();
+        for (module, refusal) in timed_out {
             self.hooks
                 .skipped
                 .entry(id.clone())
                 .or_default()
-                .insert(module, self.waiting.next_ticket());
+                .insert(module, Skip { until, refusal });
         }
         self.resume(ticket, |entry| {
             let (resources, labels) = tasks
                 .into_iter()
                 .map(|task| (task.resources, task.labels))
                 .unzip();
-            entry.decorations = Decorations { resources, labels };
+            entry.decorations = Decorations {
+                resources,
+                labels,
+                refusals: refusals.into(),
+            };
         });
         if !self.waiting.has_queue(&id) {
             self.hooks.skipped.remove(&id);

@@ -28,7 +28,7 @@ impl Master {
             self.drop_operation(id, &operation, &format!("{text}; on agent {place}"));
             return;
         }
-        if let Err(text) = authorization::operation(&self.config.authorizer, Subject::new(principal), &operation) {
+        if let Err(text) = authorization::operation(&self.authorizer_of(&framework), Subject::new(principal), &operation) {
             let principal = principal.unwrap_or_default();
             self.drop_operation(id, &operation, &format!("Principal '{principal}' no authorized to {text}"));
             return;

@@ -64,6 +64,8 @@ pub struct HttpConnection {
     /// What the `Mesos-Stream-Id` header of its calls must be.
     pub stream_id: String,
     pub content_type: ContentType,
+    /// Of its SUBSCRIBE.
+    pub claims: crate::ids::Claims,
 }
 
 /// How a framework is, or was last, reached.

@@ -1,6 +1,7 @@
 //! The master, its clock and its registrar.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use master_core::dispatch::Keepalive;
@@ -26,6 +27,8 @@ pub struct Harness {
     pub registry: Contents,
     pub pending: VecDeque<(Ticket, RegistryOperation)>,
     pub streams: BTreeMap<u64, String>,
+    /// From `group=` in the current command.
+    claims: master_core::ids::Claims,
     /// The launches that wait for hooks, oldest first.
     pub decorating: VecDeque<master_core::hooks::LaunchHooks>,
     /// Who was authenticated, in the present command: `by=NAME`.
@@ -72,6 +75,7 @@ impl Harness {
             registry: Contents::default(),
             pending: VecDeque::new(),
             streams: BTreeMap::new(),
+            claims: Arc::default(),
             decorating: VecDeque::new(),
             principal: None,
             next_request: 0,
@@ -189,6 +193,7 @@ impl Harness {
             connection: ConnectionId(connection),
             stream_id: format!("stream-{connection}"),
             content_type: ContentType::Protobuf,
+            claims: self.claims.clone(),
         });
         let principal = self.principal.clone();
         self.handle(Event::SchedulerCall { client: ([10, 0, 0, 9], 40000).into(), request, call: Box::new(call), stream_id, stream, principal })
@@ -198,6 +203,7 @@ impl Harness {
     pub fn run(&mut self, line: &str) -> String {
         let words = Words::new(line);
         self.principal = words.key("by").map(|name| Principal { value: Some(name.into()) });
+        self.claims = Arc::new(words.key("group").map(|group| ("group".to_owned(), group.to_owned())).into_iter().collect());
         let effects = match words.at(0) {
             "config" => {
                 self.configure(&words);
@@ -236,7 +242,7 @@ impl Harness {
                 let rule = |actions: &str| authorizer::PermissionRule { allow: true, actions: actions.split(',').map(Into::into).collect(), objects: None };
                 let permissions = words.key("allow").map(|actions| authorizer::Permissions::new(&[rule(actions)]).unwrap());
                 let grant = permissions.map(|permissions| master_core::Grant { permissions, lifetime: Duration::from_secs(10) });
-                self.handle(Event::PermissionsFetched { principal: words.key("of").map(Into::into), grant })
+                self.handle(Event::PermissionsFetched { principal: master_core::Grantee { name: words.key("of").map(Into::into), claims: self.claims.clone() }, grant })
             }
             "subscription-delayed" => self.handle(Event::SubscriptionDelayed { failed: words.at(1) == "failed" }),
             "store" => self.store(),

@@ -1,7 +1,7 @@
 //! The script command `hooks ANSWER...`: the answers to the calls for the oldest launch that waits.
 
 use master_core::Event;
-use master_core::hooks::HookAnswer;
+use master_core::hooks::{HookAnswer, Refusal};
 use proto::mesos::{Label, Labels, value};
 
 use super::harness::Harness;
@@ -36,7 +36,7 @@ fn answer(word: &str) -> HookAnswer {
 }
 
 impl Harness {
-    /// Calls without an answer in the command change nothing.
+    /// Calls without an answer in the command change nothing. `reject` refuses a task, and `fail` and `late` are mandatory modules.
     pub fn run_hooks(&mut self, words: &Words) -> String {
         let mut hooks = self.decorating.pop_front().expect("a launch waits");
         let (mut answers, mut text) = (words.plain[1..].iter(), String::new());
@@ -51,8 +51,16 @@ impl Harness {
                 call.decorator,
                 labels(call.task.labels.as_ref())
             );
-            if let Err(error) = hooks.answer(answer(answers.next().map_or("-", String::as_str))) {
-                text += &format!("{error}\n");
+            let failed = Refusal::HookFailed("the hook failed".to_owned());
+            match answers.next().map_or("-", String::as_str) {
+                "reject" => hooks.refuse(call.index, Refusal::Rejected(format!("not {task}"))),
+                "fail" => hooks.refuse(call.index, failed),
+                "late" => hooks.refuse_from(call.index, call.module, failed),
+                word => {
+                    if let Err(error) = hooks.answer(answer(word)) {
+                        text += &format!("{error}\n");
+                    }
+                }
             }
         }
         text + &render::effects(&self.handle(Event::Decorated(Box::new(hooks))))

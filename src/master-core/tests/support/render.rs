@@ -30,7 +30,10 @@ fn effect(effect: &Effect) -> String {
         Effect::Reconcile { .. } => unreachable!("the harness expands it"),
         Effect::Observe { .. } | Effect::StopObserving(_) | Effect::StartHeartbeats(_) => String::new(),
         Effect::Authenticate { client, pid } => format!("authenticate {pid} through {client}"),
-        Effect::FetchPermissions { principal } => format!("fetch permissions of {}", principal.as_deref().unwrap_or("ANY")),
+        Effect::FetchPermissions { principal } => {
+            let claims: String = principal.claims.iter().map(|(key, value)| format!(" {key}={value}")).collect();
+            format!("fetch permissions of {}{claims}", principal.name.as_deref().unwrap_or("ANY"))
+        }
         Effect::Link { pid, reconnect } => format!("link {pid}{}", if *reconnect { " again" } else { "" }),
         Effect::Respond { response, .. } => format!("respond {} {}", response.status, response.body).trim_end().into(),
         Effect::OpenStream { stream, .. } => format!("open stream {}", stream.connection.0),

@@ -54,6 +54,7 @@ pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
             ContentType::Protobuf => master_core::ContentType::Protobuf,
             ContentType::Json | ContentType::RecordIo => master_core::ContentType::Json,
         },
+        claims: request.principal.as_ref().map(|principal| principal.claims.clone().into()).unwrap_or_default(),
     });
     let stream_id = request.header("Mesos-Stream-Id").map(str::to_owned);
     let principal = request.principal.as_ref().map(|principal| Principal { value: principal.value.clone() });

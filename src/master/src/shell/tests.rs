@@ -19,7 +19,7 @@ fn subscription(number: u64, name: &str) -> Input {
         ..Default::default()
     };
     let content_type = master_core::ContentType::Json;
-    let stream = Some(NewStream { connection: ConnectionId(number), stream_id: String::new(), content_type });
+    let stream = Some(NewStream { connection: ConnectionId(number), stream_id: String::new(), content_type, claims: Default::default() });
     let client = ([10, 0, 0, 9], 40000).into();
     let event = move |request| Event::SchedulerCall { client, request, call: Box::new(call), stream_id: None, stream, principal: None };
     // The stream stays open: its end would remove the framework while later inputs still wait.
