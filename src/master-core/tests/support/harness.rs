@@ -27,7 +27,7 @@ pub struct Harness {
     pub registry: Contents,
     pub pending: VecDeque<(Ticket, RegistryOperation)>,
     pub streams: BTreeMap<u64, String>,
-    /// From `group=` in the current command.
+    /// From `team=` in the current command.
     claims: master_core::ids::Claims,
     /// The launches that wait for hooks, oldest first.
     pub decorating: VecDeque<master_core::hooks::LaunchHooks>,
@@ -203,7 +203,7 @@ impl Harness {
     pub fn run(&mut self, line: &str) -> String {
         let words = Words::new(line);
         self.principal = words.key("by").map(|name| Principal { value: Some(name.into()) });
-        self.claims = Arc::new(words.key("group").map(|group| ("group".to_owned(), group.to_owned())).into_iter().collect());
+        self.claims = Arc::new(words.key("team").map(|team| ("team".to_owned(), team.to_owned())).into_iter().collect());
         let effects = match words.at(0) {
             "config" => {
                 self.configure(&words);
