@@ -18,7 +18,7 @@ PAGES = {
     "cluster": ("", "#table-tasks tbody tr"),
     "services": ("services", "#table-services tbody tr"),
     "services, filtered": ("services?state=running&agent=bench-S00000000", "#table-services tbody tr"),
-    "agents": ("agents", "#table-agents tbody tr"),
+    "agents": ("agents", "#table-agents tbody tr:not(:has(.quiet))"),
     "agent": ("agents/bench-S00000000", "#table-tasks tbody tr"),
     "framework": (FRAMEWORK, "#table-tasks tbody tr"),
     "task": (f"{FRAMEWORK}/tasks/aaaa-00000000-0", "#history tbody tr"),

@@ -1,16 +1,19 @@
 // The cluster as pages see it: tasks and frameworks from the shared event stream or else by polling, and the agents.
 import { call, fromAgent, master, session } from './api.js'
 import { apply, fromEndpoint, fromState } from './model.js'
-import { need, outdate, Pending, read, redraw, want } from './sources.js'
+import { attempt, need, outdate, Pending, read, redraw, want } from './sources.js'
 
 const FLAGS_PAUSE = 60000
 const FIRST_WORD = 5000 // ms for which the stream is waited for
 const OUTDATE_PAUSE = 1000 // ms between readings that events cause
 const LARGE = 10000 // running tasks from which a preview is read
+const PREVIEW_ALONE = 2000 // ms for which the browser is left to draw it
 const PREVIEW_LIFE = 60000 // ms for which the stream is waited for while there is a preview
 
 let port, connected, streamed
-let preview, previewed // null if there is none; undefined until that is known
+let preview // null if there is none; undefined until that is known
+let previewing
+let subscribeFrom = Infinity
 let outdated = 0
 
 const flagsSource = () => want('flags', () => master('flags'), FLAGS_PAUSE)
@@ -39,14 +42,15 @@ function hear({ data: { model, events } }) {
 async function readPreview() {
   const read = async () => ((await master('metrics/snapshot'))['master/tasks_running'] >= LARGE ? fromEndpoint(await master('frameworks')) : null)
   preview = await read().catch(() => null)
+  subscribeFrom = preview ? Date.now() + PREVIEW_ALONE : 0
   redraw()
 }
 
 // Keeps the stream open; with `renew` the state is read anew.
 export function watch(renew = false) {
-  previewed ??= readPreview()
+  previewing ??= readPreview()
   const places = Number(flags().max_operator_event_stream_subscribers)
-  if (preview === undefined || !places || !mayCall() || !globalThis.SharedWorker) return
+  if (Date.now() < subscribeFrom || !places || !mayCall() || !globalThis.SharedWorker) return
   if (!connected) {
     connected = Date.now()
     port = new SharedWorker(new URL('app/stream.js', session.base), { type: 'module', name: session.user }).port
@@ -60,8 +64,13 @@ export function watch(renew = false) {
 export function model() {
   if (streamed) return streamed
   const { value, error, asked } = flagsSource()
-  const expected = streamed === undefined && Date.now() - (value || error ? connected : asked) < (preview ? PREVIEW_LIFE : FIRST_WORD)
-  if (preview === undefined || (expected && !preview)) throw new Pending()
+  const waited = Date.now() - (value || error ? connected : asked)
+  const expected = Date.now() < subscribeFrom || (streamed === undefined && waited < (preview ? PREVIEW_LIFE : FIRST_WORD))
+  if (expected && !preview) {
+    // Pages with tasks also name their agents, so both are read at once.
+    attempt(agents)
+    throw new Pending()
+  }
   const poll = () => (mayCall() ? call('GET_STATE').then(fromState) : master('frameworks').then(fromEndpoint))
   if (preview && (expected || want('model', poll).asked)) return preview
   preview = null

@@ -26,7 +26,7 @@ function position(text, name) {
 
 // A line of evidence, in which the name of its object is a link.
 function line({ evidence: text, ...object }) {
-  const name = [object.name, object.id].find((one) => position(text, one) >= 0)
+  const name = (object.kind === 'task' ? [object.id, object.name] : [object.name, object.id]).find((one) => position(text, one) >= 0)
   const anchor = linkTo(object, name ?? (object.name || object.id))
   if (!anchor) return h('li', {}, text)
   const at = position(text, name)
@@ -74,11 +74,12 @@ export function findingsNote() {
 const member = ({ hostname, address, state, replica }) => h('li', {},
   h('a', { href: `//${encodeURIComponent(hostname)}:${address.split(':')[1]}/` }, hostname), ` (${address}): ${state}`, replica !== 'none' && `, replica ${replica}`)
 
-// Nothing until the first answer, and nothing for a master of Apache Mesos.
+// Nothing for a master of Apache Mesos.
 export function health() {
   const { value: report, error } = doctor()
   if (error) return error.status !== 404 && section('Health', note(`Unknown. ${error.message}.`))
-  return report && section('Health',
+  if (!report) return section('Health', note('Checking…'))
+  return section('Health',
     report.findings.map((one) => finding(one, allLines(one))),
     h('p', {}, !report.findings.length && h('span', { class: 'good' }, report.complete ? 'No findings. ' : 'No findings about the masters. '),
       report.quorum && `The quorum is ${report.quorum}. `, `Masters that may still fail: ${report.failure_tolerance}.`),

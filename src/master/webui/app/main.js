@@ -67,7 +67,8 @@ function drawHeader(problem) {
   const signIn = () => call('GET_HEALTH').then(outdate, outdate)
   patch(document.getElementById('cluster'), h('bdi', {}, flags().cluster ?? location.host),
     !problem && h('span', { id: 'mode', class: isLive() && 'good' }, isLive() ? 'live' : 'polling'), !problem && !mayCall() && button('Sign in', signIn))
-  for (const link of document.querySelectorAll('header nav a')) link.ariaCurrent = location.hash.startsWith(link.getAttribute('href')) ? 'page' : null
+  const place = location.hash.replace(/^#\/frameworks\/[^/?]*(?=\/services\/)/, '#')
+  for (const link of document.querySelectorAll('header nav a')) link.ariaCurrent = place.startsWith(link.getAttribute('href')) ? 'page' : null
 }
 
 function draw() {

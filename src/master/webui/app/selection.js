@@ -4,6 +4,7 @@ import { agents, model } from './cluster.js'
 import { h } from './dom.js'
 import { short } from './format.js'
 import { isActive } from './model.js'
+import { attempt } from './sources.js'
 import { query, remember } from './table.js'
 
 const SUGGESTIONS = 20
@@ -49,7 +50,7 @@ function frameworkMenu(choice) {
 }
 
 function agentField({ name, agent }) {
-  const hosts = [...agents().values()].map(({ hostname }) => hostname).filter((hostname) => hostname.includes(agent))
+  const hosts = [...attempt(agents).made?.values() ?? []].map(({ hostname }) => hostname).filter((hostname) => hostname.includes(agent))
   return h('label', {}, 'Agent ', h('input', { name: 'agent', placeholder: 'any', list: `${name}-agents`, autocomplete: 'off', value: agent,
     oninput: ({ target }) => remember(name, { agent: target.value, page: null }) }),
   h('datalist', { id: `${name}-agents` }, hosts.slice(0, SUGGESTIONS).map((value) => h('option', { value }))))

@@ -36,7 +36,7 @@ export function agents() {
     { name: 'Host', kind: 'name', value: (a) => a.hostname, also: (a) => `${a.id} ${a.pid ?? ''}`, show: (a) => link(['agents', a.id], a.hostname ?? short(a.id)) },
     { name: 'State', value: life, show: shownLife },
     findingColumn((object) => object.kind === 'agent' && object.id, (a) => a.id, (a, name) => link(['agents', a.id], name)),
-    { name: 'Tasks', kind: 'number', value: (a) => running?.get(a.id) ?? 0, show: (a) => (running ? running.get(a.id) ?? 0 : '…') },
+    { name: 'Tasks', kind: 'number', value: (a) => running?.get(a.id) ?? 0, show: (a) => (running ? running.get(a.id) ?? 0 : h('span', { class: 'quiet' }, '…')) },
     allocated('CPUs', 'cpus', cpus), allocated('Memory', 'mem', megabytes), allocated('Disk', 'disk', megabytes),
     ...all.some((a) => a.resources?.gpus) ? [allocated('GPUs', 'gpus', cpus)] : [],
     { name: 'Version', value: (a) => a.version },

@@ -7,7 +7,7 @@ import { button, facts, foreignLink, link, note, section, tools } from '../dom.j
 import { explanation } from '../explain.js'
 import { resources, rolesOf, span, tally, when } from '../format.js'
 import { isActive } from '../model.js'
-import { read } from '../sources.js'
+import { attempt, read } from '../sources.js'
 import { table } from '../table.js'
 
 export const life = (f) => (f.unregistered_time ? 'completed' : f.recovered ? 'expected back' : !f.connected ? 'disconnected' : f.active ? 'active' : 'inactive')
@@ -39,7 +39,7 @@ export function frameworks() {
 export function framework({ framework: id }) {
   const found = model().frameworks.get(id)
   if (!found) return { title: `Framework ${id}`, body: note('The master remembers no such framework, or you may not see it.') }
-  const summary = summaries().get(id)
+  const summary = attempt(summaries).made?.get(id)
   return { title: `Framework ${found.name || id}`, body: [
     findingsAbout((object) => ownerOf(object) === id),
     tools(!found.unregistered_time && button('Tear down', () => tearDown(found)), link(['services'], 'Its services', { 'services.framework': id })),

@@ -16,7 +16,7 @@ function charts() {
 
 // How many are in each state, as links.
 function states(all, stateOf, to) {
-  return all.length ? [...tally(all, stateOf)].sort().map(([state, number], i) => [i > 0 && ', ', to(`${number} ${words(state)}`, state)]) : 'none'
+  return all.length ? [...tally(all, stateOf)].sort().map(([state, number], i) => [i > 0 && ', ', h('span', { class: 'count' }, to(`${number} ${words(state)}`, state))]) : 'none'
 }
 
 export function home() {
@@ -31,7 +31,6 @@ export function home() {
         ['Agents', states(everyAgent(), agentLife, (text, state) => link(['agents'], text, { 'agents.filter': state }))],
         ['Frameworks', states([...frameworks.values()], frameworkLife, (text) => link(['frameworks'], text))],
         ['Tasks', states(tasks, (task) => task.state, (text, state) => link([], text, { 'tasks.filter': state }))],
-        ['Services', link(['services'], 'tasks by service')],
         ['Offers', now && link(['offers'], now['master/outstanding_offers'])]])),
       section('Allocated', part(charts)),
       section('Master', facts([

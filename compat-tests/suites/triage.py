@@ -1,0 +1,242 @@
+"""From a list to the cause: services and their states, the agents' bars, findings that link, and the phase of a launch."""
+
+import json
+import signal
+import time
+import urllib.parse
+
+import pytest
+
+from harness import browser, http, messages
+from harness.batch import Batch
+from harness.cli import Mesos
+from harness.cluster import OurAgent
+from harness.long import long
+from harness.peer import Peer
+from harness.sim_master import SimMaster
+from harness.tasks import custom_task
+from harness.v1_tasks import dev
+from harness.waiting import eventually
+from suites.webui import chromium, window  # noqa: F401
+
+pytestmark = [pytest.mark.needs("mesos"), pytest.mark.ours_only("the pages and the phases are ours")]
+UUID = "0b2f6c1e-7d4a-11ee-9c3b-0242ac120002"
+ODD = "<img src=x onerror=harmed=1>/?#%"
+# Task ID: its name and its service.
+SERVICES = {
+    f"shop_api-2.instance-{UUID}._app.1": ("api-2.shop", "api-2.shop"),
+    f"api-3.{UUID}": ("api-3", "api-3"),
+    f"cache.instance-{UUID}.redis": ("redis", "cache.redis"),
+    f"www-prod-hello-2-7-{UUID}": ("www.prod.hello-2", "www.prod.hello-2"),
+    "mail-2-v14-1699999999000-3-node1-rack1": ("mail-2", "mail-2"),
+    "17": ("Nightly report 17", "Nightly report"),
+    "ct:1699999999000:0:backup:": ("ChronosTask:backup", "ChronosTask:backup"),
+    f"kafka-0-broker__{UUID}": ("kafka-0-broker", "kafka-broker"),
+    f"broker-1-{UUID}": ("broker-1", "broker"),
+    "a": (f"build-{UUID.upper()}", "build"),
+    "b": (f"{UUID}_index", "index"),
+    "c": ("render.5f3a9c21e0", "render"),
+    "d": ("web12", "web"),
+    "e": ("web-2fa", "web-2fa"),
+    "f": ("deadbeef-été 4", "deadbeef-été"),
+    "g": (UUID, "(numbered)"),
+    "nameless-1": ("", "nameless"),
+}
+
+
+def populate(agent, tasks):
+    """Reregisters with these tasks: (scheduler, ID, name, state, more of its status)."""
+    listed = []
+    for scheduler, task_id, name, state, more in tasks:
+        status = agent.status_message(scheduler.framework_id, task_id, state, **more)[1].update.status
+        statuses = [] if state == "TASK_STAGING" else [status]
+        listed.append(agent.task(scheduler.framework_id, task_id, state, cpus=0.5, mem=256, role="dev", statuses=statuses) | {"name": name})
+    agent.reregister(wait=False, tasks=listed, frameworks=[scheduler.framework for scheduler in {task[0] for task in tasks}])
+
+
+def disconnect(master, agent):
+    """Again and again, because the master may still be connecting to it."""
+
+    def is_disconnected():
+        agent.disconnect()
+        return not http.get_json(master.address, f"/slaves?slave_id={agent.slave_id}")["slaves"][0]["active"]
+
+    eventually(is_disconnected, 60, interval=0.1)
+
+
+def rows(window, table, cells):  # noqa: F811
+    """The text of these cells of each row."""
+    script = "return [...document.querySelectorAll(`#table-${arguments[0]} tbody tr`)].map(row => arguments[1].map(n => row.cells[n].innerText.trim()))"
+    return [tuple(cell.replace("\n", ", ") for cell in row) for row in window.run(script, table, cells)]
+
+
+def expect(read, wanted):
+    try:
+        eventually(lambda: read() == wanted, 60, interval=0.1)
+    except AssertionError:
+        assert read() == wanted
+
+
+def choose(window, name, value):  # noqa: F811
+    window.run("const menu = document.getElementsByName(arguments[0])[0]; menu.value = arguments[1]; menu.dispatchEvent(new Event('input'))", name, value)
+
+
+def test_the_command_line_and_the_web_ui_derive_the_same_services(own_master, agents, schedulers, window, tmp_path):  # noqa: F811
+    master = own_master()
+    scheduler = dev(schedulers, of=master).subscribe()
+    agent = agents(of=master, register=False, slave_id="S1", cpus=64, mem=65536)
+    populate(agent, [(scheduler, task_id, name, "TASK_RUNNING", {}) for task_id, (name, _) in SERVICES.items()])
+    wanted = {task_id: service for task_id, (_, service) in SERVICES.items()}
+    expect(lambda: {task["id"]: task["service"] for task in Mesos(tmp_path, master.address).json("task list")}, wanted)
+    window.open(f"http://{master.address}/#/services")
+    links = "return [...document.querySelectorAll('#table-services td:first-child a')].map(link => link.hash.split('?')[0].split('/').at(-1))"
+    expect(lambda: sorted(map(urllib.parse.unquote, window.run(links))), sorted(wanted.values()))
+
+
+def test_services_show_their_states_and_are_filtered_in_the_address(own_master, agents, schedulers, window):  # noqa: F811
+    master = own_master()
+    shop, batch = (dev(schedulers, of=master, name=name).subscribe() for name in ("shop", "batch"))
+    one, ten = (agents(of=master, register=False, slave_id=host, hostname=f"{host}.localhost") for host in ("node1", "node10"))
+    populate(one, [(shop, "web-1", "web-1", "TASK_RUNNING", {}), (shop, "odd", ODD, "TASK_RUNNING", {})])
+    populate(ten, [(shop, "web-2", "web-2", "TASK_RUNNING", {"healthy": False}), (shop, "web-3", "web-3", "TASK_RUNNING", {})])
+    populate(
+        agents(of=master, register=False, slave_id="S3"),
+        [(batch, "web-4", "web-4", "TASK_FAILED", {"timestamp": time.time() - 7200}), (batch, "etl", "etl", "TASK_RUNNING", {})],
+    )
+    window.open(f"http://{master.address}/#/services")
+
+    def listed():
+        return rows(window, "services", [0, 1, 3])
+
+    web, odd, etl = ("web", "shop", "2 running, 1 unhealthy"), (ODD, "shop", "1 running"), ("etl", "batch", "1 running")
+    expect(listed, [web, odd, etl])
+    assert window.run("return document.querySelector('.bar').ariaLabel") == web[2]
+    choose(window, "ended", "all")
+    expect(listed, [("web-4", "batch", "1 failed"), web, odd, etl])
+    choose(window, "framework", shop.framework_id)
+    expect(listed, [web, odd])
+    window.type("node1", into="agent")
+    expect(listed, [odd, ("web-1", "shop", "1 running")])
+    window.type("node10", into="agent")
+    choose(window, "state", "unhealthy")
+    address = window.run("return location.href")
+    window.new_tab()
+    window.open(address)
+    expect(listed, [("web", "shop", "1 running, 1 unhealthy")])
+    window.run("document.querySelector('.states a').focus()")
+    window.type(browser.TAB + browser.ENTER)
+    expect(lambda: rows(window, "tasks", [0]), [("web-2",)])
+    window.click("Services")
+    ten.status(shop.framework_id, "web-3", "TASK_FAILED")
+    expect(listed, [("web", "shop", "1 running, 1 unhealthy, 1 failed"), odd, etl])
+    window.click(ODD)
+    expect(lambda: rows(window, "tasks", [0]), [("odd",)])
+    assert window.run("return typeof harmed") == "undefined"
+
+
+def test_agents_show_bars_and_findings_and_findings_link_to_their_objects(own_master, agents, schedulers, window):  # noqa: F811
+    master = own_master()
+    shop = dev(schedulers, of=master, name="shop").subscribe()
+    busy = agents(of=master, register=False, slave_id="S1", hostname="busy.localhost", cpus=8)
+    populate(busy, [(shop, f"{name}-{number}", name, "TASK_RUNNING", {}) for name in ("web", "db") for number in range(6)])
+    eventually(lambda: http.get_json(master.address, "/tasks")["tasks"], 60)
+    for number in range(6):
+        busy.status(shop.framework_id, f"web-{number}", "TASK_FAILED")
+        shop.update_to(f"web-{number}", "TASK_FAILED")
+    old = agents(of=master, hostname="<b>old</b>")
+    disconnect(master, old)
+    window.open(f"http://{master.address}/#/agents?agents.sort=Host")
+    expect(lambda: rows(window, "agents", [0, 4, 5]), [("<b>old</b>", "0 % of 4", "0 % of 4 GB"), ("busy.localhost", "38 % of 8", "38 % of 4 GB")])
+    meter = "const bar = document.querySelectorAll('[role=meter]')[3]; return [bar.ariaLabel, bar.ariaValueNow, bar.firstChild.style.width]"
+    assert window.run(meter) == ["CPUs allocated", "38", "38%"]
+    eventually(lambda: "dead agents" in rows(window, "agents", [2])[0][0], 60, "the agent has its finding")
+    assert "dead agents" not in rows(window, "agents", [2])[1][0]
+    window.click("Mesos")
+    follow = "const link = [...document.querySelectorAll('.finding a')].find(a => a.hash.includes(arguments[0])); link?.click(); return !!link"
+    eventually(lambda: window.run(follow, f"#/agents/{old.slave_id}"), 60, "a finding links to the agent")
+    window.see("Agent <b>old</b>\nWarning: ")
+    window.click("Services")
+    window.click("crash loop", 60)
+    window.see("Service web\nWarning: ")
+    eventually(lambda: window.run(follow, "/tasks/web-"), 60, "a finding links to the task")
+    window.see("Task web\n")
+
+
+@long
+def test_a_large_cluster_is_drawn_before_its_stream_and_then_follows_it(own_master, agents, schedulers, window):  # noqa: F811
+    master = own_master()
+    shop = dev(schedulers, of=master, name="shop").subscribe()
+    nodes = [agents(of=master, register=False, slave_id=f"S{number}", cpus=1000, mem=1000000) for number in range(10)]
+    for number, node in enumerate(nodes):
+        populate(node, [(shop, f"web-{number}-{n}", "web", "TASK_RUNNING", {}) for n in range(1000)])
+    eventually(lambda: http.get_json(master.address, "/metrics/snapshot")["master/tasks_running"] == 10000, 120)
+    window.open(f"http://{master.address}/#/services")
+    window.see("10000 running", 120)
+    window.see("live", 120)
+    nodes[0].status(shop.framework_id, "web-0-0", "TASK_FAILED")
+    expect(lambda: rows(window, "services", [3]), [("9999 running, 1 failed",)])
+    assert window.run("return performance.getEntriesByType('resource').filter(r => r.name.endsWith('/frameworks')).length") == 1
+
+
+def phases(mesos):
+    return {task["id"]: task.get("launch_phase", {}).get("description") for task in mesos.json("task list")}
+
+
+def test_a_staging_task_shows_its_age_and_phase(own_master, daemons, window, tmp_path):  # noqa: F811
+    master = own_master()
+    agent = daemons(OurAgent(master.address, flags={"executor_registration_timeout": "10mins", "registration_backoff_factor": "10ms"})).start()
+    mesos, batch, executor = Mesos(tmp_path, master.address), Batch(master.address, "shop"), Peer()
+    framework = batch.scheduler.framework_id
+    batch.start("fine", "sleep 1000")
+
+    def silent(offer):
+        return custom_task("stuck", offer, framework, "", command={"value": "exec sleep 1000"})
+
+    before = time.time()
+    batch.accept(lambda offer: [{"type": "LAUNCH", "launch": {"task_infos": [silent(offer)]}}])
+    expect(lambda: phases(mesos), {"fine": None, "stuck": "waiting for the executor to register"})
+    phase = mesos.json("task show stuck --via master")["launch_phase"]
+    assert phase["phase"] == "registering"
+    assert 0 < phase["age"] < time.time() - before
+    assert "Phase: waiting for the executor to register (age " in mesos("task show stuck")
+    assert "waiting for the executor to register" in mesos("task list -o wide --timeout 60")
+    assert "Phase" not in mesos("task list -o wide fine")
+    window.open(f"http://{master.address}/")
+    window.see("staging for ")
+    window.see("waiting for the executor to register")
+    window.click("stuck")
+
+    registration = messages.internal("RegisterExecutorMessage", framework_id={"value": framework}, executor_id={"value": "custom"})
+    executor.send(f"slave(1)@{agent.address}", "mesos.internal.RegisterExecutorMessage", messages.encode(registration), "executor(1)")
+    expect(lambda: phases(mesos)["stuck"], "sent to the executor")
+    window.see("sent to the executor", 60)
+
+    agent.process.send_signal(signal.SIGSTOP)
+    try:
+        assert mesos.json("task list stuck")[0]["launch_phase"] == {"phase": "unknown", "description": "unknown: no answer from the agent", "age": None}
+    finally:
+        agent.process.send_signal(signal.SIGCONT)
+    agent.kill()
+    window.see("phase unknown: no answer from the agent", 60)
+    agent.start()
+    batch.scheduler.call("TEARDOWN")
+    batch.scheduler.close()
+    executor.close()
+
+
+@pytest.mark.parametrize("restricted", [False, pytest.param(True, marks=long)])
+def test_a_task_that_its_agent_lacks_is_not_received_unless_acls_may_hide_it(own_master, daemons, agents, schedulers, window, tmp_path, restricted):  # noqa: F811
+    master, elsewhere = own_master(), SimMaster()
+    acls = {"view_tasks": [{"principals": {"type": "ANY"}, "users": {"type": "NONE"}}] * restricted}
+    deaf = daemons(OurAgent(elsewhere.address, flags={"acls": json.dumps(acls), "registration_backoff_factor": "10ms"})).start(wait=False)
+    elsewhere.admit()
+    # The master sends to an agent that does not listen to it, as if its messages were lost.
+    speaker = agents(of=master, register=False, slave_id="S1")
+    speaker.peer.upid = lambda name: f"{name}@{deaf.address}"
+    populate(speaker, [(dev(schedulers, of=master).subscribe(), "lost", "lost", "TASK_STAGING", {})])
+    wanted = "unknown: not received, or hidden by the agent's ACLs" if restricted else "not yet received by the agent"
+    expect(lambda: phases(Mesos(tmp_path, master.address)), {"lost": wanted})
+    window.open(f"http://{master.address}/")
+    window.see(wanted, 60)
+    assert http.get(deaf.address, "/task-launch?task_id=lost").status == 400
+    elsewhere.close()
