@@ -66,7 +66,8 @@ def disconnect(master, agent):
 
 def rows(window, table, cells):  # noqa: F811
     """The text of these cells of each row."""
-    script = "return [...document.querySelectorAll(`#table-${arguments[0]} tbody tr`)].map(row => arguments[1].map(n => row.cells[n].innerText.trim()))"
+    script = """const rows = [...document.querySelectorAll(`#table-${arguments[0]} tbody tr`)]
+                return rows.map(row => arguments[1].map(n => row.cells[n].innerText.trim()))"""
     return [tuple(cell.replace("\n", ", ") for cell in row) for row in window.run(script, table, cells)]
 
 
@@ -78,7 +79,8 @@ def expect(read, wanted):
 
 
 def choose(window, name, value):  # noqa: F811
-    window.run("const menu = document.getElementsByName(arguments[0])[0]; menu.value = arguments[1]; menu.dispatchEvent(new Event('input'))", name, value)
+    script = "const menu = document.getElementsByName(arguments[0])[0]; menu.value = arguments[1]; menu.dispatchEvent(new Event('input'))"
+    window.run(script, name, value)
 
 
 def test_the_command_line_and_the_web_ui_derive_the_same_services(own_master, agents, schedulers, window, tmp_path):  # noqa: F811

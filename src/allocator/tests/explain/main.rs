@@ -69,7 +69,9 @@ impl Case {
             .sum();
         let usable = held.non_shared().to_unreserved();
         let is_enough = match self.wanted.scalar("ports") {
-            Some(_) => usable.contains_quantities(&self.wanted.quantities()),
+            Some(_) => usable
+                .non_revocable()
+                .contains_quantities(&self.wanted.quantities()),
             None => usable.contains(&self.wanted),
         };
         !held.is_empty() && is_enough

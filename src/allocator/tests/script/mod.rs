@@ -18,8 +18,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use allocator::{
-    AgentId, AgentOptions, Allocation, Allocator, FrameworkCapabilities, FrameworkId, FrameworkOptions, OfferConstraints,
-    Options, PatternLimits, Quota, SorterKind,
+    AgentId, AgentOptions, Allocation, Allocator, FrameworkCapabilities, FrameworkId,
+    FrameworkOptions, OfferConstraints, Options, PatternLimits, Quota, SorterKind,
 };
 use resources::{Attributes, ResourceLimits, ResourceQuantities, Resources};
 
@@ -37,19 +37,35 @@ pub struct Script {
 /// Runs the commands of `script` and compares what happens with the whole of it.
 #[track_caller]
 pub fn check(script: &str) {
-    let lines: Vec<&str> = script.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+    let lines: Vec<&str> = script
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty())
+        .collect();
     let mut run = Script::new();
     for command in lines.iter().filter_map(|line| line.strip_prefix("> ")) {
         run.command(command);
     }
     let expected = lines.join("\n") + "\n";
-    assert!(run.trace == expected, "expected:\n{expected}\nhappened:\n{}", run.trace);
+    assert!(
+        run.trace == expected,
+        "expected:\n{expected}\nhappened:\n{}",
+        run.trace
+    );
 }
 
 impl Script {
     pub fn new() -> Self {
-        let options = Options { shuffle_agents: false, min_allocatable_resources: Vec::new(), ..Options::default() };
-        Self { allocator: Allocator::new(options), now: Duration::ZERO, trace: String::new() }
+        let options = Options {
+            shuffle_agents: false,
+            min_allocatable_resources: Vec::new(),
+            ..Options::default()
+        };
+        Self {
+            allocator: Allocator::new(options),
+            now: Duration::ZERO,
+            trace: String::new(),
+        }
     }
 
     #[track_caller]
@@ -74,9 +90,21 @@ impl Script {
 
     fn print(&mut self, made: &[Allocation]) {
         for allocation in made {
-            let Allocation { framework, role, agent, resources } = allocation;
-            assert!(resources.iter().all(|r| r.allocation_role() == Some(role)), "{resources} is not all of {role}");
-            let _ = writeln!(self.trace, "{framework} {role} {agent} {}", resources.unallocated());
+            let Allocation {
+                framework,
+                role,
+                agent,
+                resources,
+            } = allocation;
+            assert!(
+                resources.iter().all(|r| r.allocation_role() == Some(role)),
+                "{resources} is not all of {role}"
+            );
+            let _ = writeln!(
+                self.trace,
+                "{framework} {role} {agent} {}",
+                resources.unallocated()
+            );
         }
     }
 
@@ -85,13 +113,24 @@ impl Script {
         match words.word(0) {
             "options" => self.allocator = Allocator::new(words.options()),
             "agent" => {
-                let used: Vec<_> = words.used().map(|(id, used)| (FrameworkId::from(id), used)).collect();
-                self.allocator.add_agent(first.into(), words.agent_options(), resources(words.word(2)), used);
+                let used: Vec<_> = words
+                    .used()
+                    .map(|(id, used)| (FrameworkId::from(id), used))
+                    .collect();
+                self.allocator.add_agent(
+                    first.into(),
+                    words.agent_options(),
+                    resources(words.word(2)),
+                    used,
+                );
             }
             "remove-agent" => self.allocator.remove_agent(&first.into()),
             "update-agent" => {
-                let total = Some(words.word(2)).filter(|text| *text != "same").map(resources);
-                self.allocator.update_agent(&first.into(), words.agent_options(), total);
+                let total = Some(words.word(2))
+                    .filter(|text| *text != "same")
+                    .map(resources);
+                self.allocator
+                    .update_agent(&first.into(), words.agent_options(), total);
             }
             "activate-agent" => self.allocator.activate_agent(&first.into()),
             "deactivate-agent" => self.allocator.deactivate_agent(&first.into()),
@@ -100,11 +139,19 @@ impl Script {
                 self.allocator.update_whitelist(hosts);
             }
             "framework" => {
-                let used: BTreeMap<AgentId, Resources> = words.used().map(|(id, used)| (id.into(), used)).collect();
+                let used: BTreeMap<AgentId, Resources> =
+                    words.used().map(|(id, used)| (id.into(), used)).collect();
                 let active = !words.has("inactive");
-                self.allocator.add_framework(first.into(), words.framework_options(), &used, active);
+                self.allocator.add_framework(
+                    first.into(),
+                    words.framework_options(),
+                    &used,
+                    active,
+                );
             }
-            "update-framework" => self.allocator.update_framework(&first.into(), words.framework_options()),
+            "update-framework" => self
+                .allocator
+                .update_framework(&first.into(), words.framework_options()),
             "remove-framework" => self.allocator.remove_framework(&first.into()),
             "activate-framework" => self.allocator.activate_framework(&first.into()),
             "deactivate-framework" => self.allocator.deactivate_framework(&first.into()),
@@ -114,17 +161,36 @@ impl Script {
             "unavailable" => self.allocator.update_unavailability(&first.into(), true),
             "available" => self.allocator.update_unavailability(&first.into(), false),
             "answer" => {
-                let refuse = words.value("refuse").map(|seconds| Duration::from_secs(seconds.parse().expect("seconds")));
-                self.allocator.inverse_offer_ended(&first.into(), &words.word(2).into(), refuse, self.now);
+                let refuse = words
+                    .value("refuse")
+                    .map(|seconds| Duration::from_secs(seconds.parse().expect("seconds")));
+                self.allocator.inverse_offer_ended(
+                    &first.into(),
+                    &words.word(2).into(),
+                    refuse,
+                    self.now,
+                );
             }
-            "weight" => self.allocator.update_weights([(first, words.word(2).parse().expect("weight"))]),
+            "weight" => self
+                .allocator
+                .update_weights([(first, words.word(2).parse().expect("weight"))]),
             "quota" => {
-                let limits = words.value("limits").map(|text| ResourceLimits::parse(text).expect("limits"));
-                let guarantees = words.value("guarantees").map(|text| ResourceQuantities::parse(text).expect("guarantees"));
-                let quota = Quota { guarantees: guarantees.unwrap_or_default(), limits: limits.unwrap_or_default() };
+                let limits = words
+                    .value("limits")
+                    .map(|text| ResourceLimits::parse(text).expect("limits"));
+                let guarantees = words
+                    .value("guarantees")
+                    .map(|text| ResourceQuantities::parse(text).expect("guarantees"));
+                let quota = Quota {
+                    guarantees: guarantees.unwrap_or_default(),
+                    limits: limits.unwrap_or_default(),
+                };
                 self.allocator.update_quotas([(first.to_owned(), quota)]);
             }
-            "order" => self.allocator.set_order(&allocator::Order { roles: words.tiers("roles"), frameworks: words.tiers("frameworks") }),
+            "order" => self.allocator.set_order(&allocator::Order {
+                roles: words.tiers("roles"),
+                frameworks: words.tiers("frameworks"),
+            }),
             "advance" => self.now += Duration::from_millis(first.parse().expect("milliseconds")),
             "interval" => return self.allocator.allocate_all(self.now),
             other => panic!("no command {other}"),
@@ -137,13 +203,20 @@ impl Script {
         let (framework, agent, role) = (words.word(1).into(), words.word(2).into(), words.word(3));
         let recovered = match words.word(4) {
             "all" => {
-                let held = self.allocator.agent_allocation(&agent).and_then(|all| all.get(&framework));
-                held.and_then(|held| held.allocations().get(role).cloned()).expect("something to recover")
+                let held = self
+                    .allocator
+                    .agent_allocation(&agent)
+                    .and_then(|all| all.get(&framework));
+                held.and_then(|held| held.allocations().get(role).cloned())
+                    .expect("something to recover")
             }
             text => resources(text).allocated(role),
         };
-        let refuse = words.value("refuse").map(|seconds| Duration::from_secs_f64(seconds.parse().expect("seconds")));
-        self.allocator.recover_resources(&framework, &agent, &recovered, refuse, self.now);
+        let refuse = words
+            .value("refuse")
+            .map(|seconds| Duration::from_secs_f64(seconds.parse().expect("seconds")));
+        self.allocator
+            .recover_resources(&framework, &agent, &recovered, refuse, self.now);
     }
 }
 
@@ -154,7 +227,9 @@ impl<'a> Words<'a> {
     /// `key=a,b>c`: `a` and `b` go before `c`.
     fn tiers<T: for<'b> From<&'b str>>(&self, key: &str) -> Vec<Vec<T>> {
         let tiers = self.value(key).into_iter().flat_map(|text| text.split('>'));
-        tiers.map(|tier| tier.split(',').map(T::from).collect()).collect()
+        tiers
+            .map(|tier| tier.split(',').map(T::from).collect())
+            .collect()
     }
 
     fn new(command: &'a str) -> Self {
@@ -170,7 +245,9 @@ impl<'a> Words<'a> {
     }
 
     fn values(&self, key: &'a str) -> impl Iterator<Item = &'a str> + '_ {
-        self.0.iter().filter_map(move |word| word.strip_prefix(key)?.strip_prefix('='))
+        self.0
+            .iter()
+            .filter_map(move |word| word.strip_prefix(key)?.strip_prefix('='))
     }
 
     fn value(&self, key: &'a str) -> Option<&'a str> {
@@ -192,12 +269,23 @@ impl<'a> Words<'a> {
     }
 
     fn options(&self) -> Options {
-        let sorter = |key| if self.value(key) == Some("random") { SorterKind::Random } else { SorterKind::Drf };
+        let sorter = |key| {
+            if self.value(key) == Some("random") {
+                SorterKind::Random
+            } else {
+                SorterKind::Drf
+            }
+        };
         Options {
             shuffle_agents: self.has("shuffle"),
-            seed: self.value("seed").map_or(0, |seed| seed.parse().expect("seed")),
+            seed: self
+                .value("seed")
+                .map_or(0, |seed| seed.parse().expect("seed")),
             min_allocatable_resources: self.value("min").map(minima).unwrap_or_default(),
-            fair_sharing_excluded_resource_names: self.value("exclude").map(split).unwrap_or_default(),
+            fair_sharing_excluded_resource_names: self
+                .value("exclude")
+                .map(split)
+                .unwrap_or_default(),
             filter_gpu_resources: !self.has("offer-gpus"),
             region: self.value("region").map(str::to_owned),
             role_sorter: sorter("roles"),
@@ -211,7 +299,8 @@ impl<'a> Words<'a> {
             hostname: self.value("host").unwrap_or(self.word(1)).to_owned(),
             region: self.value("region").map(str::to_owned),
             zone: self.value("zone").map(str::to_owned),
-            attributes: Attributes::parse(self.value("attributes").unwrap_or("")).expect("attributes"),
+            attributes: Attributes::parse(self.value("attributes").unwrap_or(""))
+                .expect("attributes"),
             multi_role: !self.has("old"),
             hierarchical_role: !self.has("old"),
         }
@@ -232,14 +321,19 @@ impl<'a> Words<'a> {
                 revocable_resources: caps.contains("revocable"),
                 reservation_refinement: caps.contains("refinement"),
             },
-            min_allocatable_resources: min.map(|(role, text)| (role.to_owned(), minima(text))).collect(),
+            min_allocatable_resources: min
+                .map(|(role, text)| (role.to_owned(), minima(text)))
+                .collect(),
             offer_constraints: self.value("wants").map(|text| Arc::new(constraints(text))),
         }
     }
 }
 
 fn split(text: &str) -> BTreeSet<String> {
-    text.split(',').filter(|word| !word.is_empty()).map(str::to_owned).collect()
+    text.split(',')
+        .filter(|word| !word.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 fn minima(text: &str) -> Vec<ResourceQuantities> {
@@ -251,7 +345,10 @@ fn minima(text: &str) -> Vec<ResourceQuantities> {
 
 /// `role@attribute=text`: only agents where the attribute is that text.
 pub fn constraints(text: &str) -> OfferConstraints {
-    let (role, (name, value)) = text.split_once('@').and_then(|(role, rest)| Some((role, rest.split_once('=')?))).expect("role@name=text");
+    let (role, (name, value)) = text
+        .split_once('@')
+        .and_then(|(role, rest)| Some((role, rest.split_once('=')?)))
+        .expect("role@name=text");
     let json = format!(
         r#"{{"role_constraints": {{"{role}": {{"groups": [{{"attribute_constraints": [
             {{"selector": {{"attribute_name": "{name}"}}, "predicate": {{"text_equals": {{"value": "{value}"}}}}}}]}}]}}}}}}"#
