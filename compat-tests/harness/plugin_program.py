@@ -65,11 +65,12 @@ def main(stubs: str, directory: str, kinds: list[str], version: int, source: str
     append(home / "starts.jsonl", pid=os.getpid(), version=version)
     sys.path[0] = stubs
     known: dict[str, dict[str, str]] = {}
-    functions = dict(grpc=grpc, os=os, time=time, DIRECTORY=home, PARAMETERS=known, module=module,
+    functions: dict[str, Any] = dict(grpc=grpc, os=os, time=time, DIRECTORY=home, PARAMETERS=known, module=module,
                      parameters=lambda context: known[module(context)],
                      Initialize=lambda request, context: dict(contract_version=1, kinds=kinds))
     exec(compile(source, "<the test's source>", "exec"), functions)
-    server = grpc.server(concurrent.futures.ThreadPoolExecutor(64), options=[("grpc.max_receive_message_length", -1)])
+    options = functions.get("OPTIONS", {"grpc.max_receive_message_length": -1})
+    server = grpc.server(concurrent.futures.ThreadPoolExecutor(functions.get("WORKERS", 64)), options=list(options.items()))
     for file in pathlib.Path(stubs, "mesos/plugin/v1").glob("*_pb2.py"):
         for service in importlib.import_module(f"mesos.plugin.v1.{file.stem}").DESCRIPTOR.services_by_name.values():
             methods = {method.name: grpc.unary_unary_rpc_method_handler(

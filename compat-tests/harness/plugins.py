@@ -64,7 +64,8 @@ class Plugin:
     """One module and its program. `source` defines a function `Method(request, context)` or `Service_Method` for each method.
 
     A function returns a dict, a message, None for an empty response, or bytes to send unchanged. It can use `grpc`, `os`, `time`,
-    `DIRECTORY`, `module(context)` and `parameters(context)`. `deadline` is the parameter `plugin_deadline`.
+    `DIRECTORY`, `module(context)` and `parameters(context)`. It can set the server's `WORKERS` and `OPTIONS`.
+    `deadline` is the parameter `plugin_deadline`.
     """
 
     def __init__(self, directory: pathlib.Path, name: str, kinds: Sequence[str], source: str = "",

@@ -166,6 +166,43 @@ def test_a_module_with_only_hooks_of_the_master_is_asked_once_for_each_hook(node
     assert "hook failed" not in node.agent.log()
 
 
+def test_a_mandatory_hook_fails_launches_and_no_running_task(node_with, hook):
+    hook.parameters["plugin_mandatory"] = "true"
+    node = node_with([hook.library()], hooks=hook.name)
+    node.run("old")
+    for method in (LABELS, ENVIRONMENT, "PostFetch"):
+        hook.behave(method, "reject")
+        node.launch_group("grouped") if method == LABELS else node.launch(method)
+        failed = node.reaches("grouped" if method == LABELS else method, "TASK_FAILED")
+        assert failed["reason"] == "REASON_CONTAINER_LAUNCH_FAILED"
+        assert f"rejected {method}: rejected by the test" in failed["message"]
+        hook.behave(method, "work")
+    hook.behave(STATUS, "reject")
+    node.launch_group("later")
+    node.reaches("later", "TASK_RUNNING")
+    node.kill("old")
+
+
+def test_secret_variables_of_hooks_and_isolators_are_delivered_or_reported(node_with, tmp_path):
+    plugin = Plugin(tmp_path, "both", ["HOOK", "ISOLATOR"], """
+        def secrets(name):
+            return [dict(name=name, type="SECRET", secret=dict(type="VALUE", value=dict(data=b"abc"))),
+                    dict(name=name + "_REFERENCE", type="SECRET", secret=dict(type="REFERENCE", reference=dict(name="db")))]
+
+        def DecorateExecutorEnvironment(request, context):
+            return dict(environment=dict(variables=[*request.executor.command.environment.variables, *secrets("HOOK")]))
+
+        def Prepare(request, context):
+            return dict(launch_info=dict(environment=dict(variables=secrets("ISOLATOR"))))
+    """)
+    node = node_with([plugin.library()], hooks=plugin.name, isolation=f"posix/cpu,{plugin.name}")
+    own = environment(OWN={"type": "VALUE", "value": {"data": base64.b64encode(b"own").decode()}})
+    node.run("t", {"value": 'test "$HOOK $ISOLATOR $OWN" = "abc abc own"', "environment": own}, "TASK_FINISHED")
+    node.logs('["HOOK_REFERENCE"] cannot be delivered')
+    node.logs('["ISOLATOR_REFERENCE"] cannot be delivered')
+    assert [plugin.metric(node.agent, f"errors/{error}") for error in ("invalid", "unimplemented")] == [2, 0]
+
+
 def resolver(tmp_path):
     """A built-in resolver that knows the secret `db`."""
     (tmp_path / "secrets").mkdir()

@@ -106,6 +106,19 @@ def test_claims_decide_about_changes_and_are_part_of_the_cache_key(site):
     assert update("eng/web", **admin) == 200
 
 
+def test_a_framework_is_authorized_with_the_claims_of_its_subscription(tmp_path):
+    plugin, names = auth.authorizer(tmp_path), auth.authenticator(tmp_path)
+    names.replace(auth.AUTHENTICATOR.replace('dict(group=headers["x-group"]) if "x-group" in headers else dict()', 'dict(group="builders")'))
+    set_policy(plugin, {"builders": [rule(False, "run_tasks", "root"), *EVERYTHING], "ops": []})
+    with master_with(plugin, names, http_framework_authenticators=names.name, authenticate_http_frameworks="true") as master:
+        with contextlib.closing(SimAgent(master.address, task_reply="TASK_RUNNING")) as agent, framework(master, principal="ops") as scheduler:
+            agent.register()
+            offer = scheduler.subscribe().offers(seconds=60)[0]
+            scheduler.launch([offer], [as_user(user, offer, user) for user in ("root", "www")])
+            assert scheduler.update("root", "TASK_ERROR", seconds=60)["reason"] == "REASON_TASK_UNAUTHORIZED"
+            scheduler.update("www", "TASK_RUNNING", seconds=60)
+
+
 INVALID = {
     "unknown-action": ([rule(False, "run_task"), *EVERYTHING], 0),
     "objects-of-flags": ([rule(False, "view_flags", "a"), *EVERYTHING], 0),

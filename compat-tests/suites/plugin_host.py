@@ -90,6 +90,16 @@ def test_the_children_of_a_program_that_never_listens_end_with_the_daemon(master
     assert not pathlib.Path(socket).parent.exists()
 
 
+def test_a_child_in_its_own_session_can_still_write_after_the_daemon_has_ended(master_with, tmp_path):
+    child = f"touch {tmp_path}/started; while [ ! -e {tmp_path}/go ]; do sleep 0.05; done; seq 100000 && seq 100000 >&2 && touch {tmp_path}/done"
+    write_atomically(tmp_path / "wrapper", f"#!/bin/sh\nsetsid timeout 300 sh -c '{child}' &\nexec sleep 1000\n", 0o755)
+    master = master_with(library(tmp_path / "wrapper"))
+    eventually((tmp_path / "started").exists, 60, "the child has started")
+    master.kill()
+    (tmp_path / "go").touch()
+    eventually((tmp_path / "done").exists, 60, "the child has written more than a pipe holds")
+
+
 @pytest.mark.parametrize("content, mode, cause", [
     (b"\xef\xbb\xbf#!/bin/sh\n", 0o755, "byte-order mark"),
     (b"#!/bin/sh\r\n", 0o755, "Windows line endings"),

@@ -135,6 +135,7 @@ def test_a_failure_during_recovery_destroys_nothing(node_of, isolator):
     isolator.behave("Recover", "reject")
     node.restart_agent()
     assert "rejected by the test" in node.run("new", state="TASK_FAILED")["message"]
+    assert isolator.metric(node.agent, "up") == 0
     isolator.behave("Recover", "work")
     node.run("later", "true", "TASK_FINISHED")
     [told] = isolator.calls("Recover")[-1]["containers"]
@@ -142,6 +143,16 @@ def test_a_failure_during_recovery_destroys_nothing(node_of, isolator):
     assert told["pid"] == running["container_status"]["executor_pid"]
     node.kill("t")
     called_for(node, isolator, "Cleanup", container_of(running))
+
+
+@long
+def test_updates_keep_the_address_while_the_isolator_is_down_after_an_agent_restart(node_of, isolator):
+    node = node_of(isolator)
+    running = node.run("t")
+    isolator.behave("Initialize", "crash")
+    node.restart_agent()
+    assert address(running["container_status"]) == "10.0.0.1"
+    assert node.kill("t")["container_status"]["network_infos"] == running["container_status"]["network_infos"]
 
 
 @long

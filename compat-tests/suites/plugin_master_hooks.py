@@ -1,16 +1,20 @@
 """The master's hooks as plug-ins: what they change, the order of calls while they wait, and their failures."""
 import concurrent.futures
+import os
+import re
+import subprocess
+import sys
 
 import pytest
 
 from harness import http
 from harness.cluster import BIN_DIR, Cluster, OurAgent, OurMaster
 from harness.long import long
-from harness.messages import internal, resources
+from harness.messages import REPOSITORY, internal, resources
 from harness.pid_scheduler import PidScheduler
 from harness.plugins import Plugin, modules
 from harness.tasks import command_task
-from harness.v1_tasks import MULTI, NO_FILTER, dev, group, shown, task
+from harness.v1_tasks import MULTI, NO_FILTER, dev, group, shown, task, with_executor
 from harness.waiting import eventually
 
 pytestmark = pytest.mark.ours_only("Apache Mesos has no plug-in programs")
@@ -79,6 +83,7 @@ def test_modules_decorate_tasks_and_groups_in_order_and_learn_of_lost_agents(mas
     assert (recorded["resources"]["disk"], recorded["labels"]) == (10, [{"key": "own"}])
     assert {one["name"] for one in first.calls("DecorateLaunchResources")[0]["agent_resources"]} == {"cpus", "mem", "disk", "ports"}
     assert len(second.calls("DecorateLaunchResources")) == 1, "a missing hook is called once"
+    assert second.metric(master, "errors/unimplemented") == 0
 
     driver = drivers(master)
     offer = driver.offers(seconds=SECONDS)[0]
@@ -143,6 +148,81 @@ def test_a_module_with_only_agent_hooks_changes_nothing(master_with, agents, sch
     scheduler.launch(offers, [task("t", offers[0])])
     assert decorations(agent.wait("RunTaskMessage", seconds=SECONDS).task) == ([], 0)
     assert "Skipping a master hook" not in master.log()
+
+
+def example(root):
+    """Installs the manual's example below `root`, and returns the master's flags and environment."""
+    page = (REPOSITORY / "docs/plugins/master-hooks.md").read_text()
+    blocks = dict(re.findall(r"(?ms)^```(\w+)\n(.*?)^```", page))
+    subprocess.run([REPOSITORY / "scripts/packaging/bindings", root], check=True)
+    directory = root / "opt/registry"
+    directory.mkdir(parents=True)
+
+    def here(text):
+        return re.sub("/opt/registry|/usr/include", lambda path: f"{root}{path[0]}", text)
+    (directory / "registry.py").write_text(blocks["python"])
+    # The default deadline is too short for a busy test machine.
+    patient = '"parameters": [{"key": "plugin_deadline", "value": "60secs"},'
+    (directory / "modules.json").write_text(here(blocks["json"]).replace('"parameters": [', patient))
+    environment = {"PATH": f"{os.path.dirname(sys.executable)}:{os.environ['PATH']}"}
+    subprocess.run(["sh", "-ec", here(blocks["console"])], env=environment, check=True)
+    return dict(re.findall(r"--(\w+)=(\S+)", here(re.search("Start each master with `(.*?)`", page)[1]))), environment
+
+
+def in_image(name):
+    return {"type": "MESOS", "mesos": {"image": {"type": "DOCKER", "docker": {"name": name}}}}
+
+
+def cpus(offer):
+    return sum(one["scalar"]["value"] for one in offer["resources"] if one["name"] == "cpus")
+
+
+def test_the_example_of_the_manual_rejects_foreign_images(daemons, agents, schedulers, tmp_path):
+    flags, environment = example(tmp_path)
+    master = daemons(OurMaster(dict(flags, allocation_interval="50ms"), environment=environment)).start()
+    agent, scheduler = agents(of=master), dev(schedulers, of=master).subscribe()
+    offer = scheduler.offers(seconds=SECONDS)[0]
+    foreign, ours = in_image("registry.example.org.test/web"), in_image("registry.example.org/web")
+    volume = {"container_path": "v", "mode": "RO", "image": foreign["mesos"]["image"]}
+    tasks = [task("mesos", offer, container=foreign), task("docker", offer, container={"type": "DOCKER", "docker": {"image": "alpine"}}),
+             task("volume", offer, container=dict(ours, volumes=[volume])), with_executor(scheduler, offer, container=foreign),
+             task("ours", offer, container=ours)]
+    by_task = group(scheduler, offer, task_group={"tasks": [task("g1", offer), task("g2", offer, container=foreign)]})
+    by_executor = group(scheduler, offer, task_group={"tasks": [task("g3", offer)]})
+    by_executor["executor"]["container"] = foreign
+    since = scheduler.mark()
+    groups = [{"type": "LAUNCH_GROUP", "launch_group": one} for one in (by_task, by_executor)]
+    scheduler.accept([offer], [*groups, {"type": "LAUNCH", "launch": {"task_infos": tasks}}], filters=NO_FILTER)
+
+    for name, culprit in dict(mesos="mesos", docker="docker", volume="volume", t="t", g1="g2", g2="g2", g3="g3").items():
+        status = scheduler.update(name, "TASK_ERROR", seconds=SECONDS)
+        image = "alpine" if name == "docker" else "registry.example.org.test/web"
+        assert status["message"] == f"Hook 'org_example_Registry' rejected task '{culprit}': {image} is not from registry.example.org/"
+        assert status["reason"] == ("REASON_TASK_GROUP_INVALID" if name.startswith("g") else "REASON_TASK_INVALID")
+    assert agent.wait("RunTaskMessage", seconds=SECONDS).task.name == "ours"
+    assert not agent.received("RunTaskGroupMessage")
+    assert cpus(scheduler.offers(since, SECONDS)[0]) == cpus(offer) - 0.5
+
+
+@pytest.mark.parametrize("failure, cause", [
+    ("reject", "rejected by the test"), pytest.param("crash", "is down", marks=long), pytest.param("hang", "did not answer", marks=long),
+    pytest.param("negative", "invalid resources", marks=long),
+])
+def test_a_mandatory_hook_that_fails_launches_nothing(master_with, agents, schedulers, tmp_path, failure, cause):
+    plugin = Plugin(tmp_path, "hook", ["HOOK"], ALL_HOOKS, {"plugin_mandatory": "true"}, deadline="500ms" if failure == "hang" else "60secs")
+    if failure == "negative":
+        (plugin.directory / "negative").touch()
+    else:
+        plugin.behave("DecorateLaunchResources", failure)
+    master = master_with(plugin)
+    agent, scheduler = agents(of=master), dev(schedulers, of=master).subscribe()
+    offer = scheduler.offers(seconds=SECONDS)[0]
+    since = scheduler.mark()
+    scheduler.launch([offer], [task("a", offer), task("b", offer)], filters=NO_FILTER)
+    for name in "ab":
+        assert cause in scheduler.update(name, "TASK_DROPPED", seconds=SECONDS)["message"]
+    assert cpus(scheduler.offers(since, SECONDS)[0]) == cpus(offer)
+    assert not agent.received("RunTaskMessage")
 
 
 class Site:
