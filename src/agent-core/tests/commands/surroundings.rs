@@ -110,6 +110,8 @@ impl Script {
             "sandbox-left" => world.event(Event::SandboxLeft { path: line.word(1)?.to_owned() }),
             "sandbox-taken" => world.event(Event::SandboxTaken { path: line.word(1)?.to_owned() }),
             "newest-hook-answers" => world.answer_hook(world.hook_answers.len() - 1),
+            "oldest-label-hook-fails" => world.fail_label_hook(),
+            "isolator-address" => world.isolator_address = Some(line.word(1)?.to_owned()),
             "hooks-answer" => world.answer_hooks(),
             "hold-stores" => world.hold_stores = true,
             "release-stores" => world.release_stores(),

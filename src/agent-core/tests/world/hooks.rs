@@ -63,6 +63,15 @@ impl World {
         self.event(answer);
     }
 
+    /// As a mandatory hook.
+    pub fn fail_label_hook(&mut self) {
+        let Event::TaskLabels { ticket, .. } = self.hook_answers.remove(0) else {
+            panic!("the oldest call is not for labels");
+        };
+        let message = "The hook is down".to_owned();
+        self.event(Event::TaskLabelsFailed { ticket, message });
+    }
+
     pub fn answer_hooks(&mut self) {
         while !self.hook_answers.is_empty() {
             self.answer_hook(0);

@@ -41,6 +41,8 @@ pub struct World {
     pub fail_updates: Option<String>,
     /// While set, all containers have exceeded their memory limit, with this text.
     pub out_of_memory: Option<String>,
+    /// What an isolator plug-in reports for all containers: an address, or `pending`.
+    pub isolator_address: Option<String>,
     /// The latest one that the agent asked for.
     pub authentication_attempt: u64,
     /// While set, path removals are not reported.
@@ -88,6 +90,7 @@ impl World {
             fail_sandboxes: None,
             fail_updates: None,
             out_of_memory: None,
+            isolator_address: None,
             authentication_attempt: 0,
             hold_removals: false,
             held_removals: Vec::new(),
@@ -286,10 +289,16 @@ impl World {
                 vec![Event::ResourcesUpdated { ticket, result }]
             }
             Effect::QueryContainerStatus { ticket, container } => {
+                let pending = self.isolator_address.as_deref() == Some("pending");
+                let network = self.isolator_address.clone().filter(|_| !pending).map(|ip| mesos::NetworkInfo {
+                    ip_addresses: vec![mesos::network_info::IpAddress { ip_address: Some(ip), ..Default::default() }],
+                    ..Default::default()
+                });
                 let status = self.containers.contains_key(&container).then(|| {
                     Box::new(mesos::ContainerStatus {
                         container_id: Some(container.to_proto()),
                         executor_pid: Some(42),
+                        network_infos: network.into_iter().collect(),
                         ..mesos::ContainerStatus::default()
                     })
                 });
@@ -298,7 +307,8 @@ impl World {
                     let limitation = mesos::slave::ContainerLimitation { message: Some(text), reason, resources: Vec::new() };
                     Event::LimitExceeded { ticket, limitation: Box::new(limitation) }
                 });
-                exceeded.into_iter().chain([Event::ContainerStatus { ticket, status }]).collect()
+                let incomplete = pending.then_some(Event::ContainerStatusIncomplete { ticket });
+                exceeded.into_iter().chain(incomplete).chain([Event::ContainerStatus { ticket, status }]).collect()
             }
             Effect::Hook(call) => {
                 self.hook_answers.extend(hooks::answer(call));
