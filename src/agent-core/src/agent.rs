@@ -18,6 +18,7 @@ mod executor_call;
 mod executor_info;
 mod executor_launched;
 mod executor_terminated;
+mod force;
 mod framework_message;
 mod garbage;
 mod hooks;
@@ -170,6 +171,7 @@ pub struct Agent {
     /// Ended tasks that a drain does not wait for, because the master may not list them.
     possibly_forgotten: std::collections::BTreeSet<(ContainerId, TaskId)>,
     drain_start: Option<Time>,
+    drain_deadline: Option<force::DrainDeadline>,
 
     pub(crate) updates: TaskStatusUpdateManager,
     pub(crate) gc: GarbageCollector,
@@ -241,6 +243,7 @@ impl Agent {
             drain_config: None,
             possibly_forgotten: Default::default(),
             drain_start: None,
+            drain_deadline: None,
             updates: TaskStatusUpdateManager::paused_from_the_start(),
             gc: GarbageCollector::default(),
             max_allowed_age: crate::gc::max_allowed_age(config.gc_delay, config.gc_disk_headroom, 0.0),
@@ -385,6 +388,7 @@ impl Agent {
             IncomingMessage::StatusUpdate(m) => self.status_update_message(*m),
             IncomingMessage::ExecutorToFramework(m) => self.executor_to_framework(&m),
             IncomingMessage::Shutdown(m) => self.shutdown(Some(from), m.message.as_deref().unwrap_or_default()),
+            IncomingMessage::DestroyExecutor(m) => self.destroy_requested(from, &m.0),
             IncomingMessage::DrainSlave(m) => self.drain_requested(m.config),
             IncomingMessage::PingSlave(m) => self.ping(from, m.connected),
         }
@@ -411,6 +415,7 @@ impl Agent {
                 Timer::ExecutorReregistration => self.executor_reregistration_timed_out(),
                 Timer::Reconnect { framework, executor } => self.reconnect_again(&framework, &executor),
                 Timer::OperationStatus { operation, next } => self.report_operation(operation, next),
+                Timer::DrainDeadline => self.drain_deadline_passed(),
                 Timer::CheckDiskUsage => self.effects.push(Effect::QueryDiskUsage),
             }
         }

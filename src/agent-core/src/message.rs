@@ -26,6 +26,7 @@ proto::message_set! {
         StatusUpdate(m::StatusUpdateMessage),
         ExecutorToFramework(m::ExecutorToFrameworkMessage),
         Shutdown(m::ShutdownMessage),
+        DestroyExecutor(validation::destroy_executor::DestroyExecutor),
         DrainSlave(m::DrainSlaveMessage),
         PingSlave(m::PingSlaveMessage),
     }

@@ -33,6 +33,8 @@ pub(crate) enum Timer {
     Reconnect { framework: FrameworkId, executor: ExecutorId },
     /// Sends the status of an operation again; `next` is the interval after that.
     OperationStatus { operation: crate::ids::Uuid, next: stout::Duration },
+    /// Built-in executors should have obeyed the `max_grace_period` of the drain by now.
+    DrainDeadline,
     /// Looks how full the disk is.
     CheckDiskUsage,
 }

@@ -5,6 +5,7 @@
 mod attach;
 mod containers;
 mod describe;
+mod docker_session;
 mod endpoints;
 mod executor;
 mod limit;

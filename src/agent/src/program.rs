@@ -35,7 +35,7 @@ pub fn main() -> ExitCode {
 }
 
 async fn run(flags: &Loaded<AgentFlags>, plan: Plan, log: LogControl) -> Result<Ended, StartError> {
-    if let Some(subsystems) = &flags.cgroups.agent_subsystems {
+    if let Some(subsystems) = &flags.cgroups.agent_controllers() {
         containerizer::cgroups::enter(&plan.containers.cgroups, subsystems).map_err(StartError::Cgroups)?;
     }
     // Before the node listens: who finds the agent may signal it.

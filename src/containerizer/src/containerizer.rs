@@ -241,6 +241,7 @@ pub(crate) struct Shared {
     pub cache: Arc<Cache>,
     queues: Arc<Queues>,
     pub timelines: crate::timeline::History,
+    pub sessions: docker::session::Sessions,
     containers: Mutex<HashMap<String, Arc<Container>>>,
     notices: mpsc::UnboundedSender<Notice>,
 }
@@ -332,6 +333,7 @@ impl Containerizer {
             cache,
             queues: Queues::new(config.queue_limits),
             timelines: Default::default(),
+            sessions: Default::default(),
             launcher: Launcher::new(&config).map_err(|error| failed(format!("Failed to create launcher: {error}")))?,
             isolators: isolation::create(&config, &provisioner).map_err(failed)?,
             provisioner,

@@ -18,6 +18,7 @@ pub(crate) mod life;
 pub(crate) mod recovery;
 pub(crate) mod resources;
 mod scope;
+pub(crate) mod session;
 mod unprivileged;
 mod user;
 
@@ -29,6 +30,8 @@ use proto::mesos::Parameter;
 use proto::mesos::internal::ContainerDnsInfo;
 use stout::Duration;
 use tokio::sync::broadcast;
+
+pub use self::session::{SessionError, SessionUser};
 
 /// From the agent's flags that begin with `--docker`, and their kin.
 #[derive(Debug, Clone)]
@@ -45,6 +48,8 @@ pub struct Settings {
     pub kill_orphans: bool,
     /// `--docker_unprivileged`
     pub unprivileged: bool,
+    /// Whether debug sessions may run in containers: `--agent_subsystems=container_exec`.
+    pub sessions: bool,
     /// Where the sandbox is in containers.
     pub sandbox_directory: String,
     /// The image with `mesos-docker-executor` for an agent that is in a container itself: the executors of tasks are in one each, too,

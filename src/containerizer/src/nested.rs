@@ -12,6 +12,7 @@ use proto::mesos::{ContainerInfo, container_info};
 use tokio::net::UnixStream;
 
 use crate::containerizer::{Containerizer, LaunchRequest, Owner, State};
+use crate::docker::SessionError;
 use crate::recovery::launched_with;
 use crate::{ContainerId, checkpoint, paths, sandbox};
 
@@ -87,6 +88,9 @@ impl Containerizer {
         if let Some(container) = container {
             return Ok(Some(container.ended().await));
         }
+        if let Some(session) = self.shared.sessions.get(&name) {
+            return Ok(Some(session.ended().await));
+        }
         if id.parent.is_none() {
             return Ok(None);
         }
@@ -96,6 +100,13 @@ impl Containerizer {
 
     /// Sends a signal to a container's first process; one that has none yet is ended. `false` if it is unknown.
     pub fn kill(&self, id: &ContainerId, signal: i32) -> Result<bool, String> {
+        if let Some(session) = self.shared.sessions.get(&id.to_string()) {
+            if signal != libc::SIGKILL {
+                return Err(SessionError::Unsupported("signals other than SIGKILL").to_string());
+            }
+            session.doom();
+            return Ok(!session.has_ended());
+        }
         let Some(container) = self.shared.containers().get(&id.to_string()).cloned() else { return Ok(false) };
         if container.docker.is_some() {
             return Err("Unsupported".to_owned());
@@ -121,13 +132,20 @@ impl Containerizer {
         if let Some(container) = self.shared.containers().get(&id.to_string()) {
             container.doom();
         }
+        if let Some(session) = self.shared.sessions.get(&id.to_string()) {
+            session.doom();
+        }
     }
 
     /// Removes what is left of a container that has ended: its sandbox, and how it ended. Blocks.
     pub fn remove(&self, id: &ContainerId) -> Result<(), String> {
         let name = id.to_string();
-        if self.shared.containers().contains_key(&name) {
+        let session = self.shared.sessions.get(&name);
+        if self.shared.containers().contains_key(&name) || session.as_ref().is_some_and(|session| !session.has_ended()) {
             return Err("Nested container has not terminated yet".to_owned());
+        }
+        if session.is_some() {
+            return Ok(());
         }
         if id.parent.is_none() {
             return remove("sandbox", &paths::standalone_sandbox(&self.shared.config.work_dir, &name));
@@ -142,6 +160,9 @@ impl Containerizer {
     /// Connects to a container's I/O switchboard.
     pub async fn attach(&self, id: &ContainerId) -> Result<UnixStream, String> {
         let name = id.to_string();
+        if let Some(session) = self.shared.sessions.get(&name) {
+            return session.connect().await.map_err(|error| error.to_string());
+        }
         let container = self.shared.containers().get(&name).cloned();
         let container = container.ok_or_else(|| format!("Unknown container {name}"))?;
         if container.docker.is_some() {

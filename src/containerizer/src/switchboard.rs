@@ -53,6 +53,8 @@ pub struct Switchboard {
     process: Weak<Watch>,
     /// `Some` once it has ended, with its wait status if that is known.
     ended: watch::Receiver<Option<Option<i32>>>,
+    /// Known if this agent started it.
+    socket: Option<PathBuf>,
 }
 
 /// Both ends of what is between a container and its switchboard.
@@ -101,16 +103,29 @@ impl Switchboard {
         config: &ContainerConfig,
         output: &Output,
     ) -> Result<(Switchboard, ContainerIo), String> {
+        let directory = runtime.join(paths::SWITCHBOARD);
+        std::fs::create_dir_all(&directory).map_err(|error| {
+            format!("Error creating 'IOSwitchboard' checkpoint directory: {}", stout::strerror(&error))
+        })?;
+        let (switchboard, io) = Switchboard::start_unrecorded(settings, config, output)?;
+        let socket = switchboard.socket.as_deref().map(Path::to_string_lossy).unwrap_or_default().into_owned();
+        for (name, text) in [(paths::SOCKET, socket), (paths::PID, switchboard.pid.to_string())] {
+            checkpoint::write(&directory.join(name), text.as_bytes()).map_err(|error| {
+                switchboard.signal(Signal::SIGKILL);
+                format!("Failed to checkpoint container's io switchboard {name}: {}", stout::strerror(&error))
+            })?;
+        }
+        Ok((switchboard, io))
+    }
+
+    /// As [`Switchboard::start`], but a later agent cannot take it over.
+    pub fn start_unrecorded(settings: &Config, config: &ContainerConfig, output: &Output) -> Result<(Switchboard, ContainerIo), String> {
         let tty = config.container_info.as_ref().is_some_and(|info| info.tty_info.is_some());
         let wires = if tty {
             terminal(config.user.as_deref())?
         } else {
             pipes().map_err(|error| format!("Failed to create pipes: {}", stout::strerror(&error)))?
         };
-        let directory = runtime.join(paths::SWITCHBOARD);
-        std::fs::create_dir_all(&directory).map_err(|error| {
-            format!("Error creating 'IOSwitchboard' checkpoint directory: {}", stout::strerror(&error))
-        })?;
         let socket = format!("/tmp/mesos-io-switchboard-{}", uuid::Uuid::new_v4());
         let number = |index: usize| wires.switchboard.get(index).or(wires.switchboard.first()).map_or(-1, |fd| fd.as_raw_fd());
         let program = settings.launcher_dir.join("mesos-io-switchboard");
@@ -143,14 +158,7 @@ impl Switchboard {
         .map_err(|error| format!("Failed to create io switchboard server process: {}", stout::strerror(&error)))?;
         tracing::info!("Created I/O switchboard server (pid: {pid}) listening on socket file '{socket}'");
         let handle = Handle::open(pid).map_err(|error| stout::strerror(&error))?;
-        let switchboard = Switchboard::watched(handle);
-        for (name, text) in [(paths::SOCKET, socket), (paths::PID, pid.to_string())] {
-            checkpoint::write(&directory.join(name), text.as_bytes()).map_err(|error| {
-                switchboard.signal(Signal::SIGKILL);
-                format!("Failed to checkpoint container's io switchboard {name}: {}", stout::strerror(&error))
-            })?;
-        }
-        Ok((switchboard, wires.container))
+        Ok((Switchboard { socket: Some(socket.into()), ..Switchboard::watched(handle) }, wires.container))
     }
 
     /// Takes one over that an earlier agent started; `None` if there is none, or it has ended.
@@ -170,7 +178,7 @@ impl Switchboard {
             handle.ended().await;
             ending.send_replace(Some(handle.reap()));
         });
-        Switchboard { pid, process, ended }
+        Switchboard { pid, process, ended, socket: None }
     }
 
     fn signal(&self, signal: Signal) {
@@ -199,6 +207,15 @@ impl Switchboard {
 
     /// Lets it end after its container, and removes its socket.
     pub async fn end(&self, runtime: &Path) {
+        self.end_at(socket(runtime)).await;
+    }
+
+    /// As [`Switchboard::end`], after [`Switchboard::start_unrecorded`].
+    pub async fn end_unrecorded(&self) {
+        self.end_at(self.socket.clone()).await;
+    }
+
+    async fn end_at(&self, socket: Option<PathBuf>) {
         for (patience, signal) in [(GRACE_PERIOD, Signal::SIGTERM), (PATIENCE, Signal::SIGKILL)] {
             if tokio::time::timeout(patience, self.ended()).await.is_ok() {
                 break;
@@ -207,14 +224,23 @@ impl Switchboard {
             self.signal(signal);
         }
         self.ended().await;
-        if let Some(socket) = socket(runtime) {
+        if let Some(socket) = socket {
             let _ = std::fs::remove_file(socket);
         }
     }
 
     /// Connects to it, once it listens.
     pub async fn connect(&self, runtime: &Path) -> Result<tokio::net::UnixStream, String> {
-        let socket = socket(runtime).ok_or("Failed to get the io switchboard address: Not found")?;
+        self.connect_to(socket(runtime)).await
+    }
+
+    /// As [`Switchboard::connect`], after [`Switchboard::start_unrecorded`].
+    pub async fn connect_unrecorded(&self) -> Result<tokio::net::UnixStream, String> {
+        self.connect_to(self.socket.clone()).await
+    }
+
+    async fn connect_to(&self, socket: Option<PathBuf>) -> Result<tokio::net::UnixStream, String> {
+        let socket = socket.ok_or("Failed to get the io switchboard address: Not found")?;
         let deadline = tokio::time::Instant::now() + PATIENCE;
         while !socket.exists() {
             if self.ended.borrow().is_some() {

@@ -29,7 +29,7 @@ pub struct Invocation {
 
 impl Docker {
     /// The command with its arguments, the program's name in front.
-    fn command<'a>(&self, rest: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    pub(crate) fn command<'a>(&self, rest: impl IntoIterator<Item = &'a str>) -> Vec<String> {
         let first = [self.path.clone(), "-H".to_owned(), format!("unix://{}", self.socket)];
         first.into_iter().chain(rest.into_iter().map(str::to_owned)).collect()
     }

@@ -13,6 +13,7 @@ mod end;
 mod limits;
 mod run;
 mod secrets;
+mod session;
 
 pub use client::{Docker, Invocation, is_not_found, parse_devices, parse_processes};
 pub use container::{Container, container_id, container_name, stop_signal};
@@ -20,3 +21,4 @@ pub use end::End;
 pub use limits::{Limits, Most};
 pub use run::{Run, network::networks_of_status, variables::can_hide};
 pub use secrets::without_secrets;
+pub use session::{Session, configured_user};

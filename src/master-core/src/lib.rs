@@ -58,7 +58,7 @@ pub use event::{ContentType, Event, NewStream};
 pub use fields::Fields;
 pub use hints::Allowance;
 pub use master::Master;
-pub use operator::{KillTask, OperatorCall};
+pub use operator::{Force, KillTask, OperatorCall};
 pub use message::{IncomingMessage, OutgoingMessage};
 pub use permissions::{Grant, Grantee};
 pub use resources::Resources;

@@ -83,5 +83,6 @@ proto::message_set! {
         StatusUpdateAcknowledgement(m::StatusUpdateAcknowledgementMessage),
         Shutdown(m::ShutdownMessage),
         DrainSlave(m::DrainSlaveMessage),
+        DestroyExecutor(validation::destroy_executor::DestroyExecutor),
     }
 }

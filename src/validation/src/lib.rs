@@ -6,6 +6,7 @@
 pub mod call;
 pub mod command;
 pub mod container;
+pub mod destroy_executor;
 pub mod id;
 pub mod secrets;
 pub mod uuid;

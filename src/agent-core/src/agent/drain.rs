@@ -36,6 +36,7 @@ impl Agent {
         let longest = config.max_grace_period;
         self.drain_config = Some(Arc::new(config));
         self.drain_start = Some(self.wall);
+        self.set_drain_deadline(longest);
         for (id, framework) in self.frameworks.clone() {
             for pending in &framework.pending {
                 if let Some(task) = pending.tasks.first() {
@@ -84,6 +85,7 @@ impl Agent {
         self.store(vec![Write::DrainConfig { slave, config: None }], Continuation::Written("DrainConfig"));
         self.drain_config = None;
         self.drain_start = None;
+        self.set_drain_deadline(None);
     }
 
     /// The agent is not told of its reactivation, so it must not wait for a task that the master no longer lists.

@@ -126,7 +126,7 @@ impl Agent {
 
     /// Checks an update and completes it.
     fn admit(
-        &self,
+        &mut self,
         update: &mut StatusUpdate,
         framework: &FrameworkId,
         source: &UpdateSource,
@@ -146,6 +146,9 @@ impl Agent {
         update.status.source = Some(said_by as i32);
         if let Some(executor) = &update.executor_id {
             update.status.executor_id = Some(executor.clone());
+        }
+        if *source != UpdateSource::Agent {
+            self.executor_reported(framework, &mut update.status);
         }
         let framework = self.frameworks.get(framework).ok_or("unknown framework")?;
         if framework.state == FrameworkState::Terminating {

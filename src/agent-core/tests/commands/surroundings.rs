@@ -46,6 +46,10 @@ impl Script {
                 executor_id: Some(mesos::ExecutorId { value: word(3)? }),
             }
             .into(),
+            "destroy-executor" => {
+                let target = validation::destroy_executor::Target { framework: word(2)?, executor: word(3)?, task: word(4)? };
+                validation::destroy_executor::DestroyExecutor(target).into()
+            }
             "shutdown" => m::ShutdownMessage { message: None }.into(),
             "update-framework" => m::UpdateFrameworkMessage {
                 framework_id: framework_id(2)?,
@@ -115,6 +119,7 @@ impl Script {
             "hooks-answer" => world.answer_hooks(),
             "hold-stores" => world.hold_stores = true,
             "release-stores" => world.release_stores(),
+            "hold-destroys" => world.hold_destroys = true,
             "hold-removals" => world.hold_removals = true,
             "finish-removal" => world.finish_removal(),
             "release-removals" => world.release_removals(),

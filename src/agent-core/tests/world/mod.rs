@@ -47,6 +47,8 @@ pub struct World {
     pub authentication_attempt: u64,
     /// While set, path removals are not reported.
     pub hold_removals: bool,
+    /// A destroyed container stays until the script lets it exit.
+    pub hold_destroys: bool,
     pub held_removals: Vec<String>,
     /// Answers of hooks that the agent has not got yet, oldest first.
     pub hook_answers: Vec<Event>,
@@ -93,6 +95,7 @@ impl World {
             isolator_address: None,
             authentication_attempt: 0,
             hold_removals: false,
+            hold_destroys: false,
             held_removals: Vec::new(),
             hook_answers: Vec::new(),
             disk_used: 0.0,
@@ -278,6 +281,7 @@ impl World {
                 self.containers.insert(launch.container.clone(), (launch.framework, launch.executor));
                 vec![Event::ContainerLaunched { container: launch.container, result: Ok(()) }]
             }
+            Effect::Destroy { .. } if self.hold_destroys => Vec::new(),
             Effect::Destroy { container } => {
                 let known = self.containers.remove(&container).is_some();
                 let termination =

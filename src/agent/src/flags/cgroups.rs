@@ -32,7 +32,8 @@ stout::flags! {
         ///   {"allowed_devices": [{"device": {"path": "/dev/kvm"}, "access": {"read": true}}]}
         allowed_devices: Option<JsonMessage<DeviceWhitelist>>, Implemented;
         /// Comma-separated list of cgroup controllers in which the agent process gets its
-        /// own cgroup, such as `memory,cpuacct`.
+        /// own cgroup, such as `memory,cpuacct`. The word `container_exec` is not a
+        /// controller: it enables `mesos task exec` in Docker containers.
         agent_subsystems: Option<String>, Implemented, deprecated "slave_subsystems";
         /// Comma-separated list of events for `cgroups/perf_event` to sample. `perf list`
         /// shows the available events.
@@ -44,5 +45,42 @@ stout::flags! {
         perf_duration: Duration = Duration::from_secs(10), Implemented;
         /// Run containers that use revocable CPUs at a lower CPU priority.
         revocable_cpu_low_priority: bool = true, Implemented;
+    }
+}
+
+/// clusterd's word in `--agent_subsystems`.
+const CONTAINER_EXEC: &str = "container_exec";
+
+impl CgroupsFlags {
+    fn subsystem_words(&self) -> impl Iterator<Item = &str> {
+        self.agent_subsystems.iter().flat_map(|words| words.split(',')).filter(|word| !word.is_empty())
+    }
+
+    /// Whether debug sessions may run in Docker containers.
+    pub fn container_exec(&self) -> bool {
+        self.subsystem_words().any(|word| word.trim() == CONTAINER_EXEC)
+    }
+
+    /// The cgroup controllers in `--agent_subsystems`, separated by commas; `None` if it names none.
+    pub fn agent_controllers(&self) -> Option<String> {
+        let controllers: Vec<&str> = self.subsystem_words().filter(|word| word.trim() != CONTAINER_EXEC).collect();
+        (!controllers.is_empty()).then(|| controllers.join(","))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn meaning(words: &str) -> (bool, Option<String>) {
+        let flags = CgroupsFlags { agent_subsystems: Some(words.to_owned()), ..CgroupsFlags::defaults() };
+        (flags.container_exec(), flags.agent_controllers())
+    }
+
+    #[test]
+    fn container_exec_is_not_a_controller() {
+        assert_eq!(meaning("container_exec"), (true, None));
+        assert_eq!(meaning("memory,container_exec,cpuacct"), (true, Some("memory,cpuacct".to_owned())));
+        assert_eq!(meaning("memory"), (false, Some("memory".to_owned())));
     }
 }

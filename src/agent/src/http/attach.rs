@@ -104,7 +104,11 @@ pub async fn session(
     types: &MediaTypes,
 ) -> Response {
     let container = order.container.clone();
-    let launched = nested::launch(&context, request, order).await;
+    let launched = if context.containerizer.is_in_docker(&container) {
+        super::docker_session::launch(&context, request, order).await
+    } else {
+        nested::launch(&context, request, order).await
+    };
     if launched.status != StatusCode::OK {
         return launched;
     }

@@ -12,7 +12,7 @@ use super::Context;
 use super::nested::{Order, executor_of};
 
 /// Whom the executor around a container runs as.
-fn user_around(context: &Context, container: &ContainerId) -> Option<String> {
+pub(super) fn user_around(context: &Context, container: &ContainerId) -> Option<String> {
     let snapshot = context.handle.state();
     let executor = executor_of(&snapshot, container)?;
     let framework = snapshot.frameworks.get(&executor.framework)?;
@@ -20,7 +20,7 @@ fn user_around(context: &Context, container: &ContainerId) -> Option<String> {
 }
 
 /// What an executor may do without any list: everything within its own container. `None` if it is not one who asks.
-fn within_own(request: &Request, container: &ContainerId) -> Option<bool> {
+pub(super) fn within_own(request: &Request, container: &ContainerId) -> Option<bool> {
     let principal = request.principal.as_ref().filter(|principal| principal.value.is_none() && !principal.claims.is_empty())?;
     Some(container.parent.is_some() && principal.claims.get("cid") == Some(&container.root().value))
 }

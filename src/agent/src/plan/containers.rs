@@ -196,6 +196,7 @@ fn docker(flags: &AgentFlags) -> containerizer::docker::Settings {
         remove_delay: docker.docker_remove_delay,
         stop_timeout: docker.docker_stop_timeout,
         unprivileged: docker.docker_unprivileged,
+        sessions: flags.cgroups.container_exec(),
         kill_orphans: docker.docker_kill_orphans,
         sandbox_directory: flags.directories.sandbox_directory.clone(),
         mesos_image: docker.docker_mesos_image.clone(),

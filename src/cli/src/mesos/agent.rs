@@ -1,7 +1,7 @@
 //! `mesos agent`: its commands, and those of them that only read.
 
 use super::cluster::Cluster;
-use super::drain::{self, Drain, Target, Wait};
+use super::drain::{self, Drain, Selection, Target, Wait};
 use super::files::{Extent, Remote, Route};
 use super::options::Options;
 use super::output::{self, Format, say};
@@ -34,23 +34,24 @@ pub enum Command {
         #[command(flatten)]
         route: Route,
     },
-    /// Stop offering an agent and kill its tasks
-    #[command(after_help = "Example: mesos agent drain node7 --wait=10m")]
+    /// Stop offering agents and kill their tasks
+    #[command(after_help = "Example: mesos agent drain node7 --wait=10m\n\n\
+        A whole rack: mesos agent drain --attribute rack:r1 --max-parallel 2 --wait=10m")]
     Drain(Drain),
-    /// Offer a drained agent again
+    /// Offer drained agents again
     #[command(after_help = "Example: mesos agent undrain node7")]
     Undrain {
         #[command(flatten)]
-        target: Target,
+        selection: Selection,
         #[command(flatten)]
         wait: Wait,
     },
-    /// Stop offering an agent; its tasks keep running
+    /// Stop offering agents; their tasks keep running
     #[command(after_help = "Example: mesos agent deactivate node7")]
-    Deactivate(Target),
-    /// Offer a deactivated or drained agent again
+    Deactivate(Selection),
+    /// Offer deactivated or drained agents again
     #[command(after_help = "Example: mesos agent reactivate node7")]
-    Reactivate(Target),
+    Reactivate(Selection),
     /// Mark an agent as permanently gone
     #[command(after_help = "Example: mesos agent gone node7 --plan")]
     Gone(Target),
@@ -75,9 +76,11 @@ impl Command {
                     .await
             }
             Self::Drain(drain) => drain.run(cluster).await,
-            Self::Undrain { target, wait } => drain::reactivate(cluster, &target, wait).await,
-            Self::Deactivate(target) => drain::deactivate(cluster, &target).await,
-            Self::Reactivate(target) => drain::reactivate(cluster, &target, Wait::default()).await,
+            Self::Undrain { selection, wait } => drain::reactivate(cluster, &selection, wait).await,
+            Self::Deactivate(selection) => drain::deactivate(cluster, &selection).await,
+            Self::Reactivate(selection) => {
+                drain::reactivate(cluster, &selection, Wait::default()).await
+            }
             Self::Gone(target) => drain::gone(cluster, &target).await,
         }
     }

@@ -1,9 +1,14 @@
 //! Taking an agent out of service and back: `agent drain`, `undrain`, `deactivate`, `reactivate` and `gone`.
 
+mod batch;
+mod selection;
+
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
+pub use self::selection::Selection;
 use super::cluster::Cluster;
 use super::model::{Agent, name_and_id};
 use super::names::Named as _;
@@ -28,7 +33,7 @@ pub struct Target {
 
 #[derive(Clone, Copy, Default, clap::Args)]
 pub struct Wait {
-    /// Wait until the agent is drained, at most for this long
+    /// Wait until the agents are drained, at most for this long each
     #[arg(long, value_name = "DURATION", require_equals = true, value_parser = time::duration)]
     wait: Option<Option<Duration>>,
 }
@@ -36,15 +41,18 @@ pub struct Wait {
 #[derive(clap::Args)]
 pub struct Drain {
     #[command(flatten)]
-    target: Target,
+    selection: Selection,
     #[command(flatten)]
     wait: Wait,
     /// Maximum grace period for each task
     #[arg(long, value_name = "DURATION", value_parser = time::duration)]
     max_grace_period: Option<Duration>,
-    /// Mark the agent gone once it is drained
+    /// Mark each agent gone once it is drained
     #[arg(long)]
     mark_gone: bool,
+    /// How many agents may be draining at a time
+    #[arg(long, value_name = "N", default_value = "1")]
+    max_parallel: NonZeroUsize,
 }
 
 enum Undo {
@@ -98,35 +106,44 @@ fn report(cluster: &Cluster, agent: &Agent, state: &str) -> Result<(), Failure> 
 
 impl Drain {
     pub async fn run(self, cluster: &mut Cluster) -> Result<(), Failure> {
+        let Some(target) = self.selection.single() else {
+            return batch::drain(cluster, &self).await;
+        };
         let afterwards = if self.mark_gone {
             GONE
         } else {
             "it is no longer offered"
         };
         let effect = format!("its tasks are killed; {afterwards}");
-        let Some(agent) = self
-            .target
+        let Some(agent) = target
             .chosen(cluster, "Drain", &effect, Undo::Impossible)
             .await?
         else {
             return Ok(());
         };
-        let mut call = part(&agent);
-        call["mark_gone"] = self.mark_gone.into();
-        if let Some(grace) = self.max_grace_period {
-            call["max_grace_period"] =
-                json!({ "seconds": grace.as_secs(), "nanos": grace.subsec_nanos() });
-        }
-        cluster.change("DRAIN_AGENT", call).await?;
+        cluster.change("DRAIN_AGENT", self.call(&agent)).await?;
         let state = match self.wait.wait {
             Some(limit) => wait(cluster, &agent.id, limit).await?,
             None => "draining".to_owned(),
         };
         report(cluster, &agent, &state)
     }
+
+    fn call(&self, agent: &Agent) -> Value {
+        let mut call = part(agent);
+        call["mark_gone"] = self.mark_gone.into();
+        if let Some(grace) = self.max_grace_period {
+            call["max_grace_period"] =
+                json!({ "seconds": grace.as_secs(), "nanos": grace.subsec_nanos() });
+        }
+        call
+    }
 }
 
-pub async fn deactivate(cluster: &Cluster, target: &Target) -> Result<(), Failure> {
+pub async fn deactivate(cluster: &Cluster, selection: &Selection) -> Result<(), Failure> {
+    let Some(target) = selection.single() else {
+        return batch::deactivate(cluster, selection).await;
+    };
     let effect = "it is no longer offered; its tasks keep running";
     let Some(agent) = target
         .chosen(cluster, "Deactivate", effect, Undo::Possible)
@@ -140,9 +157,12 @@ pub async fn deactivate(cluster: &Cluster, target: &Target) -> Result<(), Failur
 
 pub async fn reactivate(
     cluster: &mut Cluster,
-    target: &Target,
+    selection: &Selection,
     patience: Wait,
 ) -> Result<(), Failure> {
+    let Some(target) = selection.single() else {
+        return batch::reactivate(cluster, selection, patience).await;
+    };
     let Some(agent) = target
         .chosen(cluster, "Reactivate", "it is offered again", Undo::Possible)
         .await?
@@ -205,7 +225,7 @@ async fn wait(cluster: &mut Cluster, id: &str, limit: Option<Duration>) -> Resul
     tokio::time::timeout(limit, polling).await.map_err(late)?
 }
 
-async fn progress(cluster: &Cluster, id: &str) -> Result<Progress, Failure> {
+async fn state_of(cluster: &Cluster, id: &str) -> Result<String, Failure> {
     let mut agents = cluster.admitted_agents(Some(id)).await?;
     if agents.is_empty() {
         agents = cluster.removed_agents().await?;
@@ -214,8 +234,13 @@ async fn progress(cluster: &Cluster, id: &str) -> Result<Progress, Failure> {
         .iter()
         .find(|agent| agent.id == id)
         .map_or("removed", |agent| &agent.state);
-    let what = match state {
-        "drained" | "gone" => return Ok(Progress::Reached(state.to_owned())),
+    Ok(state.to_owned())
+}
+
+async fn progress(cluster: &Cluster, id: &str) -> Result<Progress, Failure> {
+    let state = state_of(cluster, id).await?;
+    let what = match state.as_str() {
+        "drained" | "gone" => return Ok(Progress::Reached(state)),
         "recovering" | "unreachable" => format!("the agent, which is {state}"),
         "draining" => {
             let mut tasks = cluster.tasks(None).await?;

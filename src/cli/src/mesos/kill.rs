@@ -1,5 +1,7 @@
 //! `mesos task kill`.
 
+mod force;
+
 use std::collections::HashSet;
 use std::time::Duration;
 
@@ -16,6 +18,9 @@ use super::{Failure, Kind, time};
 pub const ROUTE: &str = "/master/kill-task";
 const NO_ROUTE: &str = "cannot kill single tasks (Apache Mesos has no such endpoint). \
     Ask the task's framework to kill it, or use 'mesos framework teardown' or 'mesos agent drain'";
+const NO_FORCE: &str = "is an earlier release, which does not support --force";
+const SLOW_FORCE: &str =
+    "An agent of Apache Mesos first waits for the executor's shutdown grace period";
 /// The wait between two checks of a killed task doubles from the first to the second.
 const INTERVALS: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 /// How many of an executor's other tasks are named.
@@ -35,6 +40,9 @@ pub struct Kill {
     /// Time between SIGTERM and SIGKILL [default: the task's own]
     #[arg(long, value_name = "DURATION", value_parser = time::duration)]
     grace_period: Option<Duration>,
+    /// Destroy the container of an executor that does not react, with all its tasks
+    #[arg(long, conflicts_with = "grace_period")]
+    force: bool,
     /// Wait until the tasks have ended, at most for this long
     #[arg(long, value_name = "DURATION", require_equals = true, value_parser = time::duration)]
     wait: Option<Option<Duration>>,
@@ -79,22 +87,18 @@ impl Report {
 
 impl Kill {
     pub async fn run(&self, mut cluster: Cluster) -> Result<(), Failure> {
-        check_route(&cluster).await?;
+        check_route(&cluster, self.force).await?;
         let snapshot = cluster.snapshot().await?;
         let chosen = self.choose(&snapshot)?;
         let (running, ended): (Vec<_>, Vec<_>) =
             chosen.iter().partition(|task| may_run(task, &snapshot));
-        if !running.is_empty() {
-            let mut touched = Touched::tasks(&snapshot, |task| {
-                running.iter().any(|one| is_same(one, task))
-            });
-            touched.tasks.clone_from(&running);
-            if !self
-                .preview
-                .confirms(&change(&running, &snapshot), &touched, cluster.format)?
-            {
-                return Ok(());
-            }
+        let others = if self.force {
+            force::others(&running, &snapshot)
+        } else {
+            Vec::new()
+        };
+        if !running.is_empty() && !self.confirm(&running, &others, &snapshot, cluster.format)? {
+            return Ok(());
         }
         let mut report = Report {
             format: cluster.format,
@@ -106,19 +110,41 @@ impl Kill {
                 task.id, task.state
             ))?;
         }
+        if self.preview.yes && !others.is_empty() {
+            report.add(force::also_ends(&others))?;
+        }
         for task in &running {
-            report.add(self.send(&cluster, task).await?)?;
+            report.add(self.send(&cluster, task, &snapshot).await?)?;
         }
         if let Some(limit) = self.wait {
-            wait_for_all(
-                &mut cluster,
-                &running,
-                limit.unwrap_or(time::LONGEST),
-                &mut report,
-            )
-            .await?;
+            let (ending, limit) = ([running, others].concat(), limit.unwrap_or(time::LONGEST));
+            let waited = wait_for_all(&mut cluster, &ending, limit, &mut report).await;
+            waited.map_err(|failure| match failure.kind {
+                Kind::WaitExpired if self.force => failure.and(SLOW_FORCE),
+                Kind::WaitExpired => failure.and("If its executor hangs, use --force"),
+                _ => failure,
+            })?;
         }
         report.finish()
+    }
+
+    /// `others` end with the chosen tasks.
+    fn confirm(
+        &self,
+        chosen: &[&Task],
+        others: &[&Task],
+        snapshot: &Snapshot,
+        format: Format,
+    ) -> Result<bool, Failure> {
+        let mut touched =
+            Touched::tasks(snapshot, |task| chosen.iter().any(|one| is_same(one, task)));
+        touched.tasks = [chosen, others].concat();
+        let change = if self.force {
+            force::change(chosen, others)
+        } else {
+            change(chosen, snapshot)
+        };
+        self.preview.confirms(&change, &touched, format)
     }
 
     /// Resolves every name before anything is killed.
@@ -156,7 +182,12 @@ impl Kill {
     }
 
     /// Returns what the master says it has done.
-    async fn send(&self, cluster: &Cluster, task: &Task) -> Result<String, Failure> {
+    async fn send(
+        &self,
+        cluster: &Cluster,
+        task: &Task,
+        snapshot: &Snapshot,
+    ) -> Result<String, Failure> {
         let ids = [
             ("framework_id", &task.framework_id),
             ("task_id", &task.id),
@@ -167,6 +198,15 @@ impl Kill {
             self.grace_period
                 .map(|period| format!("grace_period={}ms", period.as_millis())),
         );
+        if self.force {
+            form.push("force=true".to_owned());
+        }
+        if self.force && !self.preview.yes {
+            form.push(format!(
+                "max_tasks={}",
+                force::ending_with(task, snapshot).count()
+            ));
+        }
         let master = &cluster.master;
         let mut headers = master.headers()?;
         headers.insert(
@@ -182,11 +222,17 @@ impl Kill {
 }
 
 /// Fails before a plan or a question if the master could not kill the task anyway.
-async fn check_route(cluster: &Cluster) -> Result<(), Failure> {
+async fn check_route(cluster: &Cluster, force: bool) -> Result<(), Failure> {
     let master = &cluster.master;
     let response = master.send(ROUTE, master.headers()?, Bytes::new()).await?;
     if response.status == StatusCode::NOT_FOUND {
         return Err(Failure::new(format!("{master} {NO_ROUTE}")));
+    }
+    let knows_force = response
+        .header("Mesos-Kill-Options")
+        .is_some_and(|options| options.contains("force"));
+    if force && response.status == StatusCode::METHOD_NOT_ALLOWED && !knows_force {
+        return Err(Failure::new(format!("{master} {NO_FORCE}")));
     }
     Ok(())
 }

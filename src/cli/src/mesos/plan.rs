@@ -9,6 +9,7 @@ use super::model::{Agent, Framework, Task};
 use super::names::{Named, Prefix};
 use super::output::{self, Format, counted, note, say};
 use super::reservation::{self, Reserved};
+use super::table::Table;
 use super::{Failure, Kind, framework, task, terminal};
 
 /// Rows of each list above a question, and in `show`.
@@ -80,6 +81,9 @@ impl Preview {
 /// The part of a cluster that belongs to some agents, a framework or a role.
 #[derive(Default, Serialize)]
 pub struct Touched<'a> {
+    /// Only if the change is not to a single named agent.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub agents: Vec<&'a Agent>,
     pub tasks: Vec<&'a Task>,
     pub frameworks: Vec<&'a Framework>,
     pub reservations: Vec<Reserved>,
@@ -102,7 +106,7 @@ impl<'a> Touched<'a> {
         Self {
             tasks,
             frameworks,
-            reservations: Vec::new(),
+            ..Self::default()
         }
     }
 
@@ -153,6 +157,12 @@ impl<'a> Touched<'a> {
     }
 
     pub fn print(&self, most: usize, format: Format) -> Result<(), Failure> {
+        let mut agents = Table::new(&["Agent ID", "Hostname", "State", "Attributes"], &[]);
+        for agent in &self.agents {
+            agents.row(&[&agent.id, &agent.hostname, &agent.state, &agent.attributes]);
+        }
+        // Nobody should confirm a change to agents that are not shown.
+        agents.section("Agents", usize::MAX, format)?;
         task::table(self.tasks.iter().copied()).section("Tasks", most, format)?;
         framework::table(self.frameworks.iter().copied()).section("Frameworks", most, format)?;
         reservation::table(&self.reservations).section("Reservations", most, format)

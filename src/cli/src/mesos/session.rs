@@ -30,10 +30,14 @@ const HEARTBEAT: Duration = Duration::from_secs(30);
 const LARGEST_RECORD: usize = 64 << 20;
 /// What an agent says of a container whose streams are files.
 const NOT_ATTACHABLE: &str = "I/O switchboard server was disabled for this container";
+/// What an agent of Apache Mesos, or of an earlier release, says to a session in a Docker container.
+const NOT_NESTED: &str = "Nested containers are not supported";
+const NO_DOCKER_EXEC: &str = "This agent cannot run commands in Docker containers. \
+    That needs an agent of this release, started with --agent_subsystems=container_exec";
 
 /// `mesos task attach`; gives the exit status.
 pub async fn attach(cluster: &Cluster, task: &str, framework: Option<&str>, interactive: bool) -> Result<u8, Failure> {
-    let (agent, container_id) = find(cluster, task, framework).await?;
+    let (agent, container_id) = find(cluster, task, framework, &["MESOS"]).await?;
     if !terminal::present() {
         return Err(Failure::new("Must be running in a tty to attach to a task"));
     }
@@ -56,11 +60,11 @@ pub async fn exec(cluster: &Cluster, words: &[String], framework: Option<&str>, 
     if tty && !terminal::present() {
         return Err(Failure::new("Must be running in a tty to pass the '--tty' flag"));
     }
-    let (agent, parent) = find(cluster, task, framework).await?;
+    let (agent, parent) = find(cluster, task, framework, &["MESOS", "DOCKER"]).await?;
     let container_id = ContainerId { value: uuid::Uuid::new_v4().to_string(), parent: Some(Box::new(parent)) };
     let container = tty.then(|| ContainerInfo {
         r#type: container_info::Type::Mesos as i32,
-        tty_info: Some(TtyInfo::default()),
+        tty_info: Some(TtyInfo { window_size: terminal::size().map(|(rows, columns)| tty_info::WindowSize { rows, columns }) }),
         ..ContainerInfo::default()
     });
     let command = CommandInfo {
@@ -79,15 +83,15 @@ pub async fn exec(cluster: &Cluster, words: &[String], framework: Option<&str>, 
     if session.run(call).await? { Ok(0) } else { session.status().await }
 }
 
-/// The agent and the container of a running task.
-async fn find(cluster: &Cluster, task: &str, framework: Option<&str>) -> Result<(Server, ContainerId), Failure> {
+/// The agent and the container of a running task, which must be of one of these `types`.
+async fn find(cluster: &Cluster, task: &str, framework: Option<&str>, types: &[&str]) -> Result<(Server, ContainerId), Failure> {
     let absent = || Failure::new(format!("Unable to find running task '{task}' from leading master '{}'", cluster.master.address()));
     let task = match cluster.find_task(task, framework, Prefix::Confirm).await {
         Ok(task) if task.state != "TASK_RUNNING" => return Err(absent().and(&format!("Its state is {}", task.state))),
         Err(failure) if matches!(failure.kind, Kind::NotFound | Kind::NotConfirmed) => return Err(absent().and(&failure.to_string())),
         found => found?,
     };
-    if task.container.as_ref().and_then(|container| container.r#type.as_deref()).is_some_and(|kind| kind != "MESOS") {
+    if task.container.as_ref().and_then(|container| container.r#type.as_deref()).is_some_and(|kind| !types.contains(&kind)) {
         return Err(Failure::new("This command is only supported for tasks launched by the Universal Container Runtime (UCR)"));
     }
     let unknown = || Failure::new("No container found for the specified task. It might still be spinning up. Please try again");
@@ -116,9 +120,10 @@ impl Session {
         headers.insert("Message-Accept", HeaderValue::from_static(ContentType::Protobuf.as_str()));
         headers.insert("Content-Type", HeaderValue::from_static(ContentType::Protobuf.as_str()));
         let answer = self.agent.send(&self.agent.api(), headers, serialize(ContentType::Protobuf, &call)).await?;
-        let mut answer = self.agent.accepted(call.r#type().as_str_name(), answer).await.map_err(|failure| {
-            let without = failure.to_string().contains(NOT_ATTACHABLE);
-            if without { Failure::new("Unable to attach to a task launched without a TTY") } else { failure }
+        let mut answer = self.agent.accepted(call.r#type().as_str_name(), answer).await.map_err(|failure| match failure.to_string() {
+            text if text.contains(NOT_ATTACHABLE) => Failure::new("Unable to attach to a task launched without a TTY"),
+            text if text.contains(NOT_NESTED) => Failure::new(NO_DOCKER_EXEC),
+            _ => failure,
         })?;
         let _raw = if self.interactive && self.tty { Some(Raw::enter()?) } else { None };
         let input = async {

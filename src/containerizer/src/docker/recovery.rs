@@ -81,6 +81,9 @@ pub(crate) async fn recover(shared: &Arc<Shared>, containers: Vec<Recoverable>, 
         shared.containers().insert(container.id.clone(), Arc::clone(&container));
         tokio::spawn(life::watch(Arc::clone(shared), container, handle));
     }
+    if settings.sessions && !all.is_empty() {
+        tokio::spawn(super::session::end_leftovers(Arc::clone(shared)));
+    }
     tokio::spawn(end(Arc::clone(shared), settings, ended, listed));
 }
 

@@ -131,7 +131,7 @@ async fn look_up(
 }
 
 /// From `/etc/passwd` in an archive: the first line follows a head without line ends.
-fn uid_of(archive: &str, user: &str) -> Option<u32> {
+pub(super) fn uid_of(archive: &str, user: &str) -> Option<u32> {
     archive.lines().find_map(|line| {
         let line = line.rsplit('\0').next().unwrap_or(line);
         let mut fields = line.split(':');

@@ -66,7 +66,12 @@ impl About for OperatorCall {
             Self::KillTask(call) => {
                 let task = named(Field::Task, call.task.as_str());
                 let framework = named(Field::Framework, call.framework.as_str());
-                ("KILL_TASK", format!("{task} of {framework}"))
+                let force = if call.force.is_some() {
+                    " with force"
+                } else {
+                    ""
+                };
+                ("KILL_TASK", format!("{task} of {framework}{force}"))
             }
             Self::Convert { id, operation } => {
                 let call = match operation.r#type() {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use proto::mesos::{KillPolicy, internal as m};
 use record::info;
 
+use super::force_kill::{Force, absent_agent};
 use super::permit::Permit;
 use super::{Refusal, bad};
 use crate::ids::{AgentId, FrameworkId, TaskId};
@@ -21,6 +22,8 @@ pub struct KillTask {
     pub agent: Option<AgentId>,
     /// Overrides the task's own policy.
     pub policy: Option<KillPolicy>,
+    /// Destroy the container of its executor.
+    pub force: Option<Force>,
 }
 
 impl KillTask {
@@ -30,7 +33,7 @@ impl KillTask {
 }
 
 /// Status and text of the response.
-type Outcome = (u16, String);
+pub(super) type Outcome = (u16, String);
 
 fn deferred(task: &Task, agent_state: &str) -> Outcome {
     let text = format!(
@@ -63,6 +66,9 @@ impl Master {
             .get(&call.task)
             .filter(|task| call.means(task));
         if let Some(task) = live.filter(|task| !is_terminal(task.state)) {
+            if let Some(force) = call.force {
+                return self.force_kill(task, force);
+            }
             self.mark_killed(task);
             return Ok(self.send_kill(task, call.policy));
         }
@@ -71,6 +77,9 @@ impl Master {
         if let Some(task) =
             unreachable.filter(|task| self.state.unreachable_agents.contains_key(&task.agent_id))
         {
+            if call.force.is_some() {
+                return Err(absent_agent(task, "unreachable"));
+            }
             self.mark_killed(task);
             return Ok(deferred(task, "unreachable"));
         }
@@ -94,7 +103,7 @@ impl Master {
     }
 
     /// The mark stays with the task while its agent is unreachable.
-    fn mark_killed(&mut self, task: &Arc<Task>) {
+    pub(super) fn mark_killed(&mut self, task: &Arc<Task>) {
         let Some(framework) = self.framework_mut(&task.framework_id) else {
             return;
         };
@@ -111,7 +120,7 @@ impl Master {
         }
     }
 
-    fn send_kill(&mut self, task: &Task, kill_policy: Option<KillPolicy>) -> Outcome {
+    pub(super) fn send_kill(&mut self, task: &Task, kill_policy: Option<KillPolicy>) -> Outcome {
         let (id, framework) = (&task.id, &task.framework_id);
         let agent = self.agent_mut(&task.agent_id).map(|agent| {
             // Repeated when the agent re-registers.

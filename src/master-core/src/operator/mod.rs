@@ -7,6 +7,7 @@
 
 mod describe;
 mod drain;
+mod force_kill;
 mod gone;
 mod kill;
 mod maintenance;
@@ -162,6 +163,7 @@ impl Master {
     }
 }
 
+pub use force_kill::Force;
 pub use kill::KillTask;
 pub(crate) use quota::{config_of, quota_of};
 

@@ -190,6 +190,7 @@ fn message(message: &OutgoingMessage) -> String {
         }
         O::KillTask(message) => message.task_id.value.clone(),
         O::ShutdownExecutor(message) => message.executor_id.as_ref().unwrap().value.clone(),
+        O::DestroyExecutor(message) => format!("{} for {}", message.0.executor, message.0.task),
         O::ShutdownFramework(message) => message.framework_id.value.clone(),
         O::FrameworkToExecutor(message) => message.executor_id.value.clone(),
         O::UpdateFramework(message) => format!("{} pid {}", message.framework_id.value, message.pid()),

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use libprocess::http::{Endpoint, Query, Request, Response, Router};
+use libprocess::http::{Endpoint, HeaderName, Query, Request, Response, Router};
 use libprocess::processes::HelpText;
-use master_core::{KillTask, OperatorCall};
+use master_core::{Force, KillTask, OperatorCall};
 use proto::mesos::{DurationInfo, KillPolicy};
 use stout::Duration;
 
@@ -12,7 +12,12 @@ use super::{Context, READWRITE, after_recovery, changes, posted};
 
 const PARAMETERS: &str = "POST a form with 'framework_id' and 'task_id'. With 'agent_id', only the task on that agent is killed. \
     'grace_period', such as 10secs, overrides the task's kill policy. \
+    'force=true' destroys the container of the task's executor, with all its tasks. That returns 409 if the agent is not connected, \
+    or if more tasks than 'max_tasks' would end. \
     Returns 202 if the kill is sent or waits for the agent, 200 if the task has already ended, and 400 if it is unknown.";
+
+/// Tells clients that `force` is understood. Earlier releases ignore that field.
+const OPTIONS: HeaderName = HeaderName::from_static("mesos-kill-options");
 
 pub fn routes(router: Router, context: &Arc<Context>) -> Router {
     let context = context.clone();
@@ -29,7 +34,7 @@ async fn kill(context: Arc<Context>, request: Request) -> Response {
         return response;
     }
     if let Err(response) = posted(&request) {
-        return response;
+        return response.with_header(OPTIONS, "force");
     }
     let form = match Query::parse(&String::from_utf8_lossy(&request.body)) {
         Ok(form) => form,
@@ -49,6 +54,12 @@ enum FormError {
     Missing(&'static str),
     #[error("'grace_period' must be a duration such as 10secs, and not negative")]
     GracePeriod,
+    #[error("'force' must be true or false")]
+    Force,
+    #[error("A forced kill has no 'grace_period'")]
+    ForceWithGracePeriod,
+    #[error("'max_tasks' must be a number, and requires 'force=true'")]
+    MaxTasks,
 }
 
 fn call(form: &Query) -> Result<KillTask, FormError> {
@@ -58,7 +69,20 @@ fn call(form: &Query) -> Result<KillTask, FormError> {
         task: required("task_id")?.into(),
         agent: form.get("agent_id").map(Into::into),
         policy: form.get("grace_period").map(policy).transpose()?,
+        force: force(form)?,
     })
+}
+
+fn force(form: &Query) -> Result<Option<Force>, FormError> {
+    let max_tasks = form.get("max_tasks").map(str::parse).transpose();
+    let max_tasks = max_tasks.map_err(|_| FormError::MaxTasks)?;
+    match form.get("force") {
+        Some("true") if form.get("grace_period").is_some() => Err(FormError::ForceWithGracePeriod),
+        Some("true") => Ok(Some(Force { max_tasks })),
+        None | Some("false") if max_tasks.is_some() => Err(FormError::MaxTasks),
+        None | Some("false") => Ok(None),
+        Some(_) => Err(FormError::Force),
+    }
 }
 
 fn policy(grace_period: &str) -> Result<KillPolicy, FormError> {

@@ -86,6 +86,9 @@ fn of_value(name: &str, value: &str) -> Option<&'static str> {
         "network_cni_config_dir" if std::fs::read_dir(value).ok()?.flatten().any(is_list) => {
             "does not know the networks of *.conflist"
         }
+        "agent_subsystems" if value.contains("container_exec") => {
+            "exits at the word 'container_exec'; remove it for a rollback"
+        }
         "reconfiguration_policy" if value == "safe" => {
             "exits at the value 'safe'; use 'equal' or 'additive' for a rollback"
         }
