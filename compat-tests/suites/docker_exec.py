@@ -61,7 +61,8 @@ def run(mesos, *words, text=b""):
 @ours
 def test_a_command_gets_its_input_and_returns_its_output_and_status(mesos, shared):
     name, docker_name = shared
-    assert run(mesos, name, "sh", "-c", 'echo $MESOS_CONTAINER_NAME "$0"; echo bad >&2; exit 7', "a 'b'") == (7, f"{docker_name} a 'b'\n".encode(), b"bad\n")
+    script = 'echo $MESOS_CONTAINER_NAME "$0"; echo bad >&2; exit 7'
+    assert run(mesos, name, "sh", "-c", script, "a 'b'") == (7, f"{docker_name} a 'b'\n".encode(), b"bad\n")
     data = bytes(range(256)) * 1024
     assert run(mesos, "-i", name, "cat", text=data) == (0, data, b"")
     status, *output = run(mesos, name, "absent")
@@ -99,6 +100,18 @@ def test_a_terminal_has_its_size_follows_the_window_and_passes_keys_on(mesos, sh
         eventually(lambda: "2004" not in sleeps(docker_name), 60, interval=0.2)
         terminal.type("exit 5\r")
         terminal.wait("(2) 5>")
+
+
+@ours
+@long
+def test_a_session_ends_when_its_container_is_stopped(site, mesos):
+    name, docker_name = start(site)
+    with mesos.running(f"task exec {name} sh -c", "echo started; sleep 3000") as (process, said):
+        said("started")
+        docker("kill", docker_name)
+        assert process.wait(60) == 137
+    site.reaches(name, "TASK_FAILED")
+    assert b"Unable to find running task" in run(mesos, name, "true")[2]
 
 
 @ours
@@ -193,7 +206,8 @@ def test_a_call_that_names_a_user_or_asks_for_more_is_judged_by_that(guarded):
 
     def launch(command, **more):
         call = {"container_id": session, "command": {"value": "exit $CODE"} | command} | more
-        return http.post_json(guarded.agent.address, "/api/v1", {"type": "LAUNCH_NESTED_CONTAINER_SESSION", "launch_nested_container_session": call}).status
+        body = {"type": "LAUNCH_NESTED_CONTAINER_SESSION", "launch_nested_container_session": call}
+        return http.post_json(guarded.agent.address, "/api/v1", body).status
 
     assert [launch({"user": user}) for user in ("root", "0", "nobody", "absent", "app:0")] == [403, 403, 403, 403, 400]
     assert [launch({"uris": [{"value": "/etc/hostname"}]}), launch({}, container={"type": "MESOS", "hostname": "other"})] == [400, 400]

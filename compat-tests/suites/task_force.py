@@ -17,7 +17,7 @@ from harness.v1_tasks import dev, executor, group, task
 from harness.waiting import eventually
 from suites.task_kill import kills, post, running
 
-pytestmark = [pytest.mark.needs("mesos", "mesos-agent"), pytest.mark.ours_only("Apache Mesos cannot kill single tasks, and waits for a silent executor forever")]
+pytestmark = [pytest.mark.needs("mesos", "mesos-agent"), pytest.mark.ours_only("Apache Mesos waits for a silent executor forever")]
 MASTER_FLAGS = {"allocation_interval": "20ms"}
 QUICK = {"registration_backoff_factor": "10ms"}
 FORCED = "The executor's container was destroyed because an operator forced the kill of task '{}'"
