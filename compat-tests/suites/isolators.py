@@ -104,14 +104,6 @@ def test_a_task_has_the_capabilities_that_it_asks_for(cluster, v1, golden, name)
 
 
 @needs_new_kernel
-def test_a_capability_that_is_newer_than_the_api_is_dropped_and_logged(cluster, v1):
-    seen = run(v1, cluster, "grep CapEff /proc/self/status", user="nobody", **linux(effective_capabilities=capabilities("CHOWN", "BPF")))
-    assert int(seen.split()[1], 16) == 1
-    if cluster.master.kind == "ours":
-        eventually(lambda: 'Ignoring the capability "BPF"' in cluster.master.log())
-
-
-@needs_new_kernel
 def test_a_task_of_another_user_keeps_its_capabilities(cluster, v1, golden):
     seen = run(v1, cluster, "id -un; grep Cap /proc/self/status", user="nobody", **linux(effective_capabilities=capabilities("NET_RAW")))
     assert seen.startswith("nobody\n"), seen

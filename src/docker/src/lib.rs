@@ -8,6 +8,7 @@
 //! Upstream: `src/docker/docker.cpp`.
 
 mod client;
+mod cni;
 mod container;
 mod end;
 mod limits;
@@ -16,6 +17,7 @@ mod secrets;
 mod session;
 
 pub use client::{Docker, Invocation, is_not_found, parse_devices, parse_processes};
+pub use cni::{NeedsCni, check_cni};
 pub use container::{Container, container_id, container_name, stop_signal};
 pub use end::End;
 pub use limits::{Limits, Most};

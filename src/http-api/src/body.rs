@@ -70,7 +70,6 @@ pub(crate) fn json<M: Message + Name + Default>(
     body: &[u8],
 ) -> Result<Result<M, ParseError>, Rejection> {
     let text = stout::text::json_bytes(body);
-    crate::capabilities::warn_of_newer(&text);
     let descriptor = if text.len() < SHORT {
         None
     } else {

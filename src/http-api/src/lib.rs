@@ -9,7 +9,6 @@
 
 mod body;
 mod call;
-mod capabilities;
 mod content_type;
 pub mod negotiate;
 pub mod parts;

@@ -65,6 +65,18 @@ pub fn find(name: &str, directories: &str) -> Option<PathBuf> {
     paths.into_iter().find(|path| path.is_file() && access(path, AccessFlags::X_OK).is_ok())
 }
 
+/// Whether one of several directories, with colons between, has the configuration of a single plugin for the network `name`.
+/// clusterd attaches Docker tasks to these networks, and to no others.
+pub fn has_plain_network(name: &str, directories: &str) -> bool {
+    let defines = |path: PathBuf| {
+        let content = stout::text::decode(&std::fs::read(path).ok()?);
+        let Value::Object(fields) = proto::json::parse_value(content.as_bytes()).ok()? else { return None };
+        Some(text(&fields, "name") == Ok(Some(name)) && fields.contains_key("type"))
+    };
+    let entries = directories.split(':').filter_map(|directory| std::fs::read_dir(directory).ok()).flatten().flatten();
+    entries.map(|entry| entry.path()).filter(|path| path.is_file()).any(|path| defines(path) == Some(true))
+}
+
 /// Runs a plugin with a network's configuration as its input and waits for its end. Its environment has nothing of this
 /// program's but `PATH`, since plugins look for `iptables`.
 pub fn run(plugin: &Path, call: &Call<'_>, configuration: &str) -> Result<Output, program::Error> {

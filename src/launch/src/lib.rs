@@ -16,6 +16,7 @@
 //! Upstream: `src/slave/containerizer/mesos/{main,launch}.cpp`, `src/launcher/fetcher.cpp`,
 //! `src/slave/containerizer/mesos/io/switchboard_main.cpp`.
 
+pub mod capability;
 pub mod cgroup;
 pub mod cni;
 pub mod container;

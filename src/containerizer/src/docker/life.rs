@@ -62,6 +62,7 @@ async fn start(
 ) -> Result<Handle, String> {
     let restricted = unprivileged::user(settings, &request.config)?.is_some();
     hooks::launch::before(shared, container, &mut request).await?;
+    check_cni(shared, &request).map_err(|error| error.to_string())?;
     crate::secrets::resolve_for_docker(shared, container, &mut request).await?;
     shared.config.logger.consult(container, &request.config).await;
     fetch(shared, container, (*request.config).clone()).await?;
@@ -109,6 +110,14 @@ async fn start(
         executor::start_program(shared, &settings, container, &request)
     });
     started.await
+}
+
+/// Reads the small files of `--network_cni_config_dir`, but only for a task that names a network besides Docker's.
+fn check_cni(shared: &Shared, request: &LaunchRequest) -> Result<(), docker::NeedsCni> {
+    let container = request.config.container_info.as_ref().filter(|_| request.config.task_info.is_some());
+    let networks = &shared.config.networks;
+    let (Some(container), Some(_), Some(directories)) = (container, &networks.plugins_dir, &networks.config_dir) else { return Ok(()) };
+    docker::check_cni(container, |name| launch::cni::has_plain_network(name, directories))
 }
 
 /// Persistent volumes are mounted in the sandbox, which docker mounts in the container with all that is in it.

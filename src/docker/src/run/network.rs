@@ -14,10 +14,15 @@ pub(super) fn is_network(parameter: &Parameter) -> bool {
     matches!(parameter.key.as_str(), "net" | "network")
 }
 
+/// The network that Docker puts the container on.
+pub(crate) fn joined<'a>(container: &'a ContainerInfo, docker: &'a DockerInfo) -> Result<&'a str, String> {
+    docker.parameters.iter().rfind(|one| is_network(one)).map_or_else(|| name(container, docker.network()), |one| Ok(&one.value))
+}
+
 /// The error is upstream's text.
 pub(super) fn arguments(run: &Run<'_>, docker: &DockerInfo) -> Result<Vec<String>, String> {
     let declared = name(run.container, docker.network());
-    let network = docker.parameters.iter().rfind(|one| is_network(one)).map_or(declared.clone(), |one| Ok(&one.value))?;
+    let network = joined(run.container, docker)?;
     let mut arguments = vec!["--net".to_owned(), network.to_owned()];
     let mut add = |name: &str, value: &str| arguments.extend([name.to_owned(), value.to_owned()]);
     if let Some(dns) = dns(run, docker, network) {

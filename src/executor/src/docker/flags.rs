@@ -32,6 +32,15 @@ stout::flags! {
         hide_variables: bool = true, Implemented;
         /// Enforce the container's `cpus` as a hard limit, with a CFS quota.
         cgroups_enable_cfs: bool = false, Implemented;
+        /// Passed by agents of clusterd. With --network_cni_config_dir, a task that names
+        /// a CNI network fails, because this executor cannot attach it.
+        network_cni_plugins_dir: Option<String>, Implemented;
+        /// Passed by agents of clusterd: the directories of CNI network configurations.
+        network_cni_config_dir: Option<String>, Implemented;
+        /// Passed by agents of clusterd 0.4. The version of cgroups is always detected.
+        enable_cgroupsv2: bool = false, Implemented;
+        /// Another name of --enable_cgroupsv2.
+        enable_cgroups_v2: bool = false, Implemented;
         /// Deprecated. Time that Docker waits for a container to stop before killing it.
         /// Use the task's kill policy instead.
         stop_timeout: Option<Duration>, Implemented;

@@ -378,6 +378,9 @@ impl Shell<'_> {
         let (Some(container), Some(command_info)) = (&task.container, &task.command) else {
             return Err(refused("the task has no container or no command".to_owned()));
         };
+        if let (Some(_), Some(directories)) = (&self.flags.network_cni_plugins_dir, &self.flags.network_cni_config_dir) {
+            docker::check_cni(container, |name| launch::cni::has_plain_network(name, directories)).map_err(|error| error.to_string())?;
+        }
         let invocation = self.settings.docker.run(&Run {
             container,
             command: command_info,

@@ -7,10 +7,10 @@
 use caps::errors::CapsError;
 use caps::{CapSet, Capability, CapsHashSet};
 use proto::mesos::CapabilityInfo;
-use proto::mesos::capability_info::Capability as Named;
 use proto::mesos::slave::ContainerLaunchInfo;
 
 use super::Failure;
+use crate::capability;
 
 /// How many capabilities the schema has names for.
 const NAMED: u8 = 38;
@@ -29,13 +29,13 @@ fn failed(what: &str) -> impl Fn(CapsError) -> Failure {
 }
 
 fn set(info: &CapabilityInfo) -> Result<CapsHashSet, Failure> {
-    let one = |capability: Named| {
-        let name = format!("CAP_{}", capability.as_str_name());
+    let one = |number: &i32| {
+        let name = format!("CAP_{}", capability::name(*number));
         name.parse().map_err(|_| Failure(format!("Unknown capability '{name}'")))
     };
-    let mut set: CapsHashSet = info.capabilities().map(one).collect::<Result<_, _>>()?;
+    let mut set: CapsHashSet = info.capabilities.iter().map(one).collect::<Result<_, _>>()?;
     // Who is given all that have a name is meant to have all.
-    if set.len() == usize::from(NAMED) {
+    if capability::means_all(&info.capabilities.iter().copied().collect()) {
         set.extend(Capabilities::bounding(None)?.into_iter().filter(|one| one.index() >= NAMED));
     }
     // Such as `CAP_AUDIT_READ` before Linux 3.16.
@@ -47,8 +47,12 @@ fn set(info: &CapabilityInfo) -> Result<CapsHashSet, Failure> {
 impl Capabilities {
     /// `None` if `info` does not mention any.
     pub fn of(info: &ContainerLaunchInfo) -> Result<Option<Capabilities>, Failure> {
-        let effective = info.effective_capabilities.as_ref().map(set).transpose()?;
+        let mut effective = info.effective_capabilities.as_ref().map(set).transpose()?;
         let bounding = info.bounding_capabilities.as_ref().map(set).transpose()?;
+        // A list that means all does not reach beyond the bounding set.
+        if let (Some(effective), Some(bounding)) = (&mut effective, &bounding) {
+            effective.retain(|one| one.index() < NAMED || bounding.contains(one));
+        }
         let bounding = bounding.or_else(|| effective.clone());
         Ok(bounding.map(|bounding| Capabilities { effective, bounding }))
     }
@@ -96,6 +100,17 @@ impl Capabilities {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proto::mesos::capability_info::Capability as Named;
+
+    #[test]
+    fn a_newer_capability_comes_alone_and_within_the_bounding_set() {
+        let classic = CapabilityInfo { capabilities: capability::CLASSIC.collect() };
+        let with_bpf = CapabilityInfo { capabilities: capability::CLASSIC.chain([1039]).collect() };
+        let launch = ContainerLaunchInfo { effective_capabilities: Some(classic), bounding_capabilities: Some(with_bpf), ..Default::default() };
+        let Capabilities { effective, bounding } = Capabilities::of(&launch).unwrap().unwrap();
+        assert_eq!(bounding.contains(&Capability::CAP_BPF), !capability::lacking_in_kernel().contains(&1039));
+        assert!(!bounding.contains(&Capability::CAP_PERFMON) && effective.unwrap().is_subset(&bounding));
+    }
 
     #[test]
     fn every_capability_that_mesos_names_is_one_of_the_kernel() {

@@ -7,7 +7,6 @@
 use std::collections::BTreeMap;
 
 use proto::json::Value;
-use proto::mesos::capability_info::Capability;
 use proto::mesos::seccomp::ContainerSeccompProfile;
 use proto::mesos::seccomp::container_seccomp_profile::syscall::{Action, Arg, Filter, arg::Operator};
 use proto::mesos::seccomp::container_seccomp_profile::{Architecture, Syscall};
@@ -94,7 +93,7 @@ fn condition(item: &Object) -> Result<(Option<bool>, Option<Filter>), String> {
         here = Some(here == Some(true) || is_native(known)?);
     }
     let here = here.or_else(|| item.contains_key("arches").then_some(false));
-    let capability = |name| named(name, "CAP_", "capability", Capability::from_str_name).map(|one| one as i32);
+    let capability = |name| named(name, "CAP_", "capability", launch::capability::number);
     let capabilities = list("caps")?.map(|names| names.into_iter().map(capability).collect::<Result<_, String>>());
     Ok((here, capabilities.transpose()?.map(|capabilities| Filter { capabilities })))
 }
@@ -147,6 +146,7 @@ pub fn parse(json: &[u8]) -> Result<ContainerSeccompProfile, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proto::mesos::capability_info::Capability;
 
     const PROFILE: &str = r#"{"defaultAction": "SCMP_ACT_ALLOW",
         "archMap": [{"architecture": "SCMP_ARCH_X86_64", "subArchitectures": ["SCMP_ARCH_X86"]},
