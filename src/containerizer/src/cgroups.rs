@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use linux::cgroups::Hierarchies;
+use linux::cgroups::{Hierarchies, Hierarchy, Version};
 use proto::mesos::DeviceWhitelist;
 
 use crate::ContainerId;
@@ -16,6 +16,21 @@ pub(crate) const SEPARATOR: &str = "mesos";
 
 /// The agent's own cgroup.
 pub const AGENT: &str = "slave";
+
+/// The agent's own cgroup in Mesos 1.12 and clusterd, on cgroups v2. Its processes are in the child `leaf`.
+pub const AGENT_OF_FORKS: &str = "agent";
+
+/// Whether `path`, relative to the root, is an agent's cgroup. Docker executors and loggers stay there when the agent ends.
+pub fn is_agents(version: Version, path: &Path) -> bool {
+    path == Path::new(AGENT) || version == Version::V2 && path == Path::new(AGENT_OF_FORKS)
+}
+
+/// Where the agent goes. An agent of Mesos 1.12 or clusterd would kill the processes in [`AGENT`] after a rollback.
+fn of_agent(hierarchy: &Hierarchy, root: &str) -> PathBuf {
+    let inherited = hierarchy.cgroup(Path::new(root).join(AGENT_OF_FORKS)).leaf();
+    let inherited = inherited.and_then(|leaf| Some(leaf.path().strip_prefix(&hierarchy.path).ok()?.to_owned()));
+    inherited.unwrap_or_else(|| Path::new(root).join(AGENT))
+}
 
 /// From the agent's flags that begin with `--cgroups_`, and their kin.
 #[derive(Debug, Clone)]
@@ -77,12 +92,12 @@ impl Default for Settings {
 /// with upstream's texts.
 pub fn enter(settings: &Settings, subsystems: &str) -> Result<(), String> {
     let hierarchies = Hierarchies::at(&settings.hierarchy);
-    let name = Path::new(&settings.root).join(AGENT);
     for subsystem in stout::strings::tokenize(subsystems, ",") {
         tracing::info!("Moving agent process into its own cgroup for subsystem: {subsystem}");
         let hierarchy = hierarchies
             .prepare(&settings.hierarchy, subsystem, &settings.root)
             .map_err(|e| format!("Failed to prepare cgroup {} for subsystem {subsystem}: {e}", settings.root))?;
+        let name = of_agent(&hierarchy, &settings.root);
         let entered = hierarchy.create(&name).and_then(|()| {
             let cgroup = hierarchy.cgroup(&name);
             let others = cgroup.processes()?;
@@ -124,6 +139,15 @@ pub fn container(path: &Path) -> Option<ContainerId> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_cgroups_of_clusterds_agent_and_its_leaves_are_no_orphans() {
+        let is_candidate = |version, path: &str| !is_agents(version, Path::new(path)) && container(Path::new(path)).is_some();
+        for path in ["slave", "agent", "agent/leaf", "a/leaf", "a/mesos/b/leaf"] {
+            assert!(!is_candidate(Version::V2, path), "{path}");
+        }
+        assert!(is_candidate(Version::V2, "a/mesos/agent") && is_candidate(Version::V1, "agent"));
+    }
 
     #[test]
     fn the_cgroup_of_a_nested_container_is_below_that_of_its_parent() {

@@ -213,7 +213,7 @@ impl Cgroups {
             let found = hierarchy.cgroup(&self.settings.root).descendants();
             let found = found.map_err(|e| Error::wrap(format!("Failed to list cgroups under '{}'", hierarchy.path.display()), e))?;
             unknown.extend(found.into_iter().filter(|path| {
-                let id = cgroups::container(path).filter(|_| path.as_os_str() != cgroups::AGENT);
+                let id = cgroups::container(path).filter(|_| !cgroups::is_agents(hierarchy.version, path));
                 id.is_some_and(|id| self.owner(&id).is_none())
             }));
         }

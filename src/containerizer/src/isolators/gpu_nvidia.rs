@@ -5,6 +5,7 @@
 //! Upstream: `src/slave/containerizer/mesos/isolators/gpu/isolator.cpp`.
 
 mod access;
+mod device_state;
 mod injection;
 
 use std::path::PathBuf;
@@ -66,7 +67,7 @@ impl GpuNvidia {
     pub fn new(config: &Config) -> Result<GpuNvidia, String> {
         Ok(GpuNvidia {
             gpus: config.gpus.clone().ok_or("NVML is not available")?,
-            access: DeviceAccess::new(&config.cgroups)?,
+            access: DeviceAccess::new(&config.cgroups, &config.work_dir)?,
             runtime_dir: config.runtime_dir.clone(),
         })
     }

@@ -114,7 +114,7 @@ impl LinuxLauncher {
         for hierarchy in &self.hierarchies {
             let root = hierarchy.cgroup(&self.settings.root);
             let found = root.descendants().map_err(|error| format!("Failed to get cgroups: {error}"))?;
-            let found = found.iter().filter(|path| *path != Path::new(cgroups::AGENT));
+            let found = found.iter().filter(|path| !cgroups::is_agents(hierarchy.version, path));
             for id in found.filter_map(|path| cgroups::container(path)) {
                 if !known.contains(&id) && !orphans.contains(&id) {
                     tracing::info!("{} is a known orphaned container", id);

@@ -1,15 +1,17 @@
 //! Grants and revokes GPUs in a container's devices cgroup, and reads them back after a restart.
 //!
 //! Cgroups v1 lists the allowed devices, which is all that 1.11.0 leaves behind. Cgroups v2 has a program that cannot
-//! be listed, so an extended attribute of the cgroup records the GPUs. It disappears with the cgroup.
+//! be listed, so an extended attribute of the cgroup records the GPUs. It disappears with the cgroup. Mesos 1.12 and
+//! clusterd record them in a checkpoint instead.
 
 use std::ffi::CStr;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use linux::attributes;
 use linux::cgroups::{Cgroup, CgroupError, Devices, Hierarchies, Hierarchy, Kind, Rule, Version};
 
+use super::device_state;
 use crate::ContainerId;
 use crate::cgroups::{self, Settings};
 use crate::gpu::allocator::Minors;
@@ -28,6 +30,8 @@ pub struct DeviceAccess {
     usual: Vec<Rule>,
     /// Allowed even without a GPU, because `nvidia-smi` fails otherwise.
     control: Vec<Rule>,
+    /// The checkpoint of an earlier agent of Mesos 1.12 or clusterd.
+    device_state: PathBuf,
 }
 
 fn gpu_of(rule: &Rule) -> Option<u32> {
@@ -50,7 +54,7 @@ fn record(cgroup: &Cgroup, minors: &Minors) -> Result<(), CgroupError> {
 }
 
 impl DeviceAccess {
-    pub fn new(settings: &Settings) -> Result<DeviceAccess, String> {
+    pub fn new(settings: &Settings, work_dir: &Path) -> Result<DeviceAccess, String> {
         let control = nodes::control().map(|path| {
             let node = Path::new(path).metadata();
             let node = node.map_err(|error| {
@@ -71,6 +75,7 @@ impl DeviceAccess {
             root: settings.root.clone(),
             usual: devices::Devices::new(settings)?.allowed,
             control: control.collect::<Result<_, String>>()?,
+            device_state: work_dir.join(device_state::FILE),
         })
     }
 
@@ -122,6 +127,20 @@ impl DeviceAccess {
         Ok(())
     }
 
+    /// `None` if the checkpoint cannot be read, so that the container keeps what it has.
+    fn granted_by_fork(&self, id: &ContainerId) -> Option<Minors> {
+        let rules = device_state::allowed(&self.device_state, &cgroups::path(&self.root, id));
+        let rules = rules.inspect_err(|error| {
+            tracing::warn!(
+                "The GPUs of container {id} are unknown, and may be given to other tasks too: failed to read '{}': {}",
+                self.device_state.display(),
+                stout::strerror(error)
+            );
+        });
+        let minors: Minors = rules.ok()?.iter().filter_map(gpu_of).collect();
+        Some(&minors - &self.for_everyone())
+    }
+
     /// The GPUs that were granted to a container; `None` if its cgroup is gone or does not restrict devices.
     pub fn granted(&self, id: &ContainerId) -> Result<Option<Minors>, CgroupError> {
         let cgroup = self.cgroup(id);
@@ -129,9 +148,11 @@ impl DeviceAccess {
             return Ok(None);
         }
         if cgroup.version() == Version::V2 {
-            let bits = attributes::read(cgroup.path(), ATTRIBUTE).unwrap_or_default();
-            let minors = MINORS.filter(|minor| bits & (1 << minor) != 0).collect();
-            return Ok(Devices(&cgroup).is_filtered()?.then_some(minors));
+            let minors = match attributes::read(cgroup.path(), ATTRIBUTE) {
+                Some(bits) => Some(MINORS.filter(|minor| bits & (1 << minor) != 0).collect()),
+                None => self.granted_by_fork(id),
+            };
+            return Ok(Devices(&cgroup).is_filtered()?.then_some(minors).flatten());
         }
         let rules = Devices(&cgroup).list()?;
         let minors: Minors = rules.iter().filter_map(gpu_of).collect();
