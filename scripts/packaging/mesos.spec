@@ -6,11 +6,20 @@ Summary: Cluster manager, a drop-in replacement of Apache Mesos 1.11.0
 License: Apache-2.0
 Requires: /usr/bin/curl, /usr/bin/logger, tar, gzip, unzip, libarchive
 Requires(pre): coreutils, findutils
+Obsoletes: aventer-mesos < 2
+Provides: aventer-mesos = %{version}
 %define _build_id_links none
 %define __os_install_post %{nil}
 # Libraries of Apache Mesos that other programs need stay when this takes the place of its package.
 %define kept /usr/lib64/mesos-kept
 %define libraries /usr/lib /usr/lib64 /usr/local/lib
+# clusterd's package has no files in /etc, so ours would override what its daemons get from variables. Once this package has
+# replaced it, which this directory records, every transaction leaves the settings as it found them.
+%define settings /usr/share/mesos-replaced-clusterd
+%define settings_paths /etc/mesos /etc/mesos-master /etc/mesos-slave /etc/mesos-agent /etc/default/mesos*
+%define list_settings find %{settings_paths} -depth -print 2>/dev/null
+%define save_settings if [ -d %{settings} ]; then rm -rf %{settings}/*; %{list_settings} >%{settings}/list; cp -a --parents -t %{settings} %{settings_paths} 2>/dev/null || true; fi
+%define restore_settings if [ -f %{settings}/list ]; then %{list_settings} | grep -vxFf %{settings}/list | xargs -r -d '\\n' rm -d; (cd %{settings} && [ ! -d etc ] || cp -an etc/. /etc) || true; fi
 # Each Python 3 release has its own directory.
 %define add_to_python3 for site in /usr/lib/python3.*/site-packages; do [ ! -d $site ] || cp -p /usr/share/mesos/python/zz-mesos.pth $site; done
 # Agents do not need pkg-config, protobuf's headers or Python.
@@ -33,6 +42,14 @@ find usr \( -path usr/include/mesos -o -name mesos.pc -o -path 'usr/lib/*.pth' -
 mv usr/share/zsh/vendor-completions usr/share/zsh/site-functions
 
 %pre
+# On a first installation, the wrapper can only be that of aventer-mesos.
+if [ "$1" -eq 1 ] && [ -e /usr/bin/mesos-init-wrapper ]; then
+  mkdir -p -m 700 %{settings}
+  mkdir -p %{kept}
+  rpm -ql aventer-mesos 2>/dev/null | grep -Ex '/usr/lib(64)?/[^/]*[.](so[.0-9]*|jar)' | grep -v '/libmesos[.]so$' |
+    xargs -r cp -al --parents -t %{kept} || true
+fi
+%{save_settings}
 if [ "$1" -gt 1 ] && [ ! -e %{kept} ]; then
   mkdir -p %{kept}
   find /usr/lib*/libmesos-[0-9]*.so /usr/lib*/python*/site-packages/mesos* /usr/share/java/mesos-*.jar -type f \
@@ -42,9 +59,16 @@ if [ "$1" -gt 1 ] && [ ! -e %{kept} ]; then
   for name in google protobuf six; do cp -al --parents -t %{kept}.python /usr/lib/python2*/site-packages/$name* 2>/dev/null || true; done
 fi
 
+%post
+%{restore_settings}
+
 %posttrans
+%{restore_settings}
+rm -rf %{settings}/*
+# Where clusterd has the daemons.
+for daemon in mesos-master mesos-agent; do [ -e /usr/bin/$daemon ] || ln -sfn ../sbin/$daemon /usr/bin/$daemon; done
 mkdir -p %{kept}
-(cd %{kept} && find . -type f -exec cp -aln --parents -t / {} +) || true
+(cd %{kept} && find . ! -type d -exec cp -aln --parents -t / {} +) || true
 (cd %{kept}.python && find . -type f -exec cp -aln --parents -t / {} +) 2>/dev/null || true
 rm -rf %{kept}.python
 # In every directory, a versioned name leads to Apache's library if that was kept, and otherwise to ours.
@@ -63,16 +87,21 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 %{add_to_python3}
 
 %preun
+if [ "$1" -eq 0 ]; then
+  %{save_settings}
+fi
 find /usr/share/mesos/python \( -name '*.py[co]' -o -name __pycache__ \) -delete || true
 
 %postun
 if [ "$1" -eq 0 ]; then
-  find %{kept} -type f -printf '/%%P\0' | xargs -0 rm -f
+  find %{kept} ! -type d -printf '/%%P\0' | xargs -0 rm -f
+  %{restore_settings}
 fi
+find /usr/bin/ -maxdepth 1 \( -name mesos-master -o -name mesos-agent \) -xtype l -delete
 find %{libraries} -maxdepth 1 -name 'libmesos-[0-9]*.so' -xtype l -delete
 [ -e /usr/share/mesos/python/zz-mesos.pth ] || rm -f /usr/lib/python3.*/site-packages/zz-mesos.pth
 # Unless another one of these packages has taken its place.
-[ -e /usr/bin/mesos-preflight ] || rm -rf %{kept}
+[ -e /usr/bin/mesos-preflight ] || rm -rf %{kept} %{settings}
 /sbin/ldconfig
 
 %files -f %{_builddir}/bindings
