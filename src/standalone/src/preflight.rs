@@ -11,6 +11,7 @@
 mod agent;
 mod executors;
 mod flags;
+mod forks;
 mod libraries;
 mod master;
 mod peers;

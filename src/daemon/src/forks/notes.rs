@@ -48,7 +48,7 @@ const NOTES: &[Note] = &[
         daemon: Daemon::Agent,
         needs: &[],
         feature: "has the agent calls READ_LOG and UPDATE_CONTAINER_MEMORY_LIMIT in its latest builds",
-        remedy: "This build rejects them: use `mesos logs` or READ_FILE, and relaunch a task to change its memory limit",
+        remedy: "This build rejects them: use `mesos task logs` or READ_FILE, and relaunch a task to change its memory limit",
     },
     Note {
         fork: Fork::Clusterd,
@@ -71,6 +71,13 @@ const NOTES: &[Note] = &[
         feature: "reports kernel memory, network rates and ephemeral ports (fields 46 to 55 of ResourceStatistics)",
         remedy: "This build does not: remove mem_kmem_*, net_*_limit, net_*_burst_size, net_rate_statistics and \
                  net_ephemeral_ports from dashboards and alerts",
+    },
+    Note {
+        fork: Fork::Mesos112,
+        daemon: Daemon::Agent,
+        needs: &[],
+        feature: "has its own layout of cgroups v2, and records GPUs in device_manager/device.state",
+        remedy: "This build takes over such containers, but does not create them: on cgroups v2, drain the agent before a rollback",
     },
     Note {
         fork: Fork::Dcos,

@@ -10,7 +10,7 @@ use agent_core::{Agent, Effect, Event, Time};
 use libprocess::Address;
 
 use super::release::{self, Release};
-use super::{Report, flags, peers, rollback, tasks, upgrade};
+use super::{Report, flags, forks, peers, rollback, tasks, upgrade};
 
 /// Checks the flags `argv`, and what they point at.
 pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut Report) {
@@ -50,11 +50,14 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     };
     let address = place.advertised;
     let running = upgrade::check_predecessor(&place, upgrade::OF_AGENT, report).await;
-    if let Some((_, version)) = &running {
+    if let Some((answered, version)) = &running {
         report.warn(format!(
             "version {version} serves {address}: it has to end first"
         ));
+        let daemon = daemon::forks::Daemon::Agent;
+        forks::check_predecessor(answered, daemon, flags::given(&argv), report).await;
     }
+    forks::check_rollback(&flags, report);
     let running = running.as_ref().map(|(address, _)| address.as_str());
     tasks::check(&flags, running, report).await;
     match flags.registration.master_address() {

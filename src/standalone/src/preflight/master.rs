@@ -9,7 +9,7 @@ use proto::mesos::internal::Registry as Contents;
 use state_store::{Log, LogConfig, LogStorage, State};
 
 use super::release::{self, Release};
-use super::{Report, flags, peers, rollback, upgrade};
+use super::{Report, flags, forks, peers, rollback, upgrade};
 
 /// How often a directory is copied in which somebody writes.
 const COPIES: usize = 5;
@@ -38,6 +38,8 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         report.warn(format!(
             "version {version} serves {answered}: it has to end first"
         ));
+        let daemon = daemon::forks::Daemon::Master;
+        forks::check_predecessor(&answered, daemon, flags::given(&argv), report).await;
         address = answered;
     }
     match flags.registry.storage(flags.election.zk.is_some()) {

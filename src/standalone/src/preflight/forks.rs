@@ -1,0 +1,96 @@
+//! What is different when the daemon to be replaced is a fork, or a fork is to take over again. See docs/forks.md.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use agent::flags::AgentFlags;
+use daemon::forks::{self, Daemon};
+use libprocess::http::{HeaderMap, Method, client::Connection};
+use serde_json::Value;
+
+use super::Report;
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+async fn get(address: &str, path: &str) -> Option<Value> {
+    let request = async {
+        let connection = Connection::connect(address).await.ok()?;
+        let response = connection.request(Method::GET, path, HeaderMap::new(), "");
+        let body = response.await.ok()?.read_all(1 << 24).await.ok()?;
+        serde_json::from_slice(&body).ok()
+    };
+    tokio::time::timeout(TIMEOUT, request).await.ok().flatten()
+}
+
+/// Warns of the features that the daemon at `address` has as a fork. If its `/flags` need authentication, only `given` tells.
+pub async fn check_predecessor(
+    address: &str,
+    daemon: Daemon,
+    given: BTreeMap<String, String>,
+    report: &Report,
+) {
+    let version = get(address, "/version").await.unwrap_or_default();
+    let shown = get(address, "/flags").await.unwrap_or_default();
+    let shown = serde_json::from_value(shown["flags"].clone());
+    let mut flags = shown.unwrap_or(given);
+    // This build has the flag too. Its tag is that of Apache Mesos, and clusterd's is not.
+    if version["git_tag"] == stout::MESOS_VERSION {
+        flags.remove("cleanup_log_files");
+    }
+    let version = version["version"].as_str().unwrap_or_default();
+    let Some(fork) = forks::identify(version, &flags) else {
+        return;
+    };
+    report.fine(format!("{address} runs {fork}: see docs/forks.md"));
+    for note in forks::notes(fork, daemon, &flags) {
+        report.warn(note);
+    }
+}
+
+/// The containers below a v2 cgroup that lack the child `leaf`, from which forks tell a container's controllers.
+fn without_leaf(parent: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(parent).into_iter().flatten().flatten();
+    let cgroups = entries
+        .map(|entry| entry.path())
+        .filter(|path| path.is_dir());
+    let of_container = |cgroup: PathBuf| {
+        let nested = without_leaf(&cgroup.join("mesos"));
+        let own = Some(cgroup).filter(|cgroup| !cgroup.join("leaf").is_dir());
+        own.into_iter().chain(nested)
+    };
+    cgroups.flat_map(of_container).collect()
+}
+
+/// Warns of what Mesos 1.12 and clusterd would lose or refuse after a rollback. Only they can take over on cgroups v2.
+pub fn check_rollback(flags: &AgentFlags, report: &Report) {
+    let settings = &flags.cgroups;
+    let root = settings.cgroups_root.trim_start_matches('/');
+    let root = Path::new(&settings.cgroups_hierarchy).join(root);
+    if !root.join("cgroup.subtree_control").exists() {
+        return;
+    }
+    let warn = |text: String| report.warn(format!("rollback to clusterd or Mesos 1.12: {text}"));
+    let own = root.join("slave");
+    let mut containers = without_leaf(&root);
+    containers.retain(|cgroup| *cgroup != own);
+    if let Some(example) = containers.iter().min() {
+        warn(format!(
+            "{} containers that this build launched, such as {}, would keep running, but without OOM reports, updates and \
+             statistics, and their GPUs would count as free. Drain the agent first",
+            containers.len(),
+            example.display()
+        ));
+    }
+    let processes = std::fs::read_to_string(own.join("cgroup.procs")).unwrap_or_default();
+    // One is the agent.
+    if processes.lines().count() > 1 {
+        warn(format!(
+            "it kills the Docker executors and loggers in {} as orphans. Drain the agent first",
+            own.display()
+        ));
+    }
+    if settings.cgroups_limit_swap {
+        warn("it does not start with --cgroups_limit_swap on cgroups v2: remove it".to_owned());
+    }
+}
