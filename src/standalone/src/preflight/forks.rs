@@ -2,26 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use agent::flags::AgentFlags;
 use daemon::forks::{self, Daemon};
-use libprocess::http::{HeaderMap, Method, client::Connection};
 use serde_json::Value;
 
-use super::Report;
-
-const TIMEOUT: Duration = Duration::from_secs(10);
-
-async fn get(address: &str, path: &str) -> Option<Value> {
-    let request = async {
-        let connection = Connection::connect(address).await.ok()?;
-        let response = connection.request(Method::GET, path, HeaderMap::new(), "");
-        let body = response.await.ok()?.read_all(1 << 24).await.ok()?;
-        serde_json::from_slice(&body).ok()
-    };
-    tokio::time::timeout(TIMEOUT, request).await.ok().flatten()
-}
+use super::{Report, peers};
 
 /// Warns of the features that the daemon at `address` has as a fork. If its `/flags` need authentication, only `given` tells.
 pub async fn check_predecessor(
@@ -30,8 +16,8 @@ pub async fn check_predecessor(
     given: BTreeMap<String, String>,
     report: &Report,
 ) {
-    let version = get(address, "/version").await.unwrap_or_default();
-    let shown = get(address, "/flags").await.unwrap_or_default();
+    let version: Value = peers::json(address, "/version").await.unwrap_or_default();
+    let shown: Value = peers::json(address, "/flags").await.unwrap_or_default();
     let shown = serde_json::from_value(shown["flags"].clone());
     let mut flags = shown.unwrap_or(given);
     // This build has the flag too. Its tag is that of Apache Mesos, and clusterd's is not.

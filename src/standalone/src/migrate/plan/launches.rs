@@ -199,7 +199,12 @@ impl Launch<'_> {
         let has_cni = ["network_cni_config_dir", "network_cni_plugins_dir"]
             .iter()
             .all(|name| self.flag(name).is_some());
-        is_clusterd && has_cni && self.is_docker() && self.named_networks().next().is_some()
+        // Apache Mesos ignores the name of such a task's network. This build cannot tell it from a task of clusterd.
+        let is_bridged = self.container["docker"]["network"] == "BRIDGE";
+        (is_clusterd || is_bridged)
+            && has_cni
+            && self.is_docker()
+            && self.named_networks().next().is_some()
     }
 
     fn gets_read_only_volume(&self) -> bool {
@@ -327,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn a_docker_task_may_need_cni_only_under_clusterd() {
+    fn a_docker_task_may_need_cni_under_clusterd_or_on_the_bridge() {
         let container = json!({ "type": "DOCKER", "network_infos": [{ "name": "n" }] });
         let flags = [
             ("network_cni_config_dir", "/c"),
@@ -338,7 +343,12 @@ mod tests {
             of(Build::Fork(Fork::Clusterd, "1.11.0".into())),
             ["docker_cni"]
         );
-        assert_eq!(of(Build::Apache("1.11.0".into())), [""; 0]);
+        let apache = agent(Build::Apache("1.11.0".into()), &flags);
+        assert_eq!(causes(&apache, "root", &container, &Value::Null), [""; 0]);
+        let mut bridged = container.clone();
+        bridged["docker"] = json!({ "network": "BRIDGE" });
+        let found = causes(&apache, "root", &bridged, &Value::Null);
+        assert_eq!(found, ["docker_cni"]);
     }
 
     #[test]
