@@ -12,7 +12,7 @@ from harness.cluster import BIN_DIR, OurMaster, plain_environment
 from harness.old_kernel import needs_new_kernel
 from harness.preflight import preflight
 
-pytestmark = [pytest.mark.ours_only("Apache Mesos 1.11.0 does not know its forks"), pytest.mark.needs("mesos-agent", "mesos-master", "mesos-preflight")]
+pytestmark = [pytest.mark.ours_only("1.11.0 does not know its forks"), pytest.mark.needs("mesos-agent", "mesos-master", "mesos-preflight")]
 AGENT = ["--master=127.0.0.1:1", "--launcher=posix", "--ip=127.0.0.1"]
 
 
