@@ -123,6 +123,7 @@ def test_daemons_of_apache_mesos_count_as_healthy_and_not_checked(daemons, zooke
     wait_healthy(site.mesos)
     report = site.mesos.json("doctor --ignore disk_filling")
     assert [master["replica"] for master in report["masters"]] == ["voting"] * 3
+    assert "not supported by that build" in report["not_checked"][0]
     for daemon in theirs:
         assert daemon.address in report["not_checked"][0]
         daemon.check_alive()

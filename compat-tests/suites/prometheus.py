@@ -143,6 +143,12 @@ def test_alerts_fire_for_trouble_that_lasts(tmp_path: Path) -> None:
         }),
         case("MesosSeveralLeaders", {'mesos_master_elected{instance="a"}': rises, 'mesos_master_elected{instance="b"}': "1+0x16"}),
         case("MesosAgentsUnreachable", {"mesos_master_slave_unreachable_completed": rises}),
+        case("MesosAgentsInTrouble", {'mesos_master_findings{finding="launches_failing"}': rises}),
+        case("MesosFrameworkDisconnected", {'mesos_master_findings{finding="frameworks_disconnected"}': rises}),
+        case("MesosWorkOverdue", {'mesos_master_findings{finding="kills_overdue"}': rises}),
+        case("MesosMasterBehind", {'mesos_master_findings{finding="master_behind"}': rises}),
+        case("MesosPluginFailing", {"mesos_plugins_failing": rises}),
+        case("MesosClockSkew", {"mesos_time_seconds": "0+60x5 400+60x10"}),
         case("MesosReloadFailed", {"mesos_config_last_reload_successful": falls}),
         case("MesosDaemonRestarts", {"process_start_time_seconds": "1+0x5 2+1x10", "mesos_build_info": "1+0x16"}),
     ]

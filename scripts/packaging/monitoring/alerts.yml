@@ -67,6 +67,42 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Containers fail to start on {{ $labels.instance }}. Its log has the reasons."
+      - alert: MesosAgentsInTrouble
+        expr: mesos_master_findings{finding=~"agents_refused|agents_unresponsive|agents_flapping|launches_failing"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} agents have the finding {{ $labels.finding }}. Run mesos doctor."
+      - alert: MesosFrameworkDisconnected
+        expr: mesos_master_findings{finding="frameworks_disconnected"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A scheduler with running tasks is disconnected. mesos doctor shows when its tasks are killed."
+      - alert: MesosWorkOverdue
+        expr: mesos_master_findings{finding=~"kills_overdue|launches_overdue|drains_overdue"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} tasks or agents have the finding {{ $labels.finding }}. Run mesos doctor."
+      - alert: MesosMasterBehind
+        expr: mesos_master_findings{finding="master_behind"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Inputs wait for 10 s or more in {{ $labels.instance }}."
+      - alert: MesosPluginFailing
+        expr: mesos_plugins_failing > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A plug-in of {{ $labels.instance }} is down, restarts or misses deadlines. mesos doctor names it."
+      - alert: MesosClockSkew
+        # A sample has the time at which its scrape began, and a scrape may take 10 s.
+        expr: abs(mesos_time_seconds - timestamp(mesos_time_seconds)) > 15
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from that of Prometheus."
       - alert: MesosClusterFull
         expr: mesos_master_cpus_percent > 0.9 or mesos_master_mem_percent > 0.9 or mesos_master_disk_percent > 0.9
         for: 30m

@@ -36,4 +36,5 @@ pub mod shell;
 pub mod storage;
 pub mod streams;
 pub mod views;
+mod vitals;
 mod work_dir_lock;

@@ -46,6 +46,12 @@ pub fn install(metrics: &Metrics) {
                 logging::lost_lines() as f64,
             ),
             (
+                "mesos_time_seconds",
+                Gauge,
+                "The daemon's clock, in seconds since 1970.",
+                crate::vitals::time(),
+            ),
+            (
                 "process_start_time_seconds",
                 Gauge,
                 "When the daemon started, in seconds since 1970.",

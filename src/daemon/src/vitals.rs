@@ -3,11 +3,16 @@
 //! These are libprocess messages, so no operator's password travels to other machines. A reply goes only to the advertised address of
 //! a known master, and there to a process with a random name. Apache Mesos has no such process and drops the request.
 
+mod outages;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use libprocess::{Address, Event, Node, SpawnError, Upid};
 use serde::{Deserialize, Serialize};
+
+pub use outages::Outages;
 
 pub const PROCESS: &str = "vitals";
 /// Its body is the name of the process that awaits the reply.
@@ -30,6 +35,35 @@ pub struct Vitals {
     pub quorum: Option<usize>,
     /// The host names of removed agents that a master knows, by agent ID.
     pub hostnames: BTreeMap<String, String>,
+    /// The daemon's clock when it replied.
+    pub time: Option<f64>,
+    /// The least number of seconds by which that clock is ahead of the receiver's; negative if it is behind.
+    #[serde(skip)]
+    pub clock_offset: f64,
+    /// What is wrong with plug-ins, by module.
+    pub plugins: BTreeMap<String, String>,
+    /// An agent's, such as RECOVERING.
+    pub state: Option<String>,
+    /// The longest time, in seconds, that an agent's built-in executors give a task without a kill policy.
+    pub grace_period: Option<f64>,
+    /// All launches in progress on an agent. Absent if they are too many.
+    pub launches: Option<Vec<Launch>>,
+}
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub struct Launch {
+    pub framework_id: String,
+    pub task_id: String,
+    /// For operators.
+    pub phase: String,
+    /// For how long the launch has made no progress. Zero in a phase that may take long, such as a download.
+    pub idle_seconds: f64,
+}
+
+/// This machine's clock, in seconds since 1970.
+pub fn time() -> f64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH);
+    since.unwrap_or_default().as_secs_f64()
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
@@ -37,6 +71,8 @@ pub struct Disk {
     pub used_percent: f64,
     pub inodes_percent: f64,
     pub free_bytes: f64,
+    #[serde(default)]
+    pub read_only: bool,
 }
 
 impl Disk {
@@ -55,6 +91,9 @@ impl Disk {
                 found.files_available() as f64,
             ),
             free_bytes: free * found.fragment_size() as f64,
+            read_only: found
+                .flags()
+                .contains(nix::sys::statvfs::FsFlags::ST_RDONLY),
         })
     }
 }
@@ -95,6 +134,7 @@ pub fn serve(
                 vitals.build = crate::build_version().git_sha;
                 vitals.certificate_expiry = node.certificate_expiry();
                 vitals.disk = work_dir.as_deref().and_then(Disk::of);
+                vitals.time = Some(time());
                 node.send(
                     PROCESS,
                     &to,

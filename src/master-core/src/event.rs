@@ -65,6 +65,13 @@ pub enum Event {
     },
     /// An agent that has missed a ping responds again.
     Pong(ObserverId),
+    /// An agent's attempt to authenticate has failed.
+    AgentNotAuthenticated {
+        /// As it names itself.
+        pid: Pid,
+        /// For operators.
+        reason: String,
+    },
     /// A HEARTBEAT was sent on this stream.
     HeartbeatSent(ConnectionId),
     /// A link (see [`Effect::Link`](crate::Effect::Link)) broke.

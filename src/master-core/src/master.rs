@@ -138,6 +138,7 @@ impl Master {
             Event::Message { from, message, principal } => self.receive(from, message, principal.as_ref()),
             Event::PingRound { observer, answered } => self.ping_round(observer, answered),
             Event::Pong(observer) => self.pong(observer),
+            Event::AgentNotAuthenticated { pid, reason } => self.note_refusal(&pid, None, &reason),
             Event::HeartbeatSent(connection) => self.count_heartbeat(connection),
             Event::Exited { pid } => self.exited(&pid),
             Event::SchedulerCall { client, request, call, stream_id, stream, principal } => {

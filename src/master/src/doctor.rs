@@ -1,13 +1,21 @@
 //! What is wrong with the cluster, for `mesos doctor` and the web UI.
 //!
-//! [`Doctor`] gathers a [`Survey`] of the other daemons. The modules `masters`, `machines` and `workload` turn it and a snapshot of the
-//! state into findings, without I/O and off the master's loop. Any master reports on masters; only the leader knows the rest.
+//! [`Doctor`] gathers a [`Survey`] of the other daemons. The checks, which `report` lists with causes before symptoms, turn it and a snapshot
+//! of the state into findings, without I/O and off the master's loop. Any master reports on masters; only the leader knows the rest.
 
+mod contact;
+mod countdowns;
 mod evidence;
+mod failures;
 mod machines;
 mod masters;
+mod metrics;
+mod outcomes;
+mod overdue;
 pub(crate) mod probe;
 pub mod report;
+mod scene;
+mod silence;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +23,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use daemon::vitals::Vitals;
+use daemon::vitals::{Outages, Vitals};
+use libprocess::metrics::Metrics;
 use libprocess::{Address, Node, SpawnError};
 use master_core::State;
 use master_core::ids::AgentId;
@@ -24,6 +33,8 @@ use proto::mesos::MasterInfo;
 use proto::mesos::internal::log::metadata::Status;
 use tokio::sync::{Mutex, watch};
 
+pub(crate) use self::overdue::kill_times;
+use self::silence::Silence;
 use crate::election::Leader;
 use crate::membership::{Members, Membership};
 use crate::shell::Handle;
@@ -40,6 +51,10 @@ pub struct Survey {
     members: Members,
     replicas: BTreeMap<Address, Status>,
     vitals: BTreeMap<Address, Vitals>,
+    /// Of some of the daemons that did not reply.
+    silences: BTreeMap<Address, Silence>,
+    /// When it began, in seconds since 1970.
+    time: f64,
     expires: Instant,
 }
 
@@ -48,8 +63,8 @@ pub struct Doctor {
     handle: Handle,
     leader: Leader,
     membership: Membership,
-    /// An offer that is older counts as hoarded.
-    offer_age: Duration,
+    ping_timeout: Duration,
+    outages: Outages,
     survey: Mutex<Option<Arc<Survey>>>,
     /// Host names from earlier leaders, by agent ID.
     inherited: watch::Sender<BTreeMap<String, String>>,
@@ -77,18 +92,21 @@ impl Doctor {
         membership: Membership,
         ping_timeout: Duration,
         work_dir: Option<PathBuf>,
+        (plugins, metrics): (&plugins::Host, &Metrics),
     ) -> Result<Arc<Self>, SpawnError> {
         let doctor = Arc::new(Self {
             node: node.clone(),
             handle,
             leader,
             membership,
-            offer_age: ping_timeout * 2,
+            ping_timeout,
+            outages: Outages::watch(plugins, metrics),
             survey: Mutex::default(),
             inherited: watch::Sender::default(),
         });
         let answering = doctor.clone();
         daemon::vitals::serve(node, work_dir, move |asker| answering.vitals_for(asker))?;
+        metrics::install(metrics, &doctor);
         tokio::spawn(doctor.clone().copy_hostnames());
         Ok(doctor)
     }
@@ -110,6 +128,7 @@ impl Doctor {
         let named = removed.filter_map(|id| Some((id.to_string(), self.hostname(&state, id)?)));
         self.masters(&members).contains(&asker).then(|| Vitals {
             quorum: members.quorum,
+            plugins: self.outages.current(),
             hostnames: named.take(COPIED_HOSTNAMES).collect(),
             ..Vitals::default()
         })
@@ -143,7 +162,7 @@ impl Doctor {
         }
     }
 
-    /// Asks the masters and connected agents. Concurrent readers share one round.
+    /// Asks the masters and the registered agents. Concurrent readers share one round.
     pub async fn survey(&self) -> Arc<Survey> {
         let mut latest = self.survey.lock().await;
         if let Some(survey) = latest
@@ -153,18 +172,23 @@ impl Doctor {
             return survey.clone();
         }
         let (members, state) = (self.membership.borrow().clone(), self.handle.state());
-        let mut daemons = self.masters(&members);
-        daemons.extend(
-            state
-                .agents
-                .values()
-                .filter(|agent| agent.connected)
-                .filter_map(|agent| agent_address(agent)),
-        );
+        let (masters, time) = (self.masters(&members), daemon::vitals::time());
+        let agents = state
+            .agents
+            .values()
+            .filter_map(|agent| agent_address(agent));
         let (replicas, vitals) = tokio::join!(
             probe::replicas(&self.node, &members.replicas),
-            probe::vitals(&self.node, daemons)
+            probe::vitals(&self.node, agents.chain(masters.clone()).collect())
         );
+        let connected = state.agents.values().filter(|agent| agent.connected);
+        let expected = masters
+            .into_iter()
+            .chain(connected.filter_map(|agent| agent_address(agent)));
+        let silent: Vec<_> = expected
+            .filter(|address| !vitals.contains_key(address))
+            .collect();
+        let silences = silence::examine(silent).await;
         if let Some(leader) = self.leader.borrow().as_deref().and_then(master_address) {
             self.inherit(&vitals, leader);
         }
@@ -174,6 +198,8 @@ impl Doctor {
                 members,
                 replicas,
                 vitals,
+                silences,
+                time,
                 expires,
             }))
             .clone()

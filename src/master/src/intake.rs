@@ -75,6 +75,14 @@ fn identified(arrival: Arrival, charge: Charge, authenticator: &Authenticator) -
 
 /// Forwards what arrives in `mailbox` until the process is terminated or the loop has ended.
 pub fn forward(node: &Node, mut mailbox: Mailbox, shell: Handle, authenticator: Authenticator) {
+    let observed = shell.clone();
+    authenticator.on_failure(move |peer, why| {
+        // Drivers authenticate too.
+        if peer.id.starts_with("slave") {
+            let event = Event::AgentNotAuthenticated { pid: pid_of(peer), reason: format!("its authentication failed: {why}") };
+            observed.deliver(Source::Process(pid_of(peer)), PeerInput::Event(event));
+        }
+    });
     node.network_thread().spawn(async move {
         while let Some((arrival, charge)) = mailbox.recv_charged().await {
             let (sender, input) = identified(arrival, charge, &authenticator);

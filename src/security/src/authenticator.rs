@@ -2,7 +2,7 @@
 //! `src/authentication/cram_md5/authenticator.cpp`; `Master::authenticate`).
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use libprocess::{Event, Mailbox, Node, Upid};
@@ -33,7 +33,10 @@ struct Inner {
     peers: Mutex<HashMap<Upid, Peer>>,
     /// Locked after `peers`.
     sessions: Mutex<Sessions>,
+    on_failure: OnceLock<FailureObserver>,
 }
+
+type FailureObserver = Box<dyn Fn(&Upid, &dyn std::error::Error) + Send + Sync>;
 
 enum Peer {
     /// The number of its latest session.
@@ -72,7 +75,12 @@ impl Authenticator {
     /// Knows these secrets by principal.
     pub fn new(credentials: BTreeMap<String, String>, timeout: Duration) -> Self {
         let sessions = Mutex::new(Sessions::new(sessions::default_limit()));
-        Self(Arc::new(Inner { credentials: Mutex::new(credentials), timeout, peers: Mutex::default(), sessions }))
+        Self(Arc::new(Inner { credentials: Mutex::new(credentials), timeout, peers: Mutex::default(), sessions, on_failure: OnceLock::new() }))
+    }
+
+    /// Calls `observer` with the peer and the cause whenever a session fails. Only the first observer counts.
+    pub fn on_failure(&self, observer: impl Fn(&Upid, &dyn std::error::Error) + Send + Sync + 'static) {
+        let _ = self.0.on_failure.set(Box::new(observer));
     }
 
     /// Knows these secrets from now on. Who has authenticated stays so while connected.
@@ -139,6 +147,9 @@ impl Authenticator {
         node.terminate(id);
         // Known before it is told: the peer registers at once.
         let current = self.record(peer, *number, &result);
+        if let (true, Err(why), Some(observer)) = (current, &result, self.0.on_failure.get()) {
+            observer(peer, why);
+        }
         match result {
             Ok(_) if current => {
                 send(node, id, client, &m::AuthenticationCompletedMessage {});

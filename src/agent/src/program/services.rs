@@ -20,6 +20,7 @@ use crate::http::{self, Context};
 use crate::local_providers::{LocalProviders, Profiles, Surroundings, profiles};
 use crate::plan::ModulePlan;
 use crate::shell::{Handle, PROCESS_ID};
+use crate::vitals::Reporter;
 use crate::{image_gc, metrics, oversubscription, series};
 
 /// When the start began.
@@ -125,16 +126,12 @@ impl Services<'_> {
         let all = Metrics::new();
         daemon::requests::measure(&all);
         daemon::modules::measure(&all, plugins);
-        let follower = self.handle.clone();
+        let outages = daemon::vitals::Outages::watch(plugins, &all);
+        let reporter = Reporter::new(self.flags, self.handle, &self.containerizer, outages);
         daemon::vitals::serve(
             self.node,
             Some(self.work_dir.clone().into()),
-            move |asker| {
-                let leader = follower.state().master.as_ref()?.pid.to_string();
-                leader
-                    .ends_with(&format!("@{asker}"))
-                    .then(Default::default)
-            },
+            move |asker| reporter.reply_to(asker),
         )?;
         metrics::install(
             &all,

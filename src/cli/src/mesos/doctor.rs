@@ -28,7 +28,10 @@ pub struct Doctor {
         "no_leader", "quorum_lost", "quorum_wrong", "masters_missing", "dead_agents", "version_skew",
         "certificate_expiring", "disk_filling", "crash_loop", "quota_unmet", "offers_hoarded",
         "updates_unacknowledged", "reservations_unusable", "volumes_unusable", "zookeeper_unreachable",
-        "masters_unreachable",
+        "masters_unreachable", "master_behind", "clock_skew", "disk_read_only", "plugins_down",
+        "agents_refused", "agents_unresponsive", "agents_flapping", "launches_failing",
+        "frameworks_disconnected", "kills_overdue", "launches_overdue", "drains_overdue",
+        "maintenance_due",
     ])]
     ignore: Vec<String>,
 }

@@ -2,7 +2,7 @@
 
 use libprocess::http::percent_encode;
 use proto::mesos::v1::{self, TaskStatus};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::cluster::{Cluster, add_names};
 use super::files::Route;
@@ -73,11 +73,26 @@ impl Step {
     }
 }
 
+/// A kill that has not ended the task yet.
+#[derive(Deserialize, Serialize)]
+struct Kill {
+    timestamp: f64,
+    overdue: bool,
+}
+
+/// What only this build's masters know.
+#[derive(Default, Deserialize)]
+struct Details {
+    command: Option<String>,
+    kill: Option<Kill>,
+}
+
 #[derive(Serialize)]
 struct Life {
     #[serde(flatten)]
     task: Task,
     command: Option<String>,
+    kill: Option<Kill>,
     history: Vec<Step>,
     exit_status: Option<u8>,
     launch: Option<LaunchTime>,
@@ -98,8 +113,10 @@ pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(),
     )?;
     add_names(std::slice::from_mut(&mut task), &agents, &frameworks);
     let exit_status = history.last().and_then(|step| step.exit_status);
+    let Details { command, kill } = details(cluster, &task).await;
     let mut life = Life {
-        command: command(cluster, &task).await,
+        command,
+        kill,
         task,
         history,
         exit_status,
@@ -144,11 +161,20 @@ pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(),
 fn print(life: &Life) -> Result<(), Failure> {
     let task = &life.task;
     let labels: Vec<_> = task.labels.iter().map(ToString::to_string).collect();
+    let kill = life.kill.as_ref().map(|kill| {
+        let late = if kill.overdue {
+            ", overdue: see 'mesos task kill --force'"
+        } else {
+            ""
+        };
+        format!("requested at {}{late}", time::shown(kill.timestamp))
+    });
     output::fields(&[
         ("ID", &task.id),
         ("Name", &task.name),
         ("Command", &life.command.as_deref().unwrap_or(NO_COMMAND)),
         ("State", &task.state),
+        ("Kill", &kill.unwrap_or_default()),
         ("Health", &task.health()),
         (
             "Exit status",
@@ -219,11 +245,10 @@ async fn end_of_stderr(cluster: &Cluster, task: &Task, route: Route) -> Result<S
     Ok(lines[lines.len().saturating_sub(STDERR_LINES)..].join("\n"))
 }
 
-async fn command(cluster: &Cluster, task: &Task) -> Option<String> {
+async fn details(cluster: &Cluster, task: &Task) -> Details {
     let (framework, id) = (percent_encode(&task.framework_id), percent_encode(&task.id));
     let path = format!("/master/task-command?framework_id={framework}&task_id={id}");
-    let response: serde_json::Value = cluster.master.get(&path).await.ok()?;
-    response["command"].as_str().map(str::to_owned)
+    cluster.master.get(&path).await.unwrap_or_default()
 }
 
 /// Whether this is an INFO line of Mesos's own programs, which share the task's stderr.

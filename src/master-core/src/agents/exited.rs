@@ -26,6 +26,7 @@ impl Master {
             agent.connected = false;
             agent.reregistration_deadline = Some(deadline);
         }
+        self.note_lost_contact(id);
         self.update_pings(id);
         self.deactivate_agent(id);
         for framework in agent.framework_ids() {

@@ -27,6 +27,7 @@ mod returned;
 mod senders;
 mod status_update;
 mod strays;
+mod trouble;
 mod unreachable;
 mod update;
 

@@ -55,12 +55,14 @@ impl Master {
             observer.timeouts += 1;
             let request = RemovalRequest::Unhealthy(observer.agent.clone());
             let enough = observer.timeouts >= limit;
+            let (silent, timeouts) = (observer.agent.clone(), observer.timeouts);
             if enough && !self.removals.is_waiting(&request) {
                 self.state.counters.slave_unreachable_scheduled += 1;
                 self.removals.ask(request);
                 let agent = observer.agent.clone();
                 info!(self, [agent], "Scheduling transition of agent {agent} to UNREACHABLE because of health check timeout");
             }
+            self.note_missed_ping(&silent, timeouts);
         }
         self.record_held_offers(id);
     }
@@ -96,9 +98,9 @@ impl Master {
         let Some(observer) = self.observers.get_mut(&id) else { return };
         observer.timeouts = 0;
         observer.pinged = false;
-        let request = RemovalRequest::Unhealthy(observer.agent.clone());
-        if self.removals.withdraw(&request) {
-            let agent = observer.agent.clone();
+        let agent = observer.agent.clone();
+        self.note_response(&agent);
+        if self.removals.withdraw(&RemovalRequest::Unhealthy(agent.clone())) {
             info!(self, [agent], "Canceling transition of agent {agent} to UNREACHABLE because a pong was received!");
             self.state.counters.slave_unreachable_canceled += 1;
         }

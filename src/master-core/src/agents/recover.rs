@@ -39,6 +39,7 @@ impl Master {
         self.timers.set(now + self.config.registry_gc_interval, Timer::RegistryGc);
         let deadline = now + self.config.agent_reregister_timeout;
         self.timers.set(deadline, Timer::RecoveredAgents(deadline));
+        Arc::make_mut(&mut self.state.trouble).recovery_deadline = Some(deadline);
         self.timers.set(now + self.config.allocation_interval, Timer::Allocation);
         info!(
             self,

@@ -32,6 +32,7 @@ impl Master {
                 [self.refusal("REGISTER_AGENT", "not authenticated")],
                 "Refusing registration of agent at {from} because it is not authenticated"
             );
+            self.note_refusal(&from, Some(&message.slave), "it is not authenticated");
             return;
         }
         let checkpointed = Resources::from_proto(&message.checkpointed_resources);
@@ -39,6 +40,7 @@ impl Master {
         let total = match valid.and_then(|()| self.total_resources(&(&message.slave).into(), &checkpointed)) {
             Ok(total) => total,
             Err(text) => {
+                self.note_refusal(&from, Some(&message.slave), "its registration is invalid");
                 return warning!(
                     self,
                     [self.refusal("REGISTER_AGENT", &text)],
@@ -100,6 +102,7 @@ impl Master {
                 "Refusing {again}registration of agent at {from} ({}): Not authorized to register with its resources as principal '{name}'",
                 info.hostname
             );
+            self.note_refusal(from, Some(info), "the ACLs do not allow its principal to register, or to reserve its resources");
             return false;
         }
         if !self.state.machines.is_empty() && self.is_down(&MachineId::of_agent(&info.hostname, from)) {
@@ -110,6 +113,7 @@ impl Master {
                 info.hostname,
                 from.address.ip()
             );
+            self.note_refusal(from, Some(info), "its machine is down for maintenance");
             self.send(from, m::ShutdownMessage { message: Some("Machine is `DOWN`".into()) });
             return false;
         }
@@ -129,6 +133,7 @@ impl Master {
                 [info.id, self.refusal("REGISTER_AGENT", text)],
                 "Ignoring {again}registration attempt of agent at {from}: {text}"
             );
+            self.note_refusal(from, Some(info), text);
         }
         refusal.is_none()
     }
@@ -154,6 +159,7 @@ impl Master {
 
     fn send_registered_agent(&mut self, id: &AgentId) {
         let Some(pid) = self.agent(id).map(|agent| agent.pid.clone()) else { return };
+        self.note_registration(id, &pid.address);
         let message =
             m::SlaveRegisteredMessage { slave_id: id.to_proto(), connection: Some(self.agent_connection()) };
         self.send(&pid, message);

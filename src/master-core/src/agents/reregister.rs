@@ -28,6 +28,7 @@ impl Master {
                 [message.slave.id, self.refusal("REGISTER_AGENT", "not authenticated")],
                 "Refusing re-registration of agent at {from} because it is not authenticated"
             );
+            self.note_refusal(&from, Some(&message.slave), "it is not authenticated");
             return;
         }
         let Some(id) = message.slave.id.as_ref().map(AgentId::from) else {
@@ -48,11 +49,14 @@ impl Master {
             return;
         }
         match self.validated(told, &id, &from) {
-            Err(text) => warning!(
-                self,
-                [id, self.refusal("REGISTER_AGENT", &text)],
-                "Dropping re-registration of agent at {from} because it sent an invalid re-registration: {text}"
-            ),
+            Err(text) => {
+                self.note_refusal(&from, None, "its registration is invalid");
+                warning!(
+                    self,
+                    [id, self.refusal("REGISTER_AGENT", &text)],
+                    "Dropping re-registration of agent at {from} because it sent an invalid re-registration: {text}"
+                );
+            }
             Ok((info, back)) if self.may_register(&from, &info, &back.agent.version, principal) => {
                 info!(self, [id, self.accepted("REGISTER_AGENT")], "Received reregister agent message from agent {id} at {from} ({})", info.hostname);
                 self.consult_registry(info, back);
@@ -106,6 +110,7 @@ impl Master {
                 [id, from, self.refusal("REGISTER_AGENT", "marked gone")],
                 "Refusing re-registration of agent at {from} because it is already marked gone"
             );
+            self.note_refusal(from, None, &format!("agent {id} was marked gone"));
             self.send(from, m::ShutdownMessage { message: Some("Agent has been marked gone".into()) });
         }
         gone
@@ -128,6 +133,7 @@ impl Master {
                     agent.pid.address.ip(),
                     agent.info.hostname()
                 );
+                self.note_refusal(from, Some(&info), "its ID is registered with another IP address or host name");
                 let text = "Agent attempted to reregister with different IP / hostname";
                 self.send(from, m::ShutdownMessage { message: Some(text.into()) });
                 return;

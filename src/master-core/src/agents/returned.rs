@@ -57,6 +57,7 @@ impl Master {
             }
         }
         self.send_drain(&agent);
+        self.note_registration(&id, &agent.pid.address);
         self.send_reregistered(&agent);
         self.send_frameworks(&agent, &frameworks, &known);
         self.send_deferred_kills(&killed);
@@ -228,6 +229,7 @@ impl Master {
             Ok(total) => total,
             Err(text) => {
                 warning!(self, [id], "Refusing re-registration of agent {id}: {text}");
+                self.note_refusal(&from, Some(&told.info.to_proto()), "its resources do not fit its reservations and volumes");
                 self.send(&from, m::ShutdownMessage { message: Some(text) });
                 return;
             }
@@ -257,6 +259,7 @@ impl Master {
         self.forget_lost_acknowledgements(&back.tasks);
         self.reconcile_known_agent(&id, &back.tasks, &back.executors, uninterrupted);
         self.reconnect_agent(&id);
+        self.note_registration(&id, &from.address);
         let Some(agent) = self.agent(&id).cloned() else { return };
         self.record_holders(&agent);
         self.send_drain(&agent);

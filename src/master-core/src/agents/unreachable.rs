@@ -122,6 +122,7 @@ impl Master {
         let Some(id) = info.id.as_ref().map(AgentId::from) else { return };
         self.pending.marking_unreachable.remove(&id);
         self.note_agent_event(&id, "unreachable");
+        self.note_lost_contact(&id);
         info!(self, [id, (Field::Reason, message)], "Marked agent {id} ({}) unreachable: {message}", info.hostname);
         self.state.counters.slave_removals += 1;
         self.state.counters.slave_removals_reason_unhealthy += 1;

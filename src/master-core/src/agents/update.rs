@@ -21,6 +21,7 @@ impl Master {
             warning!(self, [id], "Ignoring update of agent {id}, which is not registered");
             return;
         }
+        self.note_response(&id);
         resources::upgrade_resources(&mut message.oversubscribed_resources);
         for provider in message.resource_providers.iter_mut().flat_map(|list| &mut list.providers) {
             resources::upgrade_resources(&mut provider.total_resources);

@@ -33,6 +33,7 @@ impl Master {
             );
             return;
         }
+        self.note_kill(&task, call.kill_policy);
         let Some(agent) = self.agent_mut(&task.agent_id) else { return };
         agent.killed_tasks.entry(id.clone()).or_default().insert(task_id.clone());
         if !agent.connected {

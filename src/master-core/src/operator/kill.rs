@@ -121,6 +121,7 @@ impl Master {
     }
 
     pub(super) fn send_kill(&mut self, task: &Task, kill_policy: Option<KillPolicy>) -> Outcome {
+        self.note_kill(task, kill_policy);
         let (id, framework) = (&task.id, &task.framework_id);
         let agent = self.agent_mut(&task.agent_id).map(|agent| {
             // Repeated when the agent re-registers.

@@ -12,6 +12,7 @@ mod offer;
 mod operation;
 mod operation_ids;
 mod task;
+pub(crate) mod trouble;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,7 +31,8 @@ pub use offer::{InverseOffer, Offer};
 pub use operation::{Hold, Operation};
 pub(crate) use operation_ids::OperationIds;
 pub use resources::is_final;
-pub use task::{Origin, Task, is_terminal};
+pub use task::{Kill, Origin, Task, is_terminal};
+pub use trouble::{Attempts, Link, RefusedAgent, Silence, Trouble};
 
 use crate::Resources;
 use crate::ids::{AgentId, FrameworkId, MachineId, OfferId};
@@ -91,6 +93,7 @@ pub struct State {
     pub agent_events: BoundedVec<AgentEvent>,
     /// The host names of the agents that had such an event.
     pub hostnames: BoundedMap<AgentId, Arc<str>>,
+    pub trouble: Arc<Trouble>,
 
     /// Frameworks that are not completed: subscribed, disconnected, recovered.
     pub frameworks: OrdMap<FrameworkId, Arc<Framework>>,
@@ -132,6 +135,7 @@ impl State {
             removed_agents: BoundedMap::new(config.max_removed_agents),
             agent_events: BoundedVec::new(MOST_AGENT_EVENTS),
             hostnames: BoundedMap::new(config.max_removed_agents),
+            trouble: Arc::default(),
             frameworks: OrdMap::new(),
             completed_frameworks: BoundedMap::new(config.max_completed_frameworks),
             roles: OrdMap::new(),

@@ -13,6 +13,7 @@ use validation::secrets::{Redact, Secrets, may_have_secrets};
 use crate::Fields;
 use crate::Resources;
 use crate::ids::{AgentId, FrameworkId, TaskId};
+use crate::time::WallTime;
 
 /// Far more than there are states, which a hostile agent could alternate for ever.
 const MOST_STATUSES: usize = 64;
@@ -48,6 +49,15 @@ pub enum Origin {
     Launched,
 }
 
+/// The requests to kill a task that this master has accepted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Kill {
+    /// The time of the first.
+    pub requested: WallTime,
+    /// The earliest end of a grace period that one of them named.
+    pub grace_ends: Option<WallTime>,
+}
+
 /// One task of one framework: its encoded `mesos.Task`, and beside that what the master decides by. Only its methods change it.
 #[derive(Clone, Debug)]
 pub struct Task {
@@ -65,6 +75,9 @@ pub struct Task {
     pub command: Option<std::sync::Arc<String>>,
     /// An operator killed it. The kill is sent again if it returns from being unreachable.
     pub(crate) killed_by_operator: bool,
+    /// Zero unless this master launched it.
+    pub launched: WallTime,
+    pub kill: Option<Box<Kill>>,
     /// The timestamp of its first status; negative infinity without one. `/tasks` sorts by it.
     pub first_status_time: f64,
     record: Box<[u8]>,
@@ -100,7 +113,7 @@ impl Task {
         let list = fields.take_all(number::RESOURCES, |cursor| pool.read(cursor, number::RESOURCES)).map_err(|text| format!("Task uses invalid resources: {text}"))?;
         let first_status_time = first_status_time(fields);
         let record = [head, &list.refined, fields.below(number::CONTAINER), &redacted(fields, secrets)].concat().into();
-        Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, reason_uncounted: false, resources: list.resources.clone(), command: None, killed_by_operator: false, first_status_time, record })
+        Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, reason_uncounted: false, resources: list.resources.clone(), command: None, killed_by_operator: false, launched: WallTime(0), kill: None, first_status_time, record })
     }
 
     /// Its `mesos.Task`.
@@ -154,6 +167,13 @@ impl Task {
         } else {
             self.record = [&self.record[..start], writer.as_slice(), &self.record[end..]].concat().into();
         }
+    }
+
+    pub(crate) fn record_kill(&mut self, now: WallTime, policy: Option<mesos::KillPolicy>) {
+        let grace = policy.and_then(|policy| policy.grace_period);
+        let end = grace.map(|grace| WallTime(now.0.saturating_add(grace.nanoseconds.max(0))));
+        let kill = self.kill.get_or_insert_with(|| Box::new(Kill { requested: now, grace_ends: None }));
+        kill.grace_ends = kill.grace_ends.into_iter().chain(end).min();
     }
 
     pub(crate) fn set_state(&mut self, state: TaskState) {

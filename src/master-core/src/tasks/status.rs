@@ -107,6 +107,16 @@ impl Master {
         self.notify(framework, FrameworkMessage::Update(Box::new(message)));
     }
 
+    /// Remembers when a kill was asked for, so that `mesos doctor` can tell when it is overdue.
+    pub(crate) fn note_kill(&mut self, task: &Task, policy: Option<proto::mesos::KillPolicy>) {
+        let now = self.now.wall;
+        if (task.kill.is_none() || policy.is_some())
+            && let Some(task) = self.task_mut(&task.framework_id, &task.id)
+        {
+            task.record_kill(now, policy);
+        }
+    }
+
     /// The task of a live framework, to change.
     pub(crate) fn task_mut(&mut self, framework: &FrameworkId, task: &TaskId) -> Option<&mut Task> {
         let framework = self.framework_mut(framework)?;

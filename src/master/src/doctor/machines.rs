@@ -1,90 +1,198 @@
-//! Findings about machines: dead agents, versions, certificates and disks.
+//! Findings about machines: the master's load, and the versions, clocks, certificates, disks and plug-ins of all daemons.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use daemon::vitals::Vitals;
+use libprocess::Address;
 use master_core::State;
 
-use super::evidence::Object;
+use super::evidence::{Evidence, Object};
 use super::report::Severity::{Critical, Warning};
 use super::report::{Report, span};
+use super::silence::Silence;
 use super::{Doctor, Survey, agent_address};
 
 const CERTIFICATE_WARNING_SECONDS: f64 = 30.0 * 86_400.0;
 const DISK_WARNING_PERCENT: f64 = 90.0;
 const DISK_CRITICAL_PERCENT: f64 = 98.0;
+const CLOCK_SKEW_SECONDS: f64 = 5.0;
+/// For how long it is reported that the master was behind.
+const LAG_MEMORY: Duration = Duration::from_secs(60);
 
-struct Daemon<'a> {
+pub(super) struct Daemon<'a> {
     name: String,
     object: Object,
     version: String,
+    address: Option<Address>,
     vitals: Option<&'a Vitals>,
+    /// Why it has no vitals.
+    silence: Silence,
 }
 
-pub(super) fn dead_agents(report: &mut Report, doctor: &Doctor, state: &State, now: f64) {
-    let disconnected = state.agents.values().filter(|agent| !agent.connected);
-    let disconnected = disconnected.map(|agent| {
-        Object::agent(agent).with(format!(
-            "{} ({}) is disconnected",
-            agent.info.hostname(),
-            agent.id
-        ))
-    });
-    let awaited = state.recovered_agents.iter().map(|(id, info)| {
-        Object::new("agent", id, info.hostname()).with(format!(
-            "{} ({id}) has not registered with this leader",
-            info.hostname()
-        ))
-    });
-    let mut unreachable: Vec<_> = state.unreachable_agents.iter().collect();
-    unreachable.sort_by_key(|(_, agent)| std::cmp::Reverse(agent.since.nanoseconds));
-    let unreachable = unreachable.into_iter().map(|(id, agent)| {
-        let name = doctor
-            .hostname(state, id)
-            .unwrap_or_else(|| "an agent".to_owned());
-        Object::new("agent", id, &name).with(format!(
-            "{name} ({id}) has been unreachable for {}",
-            span(now - agent.since.nanoseconds as f64 / 1e9)
-        ))
-    });
-    let remedy = "Start mesos-agent there and check its network. If it will never return, run 'mesos agent gone ID'.";
-    report.add(
-        "dead_agents",
-        Warning,
-        "Agents are down.",
-        disconnected.chain(awaited).chain(unreachable),
-        remedy,
-    );
+impl Daemon<'_> {
+    fn evidence(&self, text: &str) -> Evidence {
+        self.object.clone().with(format!("{}: {text}", self.name))
+    }
 }
 
-pub(super) fn check(report: &mut Report, survey: &Survey, state: &State, now: f64) {
-    let masters = report.masters.iter().map(|master| Daemon {
-        name: master.to_string(),
-        object: Object::new("master", master.key, &master.key.to_string()),
-        version: master.version.clone(),
-        vitals: survey.vitals.get(&master.key),
+/// The masters, and the agents that are connected.
+pub(super) fn daemons<'a>(report: &Report, survey: &'a Survey, state: &State) -> Vec<Daemon<'a>> {
+    let daemon = |name, object, version, address: Option<Address>| Daemon {
+        name,
+        object,
+        version,
+        address,
+        vitals: address.and_then(|address| survey.vitals.get(&address)),
+        silence: address
+            .and_then(|address| survey.silences.get(&address).copied())
+            .unwrap_or_default(),
+    };
+    let masters = report.masters.iter().map(|master| {
+        let object = Object::new("master", master.key, &master.key.to_string());
+        daemon(
+            master.to_string(),
+            object,
+            master.version.clone(),
+            Some(master.key),
+        )
     });
     let agents = state
         .agents
         .values()
         .filter(|agent| agent.connected)
-        .map(|agent| Daemon {
-            name: format!("agent {} ({})", agent.info.hostname(), agent.pid.address),
-            object: Object::agent(agent),
-            version: agent.version.to_string(),
-            vitals: agent_address(agent).and_then(|address| survey.vitals.get(&address)),
+        .map(|agent| {
+            let name = format!("agent {} ({})", agent.info.hostname(), agent.pid.address);
+            daemon(
+                name,
+                Object::agent(agent),
+                agent.version.to_string(),
+                agent_address(agent),
+            )
         });
-    let daemons: Vec<_> = masters.chain(agents).collect();
-    versions(report, &daemons);
-    certificates(report, &daemons, now);
-    disks(report, &daemons);
-    let silent: Vec<_> = daemons
-        .iter()
-        .filter(|daemon| daemon.vitals.is_none())
-        .collect();
-    if !silent.is_empty() {
-        report.not_checked.push(format!("Disk, certificate and build of {}: no reply. Apache Mesos and earlier builds do not report them.", some_names(&silent)));
+    masters.chain(agents).collect()
+}
+
+pub(super) fn check(report: &mut Report, doctor: &Doctor, daemons: &[Daemon<'_>], now: f64) {
+    clocks(report, daemons, doctor.node.address());
+    certificates(report, daemons, now);
+    read_only_disks(report, daemons);
+    disks(report, daemons);
+    plugins(report, daemons);
+    let mut silent = BTreeMap::<_, Vec<_>>::new();
+    for daemon in daemons.iter().filter(|daemon| daemon.vitals.is_none()) {
+        silent.entry(daemon.silence).or_default().push(daemon);
     }
+    for (silence, daemons) in silent {
+        let (names, why) = (some_names(&daemons), silence.explanation());
+        report.not_checked.push(format!(
+            "Disk, certificate, build, clock and plug-ins of {names}: {why}."
+        ));
+    }
+    let earlier = daemons
+        .iter()
+        .filter(|daemon| daemon.vitals.is_some_and(|vitals| vitals.time.is_none()));
+    let earlier: Vec<_> = earlier.collect();
+    if !earlier.is_empty() {
+        report.not_checked.push(format!(
+            "Clock and plug-ins of {}: not supported by that build.",
+            some_names(&earlier)
+        ));
+    }
+}
+
+pub(super) fn master_behind(report: &mut Report, doctor: &Doctor) {
+    let (handle, address) = (&doctor.handle, doctor.node.address());
+    let evidence = handle.lag().and_then(|lag| {
+        let age = handle.delays().clock().instant() - lag.at;
+        (age < LAG_MEMORY).then(|| {
+            Object::new("master", address, &address.to_string()).with(format!(
+                "master {address} was {} behind {} ago; {} inputs are waiting now",
+                span(lag.length.as_secs_f64()),
+                span(age.as_secs_f64()),
+                handle.waiting()
+            ))
+        })
+    });
+    report.add(
+        "master_behind",
+        Warning,
+        "The master falls behind. Calls and updates are late, and this report may be too.",
+        evidence,
+        "Check the machine's CPU and swap, and look in the master's log for the scheduler that sends the most. \
+         A restart adds load, because all agents then register again.",
+    );
+}
+
+/// Only differences are known. If most daemons differ from this master in one direction, it is named first.
+fn clocks(report: &mut Report, daemons: &[Daemon<'_>], own: Address) {
+    let offsets = daemons
+        .iter()
+        .filter(|daemon| daemon.address != Some(own))
+        .filter_map(|daemon| {
+            let vitals = daemon.vitals.filter(|vitals| vitals.time.is_some())?;
+            Some((vitals.clock_offset, daemon))
+        });
+    let (skewed, exact): (Vec<_>, Vec<_>) =
+        offsets.partition(|(offset, _)| offset.abs() >= CLOCK_SKEW_SECONDS);
+    let behind = skewed.iter().filter(|(offset, _)| *offset < 0.0).count();
+    let (most, total) = (
+        behind.max(skewed.len() - behind),
+        skewed.len() + exact.len(),
+    );
+    let outvoted = daemons
+        .iter()
+        .filter(|daemon| daemon.address == Some(own) && most >= 2 && 2 * most > total);
+    let outvoted = outvoted.map(|master| {
+        master.evidence(&format!(
+            "its clock differs from those of {most} of the {total} other daemons"
+        ))
+    });
+    let evidence = skewed.iter().map(|(offset, daemon)| {
+        let direction = if *offset < 0.0 { "behind" } else { "ahead of" };
+        daemon.evidence(&format!(
+            "its clock is at least {} {direction} that of master {own}",
+            span(offset.abs())
+        ))
+    });
+    report.add(
+        "clock_skew",
+        Warning,
+        "Clocks differ, which affects certificates, maintenance windows and the times of tasks.",
+        outvoted.chain(evidence),
+        "Check the time synchronization (NTP) on both machines. Prefer a gradual correction: a jump can disturb the tasks that run there.",
+    );
+}
+
+fn plugins(report: &mut Report, daemons: &[Daemon<'_>]) {
+    let evidence = daemons.iter().flat_map(|daemon| {
+        let outages = daemon.vitals.into_iter().flat_map(|vitals| &vitals.plugins);
+        outages.map(|(module, outage)| daemon.evidence(&format!("plug-in {module} {outage}")))
+    });
+    report.add(
+        "plugins_down",
+        Warning,
+        "Plug-ins do not work. What depends on them fails, waits or goes without them.",
+        evidence,
+        "Search that daemon's log for 'Plug-in program', and fix the program or the service that it calls. The daemon restarts it by itself.",
+    );
+}
+
+fn read_only_disks(report: &mut Report, daemons: &[Daemon<'_>]) {
+    let stuck = daemons.iter().filter(|daemon| {
+        daemon
+            .vitals
+            .and_then(|vitals| vitals.disk)
+            .is_some_and(|disk| disk.read_only)
+    });
+    report.add(
+        "disk_read_only",
+        Critical,
+        "Daemons cannot write to their work directories.",
+        stuck.map(|daemon| daemon.evidence("the file system of its --work_dir is read-only")),
+        "Read the kernel's log before you remount it: Linux makes a file system read-only after disk errors. \
+         Meanwhile, 'mesos agent deactivate AGENT' keeps new tasks away from an agent.",
+    );
 }
 
 fn some_names(daemons: &[&Daemon<'_>]) -> String {
@@ -99,7 +207,7 @@ fn some_names(daemons: &[&Daemon<'_>]) -> String {
     }
 }
 
-fn versions(report: &mut Report, daemons: &[Daemon<'_>]) {
+pub(super) fn versions(report: &mut Report, daemons: &[Daemon<'_>]) {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for daemon in daemons.iter().filter(|daemon| !daemon.version.is_empty()) {
         groups
@@ -125,7 +233,7 @@ fn versions(report: &mut Report, daemons: &[Daemon<'_>]) {
             Warning,
             "Daemons run different versions.",
             evidence,
-            "Finish the upgrade: masters first, then agents.",
+            "Finish the upgrade or the rollback, one machine at a time, as docs/migration.md describes.",
         );
     }
 }
@@ -149,10 +257,7 @@ fn certificates(report: &mut Report, daemons: &[Daemon<'_>], now: f64) {
         } else {
             format!("expired {} ago", span(-left))
         };
-        daemon
-            .object
-            .clone()
-            .with(format!("{}: its certificate or CA {when}", daemon.name))
+        daemon.evidence(&format!("its certificate or CA {when}"))
     });
     let remedy =
         "Renew LIBPROCESS_SSL_CERT_FILE or LIBPROCESS_SSL_CA_FILE, then send the daemon SIGHUP.";
@@ -185,15 +290,15 @@ fn disks(report: &mut Report, daemons: &[Daemon<'_>]) {
         Warning
     };
     let evidence = filling.iter().map(|(_, disk, daemon)| {
-        daemon.object.clone().with(format!(
-            "{}: {:.0} % of the space and {:.0} % of the inodes are used, {:.0} MB are free",
-            daemon.name,
+        daemon.evidence(&format!(
+            "{:.0} % of the space and {:.0} % of the inodes are used, {:.0} MB are free",
             disk.used_percent,
             disk.inodes_percent,
             disk.free_bytes / 1_048_576.0
         ))
     });
-    let remedy = "Free space on the file system of --work_dir. On agents, look for large sandboxes and unused images.";
+    let remedy = "Free space on the file system of --work_dir. On agents, look for the sandboxes of ended tasks and unused images. \
+        Never delete meta, volumes or a master's replicated_log there.";
     report.add(
         "disk_filling",
         severity,

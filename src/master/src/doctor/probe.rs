@@ -25,7 +25,7 @@ async fn round<T>(
     node: &Node,
     mut awaited: BTreeSet<Address>,
     send: impl FnOnce(&str),
-    parse: fn(Bytes) -> Option<T>,
+    parse: impl Fn(Bytes) -> Option<T>,
 ) -> BTreeMap<Address, T> {
     let asker = Asker(
         node,
@@ -84,8 +84,13 @@ pub async fn vitals(node: &Node, daemons: BTreeSet<Address>) -> BTreeMap<Address
             );
         }
     };
+    let asked = vitals::time();
     round(node, daemons.clone(), send, |body| {
-        serde_json::from_slice(&body).ok()
+        let mut reply: Vitals = serde_json::from_slice(&body).ok()?;
+        // An exact clock would have shown a time between the request and now.
+        let time = reply.time.unwrap_or(asked);
+        reply.clock_offset = time - time.clamp(asked, vitals::time().max(asked));
+        Some(reply)
     })
     .await
 }

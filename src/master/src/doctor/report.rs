@@ -1,11 +1,11 @@
 //! The document of `/master/doctor`.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
+use master_core::State;
 use serde::Serialize;
 
 use super::evidence::Evidence;
-use super::{Doctor, Survey, machines, masters, workload};
+use super::scene::Scene;
+use super::{Doctor, Survey, contact, countdowns, failures, machines, masters, overdue, workload};
 use crate::views::viewer::Viewer;
 
 /// Lines of evidence for one finding; the rest are counted.
@@ -41,6 +41,16 @@ pub struct Report {
     pub(super) masters: Vec<masters::Master>,
     findings: Vec<Finding>,
     pub(super) not_checked: Vec<String>,
+    /// The lines of evidence of each check that was made.
+    #[serde(skip)]
+    pub(super) counts: Vec<(&'static str, usize)>,
+}
+
+/// Who asks for a report.
+pub struct Reader {
+    pub viewer: Viewer,
+    /// Whether it may quote the messages of task statuses.
+    pub shows_messages: bool,
 }
 
 impl Report {
@@ -58,7 +68,9 @@ impl Report {
             lines.by_ref().take(MOST_OBJECTS).map(Into::into).collect();
         let shown = objects.iter().take(MOST_EVIDENCE);
         let mut evidence: Vec<_> = shown.map(|line| line.text.clone()).collect();
-        if let more @ 1.. = objects.len() - evidence.len() + lines.count() {
+        let count = objects.len() + lines.count();
+        self.counts.push((id, count));
+        if let more @ 1.. = count - evidence.len() {
             evidence.push(format!("and {more} more"));
         }
         objects.retain(|line| line.object.is_some());
@@ -85,26 +97,56 @@ pub(crate) fn span(seconds: f64) -> String {
     format!("{:.0} {name}", seconds.max(0.0) / size)
 }
 
+/// The checks of agents and tasks that work without a survey, with causes before their symptoms.
+pub(super) fn check_history(report: &mut Report, doctor: &Doctor, scene: &Scene<'_>) {
+    contact::refused(report, scene);
+    contact::missed_pings(report, scene);
+    contact::flapping(report, scene);
+    contact::dead_agents(report, doctor, scene);
+    failures::launches(report, scene);
+    countdowns::frameworks(report, scene);
+    workload::unacknowledged_updates(report, scene.visible);
+    overdue::kills(report, scene);
+    overdue::launches(report, scene);
+    overdue::drains(report, scene);
+    countdowns::maintenance(report, scene);
+    failures::crash_loops(report, scene);
+}
+
 impl Doctor {
-    /// The findings that this viewer may see, the critical ones first.
-    pub fn report(&self, survey: &Survey, viewer: &Viewer) -> Report {
-        let state = self.handle.state();
-        let now = SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default()
-            .as_secs_f64();
+    pub(super) fn scene<'a>(
+        &self,
+        state: &'a State,
+        visible: &'a State,
+        survey: Option<&'a Survey>,
+        reader: &'a Reader,
+    ) -> Scene<'a> {
+        Scene {
+            state,
+            visible,
+            survey,
+            now: self.handle.delays().clock().now(),
+            ping_timeout: self.ping_timeout,
+            reader,
+        }
+    }
+
+    /// The findings that the reader may see: the critical ones first, and causes before their symptoms.
+    pub fn report(&self, survey: &Survey, reader: &Reader) -> Report {
+        let (state, viewer) = (self.handle.state(), &reader.viewer);
+        let visible = viewer.frameworks(&state);
+        let scene = self.scene(&state, &visible, Some(survey), reader);
         let mut report = Report {
             complete: state.is_leading(),
             ..Report::default()
         };
         masters::check(&mut report, self, survey, &state);
-        machines::check(&mut report, survey, &state, now);
+        machines::master_behind(&mut report, self);
+        let daemons = machines::daemons(&report, survey, &state);
+        machines::check(&mut report, self, &daemons, scene.time());
         if state.is_leading() {
-            machines::dead_agents(&mut report, self, &state, now);
-            let visible = viewer.frameworks(&state);
-            workload::crash_loops(&mut report, &visible, now);
-            workload::hoarded_offers(&mut report, &visible, now, self.offer_age);
-            workload::unacknowledged_updates(&mut report, &visible);
+            check_history(&mut report, self, &scene);
+            workload::hoarded_offers(&mut report, &visible, scene.time(), self.ping_timeout * 2);
             if state.recovered_agents.is_empty() {
                 workload::quota(&mut report, &state, viewer);
             } else {
@@ -118,6 +160,7 @@ impl Doctor {
                 .not_checked
                 .push("Agents, frameworks and roles: only a working leader knows them.".to_owned());
         }
+        machines::versions(&mut report, &daemons);
         report.findings.sort_by_key(|finding| finding.severity);
         report
     }

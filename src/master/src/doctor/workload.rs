@@ -1,96 +1,16 @@
-//! Findings about frameworks, tasks, quota and reservations.
+//! Findings about offers, acknowledgements, quota and reservations.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use master_core::State;
-use master_core::state::{Framework, Task};
-use proto::mesos::{TaskState, TaskStatus};
 use resources::{Resource, ResourceQuantities};
 
-use super::evidence::{Object, task_name};
+use super::evidence::Object;
 use super::report::Severity::Warning;
 use super::report::{Report, span};
+use super::scene::named;
 use crate::views::viewer::Viewer;
-
-const CRASH_WINDOW_SECONDS: f64 = 600.0;
-const CRASHES: usize = 3;
-
-fn named(framework: &Framework) -> String {
-    format!("framework {} ({})", framework.info.name, framework.id)
-}
-
-/// The recent outcomes of similar tasks.
-#[derive(Default)]
-struct Outcomes {
-    failed: usize,
-    finished: usize,
-    last_failure: TaskStatus,
-    last_task: Option<Object>,
-}
-
-/// Replicas and attempts are often numbered, so digits do not count.
-fn family(task: &Task) -> String {
-    task_name(task).replace(|letter: char| letter.is_ascii_digit(), "")
-}
-
-pub(super) fn crash_loops(report: &mut Report, state: &State, now: f64) {
-    let mut families: BTreeMap<_, Outcomes> = BTreeMap::new();
-    for framework in state.frameworks.values().chain(
-        state
-            .completed_frameworks
-            .iter()
-            .map(|(_, framework)| framework),
-    ) {
-        for task in framework.completed_tasks.iter() {
-            let status: TaskStatus = task.statuses().last().unwrap_or_default().decode();
-            let unhealthy = task.state == TaskState::TaskKilled && status.healthy == Some(false);
-            let failed = task.state == TaskState::TaskFailed || unhealthy;
-            if now - status.timestamp() > CRASH_WINDOW_SECONDS
-                || !(failed || task.state == TaskState::TaskFinished)
-            {
-                continue;
-            }
-            let outcomes = families
-                .entry((&framework.info.name, family(task)))
-                .or_default();
-            outcomes.failed += usize::from(failed);
-            outcomes.finished += usize::from(!failed);
-            if failed && status.timestamp() >= outcomes.last_failure.timestamp() {
-                outcomes.last_failure = status;
-                outcomes.last_task = Some(Object::task(task));
-            }
-        }
-    }
-    let looping = families
-        .iter()
-        .filter(|(_, outcomes)| outcomes.failed >= CRASHES && outcomes.failed > outcomes.finished);
-    let evidence = looping.filter_map(
-        |(
-            (framework, _),
-            Outcomes {
-                failed,
-                last_failure,
-                last_task,
-                ..
-            },
-        )| {
-            // A status message is readable only through the operator API, whose realm may be stricter than this endpoint's.
-            Some(last_task.clone()?.with(format!(
-                "framework {framework}: {failed} similar tasks failed within {}, most recently {}",
-                span(CRASH_WINDOW_SECONDS),
-                last_failure.task_id.value
-            )))
-        },
-    );
-    report.add(
-        "crash_loop",
-        Warning,
-        "Tasks keep failing.",
-        evidence,
-        "Run 'mesos task show TASK' for the reason and the end of stderr.",
-    );
-}
 
 pub(super) fn hoarded_offers(report: &mut Report, state: &State, now: f64, limit: Duration) {
     let evidence = state.frameworks.values().filter_map(|framework| {
@@ -114,7 +34,7 @@ pub(super) fn hoarded_offers(report: &mut Report, state: &State, now: f64, limit
             ))
         })
     });
-    let remedy = "Make the scheduler decline the offers it does not use, or set --offer_timeout on the masters.";
+    let remedy = "Make the scheduler decline the offers it does not use. Or set --offer_timeout on the masters, longer than any scheduler needs to respond.";
     report.add(
         "offers_hoarded",
         Warning,
@@ -137,8 +57,8 @@ pub(super) fn unacknowledged_updates(report: &mut Report, state: &State) {
             overdue.count() + 1
         )))
     });
-    let remedy =
-        "Make the scheduler acknowledge every status that has a uuid. Restart it if it hangs.";
+    let remedy = "Make the scheduler acknowledge every status that has a uuid. Before you restart one that hangs, check its failover timeout: \
+        all its tasks are killed unless it returns within that time, with its framework ID.";
     report.add(
         "updates_unacknowledged",
         Warning,
@@ -192,7 +112,7 @@ pub(super) fn quota(report: &mut Report, state: &State, viewer: &Viewer) {
         Warning,
         "Quota guarantees cannot be met.",
         evidence,
-        "Add or reactivate agents, or lower a guarantee with 'mesos quota set'.",
+        "Bring back the agents that are missing, add agents, or lower a guarantee with 'mesos quota set'.",
     );
 }
 
@@ -238,7 +158,8 @@ pub(super) fn reservations(report: &mut Report, state: &State, viewer: &Viewer) 
             }
         }
     }
-    let remedy = "Start a framework in that role, or release them: see 'mesos reservation --help'. Static ones are in the agent's --resources.";
+    let remedy = "Start a framework in that role; its scheduler may only be stopped. If no framework will need them again, \
+        release them: see 'mesos reservation --help'. Static ones are in the agent's --resources.";
     report.add(
         "reservations_unusable",
         Warning,
@@ -246,7 +167,8 @@ pub(super) fn reservations(report: &mut Report, state: &State, viewer: &Viewer) 
         reservations,
         remedy,
     );
-    let remedy = "Start a framework in that role (with SHARED_RESOURCES for a shared volume), or delete the data with 'mesos volume remove'.";
+    let remedy = "Start a framework in that role (with SHARED_RESOURCES for a shared volume); its scheduler may only be stopped. \
+        'mesos volume remove' deletes the data for good, so use it only when their owner confirms that.";
     report.add(
         "volumes_unusable",
         Warning,

@@ -10,6 +10,8 @@ use master_core::ids::{AgentId, FrameworkId, TaskId};
 use serde_json::{Value, json};
 
 use super::{Context, READONLY, READWRITE, recovered};
+use crate::doctor::kill_times;
+use crate::doctor::report::Reader;
 use crate::views::building;
 
 type View = fn(&Context, &State, &Request) -> Value;
@@ -66,9 +68,21 @@ async fn respond(work: impl FnOnce() -> Value + Send + 'static) -> Response {
 }
 
 async fn doctor(context: Arc<Context>, request: Request) -> Response {
-    let viewer = context.asker(&request).viewer();
+    // Only the operator API has status messages, and its realm may be stricter than this endpoint's.
+    let is_set = |flag| {
+        context
+            .identity
+            .flags
+            .get(flag)
+            .is_some_and(|value| value == "true")
+    };
+    let protected = is_set("authenticate_http_readwrite") || is_set("authenticate_http");
+    let reader = Reader {
+        viewer: context.asker(&request).viewer(),
+        shows_messages: !protected || request.principal.is_some(),
+    };
     let survey = context.doctor.survey().await;
-    respond(move || json!(context.doctor.report(&survey, &viewer))).await
+    respond(move || json!(context.doctor.report(&survey, &reader))).await
 }
 
 async fn show(context: Arc<Context>, request: Request, view: View) -> Response {
@@ -110,7 +124,7 @@ fn agent_events(context: &Context, state: &State, _: &Request) -> Value {
         .collect()
 }
 
-/// `command` is null unless the caller may view the task and read its sandbox.
+/// `command` is null unless the caller may view the task and read its sandbox. `kill` is there while a visible task is being killed.
 fn task_command(context: &Context, state: &State, request: &Request) -> Value {
     let find = || {
         let (framework, id) = (
@@ -137,13 +151,17 @@ fn task_command(context: &Context, state: &State, request: &Request) -> Value {
             context.asker(request),
             task.user().unwrap_or(&framework.info.user),
         );
-        let allowed = [Action::ViewTask, Action::AccessSandbox]
-            .into_iter()
-            .all(|action| asker.approves(action, Some(user)));
-        task.command
-            .as_deref()
-            .filter(|_| allowed && asker.viewer().sees_framework(&framework.info))
-            .cloned()
+        let may = |action| asker.approves(action, Some(user));
+        if !may(Action::ViewTask) || !asker.viewer().sees_framework(&framework.info) {
+            return None;
+        }
+        let command = task.command.as_deref();
+        let mut found = json!({ "command": command.filter(|_| may(Action::AccessSandbox)) });
+        let live = framework.tasks.contains_key(&id);
+        if let Some((began, due)) = kill_times(framework, task, None).filter(|_| live) {
+            found["kill"] = json!({ "timestamp": began, "overdue": daemon::vitals::time() > due });
+        }
+        Some(found)
     };
-    json!({ "command": find() })
+    find().unwrap_or_else(|| json!({ "command": null }))
 }

@@ -73,6 +73,7 @@ impl Services<'_> {
     pub fn serve_master(
         self,
         registry: &Registry,
+        plugins: &plugins::Host,
         leader: Leader,
         authenticator: Authenticator,
         cache: Arc<Cache>,
@@ -107,6 +108,7 @@ impl Services<'_> {
                 membership.clone(),
                 ping_timeout,
                 work_dir,
+                (plugins, &metrics),
             )?,
             authenticator,
             proxy_credentials: flags.security.agent_proxy_credentials,

@@ -111,7 +111,7 @@ pub async fn start(
     };
     services.measure(&plan.plugins, &subscribers);
     services.serve_standard(plan.snapshot_rate_limit);
-    services.serve_master(&plan.registry, leader, authenticator, cache)?;
+    services.serve_master(&plan.registry, &plan.plugins, leader, authenticator, cache)?;
 
     let shell = shell.start(flags.election.max_stall_time)?;
     let inputs = handle.inputs().clone();

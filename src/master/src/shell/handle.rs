@@ -3,8 +3,9 @@
 //! No sender waits for the loop's channel. The master's own inputs are few, and those of peers are charged to a budget until
 //! they are handled: messages by libprocess, and HTTP requests here.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use libprocess::http::Response;
 use master_core::dispatch::Source;
@@ -73,6 +74,15 @@ pub(super) struct Shared {
     /// Inputs that the loop has taken from the channel and not handled.
     pub(super) waiting: AtomicUsize,
     pub(super) stalled: AtomicBool,
+    lag: Mutex<Option<Lag>>,
+}
+
+/// The latest time that the loop was far behind.
+#[derive(Clone, Copy)]
+pub struct Lag {
+    /// How long a probe had waited.
+    pub length: Duration,
+    pub at: Instant,
 }
 
 /// What HTTP handlers need: the way into the loop, the latest snapshot, and fresh ids.
@@ -141,6 +151,23 @@ impl Handle {
     /// False once the core has made no progress for `--max_stall_time`.
     pub fn is_healthy(&self) -> bool {
         !self.shared.stalled.load(Ordering::Relaxed)
+    }
+
+    pub fn lag(&self) -> Option<Lag> {
+        *self
+            .shared
+            .lag
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn record_lag(&self, length: Duration) {
+        let at = self.delays.clock().instant();
+        *self
+            .shared
+            .lag
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = Some(Lag { length, at });
     }
 
     /// Queues an input that is charged already, or of which there are few. Returns false if the loop has ended.

@@ -12,6 +12,9 @@ use super::{Ended, Handle, Input, Inputs, Shell};
 /// How often the loop is probed.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
+/// A probe that waits this long shows that the loop is far behind.
+const FAR_BEHIND: Duration = Duration::from_secs(10);
+
 /// The size of a main thread's stack.
 const STACK: usize = 8 << 20;
 
@@ -86,6 +89,9 @@ async fn stalled(handle: &Handle, limit: Duration) {
             .is_err()
         {
             waited += PROBE_INTERVAL;
+            if waited >= FAR_BEHIND {
+                handle.record_lag(waited);
+            }
             if waited >= limit {
                 return handle.shared.stalled.store(true, Ordering::Relaxed);
             }

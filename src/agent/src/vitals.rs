@@ -1,0 +1,115 @@
+//! The agent's part of its reply to the leader's survey, for `mesos doctor`.
+
+use agent_core::ids::TaskId;
+use agent_core::state::Framework;
+use agent_core::{Snapshot, Time};
+use containerizer::{Containerizer, Stage};
+use daemon::vitals::{Launch, Outages, Vitals};
+use libprocess::Address;
+
+use crate::flags::AgentFlags;
+use crate::launch_phase::{LaunchPhase, phases};
+use crate::recovery::to_time;
+use crate::shell::Handle;
+
+const MOST_LAUNCHES: usize = 200;
+
+pub struct Reporter {
+    handle: Handle,
+    containerizer: Containerizer,
+    outages: Outages,
+    grace_period: f64,
+}
+
+impl Reporter {
+    pub fn new(
+        flags: &AgentFlags,
+        handle: &Handle,
+        containerizer: &Containerizer,
+        outages: Outages,
+    ) -> Self {
+        let grace_period = flags
+            .executors
+            .executor_shutdown_grace_period
+            .max(flags.docker.docker_stop_timeout);
+        Self {
+            handle: handle.clone(),
+            containerizer: containerizer.clone(),
+            outages,
+            grace_period: grace_period.to_std().as_secs_f64(),
+        }
+    }
+
+    /// `None` unless the leader asks.
+    pub fn reply_to(&self, asker: Address) -> Option<Vitals> {
+        let snapshot = self.handle.state();
+        let leader = snapshot.master.as_ref()?.pid.to_string();
+        leader.ends_with(&format!("@{asker}")).then(|| Vitals {
+            state: Some(snapshot.state.as_str().to_owned()),
+            grace_period: Some(self.grace_period),
+            plugins: self.outages.current(),
+            launches: self.launches(&snapshot),
+            ..Vitals::default()
+        })
+    }
+
+    fn launches(&self, snapshot: &Snapshot) -> Option<Vec<Launch>> {
+        let mut launches = Vec::new();
+        for framework in snapshot.frameworks.values() {
+            let phases = phases(&self.containerizer, framework).into_iter();
+            for (task, phase) in phases.filter(|(_, phase)| *phase != LaunchPhase::Launched) {
+                if launches.len() == MOST_LAUNCHES {
+                    return None;
+                }
+                let progress = self
+                    .last_progress(snapshot, framework, &task)
+                    .filter(|_| is_quick(phase));
+                launches.push(Launch {
+                    framework_id: framework.id.to_string(),
+                    task_id: task.to_string(),
+                    phase: phase.describe().1.to_owned(),
+                    idle_seconds: progress
+                        .map_or(0.0, |time| daemon::vitals::time() - time.as_secs_f64()),
+                });
+            }
+        }
+        Some(launches)
+    }
+
+    /// When the task arrived, or its executor's container last went from one phase to the next.
+    fn last_progress(
+        &self,
+        snapshot: &Snapshot,
+        framework: &Framework,
+        task: &TaskId,
+    ) -> Option<Time> {
+        let arrived = snapshot.launches.get(&framework.id, task)?.began;
+        let executor = framework
+            .executors
+            .values()
+            .find(|executor| executor.has_task(task));
+        let change = executor.and_then(|executor| {
+            self.containerizer
+                .launch_phases(executor.container.as_str())
+                .pop()
+        });
+        Some(change.map_or(arrived, |(time, _)| arrived.max(to_time(time))))
+    }
+}
+
+/// Whether the phase neither waits in a queue, nor transfers data, nor depends on what the task does.
+fn is_quick(phase: LaunchPhase) -> bool {
+    use LaunchPhase::{
+        Authorizing, Container, Delivering, Hooks, Registering, Sent, StoringResources,
+    };
+    matches!(
+        phase,
+        Authorizing
+            | Hooks
+            | StoringResources
+            | Registering
+            | Delivering
+            | Sent
+            | Container(Stage::Preparing | Stage::Hooks)
+    )
+}

@@ -1,0 +1,114 @@
+//! Writes the record of [`Trouble`](crate::state::Trouble). For a healthy agent, each step is a failed lookup.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use proto::mesos::SlaveInfo;
+
+use crate::ids::{AgentId, Pid};
+use crate::master::Master;
+use crate::state::trouble::shortened;
+use crate::state::{Attempts, Link, RefusedAgent, Silence};
+
+impl Master {
+    /// Changes the entry of a registered agent, which is made the newest. It is silent from now on, if it was not before.
+    fn note_silence(&mut self, id: &AgentId, change: impl FnOnce(&mut bool, &mut Silence)) {
+        let Some(agent) = self.state.agents.get(id) else {
+            return;
+        };
+        let trouble = Arc::make_mut(&mut self.state.trouble);
+        let earlier = trouble.links.remove(&agent.pid.address);
+        let patience = self.config.agent_ping_timeout * self.config.max_agent_ping_timeouts;
+        let mut link = earlier.unwrap_or_else(|| Link {
+            agent: id.clone(),
+            hostname: shortened(agent.info.hostname()),
+            silence: None,
+            returns: Vec::new(),
+            lost: false,
+        });
+        let silence = link.silence.get_or_insert(Silence {
+            missed_pings: 0,
+            registrations: None,
+            ping_deadline: self.now.instant + patience,
+        });
+        change(&mut link.lost, silence);
+        trouble.links.set(agent.pid.address, link);
+    }
+
+    /// `timeouts` counts the pings in a row that the agent's present observer has sent in vain.
+    pub(super) fn note_missed_ping(&mut self, id: &AgentId, timeouts: u32) {
+        let connected = self.agent(id).is_some_and(|agent| agent.connected);
+        let left = self.config.max_agent_ping_timeouts.saturating_sub(timeouts);
+        let now = self.now.instant;
+        let deadline = now + self.config.agent_ping_timeout * left;
+        self.note_silence(id, |_, silence| {
+            let registers = silence
+                .registrations
+                .is_some_and(|all| all.continue_at(now));
+            silence.missed_pings += u32::from(connected || registers);
+            silence.ping_deadline = deadline;
+        });
+    }
+
+    /// The agent is disconnected, or is about to be removed as unreachable.
+    pub(super) fn note_lost_contact(&mut self, id: &AgentId) {
+        self.note_silence(id, |lost, _| *lost = true);
+    }
+
+    /// The agent has sent a pong, or the update with which it responds to being registered.
+    pub(super) fn note_response(&mut self, id: &AgentId) {
+        if self.state.trouble.links.is_empty() {
+            return;
+        }
+        let Some(address) = self.agent(id).map(|agent| agent.pid.address) else {
+            return;
+        };
+        let link = self.state.trouble.links.get(&address);
+        if link.is_some_and(|link| link.silence.is_some())
+            && let Some(link) = self.link_mut(&address)
+        {
+            link.silence = None;
+        }
+    }
+
+    fn link_mut(&mut self, address: &SocketAddr) -> Option<&mut Link> {
+        Arc::make_mut(&mut self.state.trouble)
+            .links
+            .get_mut(address)
+    }
+
+    /// The master tells the agent that it is registered.
+    pub(super) fn note_registration(&mut self, id: &AgentId, address: &SocketAddr) {
+        if !self.state.trouble.mentions(address) {
+            return;
+        }
+        Arc::make_mut(&mut self.state.trouble).forget_refusal(address);
+        let (now, agent) = (self.now.instant, self.agent(id).cloned());
+        let (Some(agent), Some(link)) = (agent, self.link_mut(address)) else {
+            return;
+        };
+        (link.agent, link.hostname) = (id.clone(), shortened(agent.info.hostname()));
+        if std::mem::take(&mut link.lost) {
+            link.record_return(now);
+        }
+        if let Some(silence) = &mut link.silence {
+            silence.registrations = Some(Attempts::add(silence.registrations, now));
+        }
+    }
+
+    /// `info` is absent if the peer did not get as far as registering.
+    pub(crate) fn note_refusal(&mut self, from: &Pid, info: Option<&SlaveInfo>, reason: &str) {
+        let authenticated = matches!(self.caller, Some((Some(_), _)));
+        let member = authenticated
+            || self.agent_pids.contains_key(from)
+            || self.state.trouble.links.contains(&from.address);
+        let id = info.and_then(|info| info.id.as_ref());
+        let refusal = RefusedAgent {
+            agent: id.map(|id| AgentId::from(&*shortened(&id.value))),
+            hostname: info.map(|info| shortened(&info.hostname)),
+            reason: shortened(reason),
+            attempts: Attempts::add(None, self.now.instant),
+        };
+        Arc::make_mut(&mut self.state.trouble).refuse(from.address, member, refusal);
+    }
+}

@@ -1,0 +1,196 @@
+//! Findings about the contact between the leader and its agents: refusals, missed pings, flapping, and agents that are away.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use master_core::state::{Agent, Link, Silence};
+
+use super::Doctor;
+use super::evidence::{Evidence, Object};
+use super::report::Severity::Warning;
+use super::report::{Report, span};
+use super::scene::{Scene, counted};
+
+/// Refusals and unanswered registrations also happen briefly during restarts.
+const SETTLING: Duration = Duration::from_secs(10);
+
+/// One ping can be lost in a restart.
+const MISSED_PINGS: u32 = 2;
+const REGISTRATIONS: u32 = 3;
+
+const RETURNS: usize = 3;
+const FLAP_WINDOW: Duration = Duration::from_secs(600);
+/// An agent has stopped flapping after this many ping intervals without a return.
+const STABLE_PINGS: u32 = 20;
+
+pub(super) fn refused(report: &mut Report, scene: &Scene<'_>) {
+    let lasting = scene.state.trouble.refusals().filter(|(_, refusal)| {
+        refusal.attempts.continue_at(scene.now.instant)
+            && scene.since(refusal.attempts.first) >= SETTLING
+    });
+    let evidence = lasting.map(|(address, refusal)| {
+        let link = scene.state.trouble.links.get(address);
+        let hostname = refusal
+            .hostname
+            .as_ref()
+            .or(link.map(|link| &link.hostname));
+        let name = hostname.map_or_else(|| address.ip().to_string(), ToString::to_string);
+        let id = refusal.agent.as_ref().or(link.map(|link| &link.agent));
+        Object::new("agent", id.map_or("", |id| id.as_str()), &name).with(format!(
+            "{name} ({address}) was refused {}, last {} ago: {}",
+            counted(refusal.attempts.count as usize, "time"),
+            scene.ago(refusal.attempts.last),
+            refusal.reason
+        ))
+    });
+    report.add(
+        "agents_refused",
+        Warning,
+        "The master refuses agents.",
+        evidence,
+        "A refused peer can claim any name, so first check that the machine is yours. Then fix the cause in its flags or credential, \
+         or in the masters'. Keep its work directory. The master's log has the details.",
+    );
+}
+
+/// The silence of an agent that seems to run.
+fn unresponsive<'a>(scene: &Scene<'_>, link: &'a Link) -> Option<&'a Silence> {
+    let silence = link.silence.as_ref()?;
+    let connected = scene
+        .state
+        .agents
+        .get(&link.agent)
+        .is_some_and(|agent| agent.connected);
+    let registrations = silence
+        .registrations
+        .filter(|all| all.continue_at(scene.now.instant));
+    let repeats = registrations
+        .is_some_and(|all| all.count >= REGISTRATIONS && scene.since(all.first) >= SETTLING);
+    let misses = silence.missed_pings >= MISSED_PINGS && (connected || registrations.is_some());
+    (repeats || misses).then_some(silence)
+}
+
+/// Leaves out agents that were removed for good, or have moved to another address.
+fn links<'a>(scene: &Scene<'a>) -> impl Iterator<Item = (&'a SocketAddr, &'a Link)> {
+    let state = scene.state;
+    state
+        .trouble
+        .links
+        .iter()
+        .filter(|(address, link)| match state.agents.get(&link.agent) {
+            Some(agent) => agent.pid.address == **address,
+            None => state.unreachable_agents.contains_key(&link.agent),
+        })
+}
+
+fn about(link: &Link, text: String) -> Evidence {
+    Object::new("agent", &link.agent, &link.hostname)
+        .with(format!("{} ({}) {text}", link.hostname, link.agent))
+}
+
+pub(super) fn missed_pings(report: &mut Report, scene: &Scene<'_>) {
+    let evidence = links(scene).filter_map(|(address, link)| {
+        let silence = unresponsive(scene, link)?;
+        let missed = counted(silence.missed_pings as usize, "ping");
+        let agent = scene.state.agents.get(&link.agent);
+        let text = match silence.registrations {
+            _ if agent.and_then(|agent| scene.vitals(agent)).is_some() => {
+                format!("has missed {missed}, although its process replied to the latest survey")
+            }
+            Some(registrations) => format!(
+                "reaches the master, but the master does not reach it at {address}: it registered again {} ago, and responds to no message",
+                scene.ago(registrations.last)
+            ),
+            None => format!(
+                "has missed {missed} at {address}, and is marked unreachable in about {}",
+                scene.until(silence.ping_deadline)
+            ),
+        };
+        Some(about(link, text))
+    });
+    report.add(
+        "agents_unresponsive",
+        Warning,
+        "Agents do not respond to the master. Launches and kills do not reach them.",
+        evidence,
+        "Check that the masters can connect to the agent's address: firewalls, routes, TLS settings, --ip and --advertise_ip. \
+         If they can, check the machine's load and the agent's log. Its tasks may still be running.",
+    );
+}
+
+pub(super) fn flapping(report: &mut Report, scene: &Scene<'_>) {
+    let evidence = links(scene).filter_map(|(_, link)| {
+        let recent = link
+            .returns
+            .iter()
+            .filter(|at| scene.since(**at) <= FLAP_WINDOW);
+        let (count, last) = (recent.count(), *link.returns.last()?);
+        let stable = scene.since(last) > scene.ping_timeout * STABLE_PINGS;
+        (count >= RETURNS && !stable && unresponsive(scene, link).is_none()).then(|| {
+            let window = span(FLAP_WINDOW.as_secs_f64());
+            about(
+                link,
+                format!(
+                    "lost contact and came back {count} times within {window}, last {} ago",
+                    scene.ago(last)
+                ),
+            )
+        })
+    });
+    report.add(
+        "agents_flapping",
+        Warning,
+        "Agents keep disconnecting. Each time, frameworks without checkpointing lose their tasks there.",
+        evidence,
+        "Look in the agent's log for restarts (EXIT) and for 'No pings from master'. If there are none, check the network between it and the master.",
+    );
+}
+
+fn disconnected(scene: &Scene<'_>, agent: &Agent) -> Evidence {
+    let link = scene.state.trouble.links.get(&agent.pid.address);
+    let pings = link
+        .and_then(|link| link.silence)
+        .map(|silence| silence.ping_deadline);
+    let mut text = format!("{} ({}) is disconnected", agent.info.hostname(), agent.id);
+    if let Some(deadline) = pings.into_iter().chain(agent.reregistration_deadline).min() {
+        let tasks = counted(scene.tasks_on(agent).count(), "task");
+        text += &format!(
+            "; it is marked unreachable in about {}, with {tasks}",
+            scene.until(deadline)
+        );
+    }
+    if let Some(state) = scene.vitals(agent).and_then(|vitals| vitals.state.as_ref()) {
+        text += &format!("; its process runs, in the state {state}");
+    }
+    Object::agent(agent).with(text)
+}
+
+pub(super) fn dead_agents(report: &mut Report, doctor: &Doctor, scene: &Scene<'_>) {
+    let state = scene.state;
+    let away = state.agents.values().filter(|agent| !agent.connected);
+    let left = scene.until(state.trouble.recovery_deadline.unwrap_or_default());
+    let awaited = state.recovered_agents.iter().map(|(id, info)| {
+        let name = info.hostname();
+        Object::new("agent", id, name).with(format!(
+            "{name} ({id}) has not registered with this leader, which waits another {left}"
+        ))
+    });
+    let mut unreachable: Vec<_> = state.unreachable_agents.iter().collect();
+    unreachable.sort_by_key(|(_, agent)| std::cmp::Reverse(agent.since.nanoseconds));
+    let unreachable = unreachable.into_iter().map(|(id, agent)| {
+        let name = doctor
+            .hostname(state, id)
+            .unwrap_or_else(|| "an agent".to_owned());
+        let age = span(scene.time() - agent.since.nanoseconds as f64 / 1e9);
+        Object::new("agent", id, &name)
+            .with(format!("{name} ({id}) has been unreachable for {age}"))
+    });
+    report.add(
+        "dead_agents",
+        Warning,
+        "The master has no contact with agents. Their tasks may still be running.",
+        away.map(|agent| disconnected(scene, agent)).chain(awaited).chain(unreachable),
+        "Check the network, and start mesos-agent if it has stopped: executors end their tasks after its --recovery_timeout \
+         (15 minutes by default). Run 'mesos agent gone ID' only if the machine is off for good, because that cannot be undone.",
+    );
+}

@@ -1,0 +1,110 @@
+//! Findings about timers that end in killed tasks. Those of agents are part of the findings in `contact`.
+
+use master_core::ids::MachineId;
+use master_core::state::{Framework, is_terminal};
+
+use super::evidence::Object;
+use super::report::Severity::{Critical, Warning};
+use super::report::{Report, span};
+use super::scene::{Scene, counted, named};
+
+/// A scheduler may take this long to restart, or half of its failover timeout if that is shorter.
+const RESTART_SECONDS: f64 = 30.0;
+/// The time for schedulers to find a new leader. They have no deadline.
+const RESUBSCRIPTION_SECONDS: f64 = 600.0;
+/// A deadline is near from this many seconds before it.
+const NEAR_SECONDS: f64 = 900.0;
+
+/// For a framework that has been away for too long: the seconds until it is removed, and the end of a sentence about it.
+fn absence(scene: &Scene<'_>, framework: &Framework) -> Option<(f64, String)> {
+    let Some(deadline) = framework.failover_deadline else {
+        let away = scene.time() - scene.state.elected_time?.as_secs_f64();
+        let text = format!(
+            "has not subscribed in the {} since this leader's election, so nothing manages",
+            span(away)
+        );
+        return (away >= RESUBSCRIPTION_SECONDS).then_some((f64::INFINITY, text));
+    };
+    let (timeout, left) = (
+        framework.info.failover_timeout(),
+        (deadline - scene.now.instant).as_secs_f64(),
+    );
+    let away = timeout - left;
+    let text = format!(
+        "has been disconnected for {}; in {} its failover timeout kills",
+        span(away),
+        span(left)
+    );
+    (away >= RESTART_SECONDS.min(timeout / 2.0)).then_some((left, text))
+}
+
+pub(super) fn frameworks(report: &mut Report, scene: &Scene<'_>) {
+    let away = scene
+        .visible
+        .frameworks
+        .values()
+        .filter(|framework| !framework.connected());
+    let mut found: Vec<_> = away
+        .filter_map(|framework| {
+            let (left, text) = absence(scene, framework)?;
+            let tasks = framework
+                .tasks
+                .values()
+                .filter(|task| !is_terminal(task.state))
+                .count();
+            let text = format!("{} {text} its {}", named(framework), counted(tasks, "task"));
+            (tasks > 0).then(|| (left, Object::framework(framework).with(text)))
+        })
+        .collect();
+    found.sort_by(|a, b| a.0.total_cmp(&b.0));
+    let near = found.first().is_some_and(|(left, _)| *left < NEAR_SECONDS);
+    report.add(
+        "frameworks_disconnected",
+        if near { Critical } else { Warning },
+        "Schedulers with running tasks are disconnected.",
+        found.into_iter().map(|(_, evidence)| evidence),
+        "Start the scheduler with its stored framework ID, or restore its connection to the leader. With a new ID it cannot take over the tasks.",
+    );
+}
+
+pub(super) fn maintenance(report: &mut Report, scene: &Scene<'_>) {
+    let state = scene.state;
+    let agents = state
+        .agents
+        .values()
+        .take_while(|_| !state.machines.is_empty());
+    let evidence = agents.filter_map(|agent| {
+        let host = agent.info.hostname();
+        let window = state
+            .machines
+            .get(&MachineId::of_agent(host, &agent.pid))?
+            .unavailability?;
+        let left = window.start.nanoseconds as f64 / 1e9 - scene.time();
+        let over = window
+            .duration
+            .is_some_and(|length| left + length.nanoseconds as f64 / 1e9 < 0.0);
+        let tasks = scene
+            .tasks_on(agent)
+            .filter(|(_, task)| !is_terminal(task.state))
+            .count();
+        let when = if left > 0.0 {
+            format!("starts in {}", span(left))
+        } else {
+            format!("started {} ago", span(-left))
+        };
+        (tasks > 0 && left < NEAR_SECONDS && !over).then(|| {
+            let tasks = counted(tasks, "task");
+            Object::agent(agent).with(format!(
+                "{host} ({}) still has {tasks}; its maintenance window {when}",
+                agent.id
+            ))
+        })
+    });
+    report.add(
+        "maintenance_due",
+        Warning,
+        "Machines that are due for maintenance still run tasks, which are killed when the machine is taken down.",
+        evidence,
+        "Have the frameworks move these tasks before you take the machine down, or postpone the window with 'mesos maintenance schedule'.",
+    );
+}
