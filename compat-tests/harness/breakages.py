@@ -363,7 +363,7 @@ def agents_plugin_keeps_dying(site: Patient) -> Steps:
 
 @breakage
 def agents_plugin_hangs(site: Patient) -> Steps:
-    plugin, flags = hook(site, "2secs")
+    plugin, flags = hook(site, "20secs")
     plugin.wait_ready(site.start().agent(**flags))
     plugin.behave("DecorateRunTaskLabels", "hang")
     site.shop.run_on(site.host, jobs(0, 3), "true")

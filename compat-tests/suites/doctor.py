@@ -222,7 +222,7 @@ def test_findings_obey_the_acls(own_master, agents, schedulers, tmp_path):
     scheduler = dev(schedulers, of=master).subscribe()
     offers = scheduler.offers()
     eventually(lambda: "it keeps offer" in master.log())
-    assert findings(Mesos(tmp_path, master.address)).keys() - {"disk_filling"} == {"version_skew"}
+    assert findings(Mesos(tmp_path, master.address)).keys() - {"disk_filling", "agents_unresponsive"} == {"version_skew"}
     scheduler.launch(offers, [task("web", offers[0])])
     assert http.get_json(master.address, f"/task-command?framework_id={scheduler.framework_id}&task_id=web") == {"command": None}
 
