@@ -40,6 +40,7 @@ mod names;
 pub mod options;
 pub mod output;
 mod plan;
+pub mod plugin;
 mod programs;
 mod registry;
 mod replicas;

@@ -94,6 +94,9 @@ pub enum Command {
     /// Plan and check a migration from Apache Mesos or clusterd
     #[command(subcommand, after_help = super::migrate::EPILOGUE)]
     Migrate(super::migrate::Command),
+    /// Test a plug-in without a cluster, or get the files of its contract
+    #[command(subcommand, after_help = "Example: mesos plugin test ./spare.py")]
+    Plugin(super::plugin::Command),
     /// List tasks with their memory usage and CPU time
     #[command(after_help = "Example: mesos ps --master=master1:5050")]
     Ps {
@@ -203,7 +206,8 @@ impl Command {
             Self::Volume(command) => command.run(options).await,
             Self::Events(query) => query.run(options).await,
             Self::Registry(command) => command.run(options).await,
-            Self::Migrate(_) => Err(super::programs::migrate()),
+            Self::Migrate(_) => Err(super::programs::run_group("migrate")),
+            Self::Plugin(_) => Err(super::programs::run_group("plugin")),
             Self::Ps { .. } => lists::processes(options).await,
             Self::Cat(file) => sandbox::cat(options, &file).await,
             Self::Tail(file) => sandbox::tail(options, &file).await,

@@ -3,12 +3,10 @@
 //! The program `mesos-migrate` does the work, because it needs the daemons' flag rules, which `mesos` does not link. Both parse
 //! the same declarations, so help, completions and manual pages cover these commands like any other.
 
-use std::ffi::OsString;
 use std::process::ExitCode;
 
-use super::commands::{self, Arguments};
 use super::options::Options;
-use super::{Failure, asynchronously, exit_code};
+use super::{Failure, commands, programs};
 
 /// Exit status: the command found problems or losses.
 pub const FOUND: u8 = 7;
@@ -36,27 +34,9 @@ pub enum Command {
 
 /// The `main` of `mesos-migrate`. `run` returns the exit status.
 pub fn main(run: impl AsyncFnOnce(Command, &Options) -> Result<u8, Failure>) -> ExitCode {
-    let mut arguments: Vec<OsString> = std::env::args_os().collect();
-    // `mesos` passes its whole command line, including its own name.
-    if arguments.first().is_some_and(|name| name != "mesos") {
-        arguments.insert(1, "migrate".into());
-    }
-    exit_code(match clap::Parser::try_parse_from(arguments) {
-        Ok(Arguments {
-            options,
-            command: commands::Command::Migrate(command),
-        }) => asynchronously(run(command, &options)),
-        Ok(_) => Err(Failure::new(
-            "This program has only the commands of 'mesos migrate'",
-        )),
-        Err(usage) => {
-            let printed = usage.print();
-            if usage.kind() == clap::error::ErrorKind::DisplayVersion {
-                logging::version::name_build();
-            }
-            printed
-                .map(|()| usage.use_stderr().into())
-                .map_err(Failure::from)
-        }
-    })
+    let own = |command| match command {
+        commands::Command::Migrate(command) => Some(command),
+        _ => None,
+    };
+    programs::main_of_group("migrate", own, run)
 }

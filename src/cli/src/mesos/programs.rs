@@ -6,10 +6,12 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, ExitCode};
 
-use super::Failure;
+use super::commands::{self, Arguments};
+use super::options::Options;
 use super::output::say;
+use super::{Failure, asynchronously, exit_code};
 
 /// Replaces this process if the words are for another program.
 pub fn hand_over(declared: &clap::Command, words: &[OsString]) -> Result<(), Failure> {
@@ -50,12 +52,42 @@ pub fn hand_over(declared: &clap::Command, words: &[OsString]) -> Result<(), Fai
     )))
 }
 
-/// Replaces this process with `mesos-migrate`, which parses the same command line.
-pub fn migrate() -> Failure {
+/// Replaces this process with `mesos-GROUP`, which parses the same command line.
+pub fn run_group(group: &str) -> Failure {
     let words = std::env::args_os().skip(1);
-    let error = program("migrate".as_ref()).arg0("mesos").args(words).exec();
+    let error = program(group.as_ref()).arg0("mesos").args(words).exec();
     let cause = stout::strerror(&error);
-    Failure::new(format!("Failed to execute 'mesos-migrate': {cause}"))
+    Failure::new(format!("Failed to execute 'mesos-{group}': {cause}"))
+}
+
+/// The `main` of `mesos-GROUP`. `own` picks the group's commands, and `run` returns the exit status.
+pub fn main_of_group<C>(
+    group: &str,
+    own: impl FnOnce(commands::Command) -> Option<C>,
+    run: impl AsyncFnOnce(C, &Options) -> Result<u8, Failure>,
+) -> ExitCode {
+    let mut arguments: Vec<OsString> = std::env::args_os().collect();
+    // `mesos` passes its whole command line, including its own name.
+    if arguments.first().is_some_and(|name| name != "mesos") {
+        arguments.insert(1, group.into());
+    }
+    exit_code(match clap::Parser::try_parse_from(arguments) {
+        Ok(Arguments { options, command }) => match own(command) {
+            Some(command) => asynchronously(run(command, &options)),
+            None => Err(Failure::new(format!(
+                "This program has only the commands of 'mesos {group}'"
+            ))),
+        },
+        Err(usage) => {
+            let printed = usage.print();
+            if usage.kind() == clap::error::ErrorKind::DisplayVersion {
+                logging::version::name_build();
+            }
+            printed
+                .map(|()| usage.use_stderr().into())
+                .map_err(Failure::from)
+        }
+    })
 }
 
 fn is_flag(word: &OsStr) -> bool {
