@@ -4,6 +4,7 @@ import glob
 import glob
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -144,6 +145,17 @@ def mesos_dns():
     go_module("mesos-dns")
 
 
+def go_for_plugins() -> None:
+    """Only checks the tools: the suite downloads the modules with the commands of docs/plugins/go.md."""
+    need("go", "golang-go")
+    need("protoc", "protobuf-compiler")
+    version = subprocess.run(["go", "env", "GOVERSION"], capture_output=True, text=True, check=False).stdout.strip()
+    if [int(part) for part in re.findall(r"\d+", version)[:2]] < [1, 23]:
+        raise Unavailable(f"gRPC needs Go 1.23 or later, and this is {version}")
+    (CACHE / "go-for-plugins").mkdir(exist_ok=True)
+    (CACHE / "go-for-plugins/complete").touch()
+
+
 def mesos_framework():
     target = CACHE / "mesos-framework"
     if (target / "complete").exists():
@@ -201,6 +213,7 @@ if os.environ.get("COMPAT_LONG"):
         "Airflow": (airflow, ["airflow"]),
         "Airflow 1": (airflow_1, ["airflow_1"]),
         "Kubernetes": (kubernetes, ["kubernetes"]),
+        "Go for plug-ins": (go_for_plugins, ["plugin_go"]),
         "Mesos-DNS": (mesos_dns, ["mesos_dns"]),
     }
 

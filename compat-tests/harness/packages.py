@@ -10,7 +10,7 @@ from .cluster import REPOSITORY, plain_environment
 PROGRAMS = ["mesos-master", "mesos-agent", "mesos", "mesos-execute", "mesos-local", "mesos-log", "mesos-preflight", "mesos-executor",
             "mesos-default-executor", "mesos-docker-executor", "mesos-containerizer", "mesos-fetcher", "mesos-io-switchboard",
             "mesos-cni-port-mapper", "mesos-tls-relay", "mesos-logrotate-logger", "mesos-tcp-connect", "libmesos.so",
-            "mesos-strict-priority", "mesos-migrate"]
+            "mesos-strict-priority", "mesos-migrate", "mesos-plugin"]
 # A copy of / that forgets what is written to it. The kernel's file systems are those of the machine.
 COPY = """set -e
 mount -t tmpfs none {root}

@@ -83,6 +83,8 @@ def test_the_readme_runs_a_task(boot, user):
 @long
 def test_cargo_installs_all_that_the_readme_needs(request, tmp_path):
     subprocess.run(["bash", "-ec", dict(blocks("README.md"))["clone"]], cwd=REPOSITORY, env=dict(os.environ, CARGO_INSTALL_ROOT=tmp_path), check=True)
+    subprocess.run([tmp_path / "bin/mesos", "plugin", "protos", tmp_path / "proto"], check=True)
+    assert (tmp_path / "proto/mesos/plugin/v1/plugin.proto").exists()
     host = request.getfixturevalue("boot")("master1")
     host.give(*(tmp_path / "bin").iterdir())
     first_minutes(host, "/srv", "nobody")

@@ -16,7 +16,7 @@ DOCS = sorted((REPOSITORY / "docs").rglob("*.md"))
 PAGES = [README, *(REPOSITORY / name for name in ("ARCHITECTURE.md", "CHANGELOG.md", "compat-tests/kit/README.md")), *DOCS]
 PROGRAMS = [
     "mesos", "mesos-master", "mesos-agent", "mesos-local", "mesos-execute", "mesos-log", "mesos-migrate", "mesos-preflight", "mesos-executor",
-    "mesos-default-executor", "mesos-docker-executor", "mesos-containerizer", "mesos-io-switchboard", "mesos-logrotate-logger",
+    "mesos-plugin", "mesos-default-executor", "mesos-docker-executor", "mesos-containerizer", "mesos-io-switchboard", "mesos-logrotate-logger",
 ]
 #: Words that readers do not search for, and the usual term for each.
 USUAL_TERMS = {
