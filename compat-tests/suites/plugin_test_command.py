@@ -1,7 +1,6 @@
 """`mesos plugin test` and `mesos plugin protos` with plug-ins that work."""
 import json
 import os
-import pathlib
 import re
 import shutil
 import signal
@@ -24,7 +23,8 @@ ISOLATOR = '''
     import subprocess
 
     def Recover(request, context):
-        subprocess.Popen(["sh", "-c", f"echo $$ >>{DIRECTORY}/detached; exec sleep 1000"], start_new_session=True)
+        with open(DIRECTORY / "detached", "a") as file:
+            print(subprocess.Popen(["sleep", "1000"], start_new_session=True).pid, file=file)
 
     def Prepare(request, context):
         assert os.path.isdir(request.config.directory)
@@ -231,4 +231,4 @@ def test_an_isolator_with_the_default_message_limit_passes_the_large_recovery_wi
     ("--task=/dev/null", "/dev/null: "),
 ])
 def test_invalid_options_are_named(option, message):
-    assert message in run("test", pathlib.Path("/bin/true"), option, status=1).stderr
+    assert message in run("test", "/bin/true", option, status=1).stderr

@@ -104,7 +104,12 @@ impl Containers {
 
     /// Launches a container for the next process of the plug-in to recover.
     pub(in crate::plugin) async fn leave_running(self: &Arc<Self>, loaded: &Arc<Loaded>, sample: &Sample) -> Result<Vec<Outcome>, Failure> {
-        Ok(self.attach(loaded)?.launch(&sample.launch(Case::Typical)).await.0)
+        let (attached, launch) = (self.attach(loaded)?, sample.launch(Case::Typical));
+        let (outcomes, pid) = attached.launch(&launch).await;
+        if pid.is_none() {
+            attached.destroy_all(vec![launch.container]).await;
+        }
+        Ok(outcomes)
     }
 
     /// Recovers containers that the plug-in has never seen, as when it is added to a busy agent. They share one process.
@@ -156,15 +161,16 @@ impl Attached {
         let id = &launch.container;
         let (mut outcomes, pid) = self.launch(&launch).await;
         let recovered = lock(&self.recovered).clone();
+        // Prepare is called only if Recover has succeeded, and then so is Status for each recovered container.
+        if !recovered.is_empty() && self.loaded.journal.count(PREPARE.name()) > 0 {
+            self.wait_for(STATUS.name(), recovered.len() + usize::from(pid.is_some())).await;
+        }
         if let Some(pid) = pid {
-            if !recovered.is_empty() {
-                self.wait_for(STATUS.name(), recovered.len() + 1).await;
-            }
             if case == Case::Typical {
                 outcomes.extend(self.update_and_watch(&launch).await);
             }
             for id in [id].into_iter().chain(recovered.first()) {
-                let (id, pid) = (id.clone(), pid);
+                let id = id.clone();
                 let usage = self.blocking(move |isolator| isolator.usage(&id, pid, &Processes::default())).await;
                 outcomes.push(Outcome::of(USAGE.name(), usage, |method, usage| Outcome::ok(method, proto::json::to_string(&usage))));
             }
