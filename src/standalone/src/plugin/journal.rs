@@ -17,8 +17,9 @@ impl Observer for Journal {
     }
 
     /// A daemon judges a response as soon as it arrives, so this is about the latest one.
-    fn found_invalid(&self, error: &Error) {
-        if let Some(call) = self.calls().iter_mut().rfind(|call| call.error.is_none()) {
+    fn found_invalid(&self, method: Option<&str>, error: &Error) {
+        let fits = |call: &&mut Call| call.error.is_none() && method.is_none_or(|name| name == call.method);
+        if let Some(call) = self.calls().iter_mut().rfind(fits) {
             call.error = Some(error.clone());
         }
     }

@@ -74,7 +74,7 @@ impl Caller {
     pub(super) async fn call(&self, sample: &Sample, case: Case) -> Vec<Outcome> {
         match self {
             Self::AgentHook(hooks) => agent_hook::call(&*hooks[0], sample, case).await,
-            Self::MasterHook(hooks, loaded) => master_hook::call(hooks, &loaded.journal, sample, case).await,
+            Self::MasterHook(hooks, loaded) => master_hook::call(hooks, loaded, sample, case).await,
             Self::Isolator(isolator) => isolator.call(sample, case).await,
             Self::Logger(plugin) => vec![launch::logs(plugin, sample, case).await],
             Self::SecretResolver(plugin) => vec![launch::secret(plugin, sample, case).await],

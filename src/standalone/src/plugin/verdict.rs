@@ -118,9 +118,8 @@ fn of_errors(calls: &[&Call], mandatory: bool) -> Option<(Verdict, String)> {
     let error = worst.error.as_ref()?;
     let sentence = error.to_string();
     let sentence = sentence.trim_end_matches('.');
-    let is_size = plugins::recovery::is_size_error(error.code());
-    if worst.method == "Recover" && is_size && calls.last()?.error.is_none() {
-        let remedy = "The agent repeated it with less of each container's configuration. To get all of it, raise the server's message limit";
+    if worst.method == "Recover" && calls.last()?.error.is_none() {
+        let remedy = "A repeated call succeeded. After a refusal of its size, the agent omits parts of each container's configuration; to get them, raise the server's message limit";
         return Some((Verdict::Warning, format!("{sentence}. {remedy}")));
     }
     let share = match calls.len() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use agent::hooks::{checked_attributes, checked_resources};
-use containerizer::hooks::{DockerLaunch, Hook, HookError, TaskLaunch, check_environment};
+use containerizer::hooks::{DockerLaunch, Hook, HookError, TaskLaunch, check_environment, reveal_secrets};
 use plugins::v1::agent_hook::*;
 use proto::mesos::{Attribute, SlaveInfo, TaskStatus};
 use serde_json::json;
@@ -63,7 +63,13 @@ async fn labels(hook: &dyn Hook, launch: &Launch, agent: &SlaveInfo) -> Outcome 
 
 async fn environment(hook: &dyn Hook, launch: &Launch) -> Outcome {
     let result = hook.executor_environment(&launch.executor).await;
-    let result = result.and_then(|new| check_environment(new.as_ref()).map(|()| new));
+    let result = result.and_then(|mut new| {
+        let own = launch.executor.command.iter().flat_map(|command| &command.environment);
+        let own: Vec<_> = own.flat_map(|own| &own.variables).map(|one| &one.name).collect();
+        check_environment(new.as_ref())?;
+        reveal_secrets(new.as_mut(), |one| own.contains(&&one.name), |_, _| true)?;
+        Ok(new)
+    });
     Outcome::of(DECORATE_EXECUTOR_ENVIRONMENT.name(), result, |method, new| {
         Outcome::ok(method, format!("Variables: {}", variable_names(new.as_ref())))
     })
