@@ -11,6 +11,7 @@ use plugins::{Host, Kind};
 
 pub(crate) use self::calls::HookCalls;
 pub(crate) use self::startup::decorate_agent;
+pub use self::startup::{checked_attributes, checked_resources};
 use crate::command_modules::CommandHook;
 
 fn hook(name: &str, named: &Named, host: &Host) -> Result<Box<dyn Hook>, String> {
@@ -30,7 +31,7 @@ fn hook(name: &str, named: &Named, host: &Host) -> Result<Box<dyn Hook>, String>
 }
 
 /// The hooks, in the order of the flag.
-pub(crate) fn create(flag: &str, named: &Named, host: &Host) -> Result<Hooks, String> {
+pub fn create(flag: &str, named: &Named, host: &Host) -> Result<Hooks, String> {
     let names: Vec<&str> = flag
         .split(',')
         .map(str::trim)

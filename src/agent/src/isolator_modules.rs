@@ -11,6 +11,7 @@ use daemon::modules::{COMMAND_ISOLATOR, DVDI, Named, is_instance_of};
 use plugins::{Host, Kind};
 
 use self::plugin::PluginIsolator;
+pub use self::session::DEADLINE;
 use crate::command_modules::CommandIsolator;
 
 /// Waits for `future` in a method of an isolator, which may block.
@@ -19,7 +20,7 @@ pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> T {
 }
 
 /// `None` for a name that is not loaded, which the plan reports.
-pub(crate) fn create(
+pub fn create(
     name: &str,
     named: &Named,
     host: &Host,

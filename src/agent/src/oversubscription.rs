@@ -58,6 +58,26 @@ pub fn start(flags: &AgentFlags, host: &Host, agent: &Handle, containerizer: &Co
     }
 }
 
+/// Makes one call, and checks the response.
+pub async fn estimate(
+    plugin: &Plugin,
+    usage: v1::ResourceUsage,
+) -> Result<Vec<mesos::Resource>, plugins::Error> {
+    let request = EstimateRequest { usage };
+    let answer = plugin.call(resource_estimator::ESTIMATE, &request, DEADLINE);
+    revocable(&answer.await?.resources).map_err(|why| plugin.invalid(why))
+}
+
+/// Makes one call.
+pub async fn correct(
+    plugin: &Plugin,
+    usage: v1::ResourceUsage,
+) -> Result<plugins::v1::CorrectResponse, plugins::Error> {
+    let request = CorrectRequest { usage };
+    let answer = plugin.call(qos_controller::CORRECT, &request, DEADLINE);
+    answer.await
+}
+
 struct Poller {
     plugin: Plugin,
     agent: Handle,
@@ -71,17 +91,7 @@ impl Poller {
     /// After a failure the estimate is empty: revocable tasks keep running, and no more are admitted.
     async fn estimate(mut self) {
         while let Some(usage) = self.usage().await {
-            let answer = self
-                .plugin
-                .call(
-                    resource_estimator::ESTIMATE,
-                    &EstimateRequest { usage },
-                    DEADLINE,
-                )
-                .await;
-            let estimate = answer.and_then(|answer| {
-                revocable(&answer.resources).map_err(|why| self.plugin.invalid(why))
-            });
+            let estimate = estimate(&self.plugin, usage).await;
             let estimate = self
                 .report(estimate, "Offering no further revocable resources")
                 .unwrap_or_default();
@@ -97,10 +107,7 @@ impl Poller {
     /// After a failure nothing is evicted.
     async fn correct(mut self) {
         while let Some(usage) = self.usage().await {
-            let answer = self
-                .plugin
-                .call(qos_controller::CORRECT, &CorrectRequest { usage }, DEADLINE)
-                .await;
+            let answer = correct(&self.plugin, usage).await;
             let evict = self
                 .report(answer, "Making no QoS corrections")
                 .unwrap_or_default()

@@ -17,6 +17,7 @@ use proto::mesos::{
     FrameworkInfo, Labels, Resource, SlaveInfo, TaskInfo, TaskStatus,
 };
 
+pub use self::launch::{check as check_environment, reveal_for_docker};
 pub use self::variables::{Undeliverable, reveal_secrets};
 use crate::ContainerId;
 

@@ -77,7 +77,7 @@ pub use containerizer::{Containerizer, Counters, LaunchRequest, Notice, Pending}
 pub use error::{Error, ErrorKind, with_retries};
 pub use id::ContainerId;
 pub use id_range::{IdRange, IdRangeError};
-pub use logger::{ExternalLogger, JournaldFlags, Logger};
+pub use logger::{ExternalLogger, JournaldFlags, Logger, ask_logger};
 pub use machine::Machine;
 pub use modules::{IsolatorModule, Modules};
 pub use nested::Launched;

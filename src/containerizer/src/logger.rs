@@ -20,6 +20,7 @@ use crate::module_parameters::load;
 use crate::sandbox::{self, Output};
 pub use external::ExternalLogger;
 pub use journald::JournaldFlags;
+pub use plugin::ask as ask_logger;
 use process::{HELPER, Reader, Stream};
 
 /// The smallest size of a log file: a page of memory.

@@ -226,6 +226,21 @@ pub(crate) async fn resolve_for_docker(
 }
 
 impl SecretResolver {
+    /// A copy of `config` with values in place of its references, without a containerizer: for `mesos plugin test`.
+    pub async fn resolved(
+        &self,
+        id: &ContainerId,
+        config: &ContainerConfig,
+        role: Option<String>,
+    ) -> Result<ContainerConfig, crate::Error> {
+        let mut resolved = config.clone();
+        let mut references = secrets_of(&mut resolved, false);
+        references.retain(|(secret, _)| secret.reference.is_some());
+        let requester = Requester { id, config, role };
+        self.fill(references, &requester).await?;
+        Ok(resolved)
+    }
+
     /// Asks once for each distinct reference.
     async fn fill(
         &self,

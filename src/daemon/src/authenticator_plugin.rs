@@ -19,14 +19,15 @@ const DEADLINE: Duration = Duration::from_secs(5);
 const MAX_BYTES: usize = 16 * 1024;
 
 /// Authenticates the requests of one realm.
-pub(crate) struct PluginAuthenticator {
+pub struct PluginAuthenticator {
     plugin: Plugin,
     realm: String,
     log: Arc<OutageLog>,
 }
 
 impl PluginAuthenticator {
-    pub(crate) fn new(plugin: Plugin, realm: &str) -> Self {
+    /// `realm` is passed on to the plug-in.
+    pub fn new(plugin: Plugin, realm: &str) -> Self {
         Self {
             plugin,
             realm: realm.to_owned(),

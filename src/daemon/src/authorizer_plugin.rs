@@ -67,7 +67,8 @@ pub struct AuthorizerPlugin {
 }
 
 impl AuthorizerPlugin {
-    pub(crate) fn new(plugin: Plugin) -> Self {
+    /// With an empty cache.
+    pub fn new(plugin: Plugin) -> Self {
         Self {
             plugin,
             cache: Arc::default(),

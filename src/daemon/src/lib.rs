@@ -7,7 +7,7 @@
 
 mod acls;
 pub mod answers;
-mod authenticator_plugin;
+pub mod authenticator_plugin;
 pub mod authorization;
 pub mod authorizer_plugin;
 mod files;

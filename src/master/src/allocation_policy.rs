@@ -67,7 +67,8 @@ pub(crate) async fn follow(plugin: Plugin, handle: Handle, changed: Arc<Notify>)
     }
 }
 
-async fn ask(plugin: &Plugin, request: &OrderRequest) -> Result<Order, Error> {
+/// Makes one call, and checks the response.
+pub async fn ask(plugin: &Plugin, request: &OrderRequest) -> Result<Order, Error> {
     let response = plugin
         .call(allocation_policy::ORDER, request, DEADLINE)
         .await?;

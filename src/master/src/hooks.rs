@@ -187,10 +187,10 @@ async fn report_lost_agents(
 
 /// The plug-ins of `--hooks`, in order.
 #[derive(Clone, Default)]
-pub(crate) struct Hooks(Arc<[Module]>);
+pub struct Hooks(Arc<[Module]>);
 
 impl Hooks {
-    pub(crate) fn start(flag: Option<&str>, host: &Host) -> Self {
+    pub fn start(flag: Option<&str>, host: &Host) -> Self {
         for name in names(flag).filter(|name| is_built_in_hook(name)) {
             tracing::warn!(
                 "Hook module '{name}' has no effect on a master: it has only agent hooks"
@@ -218,7 +218,7 @@ impl Hooks {
         });
     }
 
-    async fn call_all(&self, launch: &mut LaunchHooks) {
+    pub async fn call_all(&self, launch: &mut LaunchHooks) {
         while let Some(call) = launch.next_call() {
             let (position, index, task) =
                 (call.module, call.index, call.task.task_id.value.clone());
@@ -264,7 +264,7 @@ impl Hooks {
         }
     }
 
-    pub(crate) fn agent_lost(&self, agent: &SlaveInfo) {
+    pub fn agent_lost(&self, agent: &SlaveInfo) {
         for module in self.0.iter() {
             if module
                 .lost_agents

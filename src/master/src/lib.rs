@@ -15,7 +15,7 @@
 //!
 //! Upstream: src/master/{main,master,http}.cpp.
 
-mod allocation_policy;
+pub mod allocation_policy;
 pub mod backlog;
 pub mod clock;
 pub mod delays;
@@ -23,7 +23,7 @@ pub mod doctor;
 pub mod election;
 mod explain;
 pub mod flags;
-mod hooks;
+pub mod hooks;
 pub mod http;
 mod identity;
 pub mod intake;

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use crate::metrics::Counters;
 use crate::supervisor::{State, Supervisor};
-use crate::{Daemon, Kind, Module, Plugin};
+use crate::{Daemon, Kind, Module, Observer, Plugin};
 
 /// Gives access to modules by name. The default has none, and does no work.
 #[derive(Debug, Clone, Default)]
@@ -26,6 +26,7 @@ pub(crate) struct Hosted {
     pub(crate) module: Module,
     pub(crate) program: Arc<Supervisor>,
     pub(crate) counters: Counters,
+    pub(crate) observer: OnceLock<Arc<dyn Observer>>,
     /// Later generations are reported as down. See [`Plugin::report_up_to`].
     pub(crate) up_to: AtomicU64,
     /// Set by [`Host::start`].
@@ -74,6 +75,7 @@ impl Host {
                     module: module.clone(),
                     program: program.clone(),
                     counters: Counters::default(),
+                    observer: OnceLock::new(),
                     up_to: AtomicU64::new(u64::MAX),
                     runtime: host.runtime.clone(),
                 };
@@ -90,6 +92,13 @@ impl Host {
             for program in &self.programs {
                 tokio::spawn(program.clone().run());
             }
+        }
+    }
+
+    /// Reports all later calls. Only the first observer counts.
+    pub fn observe(&self, observer: Arc<dyn Observer>) {
+        for hosted in self.modules.values() {
+            let _ = hosted.observer.set(observer.clone());
         }
     }
 

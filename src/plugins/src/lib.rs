@@ -16,6 +16,7 @@
 //! |---|---|
 //! | `module`, `program_file` | What the operator configured, and whether the file may be executed |
 //! | `host`, `plugin` | The daemon's interface |
+//! | `observer` | A record of all calls, for `mesos plugin test` |
 //! | `supervisor`, `start`, `upgrade`, `instance` | The life cycle above, one start, a start beside the old process, and a started process |
 //! | `exchange`, `queue` | One call, and when its deadline begins |
 //! | `process`, `output` | The operating system's process, and its lines in the log |
@@ -32,6 +33,7 @@ mod link;
 mod method;
 mod metrics;
 mod module;
+mod observer;
 mod output;
 mod plugin;
 mod process;
@@ -48,6 +50,7 @@ pub use error::{Error, ErrorKind};
 pub use host::Host;
 pub use method::Method;
 pub use module::{Module, ModuleError};
+pub use observer::{Call, Observer};
 pub use plugin::Plugin;
 pub use program_file::FileError;
 pub use server::Server;

@@ -14,7 +14,7 @@ use crate::exchange::Exchange;
 use crate::host::Hosted;
 use crate::instance::{Instance, Lease};
 use crate::supervisor::State;
-use crate::{Error, ErrorKind, Handover, Kind, Method, Successor};
+use crate::{Call, Error, ErrorKind, Handover, Kind, Method, Successor};
 
 /// A module, used as one kind. Cheap to clone.
 #[derive(Clone)]
@@ -97,7 +97,7 @@ impl Plugin {
 
     /// Counts and describes an answer that the caller found to be invalid.
     pub fn invalid(&self, why: impl fmt::Display) -> Error {
-        self.failed(None, Error::new(ErrorKind::Invalid, why))
+        self.failed_later(None, Error::new(ErrorKind::Invalid, why))
     }
 
     /// The number of the start that is running, from 1; `None` while the module cannot be called.
@@ -124,6 +124,24 @@ impl Plugin {
         lease
             .map(|lease| lease.instance.generation)
             .map_err(|error| self.failed(None, error))
+    }
+
+    /// Waits for the result of a start, however long it takes, and returns the kinds that the module has declared.
+    pub async fn declared_kinds(&self) -> Result<Vec<Kind>, Error> {
+        let mut state = self.hosted.program.state.subscribe();
+        loop {
+            match &*state.borrow_and_update() {
+                State::Starting => {}
+                State::Up(instance) => {
+                    return Ok(instance.kinds.get(self.name()).cloned().unwrap_or_default());
+                }
+                State::Down(why) => {
+                    return Err(Error::new(ErrorKind::Down, why).of(self.name(), None));
+                }
+            }
+            // The sender lives as long as `self`.
+            let _ = state.changed().await;
+        }
     }
 
     /// [`Self::ready`] for a thread that may block.
@@ -226,6 +244,15 @@ impl Plugin {
         };
         let answer = answer.await;
         self.hosted.counters.record_call(began.elapsed());
+        if let Some(observer) = self.hosted.observer.get() {
+            let method = path.rsplit('/').next().unwrap_or(path);
+            let error = answer.as_ref().err().cloned();
+            observer.called(Call {
+                method,
+                took: began.elapsed(),
+                error: error.map(|error: Error| error.of(self.name(), Some(method))),
+            });
+        }
         answer
     }
 
@@ -234,8 +261,18 @@ impl Plugin {
         method: Method<Q, A>,
         answer: Result<Bytes, Error>,
     ) -> Result<A, Error> {
-        let answer = answer.and_then(|bytes| connection::decode(method, &bytes));
-        answer.map_err(|error| self.failed(Some(method.name()), error))
+        let name = Some(method.name());
+        let bytes = answer.map_err(|error| self.failed(name, error))?;
+        connection::decode(method, &bytes).map_err(|error| self.failed_later(name, error))
+    }
+
+    /// For a call that got a response.
+    fn failed_later(&self, method: Option<&'static str>, error: Error) -> Error {
+        let error = self.failed(method, error);
+        if let Some(observer) = self.hosted.observer.get() {
+            observer.found_invalid(method, &error);
+        }
+        error
     }
 
     fn failed(&self, method: Option<&'static str>, error: Error) -> Error {

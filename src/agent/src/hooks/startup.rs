@@ -11,7 +11,7 @@ use proto::mesos::{Attribute, Resource, SlaveInfo, value};
 use resources::Resources;
 
 /// Accepts what `--resources` accepts.
-fn checked_resources(mut list: Vec<Resource>) -> Result<Vec<Resource>, HookError> {
+pub fn checked_resources(mut list: Vec<Resource>) -> Result<Vec<Resource>, HookError> {
     resources::validate(&list)?;
     resources::upgrade_resources(&mut list);
     if list
@@ -29,7 +29,7 @@ fn checked_resources(mut list: Vec<Resource>) -> Result<Vec<Resource>, HookError
     Ok(parsed.to_proto())
 }
 
-fn checked_attributes(attributes: Vec<Attribute>) -> Result<Vec<Attribute>, HookError> {
+pub fn checked_attributes(attributes: Vec<Attribute>) -> Result<Vec<Attribute>, HookError> {
     let has_value = |attribute: &Attribute| match attribute.r#type() {
         value::Type::Scalar => attribute
             .scalar

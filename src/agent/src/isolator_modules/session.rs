@@ -17,7 +17,7 @@ use proto::mesos::{self, ContainerStatus};
 use tokio::sync::{OwnedRwLockReadGuard, RwLock, watch};
 
 /// Of Recover, Prepare, Isolate and Cleanup.
-pub(super) const DEADLINE: Duration = Duration::from_secs(30);
+pub const DEADLINE: Duration = Duration::from_secs(30);
 /// Of Watch, Update, Usage and Status.
 pub(super) const SHORT_DEADLINE: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

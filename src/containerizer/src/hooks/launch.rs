@@ -24,7 +24,7 @@ async fn unless_destroyed(
 }
 
 /// Refuses variables that no process can have.
-fn check(environment: Option<&Environment>) -> Result<(), HookError> {
+pub fn check(environment: Option<&Environment>) -> Result<(), HookError> {
     let invalid = |one: &&Variable| {
         one.name.is_empty() || one.name.contains(['=', '\0']) || one.value().contains('\0')
     };
@@ -123,6 +123,15 @@ async fn decorate_environment(
     Ok(())
 }
 
+/// For a response of the Docker hook. `visible` variables become arguments of the executor.
+pub fn reveal_for_docker(
+    added: Option<&mut Environment>,
+    visible: bool,
+) -> Result<(), Undeliverable> {
+    let can_hide = |name: &str, value: &str| !visible && docker::can_hide(name, value);
+    reveal_secrets(added, |_| false, can_hide)
+}
+
 /// All hooks see the same launch, and the last one wins a conflict.
 async fn decorate_docker(
     shared: &Shared,
@@ -164,8 +173,7 @@ async fn decorate_docker(
             (&mut for_task, info.task_environment, facts.command_task),
         ] {
             check(added.as_ref()).map_err(|why| failed(hook.invalid(why)))?;
-            let can_hide = |name: &str, value: &str| !visible && docker::can_hide(name, value);
-            let revealed = reveal_secrets(added.as_mut(), |_| false, can_hide);
+            let revealed = reveal_for_docker(added.as_mut(), visible);
             report_secrets("pre-launch Docker", &**hook, revealed)
                 .map_err(|failure| failure.to_string())?;
             all.extend(pairs(added.unwrap_or_default().variables));

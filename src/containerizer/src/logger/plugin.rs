@@ -19,7 +19,8 @@ const DEADLINE: Duration = Duration::from_secs(5);
 /// The plans for `stdout` and `stderr`. A stream without one goes directly to its file.
 pub type Plans = [Option<Plan>; 2];
 
-pub(super) async fn ask(
+/// Makes one call, and checks the response.
+pub async fn ask(
     plugin: &Plugin,
     id: &ContainerId,
     config: &ContainerConfig,

@@ -81,6 +81,29 @@ pub struct LaunchHooks {
 }
 
 impl LaunchHooks {
+    /// One task and one module, without a master: for `mesos plugin test`.
+    pub fn of_task(framework: FrameworkInfo, agent: SlaveInfo, role: &str, task: TaskInfo) -> Self {
+        Self {
+            framework_id: (&framework.id.clone().unwrap_or_default()).into(),
+            framework: Arc::new(framework),
+            agent_resources: Resources::from_proto(&agent.resources),
+            agent,
+            ticket: CallTicket(0),
+            role: role.to_owned(),
+            tasks: vec![task],
+            modules: vec![0],
+            timed_out: BTreeMap::new(),
+            refusals: vec![None],
+            position: 0,
+        }
+    }
+
+    /// Each task with the changes so far, and its refusal.
+    pub fn results(&self) -> impl Iterator<Item = (&TaskInfo, Option<&Refusal>)> {
+        let refusals = self.refusals.iter().map(Option::as_ref);
+        self.tasks.iter().zip(refusals)
+    }
+
     /// `None` when all tasks are decorated.
     pub fn next_call(&self) -> Option<HookCall<'_>> {
         let round = self.position / self.modules.len();

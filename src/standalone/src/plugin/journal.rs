@@ -18,7 +18,9 @@ impl Observer for Journal {
 
     /// A daemon judges a response as soon as it arrives, so this is about the latest one.
     fn found_invalid(&self, method: Option<&str>, error: &Error) {
-        let fits = |call: &&mut Call| call.error.is_none() && method.is_none_or(|name| name == call.method);
+        let fits = |call: &&mut Call| {
+            call.error.is_none() && method.is_none_or(|name| name == call.method)
+        };
         if let Some(call) = self.calls().iter_mut().rfind(fits) {
             call.error = Some(error.clone());
         }
@@ -49,7 +51,11 @@ impl Journal {
         while seen < count && idle < patience && !self.calls().iter().any(failed) {
             tokio::time::sleep(POLL_INTERVAL).await;
             let before = std::mem::replace(&mut seen, self.count(method));
-            idle = if seen > before { Duration::ZERO } else { idle + POLL_INTERVAL };
+            idle = if seen > before {
+                Duration::ZERO
+            } else {
+                idle + POLL_INTERVAL
+            };
         }
     }
 }

@@ -28,9 +28,11 @@ pub(super) fn is_for(kind: Kind, daemon: Daemon) -> bool {
         Kind::UnknownKind => false,
         Kind::Hook | Kind::HttpAuthenticator | Kind::Authorizer => true,
         Kind::AllocationPolicy => daemon == Daemon::Master,
-        Kind::Isolator | Kind::ContainerLogger | Kind::SecretResolver | Kind::ResourceEstimator | Kind::QosController => {
-            daemon == Daemon::Agent
-        }
+        Kind::Isolator
+        | Kind::ContainerLogger
+        | Kind::SecretResolver
+        | Kind::ResourceEstimator
+        | Kind::QosController => daemon == Daemon::Agent,
     }
 }
 
@@ -49,11 +51,26 @@ pub(super) enum Caller {
 }
 
 impl Caller {
-    pub(super) fn new(kind: Kind, daemon: Daemon, loaded: &Arc<Loaded>, containers: &Arc<Containers>) -> Result<Self, Failure> {
-        let (Loaded { name, named, host, .. }, plugin) = (&**loaded, loaded.plugin(kind));
+    pub(super) fn new(
+        kind: Kind,
+        daemon: Daemon,
+        loaded: &Arc<Loaded>,
+        containers: &Arc<Containers>,
+    ) -> Result<Self, Failure> {
+        let (
+            Loaded {
+                name, named, host, ..
+            },
+            plugin,
+        ) = (&**loaded, loaded.plugin(kind));
         Ok(match (kind, daemon) {
-            (Kind::Hook, Daemon::Agent) => Self::AgentHook(agent::hooks::create(name, named, host).map_err(Failure::new)?),
-            (Kind::Hook, Daemon::Master) => Self::MasterHook(master::hooks::Hooks::start(Some(name), host), loaded.clone()),
+            (Kind::Hook, Daemon::Agent) => {
+                Self::AgentHook(agent::hooks::create(name, named, host).map_err(Failure::new)?)
+            }
+            (Kind::Hook, Daemon::Master) => Self::MasterHook(
+                master::hooks::Hooks::start(Some(name), host),
+                loaded.clone(),
+            ),
             (Kind::Isolator, _) => Self::Isolator(containers.attach(loaded)?),
             (Kind::ContainerLogger, _) => Self::Logger(plugin),
             (Kind::SecretResolver, _) => Self::SecretResolver(plugin),
@@ -68,7 +85,10 @@ impl Caller {
 
     /// The other kinds get one call at a time, so their burst is one large request.
     pub(super) fn is_concurrent(&self) -> bool {
-        !matches!(self, Self::Estimator(_) | Self::QosController(_) | Self::AllocationPolicy(_))
+        !matches!(
+            self,
+            Self::Estimator(_) | Self::QosController(_) | Self::AllocationPolicy(_)
+        )
     }
 
     pub(super) async fn call(&self, sample: &Sample, case: Case) -> Vec<Outcome> {
@@ -80,7 +100,9 @@ impl Caller {
             Self::SecretResolver(plugin) => vec![launch::secret(plugin, sample, case).await],
             Self::Estimator(plugin) => vec![policies::estimate(plugin, sample, case).await],
             Self::QosController(plugin) => vec![policies::correct(plugin, sample, case).await],
-            Self::Authenticator(plugin, daemon) => vec![access::authenticate(plugin, *daemon, sample, case).await],
+            Self::Authenticator(plugin, daemon) => {
+                vec![access::authenticate(plugin, *daemon, sample, case).await]
+            }
             Self::Authorizer(plugin) => vec![access::permissions(plugin, sample, case).await],
             Self::AllocationPolicy(plugin) => vec![policies::order(plugin, case).await],
         }
@@ -93,30 +115,60 @@ pub(super) fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
     match items.len() {
         0 => "none".to_owned(),
         ..=MAX_LISTED => items.join(", "),
-        all => format!("{} and {} more", items[..MAX_LISTED].join(", "), all - MAX_LISTED),
+        all => format!(
+            "{} and {} more",
+            items[..MAX_LISTED].join(", "),
+            all - MAX_LISTED
+        ),
     }
 }
 
 const UNCHANGED: &str = "No change";
 
 /// A response that replaces a list. Authors often return only what they want to add.
-fn replaced(method: &'static str, what: &str, shown: String, before: Vec<&str>, after: Vec<&str>) -> Outcome {
-    let dropped: Vec<&str> = before.into_iter().filter(|name| !after.contains(name)).collect();
+fn replaced(
+    method: &'static str,
+    what: &str,
+    shown: String,
+    before: Vec<&str>,
+    after: Vec<&str>,
+) -> Outcome {
+    let dropped: Vec<&str> = before
+        .into_iter()
+        .filter(|name| !after.contains(name))
+        .collect();
     if dropped.is_empty() {
         return Outcome::ok(method, format!("New {what}: {shown}"));
     }
     let dropped = list(dropped);
-    Outcome::warning(method, format!("The response replaces all {what}, and drops {dropped}. To keep them, return them with yours"))
+    Outcome::warning(
+        method,
+        format!(
+            "The response replaces all {what}, and drops {dropped}. To keep them, return them with yours"
+        ),
+    )
 }
 
-fn labels_replaced(method: &'static str, before: Option<&Labels>, after: Option<&Labels>) -> Outcome {
+fn labels_replaced(
+    method: &'static str,
+    before: Option<&Labels>,
+    after: Option<&Labels>,
+) -> Outcome {
     fn keys(labels: Option<&Labels>) -> Vec<&str> {
-        labels.iter().flat_map(|all| &all.labels).map(|label| &*label.key).collect()
+        labels
+            .iter()
+            .flat_map(|all| &all.labels)
+            .map(|label| &*label.key)
+            .collect()
     }
     let Some(new) = after.filter(|_| after != before) else {
         return Outcome::ok(method, UNCHANGED);
     };
-    let shown = list(new.labels.iter().map(|label| format!("{}={}", label.key, label.value())));
+    let shown = list(
+        new.labels
+            .iter()
+            .map(|label| format!("{}={}", label.key, label.value())),
+    );
     replaced(method, "labels", shown, keys(before), keys(after))
 }
 
@@ -133,5 +185,10 @@ fn resources_replaced(method: &'static str, before: &[Resource], after: &[Resour
 
 /// Only the names, since values may be secret.
 fn variable_names(environment: Option<&proto::mesos::Environment>) -> String {
-    list(environment.iter().flat_map(|all| &all.variables).map(|variable| &variable.name))
+    list(
+        environment
+            .iter()
+            .flat_map(|all| &all.variables)
+            .map(|variable| &variable.name),
+    )
 }

@@ -42,7 +42,9 @@ fn program_name(pid: i32) -> std::io::Result<String> {
 pub(super) fn refuse_beside_agent() -> Result<(), Failure> {
     let agent = |pid: i32| {
         let name = program_name(pid).ok()?;
-        AGENT_PROGRAMS.contains(&&*name).then(|| format!("{name} is running on this machine (pid {pid})"))
+        AGENT_PROGRAMS
+            .contains(&&*name)
+            .then(|| format!("{name} is running on this machine (pid {pid})"))
     };
     let cause = match (process::all(), program_name(1)) {
         (Ok(all), Ok(_)) => all.into_keys().find_map(agent),
@@ -65,7 +67,8 @@ pub(super) struct Descendants {
 
 fn children() -> impl Iterator<Item = Stat> {
     let all = process::all().unwrap_or_default();
-    all.into_values().filter(|stat| stat.parent == getpid().as_raw())
+    all.into_values()
+        .filter(|stat| stat.parent == getpid().as_raw())
 }
 
 impl Descendants {
@@ -73,7 +76,9 @@ impl Descendants {
     pub(super) fn adopt() -> Self {
         // Without it, the watchdog still kills the program's process group.
         let _ = nix::sys::prctl::set_child_subreaper(true);
-        Self { inherited: children().map(|stat| stat.pid).collect() }
+        Self {
+            inherited: children().map(|stat| stat.pid).collect(),
+        }
     }
 
     /// Waits for the end of a program whose host has stopped. Processes that have called `setsid` survive, as with a daemon.
@@ -89,7 +94,8 @@ impl Descendants {
     async fn end(&self, grace_period: Duration, wanted: impl Fn(&Stat) -> bool) {
         let began = Instant::now();
         while began.elapsed() < KILL_TIMEOUT {
-            let left = children().filter(|stat| !self.inherited.contains(&stat.pid) && wanted(stat));
+            let left =
+                children().filter(|stat| !self.inherited.contains(&stat.pid) && wanted(stat));
             let left: Vec<Pid> = left.map(|stat| Pid::from_raw(stat.pid)).collect();
             if left.is_empty() {
                 return;
@@ -112,11 +118,14 @@ pub(super) struct Scratch(PathBuf);
 impl Scratch {
     pub(super) fn new() -> Result<Self, Failure> {
         let parent = std::path::absolute(std::env::temp_dir())?;
-        let failed = |error: std::io::Error| Failure::of_file(&parent, &error).and("Set TMPDIR to a writable directory");
-        let path = mkdtemp(&parent.join("mesos-plugin-test-XXXXXX")).map_err(|errno| failed(errno.into()))?;
+        let failed = |error: std::io::Error| {
+            Failure::of_file(&parent, &error).and("Set TMPDIR to a writable directory")
+        };
+        let path = mkdtemp(&parent.join("mesos-plugin-test-XXXXXX"))
+            .map_err(|errno| failed(errno.into()))?;
         let scratch = Self(path);
         // As an agent's work directory, so that a plug-in that changes its user reaches the sandboxes.
-        std::fs::set_permissions(&scratch.0, PermissionsExt::from_mode(0o755)).map_err(failed)?;
+        std::fs::set_permissions(&scratch.0, std::fs::Permissions::from_mode(0o755)).map_err(failed)?;
         Ok(scratch)
     }
 
@@ -128,7 +137,10 @@ impl Scratch {
 impl Drop for Scratch {
     fn drop(&mut self) {
         if let Err(error) = containerizer::remove_directory(&self.0) {
-            cli::mesos::output::note(&format!("Warning: failed to remove {}", Failure::of_file(&self.0, &error)));
+            cli::mesos::output::note(&format!(
+                "Warning: failed to remove {}",
+                Failure::of_file(&self.0, &error)
+            ));
         }
     }
 }

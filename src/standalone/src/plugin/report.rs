@@ -82,30 +82,57 @@ impl Report {
     pub(super) fn new(format: Format) -> Self {
         let log = Log::default();
         // Nothing else in this program sets a subscriber.
-        let _ = tracing::subscriber::set_global_default(tracing_subscriber::registry().with(log.clone()));
-        Self { format, rows: Vec::new(), log }
+        let _ = tracing::subscriber::set_global_default(
+            tracing_subscriber::registry().with(log.clone()),
+        );
+        Self {
+            format,
+            rows: Vec::new(),
+            log,
+        }
     }
 
-    pub(super) fn add(&mut self, daemon: Daemon, phase: Phase, check: Check) -> Result<(), Failure> {
+    pub(super) fn add(
+        &mut self,
+        daemon: Daemon,
+        phase: Phase,
+        check: Check,
+    ) -> Result<(), Failure> {
         if check.result == Verdict::Unimplemented && phase != Phase::Typical {
             return Ok(());
         }
         if self.format != Format::Json {
-            if self.rows.last().is_none_or(|last| (last.daemon, last.phase) != (daemon, phase)) {
+            if self
+                .rows
+                .last()
+                .is_none_or(|last| (last.daemon, last.phase) != (daemon, phase))
+            {
                 output::heading(&format!("{daemon:?}: {}", phase.title()))?;
             }
             say(line(&check).trim_end())?;
         }
-        self.rows.push(Row { daemon, phase, check });
+        self.rows.push(Row {
+            daemon,
+            phase,
+            check,
+        });
         Ok(())
     }
 
     pub(super) fn count(&self, verdict: Verdict) -> usize {
-        self.rows.iter().filter(|row| row.check.result == verdict).count()
+        self.rows
+            .iter()
+            .filter(|row| row.check.result == verdict)
+            .count()
     }
 
     pub(super) fn finish(&self, verbose: bool) -> Result<(), Failure> {
-        let log = self.log.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let log = self
+            .log
+            .0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
         let (failures, warnings) = (self.count(Verdict::Failed), self.count(Verdict::Warning));
         if self.format == Format::Json {
             return output::json(&serde_json::json!({
@@ -117,12 +144,24 @@ impl Report {
             }));
         }
         if (verbose || failures > 0) && !log.is_empty() {
-            let skipped = if verbose { 0 } else { log.len().saturating_sub(LOG_TAIL) };
-            output::heading(if skipped == 0 { "Log" } else { "End of the log (--verbose prints more)" })?;
+            let skipped = if verbose {
+                0
+            } else {
+                log.len().saturating_sub(LOG_TAIL)
+            };
+            output::heading(if skipped == 0 {
+                "Log"
+            } else {
+                "End of the log (--verbose prints more)"
+            })?;
             log.iter().skip(skipped).try_for_each(|line| say(line))?;
         }
         let result = if failures == 0 { "Passed" } else { "Failed" };
-        output::heading(&format!("{result}: {}, {}", counted(failures, "failure"), counted(warnings, "warning")))
+        output::heading(&format!(
+            "{result}: {}, {}",
+            counted(failures, "failure"),
+            counted(warnings, "warning")
+        ))
     }
 }
 
@@ -137,5 +176,8 @@ fn line(check: &Check) -> String {
         0 | 1 => check.name.to_owned(),
         calls => format!("{} ({calls})", check.name),
     };
-    format!("{result:7}  {name:33} {:6.0} ms  {message}", (check.seconds * 1e3).ceil())
+    format!(
+        "{result:7}  {name:33} {:6.0} ms  {message}",
+        (check.seconds * 1e3).ceil()
+    )
 }

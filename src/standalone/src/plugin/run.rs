@@ -32,7 +32,9 @@ pub(super) struct Loaded {
 
 impl Loaded {
     pub(super) fn plugin(&self, kind: Kind) -> Plugin {
-        self.host.plugin(&self.name, kind).expect("the host has this module")
+        self.host
+            .plugin(&self.name, kind)
+            .expect("the host has this module")
     }
 
     /// The kinds that the module declares.
@@ -40,7 +42,9 @@ impl Loaded {
         let plugin = self.plugin(Kind::UnknownKind);
         let limit = limit.unwrap_or(Duration::MAX);
         let kinds = tokio::time::timeout(limit, plugin.declared_kinds()).await;
-        kinds.map_err(|_| StartError::Timeout(limit))?.map_err(StartError::Plugin)
+        kinds
+            .map_err(|_| StartError::Timeout(limit))?
+            .map_err(StartError::Plugin)
     }
 }
 
@@ -52,8 +56,16 @@ pub(super) struct Run {
 }
 
 impl Run {
-    pub(super) fn start(name: &str, module: &Module, daemon: Daemon, work_dir: &Path) -> Result<Self, Failure> {
-        let named = Named { programs: [(name.to_owned(), module.clone())].into(), ..Named::default() };
+    pub(super) fn start(
+        name: &str,
+        module: &Module,
+        daemon: Daemon,
+        work_dir: &Path,
+    ) -> Result<Self, Failure> {
+        let named = Named {
+            programs: [(name.to_owned(), module.clone())].into(),
+            ..Named::default()
+        };
         let daemon = match daemon {
             Daemon::Agent => plugins::Daemon::Agent,
             Daemon::Master => plugins::Daemon::Master,
@@ -61,12 +73,23 @@ impl Run {
         let host = named.host(daemon, Some(&work_dir.to_string_lossy()));
         let journal = Arc::new(Journal::default());
         host.observe(journal.clone());
-        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+        let runtime = Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_all()
+            .build()?;
         let entered = runtime.enter();
         host.start();
         drop(entered);
-        let loaded = Loaded { name: name.to_owned(), named, host, journal };
-        Ok(Self { loaded: Arc::new(loaded), runtime: Some(runtime) })
+        let loaded = Loaded {
+            name: name.to_owned(),
+            named,
+            host,
+            journal,
+        };
+        Ok(Self {
+            loaded: Arc::new(loaded),
+            runtime: Some(runtime),
+        })
     }
 }
 

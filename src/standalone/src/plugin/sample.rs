@@ -86,7 +86,10 @@ impl Sample {
     pub(super) fn new(test: &Test, options: &Options, work_dir: PathBuf) -> Result<Self, Failure> {
         let mut headers: HeaderMap = test.headers.iter().cloned().collect();
         if headers.is_empty() {
-            headers.insert(header::AUTHORIZATION, HeaderValue::from_static("Bearer sample-token"));
+            headers.insert(
+                header::AUTHORIZATION,
+                HeaderValue::from_static("Bearer sample-token"),
+            );
         }
         std::fs::create_dir_all(&work_dir).map_err(|error| Failure::of_file(&work_dir, &error))?;
         Ok(Self {
@@ -94,27 +97,51 @@ impl Sample {
             work_dir,
             reference: test.reference.clone(),
             headers,
-            principal: options.principal.clone().unwrap_or_else(|| "alice".to_owned()),
-            task: test.task.as_deref().map_or_else(|| Ok(typical_task()), read_task)?,
+            principal: options
+                .principal
+                .clone()
+                .unwrap_or_else(|| "alice".to_owned()),
+            task: test
+                .task
+                .as_deref()
+                .map_or_else(|| Ok(typical_task()), read_task)?,
             launches: Default::default(),
         })
     }
 
     /// A launch with new IDs and an empty sandbox.
     pub(super) fn launch(&self, case: Case) -> Launch {
-        let number = self.launches.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-        let mut task = if case == Case::Minimal { minimal_task() } else { self.task.clone() };
+        let number = self
+            .launches
+            .fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+        let mut task = if case == Case::Minimal {
+            minimal_task()
+        } else {
+            self.task.clone()
+        };
         task.task_id.value = format!("{}.{number}", task.task_id.value);
         task.slave_id = self.agent.id.clone().unwrap_or_default();
         let framework = framework(0, case);
-        let mut executor = task.executor.clone().unwrap_or_else(|| command_executor(&task));
+        let mut executor = task
+            .executor
+            .clone()
+            .unwrap_or_else(|| command_executor(&task));
         executor.framework_id.clone_from(&framework.id);
         // The process ID keeps simultaneous tests apart in an isolator's state.
-        let container = ContainerId::top_level(format!("{:08x}-7e57-4000-8000-{number:012x}", std::process::id()));
+        let container = ContainerId::top_level(format!(
+            "{:08x}-7e57-4000-8000-{number:012x}",
+            std::process::id()
+        ));
         let sandbox = self.work_dir.join("sandboxes").join(&container.value);
         // A plug-in that needs the sandbox reports that it is missing.
         let _ = std::fs::create_dir_all(&sandbox);
-        Launch { framework, task, executor, container, sandbox }
+        Launch {
+            framework,
+            task,
+            executor,
+            container,
+            sandbox,
+        }
     }
 }
 
@@ -168,7 +195,9 @@ pub(super) fn framework(number: usize, case: Case) -> FrameworkInfo {
 fn minimal_task() -> TaskInfo {
     TaskInfo {
         resources: allocated("cpus:0.1;mem:32"),
-        ..message(json!({"name": "job", "task_id": {"value": "job"}, "slave_id": {"value": ""}, "command": {"value": "true"}}))
+        ..message(
+            json!({"name": "job", "task_id": {"value": "job"}, "slave_id": {"value": ""}, "command": {"value": "true"}}),
+        )
     }
 }
 
@@ -195,13 +224,18 @@ fn typical_task() -> TaskInfo {
 }
 
 fn command_executor(task: &TaskInfo) -> ExecutorInfo {
-    let mut command: proto::mesos::CommandInfo =
-        message(json!({"value": "/usr/libexec/mesos/mesos-executor", "shell": false, "arguments": ["mesos-executor"]}));
-    command.environment = task.command.as_ref().and_then(|own| own.environment.clone());
+    let mut command: proto::mesos::CommandInfo = message(
+        json!({"value": "/usr/libexec/mesos/mesos-executor", "shell": false, "arguments": ["mesos-executor"]}),
+    );
+    command.environment = task
+        .command
+        .as_ref()
+        .and_then(|own| own.environment.clone());
     ExecutorInfo {
-        executor_id: ExecutorId { value: task.task_id.value.clone() },
+        executor_id: ExecutorId {
+            value: task.task_id.value.clone(),
+        },
         name: Some(format!("Command Executor (Task: {})", task.task_id.value)),
-        source: Some(task.task_id.value.clone()),
         command: Some(command),
         container: task.container.clone(),
         labels: task.labels.clone(),

@@ -42,7 +42,11 @@ struct Signals([unix::Signal; 3]);
 
 impl Signals {
     fn new() -> std::io::Result<Self> {
-        let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
+        let kinds = [
+            SignalKind::interrupt(),
+            SignalKind::terminate(),
+            SignalKind::hangup(),
+        ];
         let [interrupt, terminate, hangup] = kinds.map(unix::signal);
         Ok(Self([interrupt?, terminate?, hangup?]))
     }
@@ -86,7 +90,11 @@ pub(super) async fn run(test: Test, options: &Options) -> Result<u8, Failure> {
     }
 }
 
-async fn run_in_scratch(test: &Test, options: &Options, signals: &mut Signals) -> Result<bool, Stop> {
+async fn run_in_scratch(
+    test: &Test,
+    options: &Options,
+    signals: &mut Signals,
+) -> Result<bool, Stop> {
     let scratch = Scratch::new()?;
     let mut tester = Tester {
         test,
@@ -107,7 +115,9 @@ async fn run_in_scratch(test: &Test, options: &Options, signals: &mut Signals) -
             descendants.end_all().await;
             result?;
         }
-        Err(error @ ModuleError::File { .. }) => tester.note(Phase::Typical, Outcome::failed(START, error))?,
+        Err(error @ ModuleError::File { .. }) => {
+            tester.note(Phase::Typical, Outcome::failed(START, error))?
+        }
         Err(error) => return Err(Failure::new(error.to_string()).into()),
     }
     tester.report.finish(test.verbose)?;
@@ -116,25 +126,42 @@ async fn run_in_scratch(test: &Test, options: &Options, signals: &mut Signals) -
 
 impl Tester<'_> {
     fn note(&mut self, phase: Phase, outcome: Outcome) -> Result<(), Failure> {
-        self.report.add(self.daemon, phase, Check::of(outcome, Duration::ZERO))
+        self.report
+            .add(self.daemon, phase, Check::of(outcome, Duration::ZERO))
     }
 
     fn has_failed(&self) -> bool {
         self.report.count(Verdict::Failed) > self.earlier_failures
     }
 
-    async fn daemons(&mut self, module: &Module, descendants: &Descendants, signals: &mut Signals) -> Result<(), Stop> {
+    async fn daemons(
+        &mut self,
+        module: &Module,
+        descendants: &Descendants,
+        signals: &mut Signals,
+    ) -> Result<(), Stop> {
         self.phases(module, descendants, signals).await?;
-        let for_master = |kinds: &Vec<Kind>| kinds.is_empty() || kinds.iter().any(|kind| kinds::is_for(*kind, Daemon::Master));
+        let for_master = |kinds: &Vec<Kind>| {
+            kinds.is_empty()
+                || kinds
+                    .iter()
+                    .any(|kind| kinds::is_for(*kind, Daemon::Master))
+        };
         if self.test.daemon.is_none() && self.declared.as_ref().is_some_and(for_master) {
-            (self.daemon, self.earlier_failures) = (Daemon::Master, self.report.count(Verdict::Failed));
+            (self.daemon, self.earlier_failures) =
+                (Daemon::Master, self.report.count(Verdict::Failed));
             self.phases(module, descendants, signals).await?;
         }
         if self.implemented.is_empty() && self.report.count(Verdict::Failed) == 0 {
             let text = "The module declares no kind for this daemon, so it is kept running and receives no calls";
             self.note(Phase::Typical, Outcome::warning("Initialize", text))?;
         }
-        for (kind, _) in self.implemented.clone().into_iter().filter(|(_, implemented)| !implemented) {
+        for (kind, _) in self
+            .implemented
+            .clone()
+            .into_iter()
+            .filter(|(_, implemented)| !implemented)
+        {
             let text = format!(
                 "The module declares the kind {}, but implements none of its methods. Is the service registered with the server?",
                 kind.as_str_name()
@@ -145,10 +172,20 @@ impl Tester<'_> {
     }
 
     /// Starts the program once for each of these phases.
-    async fn phases(&mut self, module: &Module, descendants: &Descendants, signals: &mut Signals) -> Result<(), Stop> {
+    async fn phases(
+        &mut self,
+        module: &Module,
+        descendants: &Descendants,
+        signals: &mut Signals,
+    ) -> Result<(), Stop> {
         let mut next = Some(Phase::Typical);
         while let Some(phase) = next {
-            let run = Run::start(&self.test.module, module, self.daemon, &self.sample.work_dir)?;
+            let run = Run::start(
+                &self.test.module,
+                module,
+                self.daemon,
+                &self.sample.work_dir,
+            )?;
             let result = tokio::select! {
                 result = self.after_start(&run.loaded, phase) => result.map_err(Stop::from),
                 signal = signals.receive() => Err(Stop::Signal(signal)),
@@ -168,7 +205,11 @@ impl Tester<'_> {
     }
 
     /// Tests one process of the program. Returns the phase that needs the next one.
-    async fn after_start(&mut self, loaded: &Arc<Loaded>, phase: Phase) -> Result<Option<Phase>, Failure> {
+    async fn after_start(
+        &mut self,
+        loaded: &Arc<Loaded>,
+        phase: Phase,
+    ) -> Result<Option<Phase>, Failure> {
         if !self.start(loaded, phase).await? {
             return Ok(None);
         }
@@ -177,15 +218,24 @@ impl Tester<'_> {
             machine::refuse_beside_agent()?;
         }
         if phase == Phase::Recovery {
-            let outcomes = self.containers.recover_many(loaded, &self.sample, self.test.containers.into()).await?;
+            let outcomes = self
+                .containers
+                .recover_many(loaded, &self.sample, self.test.containers.into())
+                .await?;
             self.record(loaded, phase, &outcomes)?;
             return Ok(None);
         }
         let callers = self.first_calls(loaded, phase).await?;
         if phase == Phase::Restart {
-            return Ok((is_isolator && self.test.containers > 0 && !self.has_failed()).then_some(Phase::Recovery));
+            return Ok(
+                (is_isolator && self.test.containers > 0 && !self.has_failed())
+                    .then_some(Phase::Recovery),
+            );
         }
-        for (phase, case) in [(Phase::Minimal, Case::Minimal), (Phase::Burst, Case::Burst(self.test.burst.into()))] {
+        for (phase, case) in [
+            (Phase::Minimal, Case::Minimal),
+            (Phase::Burst, Case::Burst(self.test.burst.into())),
+        ] {
             for caller in &callers {
                 if !self.has_failed() {
                     let outcomes = self.call(caller, case).await;
@@ -195,7 +245,10 @@ impl Tester<'_> {
         }
         if self.kinds.contains(&Kind::Isolator) && !self.has_failed() {
             let outcomes = self.containers.leave_running(loaded, &self.sample).await?;
-            if outcomes.iter().any(|outcome| outcome.verdict == Verdict::Failed) {
+            if outcomes
+                .iter()
+                .any(|outcome| outcome.verdict == Verdict::Failed)
+            {
                 self.record(loaded, Phase::Restart, &outcomes)?;
             }
         }
@@ -210,18 +263,29 @@ impl Tester<'_> {
         let outcome = Outcome::of(START, started, |name, declared| {
             let names = kinds::list(declared.iter().map(Kind::as_str_name));
             if phase == Phase::Typical {
-                self.kinds = declared.into_iter().filter(|kind| kinds::is_for(*kind, self.daemon)).collect();
+                self.kinds = declared
+                    .into_iter()
+                    .filter(|kind| kinds::is_for(*kind, self.daemon))
+                    .collect();
             } else if before.as_ref() != Some(&declared) {
-                return Outcome::failed(name, format!("The module declares other kinds than before the restart: {names}"));
+                return Outcome::failed(
+                    name,
+                    format!("The module declares other kinds than before the restart: {names}"),
+                );
             }
             Outcome::ok(name, format!("Kinds: {names}"))
         });
-        self.report.add(self.daemon, phase, Check::of(outcome, began.elapsed()))?;
+        self.report
+            .add(self.daemon, phase, Check::of(outcome, began.elapsed()))?;
         Ok(!self.has_failed())
     }
 
     /// Sends typical requests for each kind, and keeps the kinds that the program implements.
-    async fn first_calls(&mut self, loaded: &Arc<Loaded>, phase: Phase) -> Result<Vec<Arc<Caller>>, Failure> {
+    async fn first_calls(
+        &mut self,
+        loaded: &Arc<Loaded>,
+        phase: Phase,
+    ) -> Result<Vec<Arc<Caller>>, Failure> {
         let mut callers = Vec::new();
         for kind in std::mem::take(&mut self.kinds) {
             let caller = Arc::new(Caller::new(kind, self.daemon, loaded, &self.containers)?);
@@ -250,16 +314,35 @@ impl Tester<'_> {
     }
 
     /// Reports the calls since the last time. Returns whether the program implements any of them.
-    fn record(&mut self, loaded: &Loaded, phase: Phase, outcomes: &[Outcome]) -> Result<bool, Failure> {
+    fn record(
+        &mut self,
+        loaded: &Loaded,
+        phase: Phase,
+        outcomes: &[Outcome],
+    ) -> Result<bool, Failure> {
         let plugin = loaded.plugin(Kind::Hook);
         let checks = judge(outcomes, &loaded.journal.take(), plugin.is_mandatory());
-        let implemented = checks.iter().any(|check| check.result != Verdict::Unimplemented);
+        let implemented = checks
+            .iter()
+            .any(|check| check.result != Verdict::Unimplemented);
         for check in checks {
             self.report.add(self.daemon, phase, check)?;
         }
         let generation = |kind: &Kind| loaded.plugin(*kind).generation();
-        if !self.has_failed() && self.declared.iter().flatten().any(|kind| generation(kind) > Some(1)) {
-            self.note(phase, Outcome::failed(START, "The program ended between two calls, and was restarted"))?;
+        if !self.has_failed()
+            && self
+                .declared
+                .iter()
+                .flatten()
+                .any(|kind| generation(kind) > Some(1))
+        {
+            self.note(
+                phase,
+                Outcome::failed(
+                    START,
+                    "The program ended between two calls, and was restarted",
+                ),
+            )?;
         }
         Ok(implemented)
     }

@@ -27,15 +27,25 @@ pub(super) struct Outcome {
 
 impl Outcome {
     pub(super) fn ok(method: &'static str, text: impl Into<String>) -> Self {
-        Self { method, verdict: Verdict::Ok, text: text.into() }
+        Self {
+            method,
+            verdict: Verdict::Ok,
+            text: text.into(),
+        }
     }
 
     pub(super) fn warning(method: &'static str, text: impl Into<String>) -> Self {
-        Self { verdict: Verdict::Warning, ..Self::ok(method, text) }
+        Self {
+            verdict: Verdict::Warning,
+            ..Self::ok(method, text)
+        }
     }
 
     pub(super) fn failed(method: &'static str, error: impl ToString) -> Self {
-        Self { verdict: Verdict::Failed, ..Self::ok(method, error.to_string()) }
+        Self {
+            verdict: Verdict::Failed,
+            ..Self::ok(method, error.to_string())
+        }
     }
 
     /// `describe` gets the method and the accepted result.
@@ -78,10 +88,19 @@ impl Check {
 /// What follows from a failed call, as the page of its kind says.
 fn consequence(method: &str, mandatory: bool) -> &'static str {
     match method {
-        "DecorateLaunchResources" | "DecorateLaunchLabels" | "DecorateRunTaskLabels"
-        | "DecorateExecutorEnvironment" | "PostFetch" if mandatory => "The launch fails",
+        "DecorateLaunchResources"
+        | "DecorateLaunchLabels"
+        | "DecorateRunTaskLabels"
+        | "DecorateExecutorEnvironment"
+        | "PostFetch"
+            if mandatory =>
+        {
+            "The launch fails"
+        }
         "DecorateDockerLaunch" | "Prepare" | "Isolate" | "ResolveSecret" => "The launch fails",
-        "DecorateAgentResources" | "DecorateAgentAttributes" => "An agent without a checkpoint exits",
+        "DecorateAgentResources" | "DecorateAgentAttributes" => {
+            "An agent without a checkpoint exits"
+        }
         "Recover" => "All launches fail until Recover succeeds",
         "Status" => "After Isolate, the launch fails",
         "Watch" => "No container is destroyed",
@@ -100,7 +119,12 @@ fn consequence(method: &str, mandatory: bool) -> &'static str {
 
 /// Whether the error is the contract's way to refuse one launch. UNKNOWN is not: libraries report exceptions with it.
 fn is_refusal(call: &Call) -> bool {
-    let may_refuse = ["DecorateDockerLaunch", "Prepare", "Isolate", "ResolveSecret"];
+    let may_refuse = [
+        "DecorateDockerLaunch",
+        "Prepare",
+        "Isolate",
+        "ResolveSecret",
+    ];
     may_refuse.contains(&call.method)
         && call.error.as_ref().is_some_and(|error| {
             error.kind() == ErrorKind::Rejected && error.code() != Some(Code::Unknown)
@@ -126,15 +150,38 @@ fn of_errors(calls: &[&Call], mandatory: bool) -> Option<(Verdict, String)> {
         1 => String::new(),
         all => format!("{} of {all} calls: ", errors.len()),
     };
-    let verdict = if is_refusal(worst) { Verdict::Warning } else { Verdict::Failed };
-    Some((verdict, format!("{share}{sentence}. {}", consequence(worst.method, mandatory))))
+    let verdict = if is_refusal(worst) {
+        Verdict::Warning
+    } else {
+        Verdict::Failed
+    };
+    Some((
+        verdict,
+        format!(
+            "{share}{sentence}. {}",
+            consequence(worst.method, mandatory)
+        ),
+    ))
 }
 
-fn check(method: &'static str, outcomes: &[Outcome], calls: &[Call], mandatory: bool) -> Option<Check> {
+fn check(
+    method: &'static str,
+    outcomes: &[Outcome],
+    calls: &[Call],
+    mandatory: bool,
+) -> Option<Check> {
     let own: Vec<&Call> = calls.iter().filter(|call| call.method == method).collect();
-    let outcome = outcomes.iter().rev().filter(|one| one.method == method).max_by_key(|one| one.verdict);
+    let outcome = outcomes
+        .iter()
+        .rev()
+        .filter(|one| one.method == method)
+        .max_by_key(|one| one.verdict);
     let failed = outcome.filter(|outcome| outcome.verdict == Verdict::Failed);
-    let another_failed = || calls.iter().any(|call| call.error.is_some() && !is_unimplemented(&call));
+    let another_failed = || {
+        calls
+            .iter()
+            .any(|call| call.error.is_some() && !is_unimplemented(&call))
+    };
     // The daemon skipped the call: it knows that the method is missing, or an earlier failure prevented it.
     if own.is_empty() && (failed.is_none() || another_failed()) {
         return None;
@@ -144,23 +191,45 @@ fn check(method: &'static str, outcomes: &[Outcome], calls: &[Call], mandatory: 
     } else if let Some(found) = of_errors(&own, mandatory) {
         found
     } else if let Some(failed) = failed {
-        (Verdict::Failed, format!("{}. {}", failed.text.trim_end_matches('.'), consequence(method, mandatory)))
+        (
+            Verdict::Failed,
+            format!(
+                "{}. {}",
+                failed.text.trim_end_matches('.'),
+                consequence(method, mandatory)
+            ),
+        )
     } else {
-        outcome.map_or((Verdict::Ok, String::new()), |one| (one.verdict, one.text.clone()))
+        outcome.map_or((Verdict::Ok, String::new()), |one| {
+            (one.verdict, one.text.clone())
+        })
     };
     let slowest = own.iter().map(|call| call.took).max().unwrap_or_default();
-    Some(Check { name: method, result, calls: own.len(), seconds: slowest.as_secs_f64(), message })
+    Some(Check {
+        name: method,
+        result,
+        calls: own.len(),
+        seconds: slowest.as_secs_f64(),
+        message,
+    })
 }
 
 /// One check for each method, in the order of their first calls. `mandatory` is the parameter `plugin_mandatory`.
 pub(super) fn judge(outcomes: &[Outcome], calls: &[Call], mandatory: bool) -> Vec<Check> {
     let mut methods = Vec::new();
-    for method in calls.iter().map(|call| call.method).chain(outcomes.iter().map(|one| one.method)) {
+    for method in calls
+        .iter()
+        .map(|call| call.method)
+        .chain(outcomes.iter().map(|one| one.method))
+    {
         if !methods.contains(&method) {
             methods.push(method);
         }
     }
-    methods.into_iter().filter_map(|method| check(method, outcomes, calls, mandatory)).collect()
+    methods
+        .into_iter()
+        .filter_map(|method| check(method, outcomes, calls, mandatory))
+        .collect()
 }
 
 #[cfg(test)]
@@ -168,22 +237,45 @@ mod tests {
     use super::*;
 
     fn call(method: &'static str, milliseconds: u64) -> Call {
-        Call { method, took: Duration::from_millis(milliseconds), error: None }
+        Call {
+            method,
+            took: Duration::from_millis(milliseconds),
+            error: None,
+        }
     }
 
     #[test]
     fn a_method_gets_its_worst_outcome_and_its_slowest_time() {
-        let outcomes = [Outcome::ok("Order", "a"), Outcome::failed("Order", "Wrong."), Outcome::warning("Order", "b")];
-        let checks = judge(&outcomes, &[call("Order", 5), call("Order", 250), call("Order", 1)], false);
-        let [check] = &checks[..] else { panic!("{checks:?}") };
-        assert_eq!((check.result, check.calls, check.seconds), (Verdict::Failed, 3, 0.25));
+        let outcomes = [
+            Outcome::ok("Order", "a"),
+            Outcome::failed("Order", "Wrong."),
+            Outcome::warning("Order", "b"),
+        ];
+        let checks = judge(
+            &outcomes,
+            &[call("Order", 5), call("Order", 250), call("Order", 1)],
+            false,
+        );
+        let [check] = &checks[..] else {
+            panic!("{checks:?}")
+        };
+        assert_eq!(
+            (check.result, check.calls, check.seconds),
+            (Verdict::Failed, 3, 0.25)
+        );
         assert_eq!(check.message, "Wrong. The master allocates by fair share");
     }
 
     #[test]
     fn a_method_that_was_not_called_is_reported_only_if_it_failed() {
-        let outcomes = [Outcome::ok("PostFetch", ""), Outcome::failed("Prepare", "It is down")];
-        let names: Vec<_> = judge(&outcomes, &[], false).iter().map(|check| check.name).collect();
+        let outcomes = [
+            Outcome::ok("PostFetch", ""),
+            Outcome::failed("Prepare", "It is down"),
+        ];
+        let names: Vec<_> = judge(&outcomes, &[], false)
+            .iter()
+            .map(|check| check.name)
+            .collect();
         assert_eq!(names, ["Prepare"]);
     }
 }

@@ -56,22 +56,33 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Containers {
     pub(in crate::plugin) fn new(runtime_dir: PathBuf) -> Result<Self, Failure> {
-        Ok(Self { runtime_dir, live: Mutex::default(), pipe: io::pipe()?, latest: Mutex::default() })
+        Ok(Self {
+            runtime_dir,
+            live: Mutex::default(),
+            pipe: io::pipe()?,
+            latest: Mutex::default(),
+        })
     }
 
     /// Does what an agent does at its start, once for each process of the plug-in: Recover follows in the background.
     pub(super) fn attach(self: &Arc<Self>, loaded: &Arc<Loaded>) -> Result<Arc<Attached>, Failure> {
         let mut latest = lock(&self.latest);
-        if let Some(attached) = latest.as_ref().filter(|attached| Arc::ptr_eq(&attached.loaded, loaded)) {
+        if let Some(attached) = latest
+            .as_ref()
+            .filter(|attached| Arc::ptr_eq(&attached.loaded, loaded))
+        {
             return Ok(attached.clone());
         }
-        let module = isolator_modules::create(&loaded.name, &loaded.named, &loaded.host, &self.runtime_dir);
+        let module =
+            isolator_modules::create(&loaded.name, &loaded.named, &loaded.host, &self.runtime_dir);
         let Some(IsolatorModule::Other(isolator)) = module.map_err(Failure::new)? else {
             return Err(Failure::new("The module is not a plug-in"));
         };
         let ids: Vec<ContainerId> = lock(&self.live).keys().cloned().collect();
         let recovered: Vec<_> = ids.iter().map(|id| Recovered { id, info: None }).collect();
-        isolator.recover(&recovered, &[]).map_err(|error| Failure::new(error.to_string()))?;
+        isolator
+            .recover(&recovered, &[])
+            .map_err(|error| Failure::new(error.to_string()))?;
         let attached = Attached {
             isolator,
             loaded: loaded.clone(),
@@ -93,7 +104,11 @@ impl Containers {
             inherit: &[],
             session: true,
         };
-        spawn::spawn_in(&command, info.clone_namespaces.iter().fold(0, |all, one| all | one), None)
+        spawn::spawn_in(
+            &command,
+            info.clone_namespaces.iter().fold(0, |all, one| all | one),
+            None,
+        )
     }
 
     fn checkpoint(&self, id: &ContainerId, config: &ContainerConfig, pid: i32) -> io::Result<()> {
@@ -103,7 +118,11 @@ impl Containers {
     }
 
     /// Launches a container for the next process of the plug-in to recover.
-    pub(in crate::plugin) async fn leave_running(self: &Arc<Self>, loaded: &Arc<Loaded>, sample: &Sample) -> Result<Vec<Outcome>, Failure> {
+    pub(in crate::plugin) async fn leave_running(
+        self: &Arc<Self>,
+        loaded: &Arc<Loaded>,
+        sample: &Sample,
+    ) -> Result<Vec<Outcome>, Failure> {
         let (attached, launch) = (self.attach(loaded)?, sample.launch(Case::Typical));
         let (outcomes, pid) = attached.launch(&launch).await;
         if pid.is_none() {
@@ -113,7 +132,12 @@ impl Containers {
     }
 
     /// Recovers containers that the plug-in has never seen, as when it is added to a busy agent. They share one process.
-    pub(in crate::plugin) async fn recover_many(self: &Arc<Self>, loaded: &Arc<Loaded>, sample: &Sample, count: usize) -> Result<Vec<Outcome>, Failure> {
+    pub(in crate::plugin) async fn recover_many(
+        self: &Arc<Self>,
+        loaded: &Arc<Loaded>,
+        sample: &Sample,
+        count: usize,
+    ) -> Result<Vec<Outcome>, Failure> {
         let pid = self.start_process(&ContainerLaunchInfo::default())?;
         for _ in 0..count {
             let launch = sample.launch(Case::Typical);
@@ -130,12 +154,17 @@ impl Containers {
         if lock(&self.live).is_empty() || loaded.started(None).await.is_err() {
             return;
         }
-        let Ok(attached) = self.attach(loaded) else { return };
+        let Ok(attached) = self.attach(loaded) else {
+            return;
+        };
         // A Prepare in progress must not follow its Cleanup.
         drop(attached.turns.acquire_many(CONCURRENT_CALLS).await);
         // This waits for Recover, before which the agent sends no Cleanup.
         if !lock(&attached.recovered).is_empty() {
-            loaded.journal.wait_for(STATUS.name(), 1, Duration::from_secs(5)).await;
+            loaded
+                .journal
+                .wait_for(STATUS.name(), 1, Duration::from_secs(5))
+                .await;
         }
         let ids = lock(&self.live).keys().cloned().collect();
         attached.destroy_all(ids).await;
@@ -144,8 +173,14 @@ impl Containers {
 
 impl Attached {
     /// Methods of an isolator may block.
-    async fn blocking<T: Send + 'static>(&self, work: impl FnOnce(&dyn Isolator) -> T + Send + 'static) -> T {
-        let (isolator, turn) = (self.isolator.clone(), self.turns.clone().acquire_owned().await);
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&dyn Isolator) -> T + Send + 'static,
+    ) -> T {
+        let (isolator, turn) = (
+            self.isolator.clone(),
+            self.turns.clone().acquire_owned().await,
+        );
         let done = tokio::task::spawn_blocking(move || (work(&*isolator), turn).0).await;
         done.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
     }
@@ -163,7 +198,8 @@ impl Attached {
         let recovered = lock(&self.recovered).clone();
         // Prepare is called only if Recover has succeeded, and then so is Status for each recovered container.
         if !recovered.is_empty() && self.loaded.journal.count(PREPARE.name()) > 0 {
-            self.wait_for(STATUS.name(), recovered.len() + usize::from(pid.is_some())).await;
+            self.wait_for(STATUS.name(), recovered.len() + usize::from(pid.is_some()))
+                .await;
         }
         if let Some(pid) = pid {
             if case == Case::Typical {
@@ -171,17 +207,31 @@ impl Attached {
             }
             for id in [id].into_iter().chain(recovered.first()) {
                 let id = id.clone();
-                let usage = self.blocking(move |isolator| isolator.usage(&id, pid, &Processes::default())).await;
-                outcomes.push(Outcome::of(USAGE.name(), usage, |method, usage| Outcome::ok(method, proto::json::to_string(&usage))));
+                let usage = self
+                    .blocking(move |isolator| isolator.usage(&id, pid, &Processes::default()))
+                    .await;
+                outcomes.push(Outcome::of(USAGE.name(), usage, |method, usage| {
+                    Outcome::ok(method, proto::json::to_string(&usage))
+                }));
             }
         }
-        outcomes.push(Outcome::ok(RECOVER.name(), format!("Containers: {}", recovered.len())));
-        self.destroy_all(recovered.into_iter().chain([id.clone()]).collect()).await;
+        outcomes.push(Outcome::ok(
+            RECOVER.name(),
+            format!("Containers: {}", recovered.len()),
+        ));
+        self.destroy_all(recovered.into_iter().chain([id.clone()]).collect())
+            .await;
         lock(&self.recovered).clear();
         if case == Case::Minimal {
             // The agent sends such a call when it has missed the response to the first one. The journal has the result.
-            let request = IsolatorCleanupRequest { container_id: reinterpret(&id.to_proto()) };
-            let _ = self.loaded.plugin(Kind::Isolator).call(CLEANUP, &request, DEADLINE).await;
+            let request = IsolatorCleanupRequest {
+                container_id: reinterpret(&id.to_proto()),
+            };
+            let _ = self
+                .loaded
+                .plugin(Kind::Isolator)
+                .call(CLEANUP, &request, DEADLINE)
+                .await;
         }
         outcomes
     }
@@ -191,7 +241,10 @@ impl Attached {
         let (id, config) = (&launch.container, launch.config());
         lock(&self.containers.live).insert(id.clone(), None);
         let request = (id.clone(), config.clone());
-        let info = match self.blocking(move |isolator| isolator.prepare(&request.0, &request.1)).await {
+        let info = match self
+            .blocking(move |isolator| isolator.prepare(&request.0, &request.1))
+            .await
+        {
             Ok(info) => info,
             Err(error) => return (vec![Outcome::failed(PREPARE.name(), error)], None),
         };
@@ -202,10 +255,23 @@ impl Attached {
         lock(&self.containers.live).insert(id.clone(), Some(pid));
         // Without it, Recover lists the container as one whose checkpoint is lost.
         let _ = self.containers.checkpoint(id, &config, pid);
-        let (variables, mounts, namespaces) = (variable_names(info.environment.as_ref()), info.mounts.len(), info.clone_namespaces.len());
-        let mut outcomes = vec![Outcome::ok(PREPARE.name(), format!("Variables: {variables}. Mounts: {mounts}. New namespaces: {namespaces}"))];
+        let (variables, mounts, namespaces) = (
+            variable_names(info.environment.as_ref()),
+            info.mounts.len(),
+            info.clone_namespaces.len(),
+        );
+        let mut outcomes = vec![Outcome::ok(
+            PREPARE.name(),
+            format!("Variables: {variables}. Mounts: {mounts}. New namespaces: {namespaces}"),
+        )];
         let own = id.clone();
-        let isolated = self.blocking(move |isolator| isolator.isolate(&own, pid).and_then(|()| isolator.status(&own))).await;
+        let isolated = self
+            .blocking(move |isolator| {
+                isolator
+                    .isolate(&own, pid)
+                    .and_then(|()| isolator.status(&own))
+            })
+            .await;
         match &isolated {
             Ok(status) => outcomes.push(Outcome::ok(STATUS.name(), proto::json::to_string(status))),
             // If Isolate has failed, there was no call of Status, and the report leaves this out.
@@ -215,19 +281,40 @@ impl Attached {
     }
 
     async fn update_and_watch(&self, launch: &Launch) -> Option<Outcome> {
-        let (id, sandbox, before) = (launch.container.clone(), launch.sandbox.clone(), launch.task.resources.clone());
+        let (id, sandbox, before) = (
+            launch.container.clone(),
+            launch.sandbox.clone(),
+            launch.task.resources.clone(),
+        );
         let statuses = self.loaded.journal.count(STATUS.name());
         // It returns no errors; the journal has them.
         let _ = self
             .blocking(move |isolator| {
                 let resources = sample::allocated("cpus:2;mem:1024;disk:1024");
-                isolator.update(&id, &Update { directory: &sandbox, before: &before, resources: &resources, limits: &BTreeMap::new() })
+                isolator.update(
+                    &id,
+                    &Update {
+                        directory: &sandbox,
+                        before: &before,
+                        resources: &resources,
+                        limits: &BTreeMap::new(),
+                    },
+                )
             })
             .await;
         self.wait_for(STATUS.name(), statuses + 1).await;
         self.wait_for(WATCH.name(), 1).await;
-        let limitation = tokio::time::timeout(LIMITATION_TIMEOUT, self.isolator.watch(&launch.container)).await.ok()?;
-        Some(Outcome::warning(WATCH.name(), format!("The agent destroys the idle container: {}", limitation.message())))
+        let limitation =
+            tokio::time::timeout(LIMITATION_TIMEOUT, self.isolator.watch(&launch.container))
+                .await
+                .ok()?;
+        Some(Outcome::warning(
+            WATCH.name(),
+            format!(
+                "The agent destroys the idle container: {}",
+                limitation.message()
+            ),
+        ))
     }
 
     /// The journal has the results of Cleanup.
@@ -250,9 +337,15 @@ impl Attached {
 }
 
 fn not_started(error: &io::Error) -> Outcome {
-    let text = format!("No process can be started with the clone_namespaces of the response: {}", stout::strerror(error));
+    let text = format!(
+        "No process can be started with the clone_namespaces of the response: {}",
+        stout::strerror(error)
+    );
     match error.kind() {
-        io::ErrorKind::PermissionDenied => Outcome::warning(PREPARE.name(), format!("{text}. Run the test as root to test the later calls")),
+        io::ErrorKind::PermissionDenied => Outcome::warning(
+            PREPARE.name(),
+            format!("{text}. Run the test as root to test the later calls"),
+        ),
         _ => Outcome::failed(PREPARE.name(), text),
     }
 }

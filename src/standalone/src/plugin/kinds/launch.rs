@@ -54,10 +54,22 @@ pub(super) async fn secret(plugin: &Plugin, sample: &Sample, case: Case) -> Outc
         // A standalone container.
         (config.executor_info, config.task_info, config.user, role) = (None, None, None, None);
     }
-    let result = SecretResolver::Plugin(plugin.clone()).resolved(&launch.container, &config, role).await;
+    let result = SecretResolver::Plugin(plugin.clone())
+        .resolved(&launch.container, &config, role)
+        .await;
     Outcome::of(RESOLVE_SECRET.name(), result, |method, config| {
-        let variables = config.command_info.environment.unwrap_or_default().variables;
-        let bytes: usize = variables.into_iter().filter_map(|one| Some(one.secret?.value?.data.len())).sum();
-        Outcome::ok(method, format!("{} has a value of {bytes} bytes", sample.reference))
+        let variables = config
+            .command_info
+            .environment
+            .unwrap_or_default()
+            .variables;
+        let bytes: usize = variables
+            .into_iter()
+            .filter_map(|one| Some(one.secret?.value?.data.len()))
+            .sum();
+        Outcome::ok(
+            method,
+            format!("{} has a value of {bytes} bytes", sample.reference),
+        )
     })
 }

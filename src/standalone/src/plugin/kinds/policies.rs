@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use agent::oversubscription;
 use plugins::Plugin;
 use plugins::v1::order_request::{Framework, Role};
-use plugins::v1::{OrderRequest, allocation_policy::ORDER, qos_controller::CORRECT, resource_estimator::ESTIMATE};
+use plugins::v1::{
+    OrderRequest, allocation_policy::ORDER, qos_controller::CORRECT, resource_estimator::ESTIMATE,
+};
 use proto::evolve::reinterpret;
 use proto::mesos::resource::RevocableInfo;
 use proto::mesos::{ResourceUsage, resource_usage, v1};
@@ -51,14 +53,24 @@ fn usage(sample: &Sample, case: Case) -> v1::ResourceUsage {
             tasks: vec![task],
         }
     });
-    reinterpret(&ResourceUsage { executors: executors.collect(), total: sample.agent.resources.clone() })
+    reinterpret(&ResourceUsage {
+        executors: executors.collect(),
+        total: sample.agent.resources.clone(),
+    })
 }
 
 pub(super) async fn estimate(plugin: &Plugin, sample: &Sample, case: Case) -> Outcome {
     let result = oversubscription::estimate(plugin, usage(sample, case)).await;
     Outcome::of(ESTIMATE.name(), result, |method, estimate| {
         let estimate = Resources::from_proto(&estimate);
-        Outcome::ok(method, format!("With {} executors, the agent also offers: {}", size(case), list(estimate.iter())))
+        Outcome::ok(
+            method,
+            format!(
+                "With {} executors, the agent also offers: {}",
+                size(case),
+                list(estimate.iter())
+            ),
+        )
     })
 }
 
@@ -68,12 +80,25 @@ pub(super) async fn correct(plugin: &Plugin, sample: &Sample, case: Case) -> Out
     Outcome::of(CORRECT.name(), result, |method, response| {
         let revocable = usage.executors.iter().skip(1).step_by(3);
         let revocable: Vec<_> = revocable.map(|executor| &executor.container_id).collect();
-        let (evicted, ignored): (Vec<_>, Vec<_>) = response.evict.iter().partition(|id| revocable.contains(id));
+        let (evicted, ignored): (Vec<_>, Vec<_>) =
+            response.evict.iter().partition(|id| revocable.contains(id));
         if ignored.is_empty() {
-            return Outcome::ok(method, format!("The agent evicts {} of {} executors", evicted.len(), size(case)));
+            return Outcome::ok(
+                method,
+                format!(
+                    "The agent evicts {} of {} executors",
+                    evicted.len(),
+                    size(case)
+                ),
+            );
         }
         let ignored = list(ignored.iter().map(|id| &id.value));
-        Outcome::warning(method, format!("The agent ignores containers that are unknown or have no revocable resources: {ignored}"))
+        Outcome::warning(
+            method,
+            format!(
+                "The agent ignores containers that are unknown or have no revocable resources: {ignored}"
+            ),
+        )
     })
 }
 
@@ -81,24 +106,40 @@ fn order_request(case: Case) -> OrderRequest {
     // The last of each three has nothing yet.
     let amounts = |number: usize, cpus: f64| match number % 3 {
         2 => BTreeMap::new(),
-        _ => [("cpus", cpus), ("mem", cpus * 2048.0)].map(|(name, value)| (name.to_owned(), v1::value::Scalar { value })).into(),
+        _ => [("cpus", cpus), ("mem", cpus * 2048.0)]
+            .map(|(name, value)| (name.to_owned(), v1::value::Scalar { value }))
+            .into(),
     };
     let names = [ROLE, "shop/web", "batch"];
-    let roles = names.iter().take(size(case)).enumerate().map(|(number, name)| Role {
-        name: (*name).to_owned(),
-        weight: 1.0,
-        allocated: amounts(number, 8.0),
-        offered: BTreeMap::new(),
-    });
+    let roles = names
+        .iter()
+        .take(size(case))
+        .enumerate()
+        .map(|(number, name)| Role {
+            name: (*name).to_owned(),
+            weight: 1.0,
+            allocated: amounts(number, 8.0),
+            offered: BTreeMap::new(),
+        });
     let frameworks = (0..size(case)).map(|number| {
-        let mut info = sample::framework(number, if number % 3 == 2 { Case::Minimal } else { case });
+        let mut info =
+            sample::framework(number, if number % 3 == 2 { Case::Minimal } else { case });
         info.roles = vec![names[number % 3].to_owned()];
-        Framework { info: reinterpret(&info), active: true, allocated: amounts(number, 2.0), ..Framework::default() }
+        Framework {
+            info: reinterpret(&info),
+            active: true,
+            allocated: amounts(number, 2.0),
+            ..Framework::default()
+        }
     });
     OrderRequest {
         roles: roles.collect(),
         frameworks: frameworks.collect(),
-        total: if case == Case::Minimal { BTreeMap::new() } else { amounts(0, 4096.0) },
+        total: if case == Case::Minimal {
+            BTreeMap::new()
+        } else {
+            amounts(0, 4096.0)
+        },
         quotas: Vec::new(),
     }
 }
@@ -107,6 +148,13 @@ pub(super) async fn order(plugin: &Plugin, case: Case) -> Outcome {
     let result = master::allocation_policy::ask(plugin, &order_request(case)).await;
     Outcome::of(ORDER.name(), result, |method, order| {
         let roles = list(order.roles.iter().map(|tier| tier.join(" = ")));
-        Outcome::ok(method, format!("Order of roles: {roles}. Tiers of {} frameworks: {}", size(case), order.frameworks.len()))
+        Outcome::ok(
+            method,
+            format!(
+                "Order of roles: {roles}. Tiers of {} frameworks: {}",
+                size(case),
+                order.frameworks.len()
+            ),
+        )
     })
 }
