@@ -10,7 +10,7 @@ from harness.batch import Batch
 from harness.cluster import BIN_DIR, CACHE, REPOSITORY, OurAgent, OurMaster, plain_environment
 from harness.long import long_with
 from harness.module_agent import with_variables
-from harness.plugin_test import blocks, checks, report
+from harness.plugin_command import blocks, checks, report
 
 pytestmark = [pytest.mark.ours_only("Apache Mesos has no plug-in programs"), *long_with(CACHE / "go-for-plugins"),
               pytest.mark.needs("mesos", "mesos-plugin", "mesos-master", "mesos-agent")]

@@ -11,7 +11,7 @@ import pytest
 
 from harness.cluster import BIN_DIR, REPOSITORY, plain_environment, scratch
 from harness.long import long
-from harness.plugin_test import PATIENT, REFUSED, blocks, checks, command, report, run
+from harness.plugin_command import PATIENT, REFUSED, blocks, checks, command, report, run
 from harness.plugins import CONTRACT, Plugin, is_running
 
 pytestmark = [pytest.mark.ours_only("Apache Mesos has no plug-in programs"), pytest.mark.needs("mesos", "mesos-plugin", "mesos-strict-priority")]
@@ -24,7 +24,7 @@ ISOLATOR = '''
 
     def Recover(request, context):
         with open(DIRECTORY / "detached", "a") as file:
-            print(subprocess.Popen(["sleep", "1000"], start_new_session=True).pid, file=file)
+            print(subprocess.Popen(["sleep", "1000"], start_new_session=True, stdout=file, stderr=file).pid, file=file)
 
     def Prepare(request, context):
         assert os.path.isdir(request.config.directory)
@@ -89,14 +89,29 @@ def leftovers(plugin, temporary):
     return [*filter(is_running, pids), *plugin.directory.glob("held-*"), *temporary.iterdir()]
 
 
-def test_the_python_example_passes_with_the_files_of_mesos_plugin_protos(tmp_path):
-    def here(text):
-        return text.replace("/opt/spare", str(tmp_path)).replace("/usr/include", f"{tmp_path}/proto")
-    run("protos", tmp_path / "proto")
-    (tmp_path / "spare.py").write_text(blocks("plugins.md", "python")[0])
-    script = here(blocks("plugins.md", "console")[0] + blocks("plugins/testing.md", "console")[0].rstrip() + f" {PATIENT}")
+def run_example(directory, page, name, test):
+    """Installs a page's Python example with the files of `mesos plugin protos`, and returns the output of the command `test`."""
+    run("protos", directory / "proto")
+    (directory / f"{name}.py").write_text(blocks(page, "python")[0])
+    script = f"{blocks(page, 'console')[0]}{test.rstrip()} {PATIENT}".replace(f"/opt/{name}", str(directory))
     environment = {"PATH": f"{os.path.dirname(sys.executable)}:{BIN_DIR}:{os.environ['PATH']}"}
-    output = subprocess.check_output(["sh", "-ec", script], env=environment, text=True)
+    return subprocess.check_output(["sh", "-ec", script.replace("/usr/include", f"{directory}/proto")], env=environment, text=True)
+
+
+def parameters(page):
+    module, = json.loads(blocks(page, "json")[0])["libraries"][0]["modules"]
+    return [f"-p{one['key']}={one['value']}" for one in module["parameters"]]
+
+
+def test_the_registry_example_passes(tmp_path):
+    page = "plugins/master-hooks.md"
+    output = run_example(tmp_path, page, "registry", " ".join(["mesos plugin test registry.py", *parameters(page)]))
+    assert re.search(r"^ok +DecorateLaunchLabels \(200\) ", output, re.M), output
+    assert output.endswith("\nPassed: 0 failures, 0 warnings\n")
+
+
+def test_the_estimator_example_passes(tmp_path):
+    output = run_example(tmp_path, "plugins.md", "spare", blocks("plugins/testing.md", "console")[0])
     assert re.search(r"^ok +Estimate +\d+ ms  With 3 executors, the agent also offers: cpus\{REV\}:7$", output, re.M), output
     assert output.endswith("\nPassed: 0 failures, 0 warnings\n")
 
@@ -112,8 +127,7 @@ def test_protos_writes_the_whole_contract_unchanged_and_all_that_it_imports(tmp_
 
 
 def test_the_strict_priority_example_passes_for_a_user_other_than_root(temporary):
-    module, = json.loads(blocks("plugins/allocation.md", "json")[0])["libraries"][0]["modules"]
-    options = [f"-p{one['key']}={one['value']}" for one in module["parameters"]]
+    options = parameters("plugins/allocation.md")
     temporary.chmod(0o777)
     shutil.copy(BIN_DIR / "mesos-strict-priority", temporary)
     # The user may not be able to reach the build directory.
@@ -136,7 +150,8 @@ def test_the_authorizers_example_response_passes(tmp_path):
 
 def test_no_page_has_an_example_program_without_a_test():
     pages = [str(page.relative_to(REPOSITORY / "docs")) for page in (REPOSITORY / "docs").glob("plugins*/*.md")]
-    assert {page: len(found) for page in ["plugins.md", *pages] if (found := blocks(page, "(?:python|go|rust)"))} == {"plugins.md": 1, "plugins/go.md": 1}
+    examples = [page for page in ["plugins.md", *sorted(pages)] for _ in blocks(page, "(?:python|go|rust)")]
+    assert examples == ["plugins.md", "plugins/go.md", "plugins/master-hooks.md"]
 
 
 def test_every_method_of_every_kind_is_called_and_nothing_is_left(tmp_path, temporary):

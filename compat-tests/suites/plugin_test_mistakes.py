@@ -4,7 +4,7 @@ import re
 import pytest
 
 from harness.long import long
-from harness.plugin_test import FAILED, checks, report, run
+from harness.plugin_command import FAILED, checks, report, run
 from harness.plugins import Plugin
 
 pytestmark = [pytest.mark.ours_only("Apache Mesos has no plug-in programs"), pytest.mark.needs("mesos", "mesos-plugin")]

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use tokio::runtime::Handle;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 
 use crate::metrics::Counters;
 use crate::supervisor::{State, Supervisor};
@@ -88,11 +89,14 @@ impl Host {
 
     /// Starts the programs without waiting for them. They run until the current runtime or the process ends.
     pub fn start(&self) {
-        if self.runtime.set(Handle::current()).is_ok() {
-            for program in &self.programs {
-                tokio::spawn(program.clone().run());
-            }
-        }
+        self.start_owned().detach_all();
+    }
+
+    /// As [`Self::start`], but dropping the result kills the programs. The rest of their output is still logged.
+    pub fn start_owned(&self) -> JoinSet<()> {
+        let is_first = self.runtime.set(Handle::current()).is_ok();
+        let programs = self.programs.iter().filter(|_| is_first);
+        programs.map(|program| program.clone().run()).collect()
     }
 
     /// Reports all later calls. Only the first observer counts.

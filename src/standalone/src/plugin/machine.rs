@@ -9,7 +9,7 @@ use cli::mesos::{Failure, Kind};
 use containerizer::process::{self, Stat};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, waitpid};
-use nix::unistd::{Pid, getpid, getsid, mkdtemp};
+use nix::unistd::{Pid, getpid, mkdtemp};
 
 /// Agents, and the programs that run in containers while their agent is stopped.
 const AGENT_PROGRAMS: [&str; 7] = [
@@ -21,9 +21,6 @@ const AGENT_PROGRAMS: [&str; 7] = [
     "mesos-default-executor",
     "mesos-docker-executor",
 ];
-
-/// The time in which the watchdog kills a program and removes its socket.
-const GRACE_PERIOD: Duration = Duration::from_secs(2);
 
 /// A process in uninterruptible sleep must not keep the test from ending.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -81,29 +78,17 @@ impl Descendants {
         }
     }
 
-    /// Waits for the end of a program whose host has stopped. Processes that have called `setsid` survive, as with a daemon.
-    pub(super) async fn end_program(&self) {
-        let session = getsid(None).map_or(0, Pid::as_raw);
-        self.end(GRACE_PERIOD, |stat| stat.session == session).await;
-    }
-
-    pub(super) async fn end_all(&self) {
-        self.end(Duration::ZERO, |_| true).await;
-    }
-
-    async fn end(&self, grace_period: Duration, wanted: impl Fn(&Stat) -> bool) {
+    /// Also those that have called `setsid`, which outlive a daemon.
+    pub(super) async fn kill(self) {
         let began = Instant::now();
         while began.elapsed() < KILL_TIMEOUT {
-            let left =
-                children().filter(|stat| !self.inherited.contains(&stat.pid) && wanted(stat));
+            let left = children().filter(|stat| !self.inherited.contains(&stat.pid));
             let left: Vec<Pid> = left.map(|stat| Pid::from_raw(stat.pid)).collect();
             if left.is_empty() {
                 return;
             }
             for pid in left {
-                if began.elapsed() >= grace_period {
-                    let _ = kill(pid, Signal::SIGKILL);
-                }
+                let _ = kill(pid, Signal::SIGKILL);
                 let _ = waitpid(pid, Some(WaitPidFlag::WNOHANG));
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -125,7 +110,8 @@ impl Scratch {
             .map_err(|errno| failed(errno.into()))?;
         let scratch = Self(path);
         // As an agent's work directory, so that a plug-in that changes its user reaches the sandboxes.
-        std::fs::set_permissions(&scratch.0, std::fs::Permissions::from_mode(0o755)).map_err(failed)?;
+        std::fs::set_permissions(&scratch.0, std::fs::Permissions::from_mode(0o755))
+            .map_err(failed)?;
         Ok(scratch)
     }
 

@@ -2,15 +2,21 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use cli::mesos::Failure;
 use cli::mesos::plugin::Daemon;
 use daemon::modules::Named;
 use plugins::{Host, Kind, Module, Plugin};
 use tokio::runtime::{Builder, Runtime};
+use tokio::task::JoinSet;
 
 use super::journal::Journal;
+
+/// A child that has called `setsid` can keep the output open.
+const OUTPUT_TIMEOUT: Duration = Duration::from_secs(5);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Why the program is not up.
 #[derive(Debug, thiserror::Error)]
@@ -48,11 +54,12 @@ impl Loaded {
     }
 }
 
-/// Dropping it kills the program, as the end of a daemon does.
+/// A supervised program.
 pub(super) struct Run {
     pub loaded: Arc<Loaded>,
-    /// The supervisor runs until its runtime ends.
-    runtime: Option<Runtime>,
+    supervisor: JoinSet<()>,
+    /// Apart from the callers', so that its remaining tasks show whether all output is logged.
+    runtime: Runtime,
 }
 
 impl Run {
@@ -78,25 +85,28 @@ impl Run {
             .enable_all()
             .build()?;
         let entered = runtime.enter();
-        host.start();
+        let supervisor = host.start_owned();
         drop(entered);
-        let loaded = Loaded {
+        let loaded = Arc::new(Loaded {
             name: name.to_owned(),
             named,
             host,
             journal,
-        };
+        });
         Ok(Self {
-            loaded: Arc::new(loaded),
-            runtime: Some(runtime),
+            loaded,
+            supervisor,
+            runtime,
         })
     }
-}
 
-impl Drop for Run {
-    fn drop(&mut self) {
-        if let Some(runtime) = self.runtime.take() {
-            runtime.shutdown_background();
+    /// Kills the program, as the end of a daemon does, and waits for the end of its output.
+    pub(super) async fn kill(mut self) {
+        self.supervisor.shutdown().await;
+        let began = Instant::now();
+        while self.runtime.metrics().num_alive_tasks() > 0 && began.elapsed() < OUTPUT_TIMEOUT {
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
+        self.runtime.shutdown_background();
     }
 }

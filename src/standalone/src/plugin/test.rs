@@ -111,8 +111,8 @@ async fn run_in_scratch(
     match Module::new(&test.module, &test.file, test.parameters.clone()) {
         Ok(module) => {
             let descendants = Descendants::adopt();
-            let result = tester.daemons(&module, &descendants, signals).await;
-            descendants.end_all().await;
+            let result = tester.daemons(&module, signals).await;
+            descendants.kill().await;
             result?;
         }
         Err(error @ ModuleError::File { .. }) => {
@@ -134,13 +134,8 @@ impl Tester<'_> {
         self.report.count(Verdict::Failed) > self.earlier_failures
     }
 
-    async fn daemons(
-        &mut self,
-        module: &Module,
-        descendants: &Descendants,
-        signals: &mut Signals,
-    ) -> Result<(), Stop> {
-        self.phases(module, descendants, signals).await?;
+    async fn daemons(&mut self, module: &Module, signals: &mut Signals) -> Result<(), Stop> {
+        self.phases(module, signals).await?;
         let for_master = |kinds: &Vec<Kind>| {
             kinds.is_empty()
                 || kinds
@@ -150,7 +145,7 @@ impl Tester<'_> {
         if self.test.daemon.is_none() && self.declared.as_ref().is_some_and(for_master) {
             (self.daemon, self.earlier_failures) =
                 (Daemon::Master, self.report.count(Verdict::Failed));
-            self.phases(module, descendants, signals).await?;
+            self.phases(module, signals).await?;
         }
         if self.implemented.is_empty() && self.report.count(Verdict::Failed) == 0 {
             let text = "The module declares no kind for this daemon, so it is kept running and receives no calls";
@@ -172,12 +167,7 @@ impl Tester<'_> {
     }
 
     /// Starts the program once for each of these phases.
-    async fn phases(
-        &mut self,
-        module: &Module,
-        descendants: &Descendants,
-        signals: &mut Signals,
-    ) -> Result<(), Stop> {
+    async fn phases(&mut self, module: &Module, signals: &mut Signals) -> Result<(), Stop> {
         let mut next = Some(Phase::Typical);
         while let Some(phase) = next {
             let run = Run::start(
@@ -197,8 +187,7 @@ impl Tester<'_> {
                     _ = signals.receive() => {}
                 }
             }
-            drop(run);
-            descendants.end_program().await;
+            run.kill().await;
             next = result?;
         }
         Ok(())
