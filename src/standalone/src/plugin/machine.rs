@@ -9,7 +9,7 @@ use cli::mesos::{Failure, Kind};
 use containerizer::process::{self, Stat};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, waitpid};
-use nix::unistd::{Pid, getpid, mkdtemp};
+use nix::unistd::{Pid, getpid, getsid, mkdtemp};
 
 /// Agents, and the programs that run in containers while their agent is stopped.
 const AGENT_PROGRAMS: [&str; 7] = [
@@ -21,6 +21,9 @@ const AGENT_PROGRAMS: [&str; 7] = [
     "mesos-default-executor",
     "mesos-docker-executor",
 ];
+
+/// The time in which the watchdog removes a program's socket and kills its group.
+const GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 /// A process in uninterruptible sleep must not keep the test from ending.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -80,15 +83,18 @@ impl Descendants {
 
     /// Also those that have called `setsid`, which outlive a daemon.
     pub(super) async fn kill(self) {
-        let began = Instant::now();
+        let (began, session) = (Instant::now(), getsid(None).map_or(0, Pid::as_raw));
         while began.elapsed() < KILL_TIMEOUT {
             let left = children().filter(|stat| !self.inherited.contains(&stat.pid));
-            let left: Vec<Pid> = left.map(|stat| Pid::from_raw(stat.pid)).collect();
+            let left: Vec<Stat> = left.collect();
             if left.is_empty() {
                 return;
             }
-            for pid in left {
-                let _ = kill(pid, Signal::SIGKILL);
+            for stat in left {
+                let pid = Pid::from_raw(stat.pid);
+                if stat.session != session || began.elapsed() >= GRACE_PERIOD {
+                    let _ = kill(pid, Signal::SIGKILL);
+                }
                 let _ = waitpid(pid, Some(WaitPidFlag::WNOHANG));
             }
             tokio::time::sleep(POLL_INTERVAL).await;
