@@ -112,8 +112,8 @@ def test_machines_are_grouped_by_finding_and_silent_ones_are_not_checked(simulat
 def test_an_agent_that_hangs_is_no_error(simulated, tmp_path):
     master, fleet = simulated
     join(fleet, "hangs", 2, "hang")
-    unchecked = of_machines(Migrate(tmp_path, master.address, "--timeout=5s").report("plan"), "not_checked")
-    assert unchecked["The daemon does not answer"] == ["hangs-000000", "hangs-000001"]
+    (finding,) = [one for one in Migrate(tmp_path, master.address).json("migrate plan")["findings"] if one["scope"] == "agent"]
+    assert finding["severity"] == "not_checked" and ["does not answer within 10s" in machine["error"] for machine in finding["machines"]] == [True] * 2
 
 
 def test_a_forks_defaults_are_ignored_and_its_settings_and_features_are_named(simulated, tmp_path):
@@ -134,7 +134,7 @@ def test_a_task_that_would_fail_at_its_next_launch_is_a_problem(daemons, tmp_pat
         batch.start("appc", "true", container={"type": "MESOS", "mesos": {"image": {"type": "APPC", "appc": {"name": "a"}}}})
         batch.start("http", "true", container={"type": "MESOS", "network_infos": [{"name": "n", "port_mappings": [{"host_port": 80, "container_port": 80}]}]})
         batch.start("plain", "true")
-        plan = Migrate(tmp_path, master.address, "--timeout=5s").report("plan", status=FOUND)
+        plan = Migrate(tmp_path, master.address).report("plan", status=FOUND)
     assert of_tasks(plan) == {"appc_image": ["appc"], "image_setuid": ["appc"], "host_ports": ["http"]} and plan["problems"] == 1
 
 
@@ -153,7 +153,7 @@ def test_an_older_release_is_identified_and_has_only_the_documented_changes(daem
     plan = migrate.report("plan")
     assert of_machines(plan, "not_checked") == {} and of_tasks(plan) == {"no_checkpoint": ["web"]}
     warnings = list(of_machines(plan, "warning"))
-    assert all(message.startswith("Since Mesos 1.") for message in warnings) and bool(warnings) == (release not in ("1.9.0", "1.10.0"))
+    assert all(message.startswith("since Mesos 1.") for message in warnings) and bool(warnings) == (release not in ("1.9.0", "1.10.0"))
     assert [machine["description"] for machine in migrate.report("status")["machines"]] == [f"Apache Mesos {release}"] * 2
     master.kill()
     master.reap()

@@ -68,8 +68,7 @@ pub fn cause(facts: &Facts) -> Option<Cause> {
 
 /// A value of `--recovery_timeout`.
 pub fn parse_timeout(text: &str) -> Option<Duration> {
-    let timeout = stout::Duration::parse(text).ok()?;
-    Some(timeout.max(stout::Duration::ZERO).to_std())
+    Some(stout::Duration::parse(text).ok()?.to_std())
 }
 
 impl Cause {
@@ -169,9 +168,9 @@ mod tests {
     }
 
     #[test]
-    fn a_negative_recovery_timeout_counts_as_none_at_all() {
+    fn an_executor_that_does_not_wait_for_its_agent_may_end() {
         let found = cause(&Facts {
-            recovery_timeout: parse_timeout("-1secs"),
+            recovery_timeout: parse_timeout("0ns"),
             ..Facts::default()
         });
         assert_eq!(found, Some(Cause::ShortRecoveryTimeout(Duration::ZERO)));

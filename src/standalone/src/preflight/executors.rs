@@ -116,12 +116,18 @@ fn membership(pid: u32, agent_id: &str) -> Option<(Key, BTreeMap<String, String>
     is_member.then_some((key, variables))
 }
 
-/// Whether `pid` is an agent, or the wrapper that waits for one.
+fn is_agent(process: &Process) -> bool {
+    AGENTS.contains(&process.name.as_str())
+}
+
+/// Whether `pid` is an agent, or a wrapper whose first child is one. Later children may be orphans.
 fn runs_agent(pid: u32, processes: &Processes) -> bool {
-    let is_agent = |process: &Process| AGENTS.contains(&process.name.as_str());
+    let first_child = processes.values().find(|process| process.parent == pid);
     processes
-        .iter()
-        .any(|(own, process)| is_agent(process) && (*own == pid || process.parent == pid))
+        .get(&pid)
+        .into_iter()
+        .chain(first_child)
+        .any(is_agent)
 }
 
 /// The kernel kills all processes of a PID namespace when its PID 1 exits.
@@ -132,9 +138,8 @@ fn is_in_agents_container(pid: u32, processes: &Processes) -> bool {
             .get(&pid)
             .filter(|process| process.is_init)
             .is_some_and(|init| {
-                let name = init.name.as_str();
-                AGENTS.contains(&name)
-                    || CONTAINER_INITS.contains(&name) && runs_agent(pid, processes)
+                is_agent(init)
+                    || CONTAINER_INITS.contains(&init.name.as_str()) && runs_agent(pid, processes)
             })
     })
 }

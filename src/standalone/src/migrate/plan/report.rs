@@ -34,10 +34,7 @@ pub struct Finding {
 
 impl Finding {
     pub fn new(severity: Severity, message: impl Display) -> Self {
-        let mut message = stout::secrets::hide(&message.to_string());
-        if let Some(first) = message.get_mut(..1) {
-            first.make_ascii_uppercase();
-        }
+        let message = stout::secrets::hide(&message.to_string());
         Self {
             severity,
             scope: "cluster",
