@@ -30,11 +30,11 @@ pub async fn run(options: &Options) -> Result<u8, Failure> {
     let frameworks = tasks::read(&cluster).await?;
     let machines = fleet::examine(&cluster).await?;
     let mut report = Report::new(&machines);
-    let checker = flags::Checker::new();
+    let mut checker = flags::Checker::new();
     let mut progress = Progress::new("Checking flags", machines.len());
     for (done, machine) in machines.iter().enumerate() {
         progress.show(done);
-        of_machine(machine, &checker)
+        of_machine(machine, &mut checker)
             .into_iter()
             .for_each(|finding| report.add_machine(finding, machine));
     }
@@ -50,7 +50,7 @@ pub async fn run(options: &Options) -> Result<u8, Failure> {
     }
 }
 
-fn of_machine(machine: &Machine, checker: &flags::Checker) -> Vec<Finding> {
+fn of_machine(machine: &Machine, checker: &mut flags::Checker) -> Vec<Finding> {
     let mut findings = changes_since(machine);
     let given = match &machine.flags {
         Ok(given) => given,

@@ -15,12 +15,14 @@ use crate::migrate::fleet::Flags;
 /// The result of a daemon's `Plan::new`: its warnings, or its errors.
 type Verdict = Result<Vec<Warning>, Vec<PlanError>>;
 
-/// What one kind of daemon knows about flags. Building this costs more than checking a machine.
+/// What one kind of daemon knows about flags.
 struct Rules<F> {
     defaults: Loaded<F>,
     /// The flag for each name and alias.
     names: BTreeMap<&'static str, &'static str>,
     plan: fn(&F) -> Verdict,
+    /// The findings for each command line so far.
+    known: BTreeMap<Vec<String>, Vec<Finding>>,
 }
 
 pub struct Checker {
@@ -47,7 +49,7 @@ impl Checker {
         }
     }
 
-    pub fn check(&self, daemon: Daemon, flags: &Flags) -> Vec<Finding> {
+    pub fn check(&mut self, daemon: Daemon, flags: &Flags) -> Vec<Finding> {
         match daemon {
             Daemon::Master => self.master.check(flags, Vec::new()),
             Daemon::Agent => {
@@ -83,10 +85,11 @@ impl<F: FlagSet + Clone> Rules<F> {
             defaults: Loaded::from_defaults("mesos", defaults),
             names,
             plan,
+            known: BTreeMap::new(),
         }
     }
 
-    fn check(&self, flags: &Flags, mut arguments: Vec<String>) -> Vec<Finding> {
+    fn check(&mut self, flags: &Flags, mut arguments: Vec<String>) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (shown, value) in flags {
             let Some(name) = self.names.get(shown.as_str()) else {
@@ -102,14 +105,20 @@ impl<F: FlagSet + Clone> Rules<F> {
             match printed::read(name, value) {
                 _ if self.defaults.default_of(name) == Some(value) => {}
                 Reading::Default => {}
-                Reading::Value(value) => arguments.push(format!("--{name}={value}")),
+                Reading::Value(value) => {
+                    arguments.push(format!("--{name}={}", printed::anonymous(name, value)))
+                }
                 Reading::Hidden => {
                     findings.push(unreadable(name));
                     arguments.extend(printed::stand_in(name));
                 }
             }
         }
-        findings.extend(self.examine(arguments));
+        if !self.known.contains_key(&arguments) {
+            self.known
+                .insert(arguments.clone(), self.examine(arguments.clone()));
+        }
+        findings.extend_from_slice(&self.known[&arguments]);
         findings
     }
 
@@ -244,6 +253,20 @@ mod tests {
             ("quorum", "2"),
         ];
         assert_eq!(found(Daemon::Master, &given), [""; 0]);
+    }
+
+    #[test]
+    fn an_invalid_value_is_not_mistaken_for_another_machines_valid_one() {
+        let mut checker = Checker::new();
+        let mut count = |attributes: &str| {
+            let flags = [("work_dir", "/w"), ("attributes", attributes)]
+                .map(|(name, value)| (name.to_owned(), value.to_owned()));
+            checker.check(Daemon::Agent, &flags.into()).len()
+        };
+        assert_eq!(
+            [count("host:a"), count("nonsense"), count("host:b")],
+            [0, 1, 0]
+        );
     }
 
     #[test]

@@ -1,5 +1,9 @@
 //! From the value that `/flags` prints back to the value that the flag takes.
 
+use std::net::Ipv4Addr;
+
+use resources::Attributes;
+
 use super::text_format;
 
 /// These are printed in protobuf's text format.
@@ -45,6 +49,17 @@ pub fn read(name: &str, printed: &str) -> Reading {
         _ if TEXT_MESSAGES.contains(&name) => text_format::to_json(printed)
             .map_or(Reading::Hidden, |json| Reading::Value(json.to_string())),
         _ => Reading::Value(printed.to_owned()),
+    }
+}
+
+/// Replaces a valid value that identifies one machine with a fixed one, so that a fleet's machines share a verdict.
+pub fn anonymous(name: &str, value: String) -> String {
+    let is_trimmed = !value.is_empty() && value.trim() == value;
+    match name {
+        "ip" | "advertise_ip" if value.parse::<Ipv4Addr>().is_ok() => "192.0.2.1".to_owned(),
+        "hostname" if is_trimmed => "host".to_owned(),
+        "attributes" if is_trimmed && Attributes::parse(&value).is_ok() => "rack:a".to_owned(),
+        _ => value,
     }
 }
 

@@ -22,7 +22,7 @@ pub enum Severity {
     NotChecked,
 }
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Finding {
     pub severity: Severity,
     /// `cluster`, `master` or `agent`; for tasks `restart` or `next_launch`.
