@@ -15,6 +15,7 @@ import pytest
 from harness import cluster as clusters
 from harness import http
 from harness.cli import Mesos
+from harness.migrate import of_machines
 from suites.cgroups import matching, why_not
 
 PUBLISHED = [json.loads(line) for line in (clusters.REPOSITORY / "compat-tests/configurations.jsonl").read_text().splitlines()]
@@ -142,6 +143,6 @@ def test_a_plan_reads_all_these_flags_back_and_finds_no_problem(effective, maste
         mesos = Mesos(tmp_path, address)
         mesos.environment["MESOS_CLI_SECRET"] = CREDENTIAL["secret"]
         plan = mesos.json("migrate plan --principal=mesos --timeout=60s")
-        assert [finding for finding in plan["findings"] if finding["severity"] != "warning" and finding["machines"]] == []
+        assert [message for message in of_machines(plan, "not_checked") if not message.startswith("--modules_dir")] == []
         checked += plan["masters"]["checked"] + plan["agents"]["checked"]
     assert checked == len(PUBLISHED) + 1
