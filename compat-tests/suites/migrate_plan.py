@@ -26,7 +26,8 @@ pytestmark = [pytest.mark.ours_only("the command is ours"), pytest.mark.needs("m
 ANY = {"type": "ANY"}
 #: Flags that /flags prints in another notation than they take.
 PRINTED = {
-    "acls": {"permissive": True, "run_tasks": [{"principals": {"values": ["a", 'é"']}, "users": ANY}, {"principals": ANY, "users": {"values": ["root"]}}]},
+    "acls": {"permissive": True, "run_tasks": [{"principals": {"values": ["a", 'é"']}, "users": ANY},
+                                               {"principals": ANY, "users": {"values": ["root"]}}]},
     "rate_limits": {"limits": [{"principal": "a", "qps": 55.5, "capacity": 100}], "aggregate_default_qps": 1e6},
     "firewall_rules": {"disabled_endpoints": {"paths": ["/files/debug"]}},
     "default_container_dns": {"mesos": [{"network_mode": "CNI", "dns": {"nameservers": ["10.0.0.1", "10.0.0.2"]}}]},
@@ -113,7 +114,8 @@ def test_an_agent_that_hangs_is_no_error(simulated, tmp_path):
     master, fleet = simulated
     join(fleet, "hangs", 2, "hang")
     (finding,) = [one for one in Migrate(tmp_path, master.address).json("migrate plan")["findings"] if one["scope"] == "agent"]
-    assert finding["severity"] == "not_checked" and ["does not answer within 10s" in machine["error"] for machine in finding["machines"]] == [True] * 2
+    assert finding["severity"] == "not_checked"
+    assert ["does not answer within 10s" in machine["error"] for machine in finding["machines"]] == [True] * 2
 
 
 def test_a_forks_defaults_are_ignored_and_its_settings_and_features_are_named(simulated, tmp_path):
@@ -132,7 +134,8 @@ def test_a_task_that_would_fail_at_its_next_launch_is_a_problem(daemons, tmp_pat
     with contextlib.closing(SimAgent(master.address, task_reply="TASK_RUNNING").register()):
         batch = Batch(master.address, "images", user="web")
         batch.start("appc", "true", container={"type": "MESOS", "mesos": {"image": {"type": "APPC", "appc": {"name": "a"}}}})
-        batch.start("http", "true", container={"type": "MESOS", "network_infos": [{"name": "n", "port_mappings": [{"host_port": 80, "container_port": 80}]}]})
+        network = {"name": "n", "port_mappings": [{"host_port": 80, "container_port": 80}]}
+        batch.start("http", "true", container={"type": "MESOS", "network_infos": [network]})
         batch.start("plain", "true")
         plan = Migrate(tmp_path, master.address).report("plan", status=FOUND)
     assert of_tasks(plan) == {"appc_image": ["appc"], "image_setuid": ["appc"], "host_ports": ["http"]} and plan["problems"] == 1

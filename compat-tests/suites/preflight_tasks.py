@@ -20,7 +20,8 @@ USERS = '{"credentials": [{"principal": "ops", "secret": "hunter2"}]}'
 
 
 def report(*arguments, status=0):
-    done = subprocess.run([BIN_DIR / "mesos-preflight", "-o", "json", *map(str, arguments)], capture_output=True, env=plain_environment(), timeout=120)
+    command = [BIN_DIR / "mesos-preflight", "-o", "json", *map(str, arguments)]
+    done = subprocess.run(command, capture_output=True, env=plain_environment(), timeout=120)
     assert done.returncode == status, done
     return json.loads(done.stdout)
 
@@ -92,7 +93,8 @@ def test_a_task_group_is_named_if_its_executor_would_need_a_token_and_ends_then(
     agent, durable = start(executor_reregistration_timeout="15secs")
     executor = {"type": "DEFAULT", "executor_id": {"value": "pod"}, "framework_id": {"value": durable.scheduler.framework_id},
                 "resources": messages.resources(0.1, 64, 32, role="dev")}
-    durable.accept(lambda offer: [{"type": "LAUNCH_GROUP", "launch_group": {"executor": executor, "task_group": {"tasks": [command_task("in", offer, SLEEP)]}}}])
+    durable.accept(lambda offer: [{"type": "LAUNCH_GROUP",
+                                   "launch_group": {"executor": executor, "task_group": {"tasks": [command_task("in", offer, SLEEP)]}}}])
     durable.wait(["in"], ["TASK_RUNNING"])
     (tmp_path / "key").write_text("key")
     (tmp_path / "users").write_text(USERS)
