@@ -1,15 +1,16 @@
 //! What an isolator plug-in has to know, kept across its restarts: the containers, and the updates and cleanups that
 //! it has missed. A background task repeats those, and polls for exceeded limits.
 
+mod handover;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use containerizer::ContainerId;
 use containerizer::isolator::Update;
 use plugins::v1::{self, isolator};
-use plugins::{Commit, ErrorKind, Handover, Method, Plugin, Successor, recovery};
+use plugins::{ErrorKind, Method, Plugin, recovery};
 use prost::Message;
 use proto::evolve::reinterpret;
 use proto::mesos::slave::{ContainerConfig, ContainerLimitation};
@@ -124,30 +125,6 @@ pub(super) struct Session {
     recovering: tokio::sync::Mutex<()>,
     /// Shared by each [`Process`], and exclusive during a handover.
     in_use: Arc<RwLock<()>>,
-}
-
-/// The new process is told of the containers while no call changes them, so it misses none that the old one has prepared.
-impl Handover for Session {
-    fn prepare(
-        self: Arc<Self>,
-        successor: Successor,
-    ) -> Pin<Box<dyn Future<Output = Result<Commit, plugins::Error>> + Send>> {
-        Box::pin(async move {
-            let exclusive = self.in_use.clone().write_owned().await;
-            let started = self.state().started;
-            if started {
-                let plugin = self.plugin.reaching(&successor);
-                recovery::recover(&plugin, self.recover_request(), DEADLINE).await?;
-            }
-            let commit: Commit = Box::new(move || {
-                if started {
-                    self.recovered(successor.generation());
-                }
-                drop(exclusive);
-            });
-            Ok(commit)
-        })
-    }
 }
 
 impl Session {
