@@ -36,12 +36,13 @@ DEFAULT_POOL = """
 import pickle
 from google.protobuf import descriptor_pb2, descriptor_pool
 from mesos.interface import mesos_pb2 as pb
-for message in pb.TaskID(value="t"), pb.Offer.Operation(type=pb.Offer.Operation.LAUNCH):
-    assert sys.version_info < (3,) and message.DESCRIPTOR.containing_type or pickle.loads(pickle.dumps(message, 2)) == message
-own = descriptor_pb2.FileDescriptorProto(name="job.proto", package="job", dependency=["mesos/mesos.proto"])
-own.message_type.add(name="Job").field.add(name="task", number=1, label=1, type=11, type_name=".mesos.TaskInfo")
-descriptor_pool.Default().Add(own)
-assert descriptor_pool.Default().FindMessageTypeByName("job.Job").fields[0].message_type is pb.TaskInfo.DESCRIPTOR
+nested = pb.Offer.Operation(type=pb.Offer.Operation.LAUNCH)
+assert pickle.loads(pickle.dumps(nested, 2)) == nested
+for package, imported in ("job", pb.DESCRIPTOR.name), ("old", "mesos.proto"):
+    own = descriptor_pb2.FileDescriptorProto(name=package + ".proto", package=package, dependency=[imported])
+    own.message_type.add(name="Job").field.add(name="task", number=1, label=1, type=11, type_name=".mesos.TaskInfo")
+    descriptor_pool.Default().Add(own)
+    assert descriptor_pool.Default().FindMessageTypeByName(package + ".Job").fields[0].message_type is pb.TaskInfo.DESCRIPTOR
 """
 
 
@@ -58,14 +59,15 @@ def test_callbacks_and_coroutines_both_run_while_the_driver_is_joined(master, li
 
 @pytest.mark.upstream_only("Apache's own module")
 def test_apaches_messages_are_in_the_default_pool():
-    output_of(ORACLE / "bin/python", "-c", "import sys" + DEFAULT_POOL, environment=oracle_environment())
+    output_of(ORACLE / "bin/python", "-c", DEFAULT_POOL, environment=oracle_environment())
 
 
 @ours
 @pytest.mark.parametrize("variables", [{}, PURE], ids=["native", "pure"])
 @pytest.mark.parametrize("python", ["python2", "python3"])
 def test_messages_can_be_pickled_and_imported_by_other_schemas(python, variables):
-    output_of(bindings.python(python), "-c", "import sys" + DEFAULT_POOL, environment=bindings.VARIABLES | variables)
+    top_level = "assert pickle.loads(pickle.dumps(pb.TaskID(value='t'), 2)).value == 't'"
+    output_of(bindings.python(python), "-c", DEFAULT_POOL + top_level, environment=bindings.VARIABLES | variables)
 
 
 @ours
@@ -99,7 +101,9 @@ def test_pip_leaves_our_modules_in_place_and_uninstalls_all_names(tmp_path, requ
     output_of(sys.executable, "-m", "venv", tmp_path / "venv")
     assert succeeds(pip, "install", shutil.copytree(bindings.PACKAGE, tmp_path / "source"))
     assert succeeds(pip, "install", "--no-index", *names)
-    assert not requirement or succeeds(pip, "install", requirement)
+    if requirement:
+        assert succeeds(pip, "install", requirement)
+        assert succeeds(pip, "install", "--upgrade", "protobuf")  # mesos.cli has downgraded it.
     code = "import mesos.native, mesos.interface.mesos_pb2 as pb; print(pb.__doc__.split()[0], mesos.native.MesosExecutorDriver(None).join())"
     assert output_of(python, "-c", code, environment=bindings.LIBRARY) == "The 1\n"
     assert succeeds(pip, "uninstall", "-y", "mesos.native")

@@ -34,21 +34,25 @@ def _without_json_names(messages):
         _without_json_names(message.nested_type)
 
 
-def _default_pool_is_free():
-    """It is not if the program has loaded its own copy of the schema, which may be of another release or have another file name."""
+def _lacks(find, name):
     try:
-        _descriptor_pool.Default().FindMessageTypeByName("mesos.FrameworkID")
+        find(name)
     except KeyError:
         return True
     return False
 
 
-_is_default = _default_pool_is_free()
+# The program may have loaded its own copy of the schema, of another release or with another file name.
+_is_default = _lacks(_descriptor_pool.Default().FindMessageTypeByName, "mesos.FrameworkID")
 _pool = _descriptor_pool.Default() if _is_default else _descriptor_pool.DescriptorPool()
 _file = _descriptor_pb2.FileDescriptorSet.FromString(_pkgutil.get_data("mesos.interface", "mesos.desc")).file[0]
 _without_json_names(_file.message_type)
 _pool.AddSerializedFile(_file.SerializeToString())
 DESCRIPTOR = _pool.FindFileByName("mesos/mesos.proto")
+if _lacks(_pool.FindFileByName, "mesos.proto"):
+    # Schemas that were written for Apache's module import the file under this name.
+    _alias = _descriptor_pb2.FileDescriptorProto(name="mesos.proto", dependency=[DESCRIPTOR.name], public_dependency=[0])
+    _pool.AddSerializedFile(_alias.SerializeToString())
 
 globals().update(_message_classes(DESCRIPTOR.message_types_by_name.values()))
 for _enum in DESCRIPTOR.enum_types_by_name.values():
