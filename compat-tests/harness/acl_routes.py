@@ -77,7 +77,7 @@ MASTER = [
     *views("SUBSCRIBE GET_STATE GET_TASKS /state /frameworks /tasks", "view_frameworks view_tasks", "the-task"),
     *views("GET_AGENTS GET_ROLES GET_WEIGHTS /slaves /roles /weights", "view_roles", "the-role"),
     *views("/registrar(1)/registry", "view_roles get_quotas get_maintenance_schedules", "the-role"),
-    *views("/allocator/offer_constraints_debug /doctor /removed-agents /agent-events /task-command", "", ""),
+    *views("/allocator/offer_constraints_debug /doctor /removed-agents /agent-events /launching-tasks /task-command", "", ""),
     *views("/explain-offers?framework=the-framework", "view_frameworks", '"framework_name"'),
     *views("GET_QUOTA /quota", "get_quotas", "the-role"),
     *views("GET_MAINTENANCE_SCHEDULE /maintenance/schedule", "get_maintenance_schedules", "the-machine"),

@@ -15,7 +15,7 @@ from harness.long import long
 from harness.peer import Peer
 from harness.sim_master import SimMaster
 from harness.tasks import custom_task
-from harness.v1_tasks import dev
+from harness.v1_tasks import dev, task
 from harness.waiting import eventually
 from suites.webui import chromium, window  # noqa: F401
 
@@ -51,7 +51,7 @@ def populate(agent, tasks):
         status = agent.status_message(scheduler.framework_id, task_id, state, **more)[1].update.status
         statuses = [] if state == "TASK_STAGING" else [status]
         listed.append(agent.task(scheduler.framework_id, task_id, state, cpus=0.5, mem=256, role="dev", statuses=statuses) | {"name": name})
-    agent.reregister(wait=False, tasks=listed, frameworks=[scheduler.framework for scheduler in {task[0] for task in tasks}])
+    agent.reregister(wait=False, tasks=listed, frameworks=[scheduler.framework for scheduler in {one[0] for one in tasks}])
 
 
 def disconnect(master, agent):
@@ -89,7 +89,7 @@ def test_the_command_line_and_the_web_ui_derive_the_same_services(own_master, ag
     agent = agents(of=master, register=False, slave_id="S1", cpus=64, mem=65536)
     populate(agent, [(scheduler, task_id, name, "TASK_RUNNING", {}) for task_id, (name, _) in SERVICES.items()])
     wanted = {task_id: service for task_id, (_, service) in SERVICES.items()}
-    expect(lambda: {task["id"]: task["service"] for task in Mesos(tmp_path, master.address).json("task list")}, wanted)
+    expect(lambda: {one["id"]: one["service"] for one in Mesos(tmp_path, master.address).json("task list")}, wanted)
     window.open(f"http://{master.address}/#/services")
     links = "return [...document.querySelectorAll('#table-services td:first-child a')].map(link => link.hash.split('?')[0].split('/').at(-1))"
     expect(lambda: sorted(map(urllib.parse.unquote, window.run(links))), sorted(wanted.values()))
@@ -180,8 +180,18 @@ def test_a_large_cluster_is_drawn_before_its_stream_and_then_follows_it(own_mast
     assert window.run("return performance.getEntriesByType('resource').filter(r => r.name.endsWith('/frameworks')).length") == 1
 
 
+def test_the_ages_of_launches_obey_the_acls(own_master, agents, schedulers):
+    master = own_master(acls=json.dumps({"view_tasks": [{"principals": {"type": "NONE"}, "users": {"values": ["nobody"]}}]}))
+    agents(of=master)
+    scheduler = dev(schedulers, of=master).subscribe()
+    offers = scheduler.offers()
+    scheduler.launch(offers, [task("hidden", offers[0], command={"value": "true", "user": "nobody"}), task("shown", offers[0])])
+    expect(lambda: [one["task_id"] for one in http.get_json(master.address, "/launching-tasks")], ["shown"])
+    assert http.get_json(master.address, "/metrics/snapshot")["master/tasks_staging"] == 2
+
+
 def phases(mesos):
-    return {task["id"]: task.get("launch_phase", {}).get("description") for task in mesos.json("task list")}
+    return {one["id"]: one.get("launch_phase", {}).get("description") for one in mesos.json("task list")}
 
 
 def test_a_staging_task_shows_its_age_and_phase(own_master, daemons, window, tmp_path):  # noqa: F811
@@ -215,11 +225,14 @@ def test_a_staging_task_shows_its_age_and_phase(own_master, daemons, window, tmp
 
     agent.process.send_signal(signal.SIGSTOP)
     try:
-        assert mesos.json("task list stuck")[0]["launch_phase"] == {"phase": "unknown", "description": "unknown: no answer from the agent", "age": None}
+        unknown = mesos.json("task list stuck")[0]["launch_phase"]
     finally:
         agent.process.send_signal(signal.SIGCONT)
+    assert (unknown["phase"], unknown["description"]) == ("unknown", "unknown: no answer from the agent")
+    assert unknown["age"] > phase["age"]
     agent.kill()
     window.see("phase unknown: no answer from the agent", 60)
+    window.see("staging for ")
     agent.start()
     batch.scheduler.call("TEARDOWN")
     batch.scheduler.close()

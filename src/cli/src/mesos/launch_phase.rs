@@ -1,6 +1,6 @@
 //! What tasks in TASK_STAGING and TASK_STARTING are waiting for, as their agents report.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ const NO_ANSWER: &str = "no answer from the agent";
 pub struct LaunchPhase {
     phase: String,
     description: String,
-    /// Seconds since the agent received the task.
+    /// Seconds since the master launched the task, or else since the agent received it.
     pub age: Option<f64>,
 }
 
@@ -98,10 +98,31 @@ impl Phases {
         Self(known.collect(), other)
     }
 
-    fn of(&self, task: &Task) -> LaunchPhase {
-        let key = (task.framework_id.clone(), task.id.clone());
-        self.0.get(&key).unwrap_or(&self.1).clone()
+    fn of(&self, task: &Task, ages: &HashMap<(String, String), f64>) -> LaunchPhase {
+        let mut phase = self.0.get(&key(task)).unwrap_or(&self.1).clone();
+        phase.age = ages.get(&key(task)).copied().or(phase.age);
+        phase
     }
+}
+
+/// Seconds since their launch, by framework and ID. Only the leader that launched a task knows that, and Apache Mesos does not.
+async fn ages(cluster: &Cluster) -> HashMap<(String, String), f64> {
+    #[derive(Deserialize)]
+    struct Launching {
+        framework_id: String,
+        task_id: String,
+        age: f64,
+    }
+    let listed = cluster
+        .master
+        .get::<Vec<Launching>>("/master/launching-tasks");
+    let listed = listed.await.unwrap_or_default().into_iter();
+    let ages = listed.map(|task| ((task.framework_id, task.task_id), task.age));
+    ages.collect()
+}
+
+fn key(task: &Task) -> (String, String) {
+    (task.framework_id.clone(), task.id.clone())
 }
 
 fn is_launching(task: &Task) -> bool {
@@ -114,25 +135,23 @@ pub async fn of(cluster: &Cluster, task: &Task, route: Route) -> Option<LaunchPh
         return None;
     }
     let response = launch_time::ask(cluster, &task.slave_id, route, "").await;
-    Some(Phases::new(response).of(task))
+    Some(Phases::new(response).of(task, &ages(cluster).await))
 }
 
 /// Gives each task that is being launched its phase, with one request to each of their agents.
 pub async fn add(cluster: &Cluster, agents: &[Agent], tasks: &mut [Task]) {
-    let mut launching: BTreeMap<String, Vec<&mut Task>> = BTreeMap::new();
-    for task in tasks.iter_mut().filter(|task| is_launching(task)) {
-        task.launch_phase = Some(LaunchPhase::unknown("the agent is not registered"));
-        launching
-            .entry(task.slave_id.clone())
-            .or_default()
-            .push(task);
+    let launching: Vec<_> = tasks.iter_mut().filter(|task| is_launching(task)).collect();
+    if launching.is_empty() {
+        return;
     }
-    let is_wanted = |agent: &&Agent| !agent.pid.is_empty() && launching.contains_key(&agent.id);
+    let ids: HashSet<_> = launching.iter().map(|task| &task.slave_id).collect();
+    let is_wanted = |agent: &&Agent| !agent.pid.is_empty() && ids.contains(&agent.id);
     let agents: Vec<_> = agents.iter().filter(is_wanted).collect();
-    for (id, phases) in ask(cluster, &agents).await {
-        for task in launching.remove(&id).unwrap_or_default() {
-            task.launch_phase = Some(phases.of(task));
-        }
+    let (by_agent, ages) = tokio::join!(ask(cluster, &agents), ages(cluster));
+    let absent = Phases::unknown("the agent is not registered");
+    for task in launching {
+        let phases = by_agent.get(&task.slave_id).unwrap_or(&absent);
+        task.launch_phase = Some(phases.of(task, &ages));
     }
 }
 

@@ -1,12 +1,15 @@
 //! Endpoints for troubleshooting, which Apache Mesos does not have.
 
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use authorizer::Action;
 use libprocess::http::{Endpoint, Request, Response, Router};
 use libprocess::processes::HelpText;
 use master_core::State;
 use master_core::ids::{AgentId, FrameworkId, TaskId};
+use master_core::state::{Origin, Task};
+use proto::mesos::TaskState;
 use serde_json::{Value, json};
 
 use super::{Context, READONLY, READWRITE, recovered};
@@ -16,7 +19,7 @@ use crate::views::building;
 
 type View = fn(&Context, &State, &Request) -> Value;
 
-const VIEWS: [(&str, &str, &str, View); 3] = [
+const VIEWS: [(&str, &str, &str, View); 4] = [
     (
         "/removed-agents",
         READONLY,
@@ -28,6 +31,12 @@ const VIEWS: [(&str, &str, &str, View); 3] = [
         READONLY,
         "Recent drains, deactivations and removals of agents.",
         agent_events,
+    ),
+    (
+        "/launching-tasks",
+        READONLY,
+        "The ages of the staging and starting tasks that this leader launched.",
+        launching_tasks,
     ),
     // Commands often contain secrets, so this needs the credentials of the operator API.
     (
@@ -122,6 +131,27 @@ fn agent_events(context: &Context, state: &State, _: &Request) -> Value {
         .iter()
         .map(|event| entry(context, state, (&event.agent, event.what, event.time.0)))
         .collect()
+}
+
+/// Such a task may have no status yet, and so no time in any other endpoint.
+fn launching_tasks(context: &Context, state: &State, request: &Request) -> Value {
+    let viewer = context.asker(request).viewer();
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    let is_launching = |task: &Task| {
+        matches!(task.state, TaskState::TaskStaging | TaskState::TaskStarting)
+            && task.origin == Origin::Launched
+    };
+    let frameworks = state.frameworks.values();
+    let visible = frameworks.filter(|framework| viewer.sees_framework(&framework.info));
+    let tasks = visible.flat_map(|framework| {
+        let tasks = framework.tasks.values();
+        tasks.filter(|task| is_launching(task) && viewer.sees_task(task, &framework.info))
+    });
+    let entry = |task: &Arc<Task>| {
+        let age = (now.as_secs_f64() - task.launched.as_secs_f64()).max(0.0);
+        json!({ "framework_id": task.framework_id.as_str(), "task_id": task.id.as_str(), "age": age })
+    };
+    tasks.map(entry).collect()
 }
 
 /// `command` is null unless the caller may view the task and read its sandbox. `kill` is there while a visible task is being killed.

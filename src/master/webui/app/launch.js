@@ -1,5 +1,5 @@
 // What the launch of a task is waiting for, and where it spent its time, as its agent tells.
-import { fromAgent } from './api.js'
+import { fromAgent, master } from './api.js'
 import { agents, registeredAgent } from './cluster.js'
 import { facts, h, note } from './dom.js'
 import { health, span, state } from './format.js'
@@ -42,11 +42,16 @@ function phaseOf(task) {
   return { description: value.complete ? 'not yet received by the agent' : "phase unknown: not received, or hidden by the agent's ACLs" }
 }
 
+// By task, when this leader launched it, in ms by the browser's clock.
+const readLaunches = async () => new Map((await master('launching-tasks')).map((task) => [taskKey(task.framework_id, task.task_id), Date.now() - 1000 * task.age]))
+
 // The state of a task; during its launch also its age and phase.
 export function stateAndPhase(task) {
   const shown = state(task.state, health(task.statuses.at(-1)))
   if (task.state !== 'TASK_STAGING' && task.state !== 'TASK_STARTING') return shown
-  const { description, age } = phaseOf(task)
+  const { description, age: onAgent } = phaseOf(task)
+  const launched = want('launches', readLaunches).value?.get(taskKey(task.framework_id, task.id))
+  const age = launched ? (Date.now() - launched) / 1000 : onAgent
   return [shown, age >= 0 && ` for ${span(age)}`, h('div', { class: 'phase' }, description)]
 }
 
