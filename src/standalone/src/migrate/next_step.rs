@@ -31,7 +31,7 @@ fn step<'a>(
         .collect();
     let names = match machines.len() {
         0 => return None,
-        ..=MOST_NAMED => machines.join(", "),
+        1..=MOST_NAMED => machines.join(", "),
         all => format!(
             "{} and {} more",
             machines[..MOST_NAMED].join(", "),
