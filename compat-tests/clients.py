@@ -118,6 +118,10 @@ def airflow():
     virtual_environment("airflow", (11, 12), "--no-compile", "-r", HERE / "oracle/airflow.txt")
 
 
+def ansible() -> None:
+    virtual_environment("ansible", (11, 12, 13), "ansible-core==2.18.6")
+
+
 def need(program, *packages):
     """From these packages of Debian, unless it is here. `program` may also be a pattern of absolute paths."""
     def found():
@@ -206,7 +210,8 @@ CLIENTS = {
 }
 if os.environ.get("COMPAT_LONG"):
     CLIENTS |= {
-        "Apache Mesos 1.4 to 1.10": (older_releases, ["older_releases"]),
+        "Apache Mesos 1.4 to 1.10": (older_releases, ["older_releases", "migration_gate"]),
+        "Ansible": (ansible, ["fleet_playbook"]),
         "the toolchain for portable packages": (portable_tools, ["portable_packages"]),
         "DPark": (dpark, ["dpark"]),
         "task-processing": (task_processing, ["task_processing"]),

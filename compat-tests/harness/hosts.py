@@ -16,11 +16,15 @@ from .cluster import scratch
 from .waiting import eventually
 
 NAMES = ["master1", "master2", "master3", "agent1", "agent2"]
-ADDRESSES = {name: f"{GATEWAY}{number}" for number, name in enumerate(NAMES)}
+FLEET = [*NAMES, "agent3", "agent4", "agent5", "agent6"]
+ADDRESSES = {name: f"{GATEWAY}{number}" for number, name in enumerate(FLEET)}
 HOSTS = {"localhost": "127.0.0.1", "zk1 zk2 zk3": GATEWAY, **ADDRESSES}
 ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/srv", "DEBIAN_FRONTEND": "noninteractive"}
 SYSTEMCTL = r"""#!/bin/bash
 unit=$(readlink -f "/lib/systemd/system/${*: -1}.service") && pid=/run/${unit##*/}.pid
+if [[ $1 == show ]]; then
+  if [[ -e $pid ]] && kill -0 "$(<"$pid")" 2>/dev/null; then echo "MainPID=$(<"$pid")"; else echo MainPID=0; fi
+fi
 if [[ $1 == stop || $1 == restart ]]; then
   kill "$(<"$pid")"
   while kill -0 "$(<"$pid")" 2>/dev/null; do sleep 0.05; done

@@ -7,8 +7,10 @@ mod build;
 mod fleet;
 mod next_step;
 mod plan;
+mod snapshot;
 mod status;
 mod survey;
+mod verify;
 
 use std::process::ExitCode;
 
@@ -19,5 +21,7 @@ pub fn main() -> ExitCode {
     cli::mesos::migrate::main(async |command, options| match command {
         Command::Plan => plan::run(options).await,
         Command::Status => status::run(options).await,
+        Command::Snapshot { file } => snapshot::run(options, &file).await,
+        Command::Verify { file, wait } => verify::run(options, &file, wait).await,
     })
 }

@@ -1,0 +1,255 @@
+"""`mesos migrate snapshot` and `verify` against the target's daemons: no alarm on a busy cluster, and one for each kind of loss."""
+
+import json
+import os
+import shutil
+import signal
+import subprocess
+
+import pytest
+
+from harness import cluster as clusters
+from harness import http
+from harness.batch import Batch
+from harness.cli import Mesos
+from harness.long import long
+from harness.migrating_cluster import DISK, eggs, environment
+from harness.waiting import eventually
+
+pytestmark = pytest.mark.needs("mesos", "mesos-migrate", *clusters.Cluster.HELPERS)
+FAILED, UNDECIDED = 7, 8
+VOLUME = DISK | {"disk": {"persistence": {"id": "data", "principal": "p"}, "volume": {"container_path": "data", "mode": "RW"}}}
+RESERVE = [{"type": "RESERVE", "reserve": {"resources": [DISK]}}, {"type": "CREATE", "create": {"volumes": [VOLUME]}}]
+RELEASE = [{"type": "DESTROY", "destroy": {"volumes": [VOLUME]}}, {"type": "UNRESERVE", "unreserve": {"resources": [DISK]}}]
+
+
+class Site:
+    """A master and an agent of the target, or of an older release."""
+
+    def __init__(self, daemons, directory, target, release=None, master_flags=None, **agent_flags):
+        genuine = target == "upstream" or release
+        more = {"environment": environment(release)} if release else {}
+        flags = {"registry": "replicated_log", "allocation_interval": "50ms"} | (master_flags or {})
+        self.master = daemons((clusters.OracleMaster if genuine else clusters.OurMaster)(flags=flags, **more)).start()
+        flags = {"resources": clusters.Cluster.RESOURCES, "registration_backoff_factor": "50ms", "strict": "false", "launcher": "posix",
+                 "executor_reregistration_timeout": "10secs"} | agent_flags
+        self.agent = daemons((clusters.OracleAgent if genuine else clusters.OurAgent)(self.master.address, flags, **more)).start(wait=False)
+        self.agent_id = self.agent.wait_registered(120)
+        self.directory, self.file, self.mesos = directory, directory / "before.json", Mesos(directory, self.master.address)
+
+    def framework(self, name, **more):
+        batch = Batch(self.master.address, name, principal="p", failover_timeout=1000.0, user="root", **more)
+        # 1.4 ignores the roles that a subscription suppresses.
+        batch.scheduler.call("SUPPRESS")
+        offers = [offer for event in batch.scheduler.of_type("OFFERS") for offer in event["offers"]["offers"]]
+        batch.scheduler.decline(offers, refuse_seconds=0.0)
+        return batch
+
+    def gated(self, batch, name, then):
+        """Starts a task that runs `then` after `release`."""
+        os.mkfifo(self.directory / name)
+        batch.start(name, f"read line <{self.directory / name}; {then}")
+
+    def release(self, batch, name):
+        (self.directory / name).write_text("\n")
+        batch.wait([name])
+
+    def reserved(self):
+        (agent,) = http.get_json(self.master.address, "/slaves")["slaves"]
+        return agent["reserved_resources_full"].get("dev", [])
+
+    def reserve(self, batch):
+        batch.accept(lambda _: RESERVE)
+        eventually(lambda: (self.agent.work_dir / "volumes/roles/dev/data").exists(), 60, "the agent has the volume")
+
+    def operate(self, call, **part):
+        response = http.post_json(self.master.address, "/api/v1", {"type": call, call.lower(): part})
+        assert response.status in (200, 202), response
+
+    def snapshot(self):
+        return self.mesos.json("migrate snapshot --timeout=60s", str(self.file))
+
+    def verify(self, status, wait="--wait=3m"):
+        """The findings as (kind, ID), by their heading."""
+        command = ["mesos", "migrate", "verify", self.file, "--timeout=60s", "-o", "json", *wait.split()]
+        done = subprocess.run(command, capture_output=True, text=True, env=self.mesos.environment)
+        assert done.returncode == status, (done.stdout, done.stderr)
+        report = json.loads(done.stdout)
+        assert report["result"] == {0: "passed", FAILED: "failed", UNDECIDED: "undecided"}[status]
+        assert not report["agents_not_asked"], report
+        return {name: sorted((one["kind"], one["id"]) for one in report[name]) for name in ("lost", "undecided", "expected_losses") if report[name]}
+
+    def tear_down(self, batch):
+        batch.scheduler.call("TEARDOWN")
+        eventually(lambda: batch.scheduler.framework_id in [one["id"] for one in self.agent.state()["completed_frameworks"]], 60, "the framework has ended")
+
+    def stop_agent(self):
+        self.agent.kill()
+        eventually(lambda: not clusters.agent_active(self.master.address), 60, "the master has noticed")
+
+
+@pytest.fixture
+def site_with(daemons, tmp_path, target):
+    return lambda **flags: Site(daemons, tmp_path, target, **flags)
+
+
+def older(release):
+    absent = pytest.mark.skipif(not eggs(release).exists(), reason=f"{release} is not installed: compat-tests/clients.py says why")
+    return pytest.param(release, marks=[long, absent, pytest.mark.ours_only("one run is enough")])
+
+
+@pytest.fixture(params=[None, *map(older, ["1.4.3", "1.5.3", "1.6.2", "1.7.3", "1.8.1", "1.9.0", "1.10.0"])], ids=lambda release: release or "target")
+def site(request, site_with):
+    return site_with(release=request.param)
+
+
+def configure(site):
+    site.operate("SET_QUOTA", quota_request={"role": "web", "force": True, "guarantee": [{"name": "cpus", "type": "SCALAR", "scalar": {"value": 0.5}}]})
+    site.operate("UPDATE_WEIGHTS", weight_infos=[{"role": "web", "weight": 2.5}])
+    window = {"machine_ids": [{"hostname": "node7"}], "unavailability": {"start": {"nanoseconds": 4 * 10**18}}}
+    site.operate("UPDATE_MAINTENANCE_SCHEDULE", schedule={"windows": [window]})
+
+
+def test_a_busy_cluster_passes_across_a_restart_of_its_agent(site):
+    configure(site)
+    web, ending = site.framework("web"), site.framework("ending")
+    web.start("stays", "SECRET=hunter2 sleep 1000", labels={"labels": [{"key": "token", "value": "hunter2"}]})
+    web.start("killed", "sleep 1000")
+    site.gated(web, "finishes", "true")
+    site.gated(web, "fails", "exit 3")
+    ending.start("torn-down", "sleep 1000")
+    exposed = site.framework("exposed", checkpoint=False)
+    exposed.start("exposed", "sleep 1000")
+    site.reserve(web)
+
+    taken = site.snapshot()
+    assert taken["recorded"] == {"agents": 1, "tasks": 6, "reservations": 1, "volumes": 1, "quotas": 1, "weights": 1, "maintenance_windows": 1}
+    assert [task["id"] for task in taken["tasks_without_checkpoint"]] == ["exposed"]
+    assert "hunter2" not in site.file.read_text()
+    assert site.file.stat().st_mode & 0o777 == 0o600
+
+    site.release(web, "finishes")
+    site.release(web, "fails")
+    web.scheduler.kill("killed")
+    web.wait(["killed"])
+    web.start("deployed", "sleep 1000")
+    site.tear_down(ending)
+    assert site.verify(0) == {}
+
+    site.stop_agent()
+    assert site.verify(UNDECIDED, wait="")["undecided"] == [("agent", site.agent_id)]
+    site.agent.start(wait=False)
+    assert site.verify(0) == {"expected_losses": [("task", "exposed")]}
+
+
+@long
+@pytest.mark.parametrize("release", [None, older("1.4.3"), older("1.8.1")])
+def test_after_a_failover_the_agent_explains_what_the_master_has_forgotten(site_with, release):
+    """Without ZooKeeper, the agent notices the new master when the pings stay away."""
+    site = site_with(release=release, master_flags={"agent_ping_timeout": "6secs"})
+    configure(site)
+    web, ending = site.framework("web"), site.framework("ending")
+    web.start("stays", "sleep 1000")
+    site.gated(web, "finishes", "true")
+    site.gated(web, "fails", "exit 3")
+    ending.start("torn-down", "sleep 1000")
+    site.reserve(web)
+    site.snapshot()
+    site.release(web, "finishes")
+    site.release(web, "fails")
+    site.tear_down(ending)
+    web.accept(lambda _: RELEASE)
+    eventually(lambda: not site.agent.state()["reserved_resources"], 60, "the disk is released")
+    site.master.kill()
+    site.master.start()
+    eventually(lambda: clusters.agent_active(site.master.address), 120, "the agent is back")
+    assert site.verify(UNDECIDED, wait="--wait=3s") == {"undecided": [("framework", web.scheduler.framework_id)]}
+    web.scheduler.subscribe()
+    assert site.verify(0) == {}
+
+
+def test_what_a_framework_releases_passes_and_what_else_disappears_fails(site):
+    configure(site)
+    batch = site.framework("db")
+    site.reserve(batch)
+    site.snapshot()
+    batch.accept(lambda _: RELEASE)
+    eventually(lambda: not site.reserved(), 60, "the disk is released")
+    assert site.verify(0) == {}
+
+    site.reserve(batch)
+    eventually(site.reserved, 60, "the disk is reserved")
+    batch.scheduler.call("TEARDOWN")
+    site.snapshot()
+    agent, lost = {"value": site.agent_id}, []
+    volume, disk = ({name: value for name, value in one.items() if name != "allocation_info"} for one in (VOLUME, DISK))
+    for finding, call, part in [
+        (("volume", "data"), "DESTROY_VOLUMES", {"agent_id": agent, "volumes": [volume]}),
+        (("reservation", "disk(dev):64"), "UNRESERVE_RESOURCES", {"agent_id": agent, "resources": [disk]}),
+        (("quota", "web"), "REMOVE_QUOTA", {"role": "web"}),
+        (("weight", "web"), "UPDATE_WEIGHTS", {"weight_infos": [{"role": "web", "weight": 1}]}),
+        (("maintenance", "node7"), "UPDATE_MAINTENANCE_SCHEDULE", {"schedule": {}}),
+    ]:
+        site.operate(call, **part)
+        lost.append(finding)
+        assert site.verify(FAILED) == {"lost": sorted(lost)}
+
+
+def test_a_restart_that_loses_a_task_the_reservations_or_the_agent_fails(site_with):
+    site = site_with()
+    batch = site.framework("db")
+    batch.start("victim", f"echo $PPID $$ >{site.directory}/pids; exec sleep 1000")
+    pids = eventually(lambda: (site.directory / "pids").read_text().split(), 60, "the task has started")
+    site.reserve(batch)
+    site.snapshot()
+    site.stop_agent()
+    for pid in pids:
+        os.kill(int(pid), signal.SIGKILL)
+    site.agent.start(wait=False)
+    assert site.verify(FAILED) == {"lost": [("task", "victim")]}
+    batch.wait(["victim"])
+
+    site.snapshot()
+    site.stop_agent()
+    shutil.rmtree(site.agent.work_dir / "meta/resources")
+    site.agent.start(wait=False)
+    assert site.verify(FAILED) == {"lost": [("reservation", "disk(dev):64"), ("volume", "data")]}
+
+    batch.start("second", "sleep 1000")
+    site.snapshot()
+    site.stop_agent()
+    (site.agent.work_dir / "meta/slaves/latest").unlink()
+    site.agent.start(wait=False)
+    assert site.verify(FAILED) == {"lost": [("agent", site.agent_id), ("task", "second")]}
+
+
+def test_a_task_that_master_and_agent_have_forgotten_is_undecided(site_with):
+    site = site_with(master_flags={"max_completed_tasks_per_framework": 0}, max_completed_executors_per_framework=0)
+    batch = site.framework("jobs")
+    site.gated(batch, "job", "true")
+    site.snapshot()
+    site.release(batch, "job")
+    eventually(lambda: not site.agent.state()["frameworks"], 60, "the agent has forgotten the task")
+    assert site.verify(0) == {}
+    site.stop_agent()
+    site.agent.start(wait=False)
+    assert site.verify(UNDECIDED) == {"undecided": [("task", "job")]}
+
+
+def test_another_principal_another_cluster_and_a_damaged_file_are_errors(own_master, tmp_path):
+    (tmp_path / "credentials").write_text(json.dumps({"credentials": [{"principal": name, "secret": "hunter2"} for name in ("ann", "bob")]}))
+    master = own_master(authenticate_http_readonly="true", credentials=tmp_path / "credentials")
+    mesos, file = Mesos(tmp_path, master.address), tmp_path / "before.json"
+    mesos.environment["MESOS_CLI_SECRET"] = "hunter2"
+    assert "requires credentials" in mesos(f"migrate snapshot {file}", status=4)
+    assert not file.exists()
+    assert "Saved 0 agents" in mesos(f"migrate snapshot {file} --principal=ann")
+    text = file.read_text()
+    assert "hunter2" not in text
+    assert "taken as 'ann', and cannot be verified as 'bob'" in mesos(f"migrate verify {file} --principal=bob", status=1)
+    assert "another cluster" in mesos(f"migrate verify {file} --principal=ann --master={own_master().address}", status=1)
+    file.write_text(json.dumps(json.loads(text), indent=8, sort_keys=True), encoding="utf-16", newline="\r\n")
+    assert "PASSED" in mesos(f"migrate verify {file} --principal=ann")
+    file.write_text(text[:-20])
+    assert f"{file}: the file is truncated" in mesos(f"migrate verify {file} --principal=ann", status=1)
+    assert "is not a regular file" in mesos(f"migrate snapshot {tmp_path} --principal=ann", status=1)

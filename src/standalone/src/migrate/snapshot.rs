@@ -1,0 +1,113 @@
+//! `mesos migrate snapshot`: records what `verify` will look for.
+//!
+//! [`observe`] sends the requests; [`responses`], [`sighting`] and [`holdings`] turn the responses into the [`model`];
+//! [`file`] stores it.
+
+pub mod file;
+mod holdings;
+pub mod model;
+pub mod observe;
+pub mod responses;
+pub mod sighting;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use cli::mesos::Failure;
+use cli::mesos::options::Options;
+use cli::mesos::output::{self, Format, counted, note, say};
+use cli::mesos::table::Table;
+use serde_json::json;
+
+use super::fleet;
+use model::{AgentState, Snapshot};
+
+/// The rows of a list that are shown without `-o wide`.
+pub const MOST_ROWS: usize = 20;
+
+pub async fn run(options: &Options, path: &Path) -> Result<u8, Failure> {
+    let cluster = fleet::connect(options).await?;
+    let snapshot = observe::observe(&cluster, None).await?.state;
+    file::write(path, &snapshot)?;
+    let agents = snapshot.agents.values();
+    let recovering = agents
+        .filter(|agent| agent.state == AgentState::Recovering)
+        .count();
+    if recovering > 0 {
+        note(&format!(
+            "Warning: the leader still waits for {}, whose tasks and reservations are not in the snapshot",
+            counted(recovering, "agent")
+        ));
+    }
+    let exposed = snapshot
+        .tasks
+        .iter()
+        .filter(|task| !snapshot.is_checkpointed(task));
+    if options.output == Format::Json {
+        let exposed: Vec<_> = exposed.map(|task| &task.key).collect();
+        output::json(&json!({
+            "file": path.to_string_lossy(), "principal": snapshot.principal, "masters": snapshot.masters,
+            "recorded": Counts::of(&snapshot), "recovering_agents": recovering, "tasks_without_checkpoint": exposed,
+        }))?;
+        return Ok(0);
+    }
+    say(&format!(
+        "Saved {} to {}.",
+        Counts::of(&snapshot),
+        path.display()
+    ))?;
+    let mut table = Table::new(&["Task", "Agent", "Framework"], &[]);
+    for task in exposed {
+        let framework = &snapshot.frameworks[&task.key.framework_id].name;
+        table.row(&[
+            &task.key.id,
+            &snapshot.hostname(&task.key.agent_id),
+            framework,
+        ]);
+    }
+    table.section(
+        "Tasks without checkpoint, which end when their agent restarts",
+        MOST_ROWS,
+        options.output,
+    )?;
+    Ok(0)
+}
+
+/// How many objects of each kind a snapshot has.
+pub struct Counts([(&'static str, usize); 7]);
+
+impl Counts {
+    pub fn of(snapshot: &Snapshot) -> Self {
+        let holdings = || snapshot.agents.values().map(|agent| &agent.holdings);
+        Self([
+            ("agent", snapshot.agents.len()),
+            ("task", snapshot.tasks.len()),
+            (
+                "reservation",
+                holdings().map(|one| one.reservations.len()).sum(),
+            ),
+            ("volume", holdings().map(|one| one.volumes.len()).sum()),
+            ("quota", snapshot.quotas.len()),
+            ("weight", snapshot.weights.len()),
+            ("maintenance window", snapshot.maintenance.len()),
+        ])
+    }
+}
+
+impl std::fmt::Display for Counts {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0.map(|(noun, count)| counted(count, noun)).join(", "))
+    }
+}
+
+impl serde::Serialize for Counts {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        BTreeMap::from(
+            self.0
+                .map(|(noun, count)| (noun.replace(' ', "_") + "s", count)),
+        )
+        .serialize(serializer)
+    }
+}

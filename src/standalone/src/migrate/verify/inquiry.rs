@@ -1,0 +1,134 @@
+//! Collects evidence from masters and agents, once or repeatedly.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use cli::mesos::Failure;
+use cli::mesos::client::Server;
+use cli::mesos::cluster::Cluster;
+
+use super::evidence::{Evidence, History};
+use super::finding::{Finding, Verdict};
+use super::witness::{self, Witness};
+use crate::migrate::snapshot::model::{AgentState, Snapshot};
+use crate::migrate::snapshot::observe::{Observation, observe};
+use crate::migrate::snapshot::sighting::Sightings;
+use crate::migrate::survey;
+
+pub struct Inquiry<'a> {
+    before: &'a Snapshot,
+    /// A busy master may forget these before the next round.
+    ended: Sightings,
+    /// The sessions in which agents were asked without a finding. They are asked again only in doubt.
+    settled: HashMap<String, String>,
+    /// The agents that could not be asked, with the cause.
+    pub unchecked: BTreeMap<String, String>,
+}
+
+impl<'a> Inquiry<'a> {
+    pub fn new(before: &'a Snapshot) -> Self {
+        Self {
+            before,
+            ended: Sightings::new(),
+            settled: HashMap::new(),
+            unchecked: BTreeMap::new(),
+        }
+    }
+
+    pub async fn round(&mut self, cluster: &Cluster) -> Result<Vec<Finding>, Failure> {
+        let Observation { state: now, ended } = observe(cluster, Some(self.before)).await?;
+        self.remember(ended);
+        let by_masters = Evidence {
+            before: self.before,
+            now: &now,
+            ended: &self.ended,
+            witnesses: &HashMap::new(),
+        };
+        if !by_masters.is_same_cluster() {
+            let masters: Vec<_> = self.before.masters.keys().map(String::as_str).collect();
+            return Err(Failure::new(format!(
+                "The snapshot is of another cluster, with masters at {}. {} has none of its agents or frameworks",
+                masters.join(", "),
+                cluster.master
+            )));
+        }
+        let doubted = by_masters.doubted_agents();
+        let asked = self.choose(&by_masters, &doubted, cluster);
+        let mut witnesses = HashMap::new();
+        for (id, answer) in ask(&asked, &doubted, self.before.taken_ms).await {
+            self.unchecked.remove(id);
+            match answer {
+                Ok(witness) => drop(witnesses.insert(id.clone(), witness)),
+                Err(failure) => drop(self.unchecked.insert(id.clone(), failure.to_string())),
+            }
+        }
+        let findings = Evidence {
+            witnesses: &witnesses,
+            ..by_masters
+        }
+        .compare();
+        let open: HashSet<_> = (findings.iter())
+            .filter(|finding| finding.verdict != Verdict::Expected)
+            .map(|finding| &finding.agent_id)
+            .collect();
+        for (id, _) in asked {
+            match now.agents.get(&id).filter(|_| !open.contains(&id)) {
+                Some(agent) => self.settled.insert(id, agent.session.clone()),
+                None => self.settled.remove(&id),
+            };
+        }
+        Ok(findings)
+    }
+
+    fn remember(&mut self, mut ended: Sightings) {
+        for task in &self.before.tasks {
+            if let Some(runs) = ended.remove(&task.key) {
+                let known = self.ended.entry(task.key.clone()).or_default();
+                let new: Vec<_> = runs
+                    .into_iter()
+                    .filter(|run| !known.contains(run))
+                    .collect();
+                known.extend(new);
+            }
+        }
+    }
+
+    /// The agents that are in doubt, have registered again, or whose connection the master does not show.
+    fn choose(
+        &self,
+        evidence: &Evidence<'_>,
+        doubted: &HashSet<String>,
+        cluster: &Cluster,
+    ) -> Vec<(String, Server)> {
+        let chosen = self.before.agents.iter().filter_map(|(id, before)| {
+            let agent = evidence.now.agents.get(id).unwrap_or(before);
+            let is_wanted = match agent.state {
+                AgentState::Disconnected | AgentState::Recovering => false,
+                _ if doubted.contains(id) => true,
+                _ if self.settled.get(id) == Some(&agent.session) => false,
+                AgentState::Deactivated => true,
+                AgentState::Active => evidence.history(id) != History::Untouched,
+            };
+            let server = || {
+                Server::new(&agent.pid, cluster.settings.agent.clone())
+                    .with_hostname(&agent.hostname)
+            };
+            is_wanted.then(|| (id.clone(), server()))
+        });
+        chosen.collect()
+    }
+}
+
+async fn ask<'a>(
+    agents: &'a [(String, Server)],
+    doubted: &HashSet<String>,
+    since_ms: u64,
+) -> impl Iterator<Item = (&'a String, Result<Witness, Failure>)> + use<'a> {
+    let in_doubt = agents.iter().filter(|(id, _)| doubted.contains(id));
+    let in_doubt: HashSet<_> = in_doubt.map(|(_, server)| server.address()).collect();
+    let servers = agents.iter().map(|(_, server)| server.clone()).collect();
+    let answers = survey::ask_all("Asking agents", servers, |server| {
+        let is_doubted = in_doubt.contains(&server.address());
+        witness::ask(server, since_ms, is_doubted)
+    });
+    agents.iter().map(|(id, _)| id).zip(answers.await)
+}
