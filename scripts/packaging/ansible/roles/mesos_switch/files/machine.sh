@@ -1,7 +1,7 @@
 #!/bin/sh
 # The playbook's steps on one machine, for one daemon.
 #
-#   machine.sh check     runs mesos-preflight, or prints "finished"
+#   machine.sh check     runs mesos-preflight, or prints "finished" or "stopped"
 #   machine.sh switch    runs mesos-preflight, installs the package and restarts the daemon
 #   machine.sh confirm   fails unless the package's daemon runs
 #
@@ -86,6 +86,7 @@ run_preflight() {
   if [ -z "$pid" ]; then
     [ "$DIRECTION" = rollback ] || is_installed || fail "$SERVICE is not running, so its flags cannot be checked"
     echo "$SERVICE is not running: it will be started without a check"
+    echo stopped
     return
   fi
   case $program in

@@ -73,7 +73,12 @@
         {{ ranks | dictsort(by='value') | map('first') | list }}
       changed_when: false
 
-- name: Collect the agents
-  ansible.builtin.group_by: {key: mesos_pending_agents}
-  when: "'agent' in switch_pending"
-  changed_when: false
+    - name: Order the agents, those that are down first
+      ansible.builtin.add_host: {name: "{{ item }}", groups: mesos_pending_agents}
+      loop: >-
+        {%- set down, up = [], [] -%}
+        {%- for name in groups['mesos_agents'] if name in ansible_play_hosts and 'agent' in hostvars[name].switch_pending -%}
+          {%- set _ = (down if 'stopped' in hostvars[name].switch_checks.results[-1].stdout_lines else up).append(name) -%}
+        {%- endfor -%}
+        {{ down + up }}
+      changed_when: false
