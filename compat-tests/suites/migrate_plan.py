@@ -184,3 +184,11 @@ def test_5000_agents_of_which_50_are_silent_need_no_more_than_1024_descriptors(s
     plan = run("plan")
     assert plan["agents"] == {"checked": 4950, "total": 5000} and [len(names) for names in of_machines(plan, "not_checked").values()] == [50]
     assert sum(machine["build"] == "unknown" for machine in run("status")["machines"]) == 50
+
+    # As after a failover, `verify` has to ask every agent.
+    recorded = run("snapshot", tmp_path / "before.json")["recorded"]
+    assert (recorded["agents"], recorded["tasks"]) == (5000, 50_000)
+    fleet.serve_pages("answers", {"/metrics/snapshot": {"slave/uptime_secs": 1e6, "slave/registered": 1}})
+    for group, count in (("answers", 4950), ("hangs", 40), ("drops", 10)):
+        fleet.reregister(group, list(range(count)))
+    assert len(run("verify", tmp_path / "before.json", "--wait")["agents_not_asked"]) == 50

@@ -104,7 +104,7 @@ def site(request, site_with):
 
 
 def configure(site):
-    site.operate("SET_QUOTA", quota_request={"role": "web", "force": True, "guarantee": [{"name": "cpus", "type": "SCALAR", "scalar": {"value": 0.5}}]})
+    site.operate("SET_QUOTA", quota_request={"role": "dev", "force": True, "guarantee": [{"name": "cpus", "type": "SCALAR", "scalar": {"value": 4}}]})
     site.operate("UPDATE_WEIGHTS", weight_infos=[{"role": "web", "weight": 2.5}])
     window = {"machine_ids": [{"hostname": "node7"}], "unavailability": {"start": {"nanoseconds": 4 * 10**18}}}
     site.operate("UPDATE_MAINTENANCE_SCHEDULE", schedule={"windows": [window]})
@@ -186,7 +186,7 @@ def test_what_a_framework_releases_passes_and_what_else_disappears_fails(site):
     for finding, call, part in [
         (("volume", "data"), "DESTROY_VOLUMES", {"agent_id": agent, "volumes": [volume]}),
         (("reservation", "disk(dev):64"), "UNRESERVE_RESOURCES", {"agent_id": agent, "resources": [disk]}),
-        (("quota", "web"), "REMOVE_QUOTA", {"role": "web"}),
+        (("quota", "dev"), "REMOVE_QUOTA", {"role": "dev"}),
         (("weight", "web"), "UPDATE_WEIGHTS", {"weight_infos": [{"role": "web", "weight": 1}]}),
         (("maintenance", "node7"), "UPDATE_MAINTENANCE_SCHEDULE", {"schedule": {}}),
     ]:
@@ -221,6 +221,19 @@ def test_a_restart_that_loses_a_task_the_reservations_or_the_agent_fails(site_wi
     (site.agent.work_dir / "meta/slaves/latest").unlink()
     site.agent.start(wait=False)
     assert site.verify(FAILED) == {"lost": [("agent", site.agent_id), ("task", "second")]}
+
+
+@long
+def test_a_deactivated_agent_that_does_not_return_is_undecided(site_with):
+    site = site_with()
+    site.operate("DEACTIVATE_AGENT", agent_id={"value": site.agent_id})
+    site.snapshot()
+    assert site.verify(0) == {}
+    site.agent.kill()
+    eventually(lambda: http.get_json(site.master.address, "/metrics/snapshot")["master/slaves_disconnected"], 60, "the master has noticed")
+    site.mesos("migrate verify", str(site.file), status=UNDECIDED)
+    site.agent.start(wait=False)
+    assert site.verify(0) == {}
 
 
 def test_a_task_that_master_and_agent_have_forgotten_is_undecided(site_with):

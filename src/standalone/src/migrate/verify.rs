@@ -11,6 +11,8 @@ mod inquiry;
 mod masters;
 mod report;
 mod reservations;
+#[cfg(test)]
+mod scene;
 mod tasks;
 #[cfg(test)]
 mod tests;

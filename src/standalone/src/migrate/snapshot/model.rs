@@ -28,6 +28,8 @@ pub struct Snapshot {
     pub down_machines: BTreeSet<String>,
     /// How many tasks the leader has seen lost; `None` if its metrics cannot be read.
     pub loss_count: Option<u64>,
+    /// How many deactivated agents are disconnected. Only the metrics show that.
+    pub disconnected_deactivated: u64,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -187,7 +187,7 @@ pub fn count(metrics: &Metrics, name: &str) -> Option<u64> {
     metrics.get(name)?.as_f64().map(|count| count as u64)
 }
 
-/// Fills in the leader's counters. The frameworks must be there.
+/// Fills in the leader's counters. Agents and frameworks must be recorded already.
 pub fn record_counters(metrics: &Metrics, snapshot: &mut Snapshot) {
     snapshot.loss_count = Some(
         LOSS_METRICS
@@ -195,6 +195,12 @@ pub fn record_counters(metrics: &Metrics, snapshot: &mut Snapshot) {
             .filter_map(|name| count(metrics, name))
             .sum(),
     );
+    let agents = snapshot.agents.values();
+    let listed = agents
+        .filter(|agent| agent.state == AgentState::Disconnected)
+        .count();
+    let disconnected = count(metrics, "master/slaves_disconnected").unwrap_or(0);
+    snapshot.disconnected_deactivated = disconnected.saturating_sub(listed as u64);
     for key in metrics.keys() {
         let prefix = key.strip_suffix("/operations/unreserve");
         let Some(prefix) = prefix.filter(|prefix| prefix.starts_with("master/frameworks/")) else {

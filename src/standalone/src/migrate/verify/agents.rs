@@ -35,9 +35,15 @@ fn absence(evidence: &Evidence<'_>, id: &str, successor: Option<&str>) -> Option
         (_, Some(successor)) => Lost.because(format!(
             "Its address has registered with the new ID {successor}"
         )),
-        (Some(AgentState::Deactivated), _) if witness.is_none_or(|witness| witness.registered) => {
-            return None;
-        }
+        (Some(AgentState::Deactivated), _) => match witness {
+            Some(witness) if !witness.registered => Waiting.because("It is disconnected"),
+            None if evidence.now.disconnected_deactivated
+                > evidence.before.disconnected_deactivated =>
+            {
+                Waiting.because("It does not answer, and a deactivated agent has disconnected")
+            }
+            _ => return None,
+        },
         (Some(AgentState::Recovering), _) => {
             Waiting.because("It has not reregistered with the new leader")
         }

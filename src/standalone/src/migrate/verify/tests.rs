@@ -1,193 +1,7 @@
-use std::collections::HashMap;
-
-use serde_json::json;
-
-use super::evidence::Evidence;
-use super::finding::Verdict::{self, Expected, Lost, Undecided, Waiting};
-use super::witness::{AgentView, Witness};
-use crate::migrate::snapshot::model::{
-    Agent, AgentState, Framework, Holdings, Master, Operations, Snapshot, Task, TaskKey, Window,
-};
-use crate::migrate::snapshot::sighting::{self, Cause, Sighting};
-
-/// The agent `a` with the task `t` of the framework `f`, before and after a batch.
-struct Scene {
-    before: Snapshot,
-    now: Snapshot,
-    ended: Vec<Sighting>,
-    witness: Option<Witness>,
-}
-
-fn key() -> TaskKey {
-    TaskKey {
-        framework_id: "f".into(),
-        id: "t".into(),
-        agent_id: "a".into(),
-    }
-}
-
-fn run(state: &str, source: &str, reason: &str) -> Sighting {
-    let cause = Cause {
-        by_executor: source == "executor",
-        reason: format!("REASON_{reason}"),
-        by_signal: false,
-    };
-    Sighting {
-        key: key(),
-        state: format!("TASK_{state}"),
-        container: Some("c".into()),
-        time_ms: 50,
-        cause: Some(cause).filter(|_| !source.is_empty()),
-        ..Sighting::default()
-    }
-}
-
-/// Reserved disk for the role `db`: 1 MB for each volume, or without a volume for "".
-fn holdings(volumes: &[&str]) -> Holdings {
-    let disk = |id: &&str| {
-        let reservations = json!([{ "type": "DYNAMIC", "role": "db" }]);
-        let mut disk = json!({ "name": "disk", "type": "SCALAR", "scalar": { "value": 1 }, "reservations": reservations });
-        if !id.is_empty() {
-            disk["disk"] = json!({ "persistence": { "id": id } });
-        }
-        disk
-    };
-    Holdings::of(&volumes.iter().map(disk).collect::<Vec<_>>()).unwrap()
-}
-
-impl Scene {
-    fn new() -> Self {
-        let framework = Framework {
-            roles: vec!["db".into()],
-            checkpoint: true,
-            connected: true,
-            operations: Some(Operations::default()),
-            ..Framework::default()
-        };
-        let before = Snapshot {
-            agents: [(
-                "a".into(),
-                Agent {
-                    pid: "slave(1)@h:5051".into(),
-                    ..Agent::default()
-                },
-            )]
-            .into(),
-            frameworks: [("f".into(), framework)].into(),
-            tasks: vec![Task {
-                key: key(),
-                state: "TASK_RUNNING".into(),
-                container: Some("c".into()),
-                ..Task::default()
-            }],
-            loss_count: Some(0),
-            ..Snapshot::default()
-        };
-        Self {
-            now: before.clone(),
-            before,
-            ended: Vec::new(),
-            witness: None,
-        }
-    }
-
-    fn agent(&mut self) -> &mut Agent {
-        self.now.agents.get_mut("a").unwrap()
-    }
-
-    fn framework(&mut self) -> &mut Framework {
-        self.now.frameworks.get_mut("f").unwrap()
-    }
-
-    fn view(&mut self) -> &mut AgentView {
-        self.witness.as_mut().unwrap().state.as_mut().unwrap()
-    }
-
-    fn restart(mut self) -> Self {
-        self.agent().session = "new".into();
-        self
-    }
-
-    fn fail_over(mut self) -> Self {
-        self.now.term = "new".into();
-        self
-    }
-
-    /// The agent answers, and lists these tasks.
-    fn ask(mut self, tasks: &[Sighting]) -> Self {
-        let view = AgentView {
-            id: "a".into(),
-            tasks: sighting::index(tasks.to_vec()),
-            ..AgentView::default()
-        };
-        let restarted = self
-            .now
-            .agents
-            .get("a")
-            .is_some_and(|agent| agent.session == "new");
-        self.witness = Some(Witness {
-            restarted,
-            registered: true,
-            is_terminating_executors: false,
-            state: Some(view),
-        });
-        self
-    }
-
-    fn forget(mut self) -> Self {
-        self.now.tasks.clear();
-        self
-    }
-
-    fn end(mut self, end: Sighting) -> Self {
-        self.ended.push(end);
-        self.forget()
-    }
-
-    fn hold(mut self, before: &[&str], now: &[&str]) -> Self {
-        self.before.agents.get_mut("a").unwrap().holdings = holdings(before);
-        self.agent().holdings = holdings(now);
-        self
-    }
-
-    fn count(mut self, reserve: u64, unreserve: u64, destroy: u64) -> Self {
-        self.framework().operations = Some(Operations {
-            reserve,
-            unreserve,
-            destroy,
-        });
-        self
-    }
-
-    fn with(mut self, change: impl FnOnce(&mut Self)) -> Self {
-        change(&mut self);
-        self
-    }
-
-    fn verdicts(&self) -> Vec<(&'static str, Verdict)> {
-        let witnesses: HashMap<_, _> = self
-            .witness
-            .iter()
-            .map(|witness| ("a".to_owned(), witness.clone()))
-            .collect();
-        let ended = &sighting::index(self.ended.clone());
-        let evidence = Evidence {
-            before: &self.before,
-            now: &self.now,
-            ended,
-            witnesses: &witnesses,
-        };
-        evidence
-            .compare()
-            .iter()
-            .map(|finding| (finding.kind.name(), finding.verdict))
-            .collect()
-    }
-}
-
-fn running() -> [Sighting; 1] {
-    [run("RUNNING", "executor", "")]
-}
+use super::finding::Verdict::{Expected, Lost, Undecided, Waiting};
+use super::scene::{Scene, holdings, run, running};
+use crate::migrate::snapshot::model::{AgentState, Master, Window};
+use crate::migrate::snapshot::sighting::Sighting;
 
 #[test]
 fn tasks_may_finish_fail_and_be_killed_even_across_a_restart() {
@@ -464,4 +278,13 @@ fn a_window_may_end_only_by_bringing_its_machine_up() {
         brought_up().fail_over().verdicts(),
         [("maintenance", Undecided)]
     );
+}
+
+#[test]
+fn a_deactivated_agent_is_awaited_if_the_metrics_count_it_as_disconnected() {
+    let drained = || Scene::new().with(|scene| scene.agent().state = AgentState::Deactivated);
+    let counted = || drained().with(|scene| scene.now.disconnected_deactivated = 1);
+    assert_eq!(drained().verdicts(), []);
+    assert_eq!(counted().verdicts(), [("agent", Waiting)]);
+    assert_eq!(counted().ask(&running()).verdicts(), []);
 }
