@@ -83,7 +83,8 @@ def test_nine_busy_machines_are_migrated_and_rolled_back(start):
     states = framework.states()
     ends = collections.Counter((history[-1], "TASK_RUNNING" in history) for history in states.values())
     print("last states, and whether the task had run:", ends)
-    assert {state for history in states.values() if "TASK_RUNNING" in history for state in history} == {"TASK_STARTING", "TASK_RUNNING", "TASK_FINISHED"}
+    seen = {state for history in states.values() if "TASK_RUNNING" in history for state in history}
+    assert seen == {"TASK_STARTING", "TASK_RUNNING", "TASK_FINISHED"}
     assert ends["TASK_FINISHED", True] > 20
     for host in fleet.agents:
         assert states[f"service-{host.name}"][-1] == "TASK_RUNNING"

@@ -81,7 +81,8 @@ class Site:
 
     def tear_down(self, batch):
         batch.scheduler.call("TEARDOWN")
-        eventually(lambda: batch.scheduler.framework_id in [one["id"] for one in self.agent.state()["completed_frameworks"]], 60, "the framework has ended")
+        ended = batch.scheduler.framework_id
+        eventually(lambda: ended in [one["id"] for one in self.agent.state()["completed_frameworks"]], 60, "the framework has ended")
 
     def stop_agent(self):
         self.agent.kill()
@@ -180,6 +181,7 @@ def test_what_a_framework_releases_passes_and_what_else_disappears_fails(site):
     site.reserve(batch)
     eventually(site.reserved, 60, "the disk is reserved")
     batch.scheduler.call("TEARDOWN")
+    batch.scheduler.wait_end(60)
     site.snapshot()
     agent, lost = {"value": site.agent_id}, []
     volume, disk = ({name: value for name, value in one.items() if name != "allocation_info"} for one in (VOLUME, DISK))

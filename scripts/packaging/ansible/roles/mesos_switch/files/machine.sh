@@ -22,6 +22,11 @@ case $PACKAGE in
     installed_version() { dpkg-query --show --showformat='${Status} ${Version}\n' "$name" 2>/dev/null | sed -n 's/.* ok installed //p'; }
     unpack_preflight() { dpkg-deb --fsys-tarfile "$PACKAGE" | tar -xO ./usr/bin/mesos-preflight; }
     install_package() {
+      # apt would remove clusterd's package first, and its daemons would lack their helpers meanwhile.
+      if dpkg-query --show --showformat='${Status}' aventer-mesos 2>/dev/null | grep -q ' ok installed'; then
+        dpkg --force-confold --install "$PACKAGE"
+        return
+      fi
       # needrestart would also restart the machine's other daemon.
       DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get install -y --no-install-recommends --allow-downgrades \
         -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold "$PACKAGE"
