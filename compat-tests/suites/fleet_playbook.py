@@ -113,7 +113,8 @@ def test_with_rpms_the_playbook_stops_at_a_problem_and_at_a_failed_gate(start, t
     first.run("mv mesos-fetcher /usr/libexec/mesos; test ! -e /srv/made")
     assert fleet.processes() == before
 
-    first.run("rm /var/lib/mesos/local/agents/0/work/meta/slaves/latest")
+    # The agent loses its ID after the last check that could notice.
+    first.run("sed -i '1a if [[ $1 == restart ]]; then rm /var/lib/mesos/local/agents/0/work/meta/slaves/latest; fi' /usr/local/sbin/systemctl")
     for _ in range(2):
         output = fleet.play("migrate", status=ANSIBLE_FAILED, **settings)
         assert "The gate failed" in output and "service-agent1" in output
@@ -122,7 +123,7 @@ def test_with_rpms_the_playbook_stops_at_a_problem_and_at_a_failed_gate(start, t
     (gates / "mesos-migrate-gate.json").unlink()
     fleet.play("migrate", **settings)
     assert set(builds(fleet).values()) == {"ours"}
-    first.run("systemctl stop mesos-slave")
+    first.run("sed -i 2d /usr/local/sbin/systemctl; systemctl stop mesos-slave")
     assert "it will be started without a check" in fleet.play("rollback", "-v", **settings)
     assert set(builds(fleet).values()) == {"theirs"}
     assert not list(tmp_path.rglob("made"))
