@@ -151,7 +151,8 @@ def test_another_framework_holds_the_offer_uses_it_and_is_served_first(site, age
 def test_a_number_of_ports_or_items_means_any_of_them(site, agents, schedulers):
     master, mesos = site()
     slots = {"name": "slots", "type": "SET", "set": {"item": ["a", "b"]}}
-    own_port = {"name": "ports", "type": "RANGES", "ranges": {"range": [{"begin": 80, "end": 80}]}, "reservations": [{"type": "STATIC", "role": "dev"}]}
+    own_port = {"name": "ports", "type": "RANGES", "ranges": {"range": [{"begin": 80, "end": 80}]}}
+    own_port["reservations"] = [{"type": "STATIC", "role": "dev"}]
     agents(of=master, ports=((31000, 31001), (31005, 31005)), reserved=[slots, own_port])
     scheduler = dev(schedulers, of=master).subscribe()
     offers = scheduler.offers()

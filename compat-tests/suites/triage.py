@@ -151,8 +151,8 @@ def test_agents_show_bars_and_findings_and_findings_link_to_their_objects(own_ma
     expect(lambda: rows(window, "agents", [0, 4, 5]), [("<b>old</b>", "0 % of 4", "0 % of 4 GB"), ("busy.localhost", "38 % of 8", "38 % of 4 GB")])
     meter = "const bar = document.querySelectorAll('[role=meter]')[3]; return [bar.ariaLabel, bar.ariaValueNow, bar.firstChild.style.width]"
     assert window.run(meter) == ["CPUs allocated", "38", "38%"]
-    eventually(lambda: "dead agents" in rows(window, "agents", [2])[0][0], 60, "the agent has its finding")
-    assert "dead agents" not in rows(window, "agents", [2])[1][0]
+    eventually(lambda: "no contact" in rows(window, "agents", [2])[0][0], 60, "the agent has its finding")
+    assert "no contact" not in rows(window, "agents", [2])[1][0]
     window.click("Mesos")
     follow = "const link = [...document.querySelectorAll('.finding a')].find(a => a.hash.includes(arguments[0])); link?.click(); return !!link"
     eventually(lambda: window.run(follow, f"#/agents/{old.slave_id}"), 60, "a finding links to the agent")

@@ -7,6 +7,8 @@ import { want } from './sources.js'
 const PAUSE = 5000
 const FIRST_LINES = 5
 const MOST_LINES = 50
+// Where the ID would say more than is known.
+const LABELS = new Map([['dead_agents', 'no contact']])
 
 const doctor = () => want('doctor', () => master('doctor'), PAUSE)
 const findings = () => (doctor().error ? [] : doctor().value?.findings ?? [])
@@ -60,7 +62,7 @@ export function findingColumn(objectKey, rowKey, to) {
   const byKey = new Map()
   for (const one of findings()) for (const key of (one.objects ?? []).map(objectKey)) byKey.set(key, (byKey.get(key) ?? new Set()).add(one))
   const of = (row) => [...byKey.get(rowKey(row)) ?? []]
-  const text = ({ id, severity }) => `${severity === 'critical' ? 'critical: ' : ''}${words(id)}`
+  const text = ({ id, severity }) => `${severity === 'critical' ? 'critical: ' : ''}${LABELS.get(id) ?? words(id)}`
   return { name: 'Findings', kind: 'findings', value: (row) => of(row).reduce((sum, { severity }) => sum + (severity === 'critical' ? 100 : 1), 0),
     also: (row) => of(row).map(text).join(' '), show: (row) => of(row).map((one) => h('span', { class: `tag ${one.severity}`, title: one.summary }, to(row, text(one)))) }
 }
