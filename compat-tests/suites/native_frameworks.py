@@ -40,7 +40,8 @@ def launch(tmp_path):
 
         def start(command, master, enter=(), secret="secret"):
             executor = "exec " + shlex.join(map(str, command))
-            scheduler = LineProcess([*enter, "env", *[f"FRAMEWORK_SECRET={secret}"] * bool(secret), *command, master, executor], plain_environment(), tmp_path / "log")
+            credential = ["env", f"FRAMEWORK_SECRET={secret}"] if secret else []
+            scheduler = LineProcess([*enter, *credential, *command, master, executor], plain_environment(), tmp_path / "log")
             stack.callback(scheduler.close)
             scheduler.wait("TASK_RUNNING", seconds=120)
             return scheduler

@@ -1,9 +1,13 @@
 """The guides on sharing a cluster and on maintenance, run as written. Only the master's port differs."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
 from harness import http
+from harness.batch import Batch
 from harness.cli import Mesos
+from harness.cluster import OurAgent
 from harness.ensemble import run
 from harness.v1_tasks import MULTI
 from harness.waiting import eventually
@@ -13,10 +17,15 @@ pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs("me
 
 
 @pytest.fixture
-def follow(master, tmp_path):  # noqa: F811
+def mesos(master, tmp_path):  # noqa: F811
+    return Mesos(tmp_path, master.address)
+
+
+@pytest.fixture
+def follow(master, mesos):  # noqa: F811
     def run_blocks(page, *labels):
         script = "".join(block for label in labels for block in blocks(f"operate/{page}.md", f"sh {label}"))
-        done = run(Mesos(tmp_path, master.address), script.replace("127.0.0.1:5050", master.address))
+        done = run(mesos, script.replace("127.0.0.1:5050", master.address))
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -40,3 +49,33 @@ def test_a_volume_is_created_on_a_reservation_and_both_are_released(master, agen
     eventually(volume.exists, 60, "the agent creates the volume")
     follow("sharing", "release")
     eventually(lambda: not volume.exists() and not agent.state()["reserved_resources"], 60, "the agent releases both")
+
+
+def test_a_rack_is_drained_and_returns_with_its_ids_while_another_keeps_its_task(master, daemons, follow, mesos):  # noqa: F811
+    batch = Batch(master.address, "shop")
+
+    def start(name, rack):
+        return daemons(OurAgent(master.address, {"hostname": name, "attributes": f"rack:{rack}", "registration_backoff_factor": "10ms"})).start()
+
+    def states():
+        return {one["id"]: one["state"] for one in mesos.json("agent list --all")}
+
+    rack = [start("node1", "r1")]
+    batch.start("moves", "sleep 600")
+    rack.append(start("node2", "r1"))
+    start("node3", "r2")
+    before = states()
+    assert "moves" in follow("maintenance", "announce", "prepare")
+    batch.start("stays", "sleep 600")
+    with ThreadPoolExecutor() as pool:  # The framework must acknowledge the kill meanwhile.
+        drained = pool.submit(follow, "maintenance", "drain")
+        assert batch.wait(["moves"])[0]["state"] == "TASK_KILLED"
+        drained.result()
+    for one in rack:
+        one.stop()
+        one.start(wait=False)
+        eventually(lambda one=one: "Re-registered with master" in one.log(), 60, "the agent is back")
+    assert sorted(states().values()) == ["active", "drained", "drained"]
+    follow("maintenance", "finish")
+    assert (states(), batch.states("stays")[-1]) == (before, "TASK_RUNNING")
+    assert http.get_json(master.address, "/maintenance/schedule") == {}

@@ -74,7 +74,8 @@ def test_messages_can_be_pickled_and_imported_by_other_schemas(python, variables
 @pytest.mark.parametrize("variables", [{}, PURE], ids=["native", "pure"])
 @pytest.mark.parametrize("root, order", [("include", "own, pb"), ("include", "pb, own"), ("include/mesos", "own, pb")])
 def test_a_program_keeps_its_own_copy_of_the_schema(tmp_path, root, order, variables):
-    output_of(sys.executable, "-m", "grpc_tools.protoc", f"-I{REPOSITORY / root}", f"--python_out={tmp_path}", REPOSITORY / "include/mesos/mesos.proto")
+    schema = REPOSITORY / "include/mesos/mesos.proto"
+    output_of(sys.executable, "-m", "grpc_tools.protoc", f"-I{REPOSITORY / root}", f"--python_out={tmp_path}", schema)
     next(tmp_path.rglob("mesos_pb2.py")).rename(tmp_path / "own.py")
     imports = {"own": "import own", "pb": "from mesos.interface import mesos_pb2 as pb"}
     check = "print(pb.TaskID.FromString(own.TaskID(value='t').SerializeToString()).value)"
