@@ -230,8 +230,7 @@ def test_an_isolator_needs_no_force_without_an_agent_and_gets_its_namespaces(tmp
 
 @long
 def test_an_isolator_with_the_default_message_limit_passes_the_large_recovery_with_a_warning(tmp_path):
-    plugin = Plugin(tmp_path, "isolator", ["ISOLATOR"], ISOLATOR)
-    plugin.path.write_text(plugin.path.read_text().replace('("grpc.max_receive_message_length", -1)', ""))
+    plugin = Plugin(tmp_path, "isolator", ["ISOLATOR"], ISOLATOR + "    OPTIONS = {}")
     warning, = checks(report(plugin.path, "--force"), result="warning")
     assert (warning["phase"], warning["name"]) == ("recovery", "Recover") and "raise the server's message limit" in warning["message"]
     assert len(plugin.calls("Recover")[-1]["containers"]) == 1000
