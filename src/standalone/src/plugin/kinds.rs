@@ -114,7 +114,7 @@ pub(super) fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
     let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
     match items.len() {
         0 => "none".to_owned(),
-        ..=MAX_LISTED => items.join(", "),
+        1..=MAX_LISTED => items.join(", "),
         all => format!(
             "{} and {} more",
             items[..MAX_LISTED].join(", "),
