@@ -225,6 +225,31 @@ def test_a_mandatory_hook_that_fails_launches_nothing(master_with, agents, sched
     assert not agent.received("RunTaskMessage")
 
 
+def test_an_upgrade_that_loses_both_decorators_does_not_turn_a_mandatory_hook_off(master_with, agents, schedulers, tmp_path):
+    plugin = Plugin(tmp_path, "hook", ["HOOK"], "", {"plugin_mandatory": "true", "plugin_overlap": "true"})
+    master = master_with(plugin)
+    agents(of=master, task_reply="TASK_RUNNING")
+    scheduler = dev(schedulers, of=master).subscribe()
+    offer = scheduler.offers(seconds=SECONDS)[0]
+
+    def launch(name, state):
+        nonlocal offer
+        since = scheduler.mark()
+        scheduler.launch([offer], [task(name, offer)], filters=NO_FILTER)
+        offer = scheduler.offers(since, SECONDS)[0]
+        return scheduler.update(name, state, seconds=SECONDS).get("message")
+
+    launch("unchecked", "TASK_RUNNING")
+    master.until(lambda: "The mandatory hook 'hook' checks no launch" in master.log(), SECONDS, "warns")
+    plugin.replace('def DecorateLaunchLabels(request, context): return dict(rejection="")', master)
+    assert launch("rejected", "TASK_ERROR") == "Hook 'hook' rejected task 'rejected'"
+    plugin.replace("", master)
+    for name in ("first", "second"):
+        assert "implements neither" in launch(name, "TASK_DROPPED")
+    plugin.replace("def DecorateLaunchResources(request, context): pass", master)
+    launch("checked", "TASK_RUNNING")
+
+
 class Site:
     """A master with one hook, a real agent, and a framework."""
 

@@ -1,7 +1,7 @@
 //! `--hooks`: the calls to the plug-ins. [`master_core::hooks`] decides their order and merges the answers.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
 
 use daemon::modules::{COMMAND_HOOK, DOCKERCFG_REMOVER, Named, is_instance_of};
@@ -25,6 +25,9 @@ const MAX_REJECTION: usize = 1024;
 
 /// How many lost agents may be queued for one module.
 const MAX_LOST_AGENTS: usize = 100_000;
+
+/// Matches no process.
+const UNKNOWN_GENERATION: u64 = u64::MAX;
 
 fn names(flag: Option<&str>) -> impl Iterator<Item = &str> {
     flag.unwrap_or_default()
@@ -58,8 +61,10 @@ pub(crate) fn errors(flag: Option<&str>, modules: &Named) -> Vec<String> {
 struct Hook<Q, A> {
     plugin: Plugin,
     method: Method<Q, A>,
-    /// The generation of the program that does not implement it, or 0.
+    /// The generation of the program that does not implement it, or 0 after a response.
     missing_in: AtomicU64,
+    /// Whether any process has implemented it.
+    has_responded: AtomicBool,
 }
 
 impl<Q: Message, A: Message + Default> Hook<Q, A> {
@@ -68,7 +73,16 @@ impl<Q: Message, A: Message + Default> Hook<Q, A> {
             plugin: plugin.clone(),
             method,
             missing_in: AtomicU64::new(0),
+            has_responded: AtomicBool::new(false),
         }
+    }
+
+    fn is_missing(&self) -> bool {
+        self.missing_in.load(Ordering::Relaxed) != 0
+    }
+
+    fn has_responded(&self) -> bool {
+        self.has_responded.load(Ordering::Relaxed)
     }
 
     /// Returns the empty response if the program lacks this hook, and does not call it again until it restarts.
@@ -81,12 +95,15 @@ impl<Q: Message, A: Message + Default> Hook<Q, A> {
             .plugin
             .call_optional(self.method, &request(), DEADLINE)
             .await?;
-        Ok(response.unwrap_or_else(|| {
-            let generation = generation.or_else(|| self.plugin.generation());
-            self.missing_in
-                .store(generation.unwrap_or(0), Ordering::Relaxed);
-            A::default()
-        }))
+        let missing_in = if response.is_some() {
+            self.has_responded.store(true, Ordering::Relaxed);
+            0
+        } else {
+            // The current generation would be wrong: an upgrade that adds the hook may have ended during the call.
+            generation.unwrap_or(UNKNOWN_GENERATION)
+        };
+        self.missing_in.store(missing_in, Ordering::Relaxed);
+        Ok(response.unwrap_or_default())
     }
 }
 
@@ -101,6 +118,7 @@ struct Module {
     resources: Hook<LaunchResourcesRequest, plugins::v1::LaunchResourcesResponse>,
     labels: Hook<LaunchLabelsRequest, plugins::v1::LaunchLabelsResponse>,
     lost_agents: mpsc::Sender<Box<SlaveInfo>>,
+    no_decorator_warning: Once,
 }
 
 impl Module {
@@ -111,8 +129,29 @@ impl Module {
             resources: Hook::new(&plugin, DECORATE_LAUNCH_RESOURCES),
             labels: Hook::new(&plugin, DECORATE_LAUNCH_LABELS),
             lost_agents,
+            no_decorator_warning: Once::new(),
             plugin,
         }
+    }
+
+    /// An upgrade that loses both decorators must not turn a mandatory rule off. A module that never had one may be meant for agents.
+    fn check_decorators(&self) -> Result<(), Error> {
+        if !(self.plugin.is_mandatory() && self.resources.is_missing() && self.labels.is_missing())
+        {
+            return Ok(());
+        }
+        const NEITHER: &str = "implements neither DecorateLaunchResources nor DecorateLaunchLabels";
+        if self.resources.has_responded() || self.labels.has_responded() {
+            let why = format_args!("its program {NEITHER}, but an earlier version did");
+            return Err(self.plugin.invalid(why));
+        }
+        self.no_decorator_warning.call_once(|| {
+            let name = self.plugin.name();
+            tracing::warn!(
+                "The mandatory hook '{name}' checks no launch on the master: it {NEITHER}"
+            );
+        });
+        Ok(())
     }
 
     async fn decorate(&self, launch: &LaunchHooks, call: HookCall<'_>) -> Result<Verdict, Error> {
@@ -144,6 +183,7 @@ impl Module {
                     agent: reinterpret(&launch.agent),
                 };
                 let response = self.labels.call(request).await?;
+                self.check_decorators()?;
                 let labels = response.labels.as_ref().map(reinterpret);
                 (labels.map(HookAnswer::Labels), response.rejection)
             }
