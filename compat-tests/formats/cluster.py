@@ -175,5 +175,6 @@ def make(machine: Machine) -> dict[str, Any]:
     eventually(lambda: not any(pending(draining.work_dir).values()), 20, "those of the agent that drains, too")
     facts.update(agents=ids, frameworks={"tasks": tasks.framework, "driver": driver.framework, "lingers": lingers.framework},
                  registry={path: http.get_json(master, path) for path in REGISTRY}, known=known(agent.address),
+                 registry_id=eventually(lambda: http.get_json(master, "/replica/identity")["id"], 20, "the registry has an ID"),
                  reserved=next(s for s in http.get_json(master, "/slaves")["slaves"] if s["id"] == ids["agent"])["reserved_resources_full"])
     return facts

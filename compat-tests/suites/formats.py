@@ -97,6 +97,11 @@ def test_the_registry_says_what_it_said(sample, path):
     assert found == expected
 
 
+def test_the_registry_keeps_its_id_or_gets_one(sample):
+    found = eventually(lambda: http.get_json(sample.master, "/replica/identity")["id"], 30, "the registry has an ID")
+    assert found == sample.about.get("registry_id", found)
+
+
 def test_agents_have_their_ids(sample):
     assert sample.registered() == {name: sample.about["agents"][name] for name in sample.agents}
 
@@ -144,7 +149,11 @@ def test_an_agent_that_drained_is_drained_when_its_last_task_has_ended(sample):
     eventually(lambda: not list(sample.machine.directory.glob("draining/work/meta/slaves/*/drain.config")), 10, "the agent, too")
 
 
-@pytest.fixture(scope="module", params=FORMATS)
+def formats_with(name):
+    return [format for format in FORMATS if (pathlib.Path(clusters.__file__).parent / format / f"{name}.json").exists()]
+
+
+@pytest.fixture(scope="module", params=formats_with("containers"))
 def containers(request, opened):
     """The sample `containers`, opened, with a framework that is back."""
     if boxes.why_not():
@@ -197,10 +206,6 @@ def test_images_and_volumes_are_of_use_to_new_tasks(containers):
     assert {end["state"] for end in ends.values()} == {"TASK_FINISHED"}, ends
 
 
-def formats_with(name):
-    return [format for format in FORMATS if (pathlib.Path(clusters.__file__).parent / format / f"{name}.json").exists()]
-
-
 def returned(machine, about, start_agent):
     """Starts the daemons of a sample, and waits until its framework has heard of the end of each task."""
     scheduler = V1Scheduler(machine.master().address, **about["framework"]).subscribe()
@@ -244,7 +249,7 @@ def restricted(request, opened):
 
 
 def test_the_access_sample_holds_references_and_attributes_but_no_secret(opened):
-    machine, _ = opened(FORMATS[-1], "access")
+    machine, _ = opened(formats_with("access")[-1], "access")
     paths = [path for part in ("run", "work", "store") for path in machine.path(boxes.AGENT / part).rglob("*") if not path.is_symlink()]
     for name in ("launch_info", "volume.state"):
         contents = [path.read_bytes() for path in paths if path.name == name]
