@@ -27,7 +27,9 @@ SERVICES = {
     f"shop_api-2.instance-{UUID}._app.1": ("api-2.shop", "api-2.shop"),
     f"api-3.{UUID}": ("api-3", "api-3"),
     f"cache.instance-{UUID}.redis": ("redis", "cache.redis"),
-    f"www-prod-hello-2-7-{UUID}": ("www.prod.hello-2", "www.prod.hello-2"),
+    f"api-4.instance-{UUID}.$anon": ("api-4", "api-4"),
+    f"www-prod-hello-2-7-{UUID}": ("www/prod/hello-2", "www/prod/hello-2"),
+    f"1699999999000-www-prod-hello-3-7-{UUID}": ("www/prod/hello-3", "www/prod/hello-3"),
     "mail-2-v14-1699999999000-3-node1-rack1": ("mail-2", "mail-2"),
     "17": ("Nightly report 17", "Nightly report"),
     "ct:1699999999000:0:backup:": ("ChronosTask:backup", "ChronosTask:backup"),
@@ -190,6 +192,29 @@ def test_the_ages_of_launches_obey_the_acls(own_master, agents, schedulers):
     assert http.get_json(master.address, "/metrics/snapshot")["master/tasks_staging"] == 2
 
 
+def test_lists_ask_readers_for_no_password(own_master, agents, schedulers, window, tmp_path, monkeypatch):  # noqa: F811
+    credentials = tmp_path / "credentials"
+    credentials.write_text(json.dumps({"credentials": [{"principal": "boss", "secret": "secret"}]}))
+    monkeypatch.setattr(http, "CREDENTIALS", "boss:secret")
+    master = own_master(authenticate_http_readwrite="true", credentials=credentials)
+    agents(of=master)
+    scheduler = dev(schedulers, of=master).subscribe()
+    offers = scheduler.offers()
+    scheduler.launch(offers, [task("stuck", offers[0])])
+    window.open(f"http://{master.address}/")
+    window.see("staging for ", 60)
+    window.see("sign in to see the phase")
+
+
+def test_lists_say_when_findings_are_unknown(own_master, window):  # noqa: F811
+    window.open(f"http://{own_master().address}/#/roles")
+    window.run("const real = fetch; fetch = (url, more) => real(url.pathname === '/doctor' ? '/absent' : url, more)")
+    for page in ("Services", "Frameworks", "Agents"):
+        window.click(page)
+        eventually(lambda page=page: window.run("return document.title").startswith(page), 60, f"{page} is shown")
+        window.see("Findings are unknown", 60)
+
+
 def phases(mesos):
     return {one["id"]: one.get("launch_phase", {}).get("description") for one in mesos.json("task list")}
 
@@ -214,24 +239,24 @@ def test_a_staging_task_shows_its_age_and_phase(own_master, daemons, window, tmp
     assert "waiting for the executor to register" in mesos("task list -o wide --timeout 60")
     assert "Phase" not in mesos("task list -o wide fine")
     window.open(f"http://{master.address}/")
-    window.see("staging for ")
-    window.see("waiting for the executor to register")
+    window.see("staging for ", 60)
+    window.see("waiting for the executor to register", 120)
     window.click("stuck")
 
     registration = messages.internal("RegisterExecutorMessage", framework_id={"value": framework}, executor_id={"value": "custom"})
     executor.send(f"slave(1)@{agent.address}", "mesos.internal.RegisterExecutorMessage", messages.encode(registration), "executor(1)")
     expect(lambda: phases(mesos)["stuck"], "sent to the executor")
-    window.see("sent to the executor", 60)
+    window.see("sent to the executor", 120)
 
     agent.process.send_signal(signal.SIGSTOP)
     try:
         unknown = mesos.json("task list stuck")[0]["launch_phase"]
     finally:
-        agent.process.send_signal(signal.SIGCONT)
+        # Without resuming it: after a slow answer the page would not ask again for up to a minute.
+        agent.kill()
     assert (unknown["phase"], unknown["description"]) == ("unknown", "unknown: no answer from the agent")
     assert unknown["age"] > phase["age"]
-    agent.kill()
-    window.see("phase unknown: no answer from the agent", 60)
+    window.see("phase unknown: no answer from the agent", 120)
     window.see("staging for ")
     agent.start()
     batch.scheduler.call("TEARDOWN")

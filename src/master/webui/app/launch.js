@@ -1,13 +1,13 @@
 // What the launch of a task is waiting for, and where it spent its time, as its agent tells.
 import { fromAgent, master } from './api.js'
-import { agents, registeredAgent } from './cluster.js'
+import { agents, mayCall, registeredAgent } from './cluster.js'
 import { facts, h, note } from './dom.js'
 import { health, span, state } from './format.js'
 import { taskKey } from './model.js'
 import { want } from './sources.js'
 
 const PHASES = [['queue', 'Queue'], ['fetch', 'Fetch'], ['pull', 'Pull'], ['start', 'Start']]
-const UNKNOWN = { 400: 'the agent does not report it', 403: 'access is denied', 404: 'Apache Mesos agents do not report it' }
+const UNKNOWN = { 400: 'the agent does not report it', 401: 'access is denied', 403: 'access is denied', 404: 'Apache Mesos agents do not report it' }
 
 // A browser opens six connections to the master, and agents that do not answer must not take them all.
 const PARALLEL = 3
@@ -31,6 +31,8 @@ async function readPhases(agent) {
 function phaseOf(task) {
   const [agent, key, now] = [agents().get(task.slave_id), taskKey(task.framework_id, task.id), Date.now()]
   if (!agent?.pid) return { description: 'phase unknown: the agent is not registered' }
+  // The master's proxy needs the password of the operator API, and a list must not make the browser ask for it.
+  if (!mayCall()) return { description: 'sign in to see the phase' }
   const source = want(`phases ${agent.id}`, () => readPhases(agent))
   const { value, error } = source
   if (error) return { description: `phase unknown: ${UNKNOWN[error.status] ?? 'no answer from the agent'}` }

@@ -2,7 +2,7 @@
 import { tearDown } from '../actions.js'
 import { model } from '../cluster.js'
 import { frameworkColumn, taskTable } from '../columns.js'
-import { findingColumn, findingsAbout } from '../doctor.js'
+import { findingColumn, findingsAbout, findingsNote } from '../doctor.js'
 import { button, facts, foreignLink, link, note, section, tools } from '../dom.js'
 import { explanation } from '../explain.js'
 import { resources, rolesOf, span, tally, when } from '../format.js'
@@ -31,6 +31,7 @@ export function frameworks() {
     table('frameworks', [...who, { name: 'State', value: life }, { name: 'Tasks', kind: 'number', value: (f) => running.get(f.id) ?? 0 },
       held('Allocated', 'used_resources'), held('Offered', 'offered_resources'),
       findingColumn(ownerOf, (f) => f.id, (f, name) => link(['frameworks', f.id], name))], all.filter((f) => !f.unregistered_time)),
+    note(findingsNote()),
     section('Completed frameworks', table('completed', [...who, time('Registered', 'registered_time'), time('Ended', 'unregistered_time')],
       all.filter((f) => f.unregistered_time), { sort: '-Ended' })),
   ] }

@@ -2,7 +2,7 @@
 import { stateBar, stateOf } from '../bars.js'
 import { model } from '../cluster.js'
 import { frameworkColumn, frameworkLink, taskTable } from '../columns.js'
-import { findingColumn, findingsAbout } from '../doctor.js'
+import { findingColumn, findingsAbout, findingsNote } from '../doctor.js'
 import { facts, link, note, section } from '../dom.js'
 import { tally, when } from '../format.js'
 import { isActive, taskKey } from '../model.js'
@@ -49,7 +49,8 @@ export function services() {
     findingColumn(ofFinding, (g) => g.key, to),
     { name: 'Changed', value: (g) => g.changed, show: (g) => when(g.changed) },
   ]
-  return { title: 'Services', body: [controls(choice), table('services', columns, groups, { sort: '-States', then: 'Service', empty: 'No service has such tasks' })] }
+  return { title: 'Services', body: [controls(choice), table('services', columns, groups, { sort: '-States', then: 'Service', empty: 'No service has such tasks' }),
+    note(findingsNote())] }
 }
 
 export function service({ framework, service: name }) {
