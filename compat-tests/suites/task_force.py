@@ -159,11 +159,24 @@ def test_a_task_that_joins_the_executor_while_the_question_is_open_stops_the_kil
         assert "This also ends 1 other task: 'c2'." in terminal.wait("Continue?")
         shop.start_custom("c3")
         terminal.type("y\r")
-        assert "has 3 tasks, more than were confirmed" in terminal.wait("(2) 1>")
+        assert "More tasks would end than were confirmed: 'c3'" in terminal.wait("(2) 1>")
         terminal.commands += 1
         assert [shop.state(name) for name in ("c1", "c2", "c3")] == ["TASK_RUNNING"] * 3
         terminal.run("mesos task kill c1 --force", reply=("Continue?", "y\r"))
     assert {end[0] for end in shop.ends("c1", "c2", "c3")} == {"TASK_KILLED"}
+
+
+def test_a_task_that_acls_hide_is_not_ended_unnamed(daemons, agents, schedulers, tmp_path):
+    acls = {"view_tasks": [{"principals": {"type": "NONE"}, "users": {"values": ["secret"]}}]}
+    master = daemons(OurMaster({"acls": json.dumps(acls)})).start()
+    agent, scheduler = agents(of=master), dev(schedulers, of=master).subscribe()
+    (offer,) = scheduler.offers()
+    tasks = [task(name, offer) | {"task_id": {"value": name}, "command": {"value": "true", "user": name}} for name in ("open", "secret")]
+    scheduler.accept([offer], [{"type": "LAUNCH_GROUP", "launch_group": group(scheduler, offer, task_group={"tasks": tasks})}])
+    agent.wait("RunTaskGroupMessage")
+    mesos = Mesos(tmp_path, master.address)
+    eventually(lambda: [one["id"] for one in http.get_json(master.address, "/tasks")["tasks"]] == ["open"])
+    assert "has 2 tasks, more than were confirmed" in mesos("task kill open --force --yes", status=1)
 
 
 def test_a_forced_kill_is_authorized_and_audited(daemons, agents, schedulers, tmp_path, monkeypatch):

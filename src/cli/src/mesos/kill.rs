@@ -100,6 +100,9 @@ impl Kill {
         if !running.is_empty() && !self.confirm(&running, &others, &snapshot, cluster.format)? {
             return Ok(());
         }
+        if self.force && !self.preview.yes && !running.is_empty() {
+            force::check_unchanged(&running, &others, &cluster.snapshot().await?)?;
+        }
         let mut report = Report {
             format: cluster.format,
             lines: Vec::new(),
@@ -200,8 +203,7 @@ impl Kill {
         );
         if self.force {
             form.push("force=true".to_owned());
-        }
-        if self.force && !self.preview.yes {
+            // Also with --yes: ACLs may hide some of the executor's tasks from this user.
             form.push(format!(
                 "max_tasks={}",
                 force::ending_with(task, snapshot).count()

@@ -1,6 +1,7 @@
 //! `mesos task kill --force`: which tasks end with the chosen ones.
 
 use super::is_same;
+use crate::mesos::Failure;
 use crate::mesos::cluster::Snapshot;
 use crate::mesos::model::Task;
 use crate::mesos::names::Named as _;
@@ -26,6 +27,19 @@ pub fn others<'a>(chosen: &[&Task], snapshot: &'a Snapshot) -> Vec<&'a Task> {
     let mut others: Vec<_> = snapshot.tasks.iter().filter(is_other).collect();
     others.sort_by_key(|task| &task.id);
     others
+}
+
+/// Fails if tasks have joined the executors while the question was open. The master only counts them.
+pub fn check_unchanged(chosen: &[&Task], named: &[&Task], now: &Snapshot) -> Result<(), Failure> {
+    let mut joined = others(chosen, now);
+    joined.retain(|task| !named.iter().any(|one| is_same(one, task)));
+    if joined.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::new(format!(
+        "More tasks would end than were confirmed: {}. Nothing was changed",
+        names(&joined)
+    )))
 }
 
 fn names(tasks: &[&Task]) -> String {
