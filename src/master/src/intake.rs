@@ -73,12 +73,15 @@ fn identified(arrival: Arrival, charge: Charge, authenticator: &Authenticator) -
     }
 }
 
+/// While this many inputs wait for the loop, failed authentications are only logged.
+const BUSY: usize = 1000;
+
 /// Forwards what arrives in `mailbox` until the process is terminated or the loop has ended.
 pub fn forward(node: &Node, mut mailbox: Mailbox, shell: Handle, authenticator: Authenticator) {
     let observed = shell.clone();
     authenticator.on_failure(move |peer, why| {
-        // Drivers authenticate too.
-        if peer.id.starts_with("slave") {
+        // Drivers authenticate too. Anybody can fail at will, and these events are not charged to a budget.
+        if peer.id.starts_with("slave") && observed.waiting() < BUSY {
             let event = Event::AgentNotAuthenticated { pid: pid_of(peer), reason: format!("its authentication failed: {why}") };
             observed.deliver(Source::Process(pid_of(peer)), PeerInput::Event(event));
         }
