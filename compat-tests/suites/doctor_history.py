@@ -119,10 +119,13 @@ def test_a_drain_and_a_kill_within_a_long_grace_period_cause_no_alarm(site):
     for host in site.host, site.other:
         site.shop.start_on(host, host, slow, kill_policy={"grace_period": {"nanoseconds": 90 * 10**9}})
     site.mesos("agent drain --yes", site.host)
+    site.agent("patient")
+    site.shop.start_on("patient", "no-policy", slow)
+    site.mesos("agent drain --yes --max-grace-period 10m patient")
     site.shop.scheduler.call("KILL", kill={"task_id": {"value": site.other}})
     assert eventually(lambda: site.mesos.json("task show", site.other)["kill"])["overdue"] is False
     never(lambda: alarms(site), 50, interval=1)
-    site.shop.wait([site.host, site.other])
+    site.shop.wait([site.host, site.other, "no-policy"])
     assert alarms(site) == []
 
 

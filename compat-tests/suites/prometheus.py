@@ -144,7 +144,8 @@ def test_alerts_fire_for_trouble_that_lasts(tmp_path: Path) -> None:
         case("MesosSeveralLeaders", {'mesos_master_elected{instance="a"}': rises, 'mesos_master_elected{instance="b"}': "1+0x16"}),
         case("MesosAgentsUnreachable", {"mesos_master_slave_unreachable_completed": rises}),
         case("MesosAgentsInTrouble", {'mesos_master_findings{finding="launches_failing"}': rises}),
-        case("MesosFrameworkDisconnected", {'mesos_master_findings{finding="frameworks_disconnected"}': rises}),
+        # A scheduler's restart at minute 5 pages nobody.
+        case("MesosFrameworkDisconnected", {'mesos_master_findings{finding="frameworks_disconnected"}': "0+0x3 1 1 0 1+0x9"}),
         case("MesosWorkOverdue", {'mesos_master_findings{finding="kills_overdue"}': rises}),
         case("MesosMasterBehind", {'mesos_master_findings{finding="master_behind"}': rises}),
         case("MesosPluginFailing", {"mesos_plugins_failing": rises}),

@@ -75,6 +75,7 @@ groups:
           summary: "{{ $value }} agents have the finding {{ $labels.finding }}. Run mesos doctor."
       - alert: MesosFrameworkDisconnected
         expr: mesos_master_findings{finding="frameworks_disconnected"} > 0
+        for: 2m
         labels: {severity: critical}
         annotations:
           summary: "A scheduler with running tasks is disconnected. mesos doctor shows when its tasks are killed."

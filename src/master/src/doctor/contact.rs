@@ -49,7 +49,8 @@ pub(super) fn refused(report: &mut Report, scene: &Scene<'_>) {
         "The master refuses agents.",
         evidence,
         "A refused peer can claim any name, so first check that the machine is yours. Then fix the cause in its flags or credential, \
-         or in the masters'. Keep its work directory. The master's log has the details.",
+         or in the masters', and keep its work directory. A machine that is down for maintenance is refused until it is brought up, \
+         and an agent that was marked gone needs a new ID (docs/operate/agents.md). The master's log has the details.",
     );
 }
 

@@ -15,15 +15,21 @@ const RESUBSCRIPTION_SECONDS: f64 = 600.0;
 /// A deadline is near from this many seconds before it.
 const NEAR_SECONDS: f64 = 900.0;
 
+/// The end of a sentence about a framework that has not found a leader that was elected `away` seconds ago.
+fn unsubscribed(away: f64) -> Option<String> {
+    (away >= RESUBSCRIPTION_SECONDS).then(|| {
+        format!(
+            "has not subscribed in the {} since this leader's election, so nothing manages",
+            span(away)
+        )
+    })
+}
+
 /// For a framework that has been away for too long: the seconds until it is removed, and the end of a sentence about it.
 fn absence(scene: &Scene<'_>, framework: &Framework) -> Option<(f64, String)> {
     let Some(deadline) = framework.failover_deadline else {
         let away = scene.time() - scene.state.elected_time?.as_secs_f64();
-        let text = format!(
-            "has not subscribed in the {} since this leader's election, so nothing manages",
-            span(away)
-        );
-        return (away >= RESUBSCRIPTION_SECONDS).then_some((f64::INFINITY, text));
+        return Some((f64::INFINITY, unsubscribed(away)?));
     };
     let (timeout, left) = (
         framework.info.failover_timeout(),
@@ -107,4 +113,15 @@ pub(super) fn maintenance(report: &mut Report, scene: &Scene<'_>) {
         evidence,
         "Have the frameworks move these tasks before you take the machine down, or postpone the window with 'mesos maintenance schedule'.",
     );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::unsubscribed;
+
+    #[test]
+    fn a_scheduler_has_ten_minutes_to_find_a_new_leader() {
+        assert_eq!(unsubscribed(599.0), None);
+        assert!(unsubscribed(600.0).is_some_and(|text| text.contains("in the 10 minutes since")));
+    }
 }

@@ -201,7 +201,8 @@ pub(super) fn launches(report: &mut Report, scene: &Scene<'_>) {
         Warning,
         "Launches fail on these agents, which keep attracting tasks.",
         evidence,
-        "'mesos agent deactivate AGENT' stops new launches there and leaves its tasks running. Then run 'mesos task show TASK' and read the agent's log.",
+        "Run 'mesos task show TASK' and read the agent's log. If many agents are named, look for what they share, such as a registry. \
+         If tasks start on other agents, 'mesos agent deactivate AGENT' stops new launches on this one and leaves its tasks running.",
     );
 }
 
@@ -227,14 +228,18 @@ fn is_routine(reason: Reason) -> bool {
     )
 }
 
-fn crash<'a>(framework: &'a Framework, task: &'a Task, now: f64) -> Option<Failure<'a>> {
-    let status = recent_end(task, now)?;
-    let crashed = match task.state {
-        TaskState::TaskFailed => true,
+/// Whether a terminal status speaks against the task.
+fn is_crash(status: &TaskStatus) -> bool {
+    match status.state() {
+        TaskState::TaskFailed => !is_routine(status.reason()),
         TaskState::TaskKilled => status.healthy == Some(false),
         _ => status.source() != Source::Master && !is_routine(status.reason()),
-    };
-    crashed.then_some(Failure {
+    }
+}
+
+fn crash<'a>(framework: &'a Framework, task: &'a Task, now: f64) -> Option<Failure<'a>> {
+    let status = recent_end(task, now)?;
+    is_crash(&status).then_some(Failure {
         framework,
         task,
         status,
@@ -299,4 +304,49 @@ pub(super) fn crash_loops(report: &mut Report, scene: &Scene<'_>) {
         evidence,
         "Run 'mesos task show TASK' for the reason and the end of stderr.",
     );
+}
+
+#[cfg(test)]
+mod tests {
+    use TaskState::{TaskDropped, TaskFailed, TaskKilled, TaskLost};
+
+    use super::*;
+
+    fn status(state: TaskState, source: Source, reason: Reason) -> TaskStatus {
+        TaskStatus {
+            state: state as i32,
+            source: Some(source as i32),
+            reason: Some(reason as i32),
+            ..TaskStatus::default()
+        }
+    }
+
+    #[test]
+    fn tasks_that_their_agent_drops_or_loses_count_as_crashes_unless_that_is_routine() {
+        for state in [TaskDropped, TaskLost, TaskFailed] {
+            let by_agent = |reason| is_crash(&status(state, Source::Slave, reason));
+            assert!(
+                by_agent(Reason::ExecutorTerminated) && by_agent(Reason::GcError),
+                "{state:?}"
+            );
+            assert!(
+                !by_agent(Reason::SlaveDraining) && !by_agent(Reason::SlaveRestarted),
+                "{state:?}"
+            );
+        }
+        for state in [TaskDropped, TaskLost] {
+            assert!(
+                !is_crash(&status(state, Source::Master, Reason::SlaveRemoved)),
+                "{state:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_killed_task_has_crashed_only_if_it_was_unhealthy() {
+        let mut killed = status(TaskKilled, Source::Slave, Reason::ExecutorTerminated);
+        assert!(!is_crash(&killed));
+        killed.healthy = Some(false);
+        assert!(is_crash(&killed));
+    }
 }

@@ -51,25 +51,62 @@ fn about(framework: &Framework, task: &Task, agent: &Agent, text: &str) -> Evide
     Object::task(task).with(format!("task {} of {framework} on {host} {text}", task.id))
 }
 
-/// The longest time that the task may take to end after a kill without a policy. `default` is its agent's.
-fn grace_period(framework: &Framework, task: &Task, default: Option<f64>) -> f64 {
-    let policy = task.fields().message(number::KILL_POLICY);
-    let own = policy.and_then(|policy| policy.decode::<KillPolicy>().grace_period);
-    let of_executor = || {
-        let executor = framework
-            .executors
-            .get(&task.agent_id)?
-            .get(task.executor_id()?)?;
-        executor.shutdown_grace_period
-    };
-    let named = own.or_else(of_executor).map(seconds);
-    named.or(default).unwrap_or(UNKNOWN_GRACE_SECONDS)
+/// How long a task may take to end, in seconds.
+#[derive(Clone, Copy)]
+struct Grace {
+    /// From its kill policy.
+    own: Option<f64>,
+    /// From its executor or its agent.
+    fallback: f64,
+    /// The `max_grace_period` of its agent's drain.
+    drain: Option<f64>,
+}
+
+impl Grace {
+    /// `default` is the agent's period.
+    fn of(framework: &Framework, task: &Task, agent: Option<&Agent>, default: Option<f64>) -> Self {
+        let policy = task.fields().message(number::KILL_POLICY);
+        let own = policy.and_then(|policy| policy.decode::<KillPolicy>().grace_period);
+        let of_executor = || {
+            let executor = framework
+                .executors
+                .get(&task.agent_id)?
+                .get(task.executor_id()?)?;
+            executor.shutdown_grace_period.map(seconds)
+        };
+        let drain = agent.and_then(|agent| agent.drain_info?.config.max_grace_period);
+        Self {
+            own: own.map(seconds),
+            fallback: of_executor().or(default).unwrap_or(UNKNOWN_GRACE_SECONDS),
+            drain: drain.map(seconds),
+        }
+    }
+
+    /// A drain gives all of its maximum to a task that has no period of its own.
+    fn in_drain(self) -> f64 {
+        let named = self.own.into_iter().chain(self.drain).reduce(f64::min);
+        named.unwrap_or(self.fallback)
+    }
+
+    /// After a kill that named no period, and that may have been the drain's.
+    fn after_kill(self) -> f64 {
+        self.own.unwrap_or(self.fallback).max(self.in_drain())
+    }
+
+    /// When a kill is overdue. An agent that returns is sent it again, without a period, and may not have had it before.
+    fn due(self, began: f64, named_end: Option<f64>, agent_returned: Option<f64>) -> f64 {
+        let first = named_end.unwrap_or(began + self.after_kill());
+        let again = agent_returned.filter(|returned| *returned > began);
+        let again = again.map(|returned| returned + self.after_kill());
+        again.map_or(first, |again| again.max(first)) + MARGIN_SECONDS
+    }
 }
 
 /// When the kill of a live task began, and when it is overdue, in seconds since 1970.
 pub(crate) fn kill_times(
     framework: &Framework,
     task: &Task,
+    agent: Option<&Agent>,
     default_grace: Option<f64>,
 ) -> Option<(f64, f64)> {
     let (began, grace_ends) = match task.kill.as_deref() {
@@ -81,11 +118,13 @@ pub(crate) fn kill_times(
         }
         None => return None,
     };
-    let end = grace_ends.map_or_else(
-        || began + grace_period(framework, task, default_grace),
-        |end| end.as_secs_f64(),
+    let returned = agent.and_then(|agent| agent.reregistered_time);
+    let due = Grace::of(framework, task, agent, default_grace).due(
+        began,
+        grace_ends.map(|end| end.as_secs_f64()),
+        returned.map(|time| time.as_secs_f64()),
     );
-    Some((began, end + MARGIN_SECONDS))
+    Some((began, due))
 }
 
 pub(super) fn kills(report: &mut Report, scene: &Scene<'_>) {
@@ -94,8 +133,8 @@ pub(super) fn kills(report: &mut Report, scene: &Scene<'_>) {
     });
     let evidence = dying.filter_map(|(framework, task, agent)| {
         let default = scene.vitals(agent).and_then(|vitals| vitals.grace_period);
-        let (began, _) =
-            kill_times(framework, task, default).filter(|(_, due)| scene.time() > *due)?;
+        let (began, _) = kill_times(framework, task, Some(agent), default)
+            .filter(|(_, due)| scene.time() > *due)?;
         let text = format!(
             "is still {} {} after it was killed",
             task.state.as_str_name(),
@@ -134,6 +173,11 @@ fn launch_state(scene: &Scene<'_>, task: &Task, agent: &Agent, began: f64) -> (b
     }
 }
 
+/// A launch that is not known to be stuck may be downloading.
+fn is_launch_overdue(age: f64, stuck: bool) -> bool {
+    age >= if stuck { STEP_SECONDS } else { LAUNCH_SECONDS }
+}
+
 pub(super) fn launches(report: &mut Report, scene: &Scene<'_>) {
     let starting = tasks(scene, |task| {
         matches!(task.state, TaskState::TaskStaging | TaskState::TaskStarting)
@@ -148,7 +192,7 @@ pub(super) fn launches(report: &mut Report, scene: &Scene<'_>) {
             task.state.as_str_name(),
             span(age)
         );
-        (stuck || age >= LAUNCH_SECONDS).then(|| about(framework, task, agent, &text))
+        is_launch_overdue(age, stuck).then(|| about(framework, task, agent, &text))
     });
     report.add(
         "launches_overdue",
@@ -160,16 +204,10 @@ pub(super) fn launches(report: &mut Report, scene: &Scene<'_>) {
 }
 
 /// What a drain is still waiting for, `age` seconds after its start, if nothing is within its grace period any more.
-fn obstacles(
-    scene: &Scene<'_>,
-    agent: &Agent,
-    age: f64,
-    limit: Option<f64>,
-) -> Option<Vec<String>> {
+fn obstacles(scene: &Scene<'_>, agent: &Agent, age: f64) -> Option<Vec<String>> {
     let default = scene.vitals(agent).and_then(|vitals| vitals.grace_period);
     let is_late = |framework: &Framework, task: &Task| {
-        let grace = grace_period(framework, task, default).min(limit.unwrap_or(f64::INFINITY));
-        age > grace + MARGIN_SECONDS
+        age > Grace::of(framework, task, Some(agent), default).in_drain() + MARGIN_SECONDS
     };
     let (mut obstacles, mut waits) = (Vec::new(), false);
     for (id, tasks) in &agent.tasks {
@@ -215,7 +253,7 @@ pub(super) fn drains(report: &mut Report, scene: &Scene<'_>) {
         .values()
         .filter(|agent| agent.connected)
         .filter_map(|agent| {
-            let drain = agent
+            agent
                 .drain_info
                 .filter(|info| info.state() == DrainState::Draining)?;
             // An agent that registers again is sent the drain again, and may not have had it before.
@@ -225,12 +263,7 @@ pub(super) fn drains(report: &mut Report, scene: &Scene<'_>) {
                 Some(agent.registered_time),
             ];
             let age = scene.time() - starts.into_iter().max()??.as_secs_f64();
-            let obstacles = obstacles(
-                scene,
-                agent,
-                age,
-                drain.config.max_grace_period.map(seconds),
-            )?;
+            let obstacles = obstacles(scene, agent, age)?;
             let (first, rest) = obstacles.split_first()?;
             let more = if rest.is_empty() {
                 String::new()
@@ -252,4 +285,58 @@ pub(super) fn drains(report: &mut Report, scene: &Scene<'_>) {
         "Do not stop the machine yet. A framework must be connected to acknowledge. For a task that does not end, read its executor's stderr; \
          'mesos task kill --force TASK' destroys its container without a clean shutdown.",
     );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn grace(own: Option<f64>, drain: Option<f64>) -> Grace {
+        Grace {
+            own,
+            fallback: 5.0,
+            drain,
+        }
+    }
+
+    #[test]
+    fn a_drain_gives_its_maximum_to_a_task_without_a_period_and_caps_the_others() {
+        let cases = [
+            (None, None),
+            (None, Some(600.0)),
+            (None, Some(1.0)),
+            (Some(20.0), Some(600.0)),
+            (Some(900.0), Some(600.0)),
+        ];
+        let graces = cases.map(|(own, drain)| grace(own, drain));
+        assert_eq!(graces.map(Grace::in_drain), [5.0, 600.0, 1.0, 20.0, 600.0]);
+        assert_eq!(
+            graces.map(Grace::after_kill),
+            [5.0, 600.0, 5.0, 20.0, 900.0]
+        );
+    }
+
+    #[test]
+    fn a_kill_that_waited_for_its_agent_counts_from_the_agents_return() {
+        let due = |named_end, returned| grace(Some(20.0), None).due(100.0, named_end, returned);
+        assert_eq!(
+            [
+                due(None, None),
+                due(None, Some(50.0)),
+                due(None, Some(400.0))
+            ],
+            [150.0, 150.0, 450.0]
+        );
+        assert_eq!(
+            [None, Some(400.0)].map(|returned| due(Some(101.0), returned)),
+            [131.0, 450.0]
+        );
+        assert_eq!(due(Some(900.0), Some(400.0)), 930.0);
+    }
+
+    #[test]
+    fn a_launch_that_may_be_downloading_has_ten_minutes() {
+        assert!(!is_launch_overdue(599.0, false) && is_launch_overdue(600.0, false));
+        assert!(!is_launch_overdue(89.0, true) && is_launch_overdue(90.0, true));
+    }
 }

@@ -188,7 +188,8 @@ fn task_command(context: &Context, state: &State, request: &Request) -> Value {
         let command = task.command.as_deref();
         let mut found = json!({ "command": command.filter(|_| may(Action::AccessSandbox)) });
         let live = framework.tasks.contains_key(&id);
-        if let Some((began, due)) = kill_times(framework, task, None).filter(|_| live) {
+        let agent = state.agents.get(&task.agent_id).map(|agent| &**agent);
+        if let Some((began, due)) = kill_times(framework, task, agent, None).filter(|_| live) {
             found["kill"] = json!({ "timestamp": began, "overdue": daemon::vitals::time() > due });
         }
         Some(found)
