@@ -11,7 +11,7 @@ from harness.election import path, zookeeper  # noqa: F401
 from harness.ensemble import Ensemble, run, wait_healthy
 from harness.long import long
 from harness.waiting import eventually
-from harness.zookeeper import ElectedMaster, GenuineMaster
+from harness.zookeeper import ElectedMaster, GenuineMaster, closing
 
 pytestmark = [pytest.mark.ours_only("Apache Mesos has no registry ID"), pytest.mark.needs("mesos", "mesos-master")]
 FLAGS = {"registry": "replicated_log", "quorum": 1, "zk_session_timeout": "8secs"}
@@ -51,19 +51,22 @@ def restore(mesos, backup, masters):
         mesos(f"registry restore {backup} --yes --work-dir {master.work_dir}")
 
 
-def test_a_master_on_another_clusters_path_exits_and_both_registries_stay(daemons, url):
+def test_a_master_on_another_clusters_path_exits_and_both_registries_stay(daemons, url, zookeeper, path):  # noqa: F811
     prod, staging = (daemons(ElectedMaster(f"{url}-{name}", FLAGS)).start() for name in ("prod", "staging"))
     of_prod, of_staging = (Mesos(master.directory, master.address) for master in (prod, staging))
     weigh(of_prod, "first")
     weigh(of_staging, "precious")
     assert registry_id(prod) != (own := registry_id(staging))
 
-    assert restart(staging, wait=False, zk=f"{url}-prod").wait_ended(60) == 1
+    assert restart(staging, wait=False, zk=f"{url}-prod", zk_session_timeout="60secs").wait_ended(60) == 1
+    with closing(zookeeper.client()) as client:
+        assert len(client.get_children(f"{path}-prod/log_replicas")) == 1, "the refused master is still listed"
     assert f"belongs to another cluster than the master at {prod.address}" in staging.log()
     assert "The replica of the log votes" not in staging.log()
-    weigh(of_prod, "second")
 
     restart(staging, zk=f"{url}-elsewhere", cluster="renamed")
+    restart(prod)
+    weigh(of_prod, "second")
     assert ("precious" in (kept := weights(of_staging)), "second" in kept, registry_id(staging)) == (True, False, own)
     assert "precious" not in weights(of_prod)
 

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use std::time::Duration;
 
 use libprocess::{Node, Upid};
 use proto::mesos::MasterInfo;
@@ -13,6 +14,9 @@ use tokio::sync::watch;
 use zookeeper::{Group, GroupError, ReplicaGroup};
 
 use crate::doctor::probe;
+
+/// The default session timeout, so that the entry of a killed predecessor at this address expires too.
+const WITHDRAW_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug, Default)]
 pub struct Members {
@@ -34,6 +38,8 @@ pub enum Hold {
     Empty,
     /// The master compares the ID of its registry with those of the others.
     Identity,
+    /// The others have another registry: see [`withdraw`].
+    Foreign,
 }
 
 impl Members {
@@ -99,9 +105,29 @@ pub async fn replicate(log: &Log, group: &ReplicaGroup, membership: &Membership)
         }
         std::future::pending().await
     };
+    let refused = async {
+        let is_refused = |members: &Members| members.held == Some(Hold::Foreign);
+        let _ = membership.subscribe().wait_for(is_refused).await;
+    };
     tokio::select! {
-        error = group.join(log.replica()) => error,
+        error = group.join_until(log.replica(), refused) => error,
         error = follow => error,
+    }
+}
+
+/// Removes this replica from ZooKeeper before the master exits. Otherwise its entry would lead to the master that is restarted
+/// here with the right `--zk`, and a starting master of the other cluster would see a foreign ID and exit.
+pub async fn withdraw(own: &Upid, membership: &Membership) {
+    membership.send_modify(|members| members.held = Some(Hold::Foreign));
+    let mut changes = membership.subscribe();
+    let unlisted = changes.wait_for(|members| !members.replicas.contains(own));
+    if tokio::time::timeout(WITHDRAW_TIMEOUT, unlisted)
+        .await
+        .is_err()
+    {
+        tracing::warn!(
+            "ZooKeeper still lists this master. Wait for --zk_session_timeout before you start it again"
+        );
     }
 }
 

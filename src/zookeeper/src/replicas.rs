@@ -33,13 +33,22 @@ impl ReplicaGroup {
     /// Makes this replica known, and again whenever its membership is lost. Ends with an error only, when the group
     /// is over.
     pub async fn join(&self, replica: &Upid) -> GroupError {
+        self.join_until(replica, std::future::pending()).await
+    }
+
+    /// Like [`ReplicaGroup::join`], but withdraws the replica for good once `leave` completes.
+    pub async fn join_until(&self, replica: &Upid, leave: impl Future<Output = ()>) -> GroupError {
         let data = replica.to_string().into_bytes();
+        let mut leave = std::pin::pin!(leave);
         loop {
             match self.group.join(data.clone(), None).await {
-                Ok(mut joined) => {
-                    joined.lost().await;
-                    tracing::info!("Renewing replica group membership");
-                }
+                Ok(mut joined) => tokio::select! {
+                    _ = joined.lost() => tracing::info!("Renewing replica group membership"),
+                    () = &mut leave => match self.group.cancel(&joined.membership).await {
+                        Ok(_) => std::future::pending().await,
+                        Err(error) => return error,
+                    },
+                },
                 Err(error) => return error,
             }
         }

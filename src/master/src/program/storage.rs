@@ -86,6 +86,7 @@ impl Admission {
             membership::await_room(&self.node, replica, membership).await;
         }
         if let Err(proof) = self.identity.check(replica, membership).await {
+            membership::withdraw(replica, membership).await;
             let _ = inputs.send(Input::Failed(proof.to_string())).await;
             return;
         }
