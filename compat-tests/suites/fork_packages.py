@@ -88,6 +88,15 @@ grep -q clusterd /usr/lib/systemd/system/mesos-agent.service
 """))
 
 
+def test_a_wrapper_that_was_installed_by_hand_is_not_taken_for_clusterds(run):  # noqa: F811
+    run("rpm", """
+rm -rf /etc/mesos* /etc/default/mesos*
+touch /usr/bin/mesos-init-wrapper
+add ours
+test -e /etc/mesos/zk -a ! -e /usr/share/mesos-replaced-clusterd
+""")
+
+
 @long
 def test_apt_which_removes_clusterd_first_changes_no_setting(run):  # noqa: F811
     run("deb", with_clusterd("deb", """

@@ -42,8 +42,8 @@ find usr \( -path usr/include/mesos -o -name mesos.pc -o -path 'usr/lib/*.pth' -
 mv usr/share/zsh/vendor-completions usr/share/zsh/site-functions
 
 %pre
-# On a first installation, the wrapper can only be that of aventer-mesos.
-if [ "$1" -eq 1 ] && [ -e /usr/bin/mesos-init-wrapper ]; then
+# Only aventer-mesos has its daemons beside the wrapper. A wrapper alone may have been installed by hand.
+if [ "$1" -eq 1 ] && [ -e /usr/bin/mesos-init-wrapper ] && [ -f /usr/bin/mesos-agent ] && [ ! -L /usr/bin/mesos-agent ]; then
   mkdir -p -m 700 %{settings}
   mkdir -p %{kept}
   rpm -ql aventer-mesos 2>/dev/null | grep -Ex '/usr/lib(64)?/[^/]*[.](so[.0-9]*|jar)' | grep -v '/libmesos[.]so$' |
