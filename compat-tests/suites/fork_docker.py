@@ -21,6 +21,7 @@ def site(request, tmp_path_factory):
     networks, helpers = tmp_path_factory.mktemp("networks"), tmp_path_factory.mktemp("helpers")
     for name in ("overlay", "bridge"):
         (networks / f"{name}.conf").write_text(json.dumps({"name": name, "type": "bridge"}))
+    (networks / "ignored.conf").write_text(json.dumps({"name": "ignored", "type": "bridge", "ignoredByDockerTasks": True}))
     flags = {"network_cni_plugins_dir": helpers, "network_cni_config_dir": networks}
     if request.param == "clusterd":
         for name in {*Cluster.HELPERS} - {"mesos-docker-executor"}:
@@ -40,10 +41,10 @@ def on(mode, name):
 def test_a_task_that_needs_cni_fails_by_name_and_does_not_start(site):
     before = set(dockerd.docker("ps", "-aq").split())
     message = site.refusal(on("BRIDGE", "overlay"))
-    assert "needs the CNI network 'overlay'" in message and "clusterd" in message
+    assert "needs the CNI network 'overlay'" in message and "clusterd" in message and "ignoredByDockerTasks" in message
     assert set(dockerd.docker("ps", "-aq").split()) <= before
 
 
-@pytest.mark.parametrize("mode, name", [("BRIDGE", "not-cni"), ("USER", "bridge"), ("HOST", "overlay")])
+@pytest.mark.parametrize("mode, name", [("BRIDGE", "not-cni"), ("BRIDGE", "ignored"), ("USER", "bridge"), ("HOST", "overlay")])
 def test_a_task_that_does_not_need_cni_runs(site, mode, name):
     assert site.run("echo ran", on(mode, name)) == "ran\n"

@@ -8,7 +8,8 @@ use crate::run::network;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "The Docker task needs the CNI network '{network}'. Attaching Docker tasks to CNI networks is a feature of clusterd that this \
-     build lacks: use a Docker network (mode USER) or the Mesos containerizer, or remove the name from 'network_infos'"
+     build lacks: use a Docker network (mode USER) or the Mesos containerizer, or remove the name from 'network_infos'. \
+     To run such tasks without it, as Apache Mesos does, add \"ignoredByDockerTasks\": true to the network's configuration"
 )]
 pub struct NeedsCni {
     /// The name in the task's `network_infos`.

@@ -66,12 +66,14 @@ pub fn find(name: &str, directories: &str) -> Option<PathBuf> {
 }
 
 /// Whether one of several directories, with colons between, has the configuration of a single plugin for the network `name`.
-/// clusterd attaches Docker tasks to these networks, and to no others.
+/// clusterd attaches Docker tasks to these networks, and to no others. A configuration with `"ignoredByDockerTasks": true` does
+/// not count: its operator wants such tasks to run without the network, as in Apache Mesos.
 pub fn has_plain_network(name: &str, directories: &str) -> bool {
     let defines = |path: PathBuf| {
         let content = stout::text::decode(&std::fs::read(path).ok()?);
         let Value::Object(fields) = proto::json::parse_value(content.as_bytes()).ok()? else { return None };
-        Some(text(&fields, "name") == Ok(Some(name)) && fields.contains_key("type"))
+        let ignored = matches!(fields.get("ignoredByDockerTasks"), Some(Value::Boolean(true)));
+        Some(text(&fields, "name") == Ok(Some(name)) && fields.contains_key("type") && !ignored)
     };
     let entries = directories.split(':').filter_map(|directory| std::fs::read_dir(directory).ok()).flatten().flatten();
     entries.map(|entry| entry.path()).filter(|path| path.is_file()).any(|path| defines(path) == Some(true))

@@ -50,7 +50,8 @@ pub fn check(launch: &Launch<'_>) -> Vec<Finding> {
             may_fail,
             "docker_cni",
             "clusterd attaches Docker tasks to CNI networks, and this build does not. If theirs is one, move them to a Docker network \
-             or to the Mesos containerizer",
+             or to the Mesos containerizer. To run them without it, as Apache Mesos does, add \"ignoredByDockerTasks\": true to the \
+             network's configuration",
         ),
         (
             launch.gets_read_only_volume(),
