@@ -62,7 +62,16 @@ pub fn note(text: &str) {
 
 pub fn json(value: &impl Serialize) -> Result<(), Failure> {
     let text = serde_json::to_string_pretty(value).map_err(std::io::Error::from)?;
-    print((text + "\n").as_bytes())
+    // `serde_json` escapes only ASCII. The other letters can occur only in strings.
+    let mut shown = String::with_capacity(text.len() + 1);
+    for letter in text.chars() {
+        if letter != '\n' && steers_terminal(letter) {
+            shown += &format!("\\u{:04x}", u32::from(letter));
+        } else {
+            shown.push(letter);
+        }
+    }
+    print((shown + "\n").as_bytes())
 }
 
 pub fn heading(text: &str) -> Result<(), Failure> {
@@ -91,13 +100,15 @@ pub fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
+fn steers_terminal(letter: char) -> bool {
+    letter.is_control() || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
 /// Spells out control characters and those that reverse the rest of a line.
 pub fn escaped(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for letter in text.chars() {
-        if letter.is_control()
-            || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-        {
+        if steers_terminal(letter) {
             shown.extend(letter.escape_default());
         } else {
             shown.push(letter);
