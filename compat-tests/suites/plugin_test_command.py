@@ -17,6 +17,7 @@ from harness.plugins import CONTRACT, Plugin, is_running
 pytestmark = [pytest.mark.ours_only("Apache Mesos has no plug-in programs"), pytest.mark.needs("mesos", "mesos-plugin", "mesos-strict-priority")]
 # The isolators here keep their state in their own directory, and other tests run agents.
 SMALL = ["--force", "--burst=5", "--containers=5"]
+ALONE = ["unshare", "--pid", "--fork", "--mount-proc", "sh", "-c", '"$@"; exit $?', "sh"]
 KINDS = ["HOOK", "ISOLATOR", "CONTAINER_LOGGER", "SECRET_RESOLVER", "RESOURCE_ESTIMATOR", "QOS_CONTROLLER", "HTTP_AUTHENTICATOR", "AUTHORIZER",
          "ALLOCATION_POLICY"]
 ISOLATOR = '''
@@ -191,6 +192,16 @@ def test_a_master_hooks_rejection_is_reported_for_the_users_task(tmp_path):
     assert "\x1b" not in output
 
 
+def test_json_has_no_raw_control_characters(tmp_path):
+    plugin = Plugin(tmp_path, "noisy", ["QOS_CONTROLLER"], r'''
+        def Correct(request, context):
+            return dict(evict=[dict(value="\x1b\x7f\x9b2J\u202e")])
+    ''')
+    output = run("test", plugin.path, PATIENT, "-ojson", "--burst=0").stdout
+    assert output.isascii() and output.replace("\n", "").isprintable()
+    assert messages(json.loads(output))["Correct"].endswith("\x1b\x7f\x9b2J\u202e")
+
+
 @pytest.mark.parametrize("number", [signal.SIGINT, pytest.param(signal.SIGTERM, marks=long), pytest.param(signal.SIGHUP, marks=long)])
 def test_an_interrupted_test_cleans_up_its_containers(tmp_path, temporary, number):
     plugin = Plugin(tmp_path, "isolator", ["ISOLATOR"], ISOLATOR)
@@ -223,9 +234,24 @@ def test_an_isolator_needs_no_force_without_an_agent_and_gets_its_namespaces(tmp
         def Isolate(request, context):
             assert os.readlink(f"/proc/{request.pid}/ns/net") != os.readlink("/proc/self/ns/net")
     ''')
-    alone = ["unshare", "--pid", "--fork", "--mount-proc", "sh", "-c", '"$@"; exit $?', "sh"]
-    found = json.loads(subprocess.check_output([*alone, *command("test", plugin.path, "-ojson", PATIENT, *SMALL[1:])]))
+    found = json.loads(subprocess.check_output([*ALONE, *command("test", plugin.path, "-ojson", PATIENT, *SMALL[1:])]))
     assert [check["calls"] for check in checks(found, name="Isolate", result="ok")][:3] == [1, 1, 5]
+
+
+@long
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounts and namespaces need root")
+def test_an_isolator_gets_no_further_recover_once_an_agent_has_started(tmp_path):
+    plugin = Plugin(tmp_path, "isolator", ["ISOLATOR"], '''
+        import subprocess
+
+        def Recover(request, context):
+            agent = subprocess.Popen(["mesos-agent", "-c", "echo; read -r line"], executable="/bin/sh", start_new_session=True,
+                                     stdin=os.open(DIRECTORY / "fifo", os.O_RDWR), stdout=subprocess.PIPE)
+            agent.stdout.readline()
+    ''')
+    os.mkfifo(plugin.directory / "fifo")
+    done = subprocess.run([*ALONE, *command("test", plugin.path, PATIENT, "--burst=0")], capture_output=True, text=True, check=False)
+    assert (done.returncode, len(plugin.pids()), len(plugin.calls("Recover"))) == (REFUSED, 2, 1), done.stdout + done.stderr
 
 
 @long

@@ -11,7 +11,7 @@ use serde::Serialize;
 use tracing::field::Field;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 
-use super::verdict::{Check, Verdict};
+use super::verdict::{self, Check, Verdict};
 
 /// Older lines of the log are dropped.
 const MAX_LOG_LINES: usize = 10_000;
@@ -96,10 +96,17 @@ impl Report {
         &mut self,
         daemon: Daemon,
         phase: Phase,
-        check: Check,
+        mut check: Check,
     ) -> Result<(), Failure> {
         if check.result == Verdict::Unimplemented && phase != Phase::Typical {
-            return Ok(());
+            let answered = self.rows.iter().any(|row| {
+                (row.daemon, row.check.name) == (daemon, check.name)
+                    && row.check.result != Verdict::Unimplemented
+            });
+            match verdict::withdrawn(check).filter(|_| answered) {
+                Some(failed) => check = failed,
+                None => return Ok(()),
+            }
         }
         if self.format != Format::Json {
             if self

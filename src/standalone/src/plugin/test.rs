@@ -134,6 +134,13 @@ impl Tester<'_> {
         self.report.count(Verdict::Failed) > self.earlier_failures
     }
 
+    fn allow_recover(&self) -> Result<(), Failure> {
+        if self.test.force {
+            return Ok(());
+        }
+        machine::refuse_beside_agent()
+    }
+
     async fn daemons(&mut self, module: &Module, signals: &mut Signals) -> Result<(), Stop> {
         self.phases(module, signals).await?;
         let for_master = |kinds: &Vec<Kind>| {
@@ -180,7 +187,8 @@ impl Tester<'_> {
                 result = self.after_start(&run.loaded, phase) => result.map_err(Stop::from),
                 signal = signals.receive() => Err(Stop::Signal(signal)),
             };
-            if !matches!(result, Ok(Some(_))) {
+            // Cleanup can need a Recover, and an agent may have started since the test began.
+            if !matches!(result, Ok(Some(_))) && self.allow_recover().is_ok() {
                 // A second signal skips this.
                 tokio::select! {
                     _ = tokio::time::timeout(RELEASE_TIMEOUT, self.containers.release(&run.loaded)) => {}
@@ -203,8 +211,8 @@ impl Tester<'_> {
             return Ok(None);
         }
         let is_isolator = self.kinds.contains(&Kind::Isolator);
-        if is_isolator && !self.test.force {
-            machine::refuse_beside_agent()?;
+        if is_isolator {
+            self.allow_recover()?;
         }
         if phase == Phase::Recovery {
             let outcomes = self

@@ -1,5 +1,6 @@
 //! Turns what the daemons' code made of the responses into one verdict for each method.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use plugins::{Call, Code, ErrorKind};
@@ -135,14 +136,45 @@ fn is_unimplemented(call: &&Call) -> bool {
     call.error.as_ref().map(plugins::Error::kind) == Some(ErrorKind::Unimplemented)
 }
 
+/// For these, UNIMPLEMENTED counts as an empty response to one call.
+fn is_of_isolator(method: &str) -> bool {
+    [
+        "Recover", "Prepare", "Isolate", "Status", "Watch", "Update", "Usage", "Cleanup",
+    ]
+    .contains(&method)
+}
+
+/// The verdict on a method that was implemented earlier in the test, and is not now. `None` if the daemon accepts that.
+pub(super) fn withdrawn(check: Check) -> Option<Check> {
+    let effect = match check.name {
+        name if is_of_isolator(name) => return None,
+        name if name.starts_with("Decorate")
+            || ["PostFetch", "RemoveExecutor", "AgentLost"].contains(&name) =>
+        {
+            "The daemon skips it for all tasks until the program restarts, even in a mandatory hook"
+        }
+        name => consequence(name, false),
+    };
+    Some(Check {
+        result: Verdict::Failed,
+        message: format!("The method returns UNIMPLEMENTED, but answered earlier calls. {effect}"),
+        ..check
+    })
+}
+
 /// The verdict on calls that failed, if any did.
 fn of_errors(calls: &[&Call], mandatory: bool) -> Option<(Verdict, String)> {
-    let errors: Vec<&&Call> = calls.iter().filter(|call| call.error.is_some()).collect();
+    let errors: Vec<&&Call> = calls
+        .iter()
+        .filter(|call| call.error.is_some())
+        .filter(|call| !(is_of_isolator(call.method) && is_unimplemented(call)))
+        .collect();
     let worst = errors.iter().min_by_key(|call| is_refusal(call))?;
     let error = worst.error.as_ref()?;
     let sentence = error.to_string();
     let sentence = sentence.trim_end_matches('.');
-    if worst.method == "Recover" && calls.last()?.error.is_none() {
+    let is_exception = error.code() == Some(Code::Unknown);
+    if worst.method == "Recover" && !is_exception && calls.last()?.error.is_none() {
         let remedy = "A repeated call succeeded. After a refusal of its size, the agent omits parts of each container's configuration; to get them, raise the server's message limit";
         return Some((Verdict::Warning, format!("{sentence}. {remedy}")));
     }
@@ -171,10 +203,17 @@ fn check(
     mandatory: bool,
 ) -> Option<Check> {
     let own: Vec<&Call> = calls.iter().filter(|call| call.method == method).collect();
+    // One step of the daemon can make several calls, such as Isolate and Status. An error counts for its own method.
+    let foreign_errors: BTreeSet<String> = calls
+        .iter()
+        .filter(|call| call.method != method && !is_unimplemented(call))
+        .filter_map(|call| call.error.as_ref().map(ToString::to_string))
+        .collect();
     let outcome = outcomes
         .iter()
         .rev()
         .filter(|one| one.method == method)
+        .filter(|one| !foreign_errors.contains(&one.text))
         .max_by_key(|one| one.verdict);
     let failed = outcome.filter(|outcome| outcome.verdict == Verdict::Failed);
     let another_failed = || {

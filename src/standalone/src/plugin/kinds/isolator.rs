@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use agent::isolator_modules::{self, DEADLINE};
 use cli::mesos::Failure;
+use containerizer::hooks::check_environment;
 use containerizer::isolator::{Isolator, Processes, Recovered, Update};
 use containerizer::{ContainerId, IsolatorModule, checkpoint, paths, process, spawn};
 use plugins::Kind;
@@ -264,6 +265,12 @@ impl Attached {
             PREPARE.name(),
             format!("Variables: {variables}. Mounts: {mounts}. New namespaces: {namespaces}"),
         )];
+        for added in [&info.environment, &info.task_environment] {
+            if let Err(error) = check_environment(added.as_ref()) {
+                let text = format!("{error}. No process can have it");
+                outcomes.push(Outcome::warning(PREPARE.name(), text));
+            }
+        }
         let own = id.clone();
         let isolated = self
             .blocking(move |isolator| {
@@ -274,7 +281,7 @@ impl Attached {
             .await;
         match &isolated {
             Ok(status) => outcomes.push(Outcome::ok(STATUS.name(), proto::json::to_string(status))),
-            // If Isolate has failed, there was no call of Status, and the report leaves this out.
+            // The report leaves this out if it is the error of Isolate.
             Err(error) => outcomes.push(Outcome::failed(STATUS.name(), error)),
         }
         (outcomes, isolated.ok().map(|_| pid))
