@@ -1,5 +1,13 @@
 # One master or one batch of agents, between a snapshot and its verification.
 
+# Despite any_errors_fatal, Ansible goes on to the next batch or play when a machine has become unreachable.
+- name: Require that the previous batch is complete
+  run_once: true
+  ansible.builtin.assert:
+    that: switch_gate is not exists
+    fail_msg: The previous batch was interrupted. The next run repeats its gate
+    quiet: true
+
 - name: Take a snapshot
   run_once: true
   ansible.builtin.import_tasks: snapshot.yml
@@ -13,6 +21,13 @@
     switch_unready: >-
       {{ switch_snapshot.masters | dict2items | rejectattr('value.ready') | map(attribute='key')
          | reject('eq', switch_addresses[inventory_hostname]) | list }}
+  when: switch_daemon == 'master'
+
+- name: Require that the leader is last
+  ansible.builtin.assert:
+    that: not switch_snapshot.masters[switch_addresses[inventory_hostname]].leader or inventory_hostname == groups.mesos_pending_masters[-1]
+    fail_msg: "{{ inventory_hostname }} has become the leader. Run the playbook again, which then takes it last"
+    quiet: true
   when: switch_daemon == 'master'
 
 - name: Require that the leader has heard from its agents
@@ -46,3 +61,9 @@
   ansible.builtin.script: machine.sh confirm
   environment: "{{ switch_environment }}"
   changed_when: false
+
+- run_once: true
+  ansible.builtin.import_tasks: workstation.yml
+  vars:
+    switch_title: Remove the snapshot
+    switch_argv: [rm, "{{ switch_gate }}"]

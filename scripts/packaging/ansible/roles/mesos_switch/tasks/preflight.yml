@@ -55,6 +55,12 @@
       ansible.builtin.import_tasks: verify.yml
       when: switch_gate is exists and not ansible_check_mode
 
+    - ansible.builtin.import_tasks: workstation.yml
+      vars:
+        switch_title: Remove the earlier run's snapshot
+        switch_argv: [rm, "{{ switch_gate }}"]
+      when: switch_gate is exists and not ansible_check_mode
+
     - name: Find the leader
       ansible.builtin.import_tasks: snapshot.yml
 

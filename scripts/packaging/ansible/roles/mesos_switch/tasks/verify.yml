@@ -14,8 +14,3 @@
       The gate {{ 'failed' if switch_done.rc == 7 else 'is undecided' }}. The next run repeats it.
       To accept its findings and continue, delete {{ switch_gate }}
   when: switch_done.rc != 0
-
-- ansible.builtin.import_tasks: workstation.yml
-  vars:
-    switch_title: Remove the snapshot
-    switch_argv: [rm, "{{ switch_gate }}"]

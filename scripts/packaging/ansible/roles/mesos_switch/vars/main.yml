@@ -15,5 +15,5 @@ switch_addresses: >-
   {%- endfor -%}
   {{ addresses }}
 switch_command: "{{ [mesos_cli, 'migrate', '--master=' ~ switch_addresses.values() | join(',')] + mesos_cli_options }}"
-# Exists from the start of a batch until its gate has passed.
+# Exists from the start of a batch until its gate has passed and its daemons are confirmed.
 switch_gate: "{{ mesos_gate_directory | expanduser | realpath }}/mesos-{{ switch_direction }}-gate.json"
