@@ -226,6 +226,28 @@ def test_a_restart_that_loses_a_task_the_reservations_or_the_agent_fails(site_wi
 
 
 @long
+def test_a_task_that_its_health_check_kills_is_undecided_only_after_a_restart(site_with):
+    site = site_with()
+    batch = site.framework("web")
+    for name in ("early", "late"):
+        check = {"type": "COMMAND", "command": {"value": f"test ! -e {site.directory / name}"}, "delay_seconds": 0, "interval_seconds": 1,
+                 "timeout_seconds": 120, "grace_period_seconds": 0, "consecutive_failures": 1}
+        batch.start(name, "sleep 1000", health_check=check)
+    site.snapshot()
+    (site.directory / "early").touch()
+    batch.wait(["early"])
+    assert site.verify(0) == {}
+
+    site.snapshot()
+    site.stop_agent()
+    site.agent.start(wait=False)
+    assert site.verify(0) == {}
+    (site.directory / "late").touch()
+    batch.wait(["late"])
+    assert site.verify(UNDECIDED) == {"undecided": [("task", "late")]}
+
+
+@long
 def test_a_deactivated_agent_that_does_not_return_is_undecided(site_with):
     site = site_with()
     site.operate("DEACTIVATE_AGENT", agent_id={"value": site.agent_id})

@@ -35,6 +35,8 @@ pub struct Cause {
     pub reason: String,
     /// A built-in executor reports that the task's process got SIGKILL or SIGTERM.
     pub by_signal: bool,
+    /// With TASK_KILLED, its executor has killed it after failed health checks.
+    pub is_unhealthy: bool,
 }
 
 pub type Sightings = HashMap<TaskKey, Vec<Sighting>>;
@@ -96,6 +98,7 @@ struct Status {
     source: Option<String>,
     reason: Option<String>,
     message: Option<String>,
+    healthy: Option<bool>,
     container_status: Option<ContainerStatus>,
 }
 
@@ -111,6 +114,7 @@ impl Status {
             by_executor: self.source.as_ref()? == "SOURCE_EXECUTOR",
             reason: self.reason.clone().unwrap_or_default(),
             by_signal: SIGNALED.iter().any(|text| message.contains(text)),
+            is_unhealthy: self.healthy == Some(false),
         })
     }
 }

@@ -32,7 +32,7 @@ pub fn run(state: &str, source: &str, reason: &str) -> Sighting {
     let cause = Cause {
         by_executor: source == "executor",
         reason: format!("REASON_{reason}"),
-        by_signal: false,
+        ..Cause::default()
     };
     Sighting {
         key: key(),

@@ -134,6 +134,9 @@ fn judge_end(task: &Task, end: &Sighting, history: History) -> Option<Judgement>
         _ => Some(Lost.because(&status)),
     };
     match (end.state.as_str(), &end.cause) {
+        ("TASK_KILLED", Some(cause)) if cause.is_unhealthy && !was_up => Some(Undecided.because(
+            "TASK_KILLED by its health check, which a restart of its agent may have broken",
+        )),
         ("TASK_FINISHED" | "TASK_KILLED" | "TASK_ERROR", _) => None,
         _ if reason == "REASON_CONTAINER_PREEMPTED" => None,
         ("TASK_FAILED", None) => {
