@@ -10,7 +10,7 @@ from .messages import ranges, resources, scalar
 
 LONG = "exec sleep 1000"
 QUICK = ["true", "false", "exit 3", "no-such-program-anywhere", "kill -9 $$", "kill -6 $$", "kill -15 $$", "echo out; echo err >&2", "pwd", "umask; id -un; ulimit -n",
-         "mkdir -p a/b; echo x > a/b/c; chmod 700 a; ln -s a link", "echo $MESOS_TASK_ID $OWN; exit 1", "sleep 1000 & exit 0", "ls -A", "env | sort > environment", "env | sort > environment"]
+         "mkdir -p a/b; echo x > a/b/c; chmod 700 a; ln -s a link", "echo $MESOS_TASK_ID $OWN; exit 1", "sleep 1000 & exit 0", "ls -A", *["env | grep -v ^MESOS_NATIVE_ | sort > environment"] * 2]
 # Late enough that the task's command runs: what is killed before has another last status.
 HEALTH = {"delay_seconds": 0.5, "interval_seconds": 0.2, "timeout_seconds": 5.0, "grace_period_seconds": 0.0}
 CHECK = {"delay_seconds": 0.0, "interval_seconds": 0.2, "timeout_seconds": 5.0}
@@ -118,7 +118,7 @@ class Drawn:
 
     def group(self):
         """An executor for a group, and its tasks, which all end well."""
-        good = ["true", "echo $MESOS_TASK_ID $OWN", "env | grep -v ^PWD | sort", "sleep 0.2", "ls -A"]
+        good = ["true", "echo $MESOS_TASK_ID $OWN", "env | grep -v -e ^PWD -e ^MESOS_NATIVE_ | sort", "sleep 0.2", "ls -A"]
         tasks = [self.plain({"value": self.random.choice(good)} | self.environment(refused=False)) for _ in range(self.random.randint(1, 3))]
         return {"type": "DEFAULT", "executor_id": {"value": f"group {self.number}"}, "resources": resources(0.1, 32, role="dev")}, tasks
 

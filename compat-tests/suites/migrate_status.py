@@ -18,7 +18,9 @@ from harness.zookeeper import ElectedMaster, GenuineMaster
 
 pytestmark = [pytest.mark.ours_only("the command is ours"), pytest.mark.needs("mesos", "mesos-migrate", "mesos-master", "mesos-agent")]
 
-OURS = f"Mesos in Rust {(clusters.REPOSITORY / 'RELEASE').read_text().strip()}"
+
+def our_build():
+    return f"Mesos in Rust {(clusters.REPOSITORY / 'RELEASE').read_text().strip()}"
 
 
 def builds(status):
@@ -40,7 +42,8 @@ def test_builds_that_all_report_1_11_0_are_told_apart(daemons, tmp_path):
             fleet.join(group, 1, [])
         migrate = Migrate(tmp_path, master.address)
         status, table = migrate.report("status"), migrate.output("status")
-    assert builds(status) == {master.address: OURS, "ours": OURS, "genuine": "Apache Mesos 1.11.0", "clusterd-000000": "clusterd (Mesos 1.11.0)",
+    assert builds(status) == {master.address: our_build(), "ours": our_build(), "genuine": "Apache Mesos 1.11.0",
+                              "clusterd-000000": "clusterd (Mesos 1.11.0)",
                               "silent-000000": "unknown"}
     assert (status["next_step"]["id"], status["next_step"]["machines"]) == ("upgrade_agents", ["clusterd-000000", "genuine"])
     assert "1 agent: Apache Mesos 1.11.0" in table and "Next: upgrade the next batch" in table
@@ -61,7 +64,7 @@ def test_a_password_goes_only_to_daemons_that_ask_for_it(daemons, tmp_path, monk
         plan, status = migrate.report("plan"), migrate.report("status")
         assert fleet.groups_with_passwords() == []
     assert of_machines(plan, "not_checked") == {"The daemon does not show /flags to this principal": ["other"]}
-    assert builds(status)["same"] == OURS and builds(status)["other"].startswith("Mesos in Rust")
+    assert builds(status)["same"] == our_build() and builds(status)["other"].startswith("Mesos in Rust")
 
 
 def test_progress_is_shown_on_a_terminal(daemons, tmp_path):
@@ -102,4 +105,4 @@ def test_the_steps_lead_through_three_genuine_masters_with_the_leader_last(daemo
         new.until(lambda new=new: has_recovered_its_log(new), 120, "has joined")
     eventually(lambda: any(has_recovered_its_registry(one) for one in masters.values()), 120, "a master leads")
     status = migrate.report("status")
-    assert order[-1] == leader.address and builds(status) == dict.fromkeys(masters, OURS) and status["next_step"]["id"] == "done"
+    assert order[-1] == leader.address and builds(status) == dict.fromkeys(masters, our_build()) and status["next_step"]["id"] == "done"

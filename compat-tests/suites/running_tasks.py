@@ -122,6 +122,7 @@ def test_the_environment_of_a_command_is_upstreams(cluster, here, v1, golden):
         "TASK_STARTING", "TASK_RUNNING", "TASK_FINISHED")
     variables = dict(l.split("=", 1) for l in cluster.read(scheduler.framework_id, "t", "environment").splitlines() if "=" in l)
     by_flags = {"MESOS_EXECUTOR_AUTHENTICATION_TOKEN", "MESOS_DOMAIN_SOCKET"} if cluster.kind == "guest" else set()
+    by_flags |= {"MESOS_NATIVE_JAVA_LIBRARY", "MESOS_NATIVE_LIBRARY"}  # set where the agent has a library
     golden.check("environment of a command", sorted(k for k in variables if k.startswith(("MESOS_", "LIBPROCESS_")) and k not in by_flags))
     assert variables["OWN"] == "it's $HOME"
     assert os.path.realpath(variables["MESOS_SANDBOX"]) == os.path.realpath(cluster.sandbox(scheduler.framework_id, "t"))

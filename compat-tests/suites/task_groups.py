@@ -109,7 +109,7 @@ def test_a_task_has_a_sandbox_of_its_own_within_the_executors(cluster, v1, golde
     assert os.path.realpath(sandbox / "tasks" / "one") == os.path.realpath(own)
     assert oct(own.stat().st_mode) == "0o40750"
     variables = dict(l.split("=", 1) for l in (own / "environment").read_text().splitlines() if "=" in l)
-    golden.check("environment of a task", sorted(k for k in variables if k.startswith(("MESOS_", "LIBPROCESS_"))))
+    golden.check("environment of a task", sorted(k for k in variables if k.startswith(("MESOS_", "LIBPROCESS_")) and "_NATIVE_" not in k))
     assert variables["MESOS_ALLOCATION_ROLE"] == "dev"
 
 

@@ -30,7 +30,7 @@ echo "> sandbox $(echo result > $MESOS_SANDBOX/result && echo writable)"
 echo "> seed $(cat $VOLUME/seed || echo none)"
 echo "> volume $(echo written > $VOLUME/written && echo writable || echo unwritable)"
 echo "> groups $(id -G) umask $(umask)"
-echo "> variables" $(env | grep -o '^MESOS_[A-Z_]*' | sort)
+echo "> variables" $(env | grep -o '^MESOS_[A-Z_]*' | grep -v ^MESOS_NATIVE_ | sort)
 seq {LINES} | sed 's/.*/> line & {PADDING}/'
 echo "> first error" >&2
 last() {{ echo "> last words"; echo "> last error" >&2; }}
