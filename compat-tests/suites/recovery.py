@@ -109,6 +109,9 @@ def test_a_restore_brings_back_no_order_that_kills_tasks(start, tmp_path, order)
         master.start()
     site.leader()
     eventually(lambda: mesos.json("task list"), 60, interval=0.2)
+    if order == "down":
+        wait_finding(mesos, "maintenance_due", "still has 1 task")
+        mesos("maintenance cancel localhost")
     site.check_task()
     assert mesos.json("agent show localhost")["state"] == {"drain": "deactivated", "down": "active"}[order]
 
