@@ -69,6 +69,12 @@ pub struct Context {
 }
 
 impl Context {
+    /// Whether the operator API requires credentials.
+    fn authenticates_operators(&self) -> bool {
+        let is_set = |flag| self.identity.flags.get(flag).is_some_and(|value| value == "true");
+        is_set("authenticate_http_readwrite") || is_set("authenticate_http")
+    }
+
     /// Who sent the request.
     fn asker(&self, request: &Request) -> Asker {
         Asker { principal: request.principal.clone(), authorizer: self.authorizer.clone() }

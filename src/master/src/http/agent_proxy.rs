@@ -58,14 +58,7 @@ static SLOTS: Semaphore = Semaphore::const_new(128);
 
 pub fn routes(router: Router, context: &Arc<Context>) -> Router {
     // Sandboxes require credentials if anything that operators do does.
-    let is_set = |flag| {
-        context
-            .identity
-            .flags
-            .get(flag)
-            .is_some_and(|value| value == "true")
-    };
-    let realm = if is_set("authenticate_http_readwrite") || is_set("authenticate_http") {
+    let realm = if context.authenticates_operators() {
         READWRITE
     } else {
         READONLY

@@ -78,14 +78,7 @@ async fn respond(work: impl FnOnce() -> Value + Send + 'static) -> Response {
 
 async fn doctor(context: Arc<Context>, request: Request) -> Response {
     // Only the operator API has status messages, and its realm may be stricter than this endpoint's.
-    let is_set = |flag| {
-        context
-            .identity
-            .flags
-            .get(flag)
-            .is_some_and(|value| value == "true")
-    };
-    let protected = is_set("authenticate_http_readwrite") || is_set("authenticate_http");
+    let protected = context.authenticates_operators();
     let reader = Reader {
         viewer: context.asker(&request).viewer(),
         shows_messages: !protected || request.principal.is_some(),
