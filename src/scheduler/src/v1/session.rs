@@ -12,7 +12,7 @@ use libprocess::http::{BodyReader, HeaderMap, Method};
 use proto::mesos::MasterInfo;
 use proto::mesos::v1::scheduler::{ApiResult, Event, Response, call};
 use tokio::sync::mpsc;
-use tracing::{error, warn};
+use tracing::{error, info, warn};
 
 use super::{Answer, CallError, Ended, Notice, Options, Process, Request, Whole, error_event, refuse};
 
@@ -22,6 +22,8 @@ const MAX_EVENT: usize = 256 * 1024 * 1024;
 const MAX_OUTBOX: usize = 1024;
 /// Bytes of the answer to a call.
 const MAX_ANSWER: usize = 256 * 1024 * 1024;
+/// A starting master answers SUBSCRIBE with 404, and then with 503 until it has recovered. So many of those are no warning.
+const REFUSALS_AT_START: u32 = 3;
 
 type Subscribing = Pin<Box<dyn Future<Output = Result<HttpAnswer, ClientError>> + Send>>;
 
@@ -66,6 +68,7 @@ pub(super) struct Session<'a> {
     path: String,
     events: std::sync::Arc<Connection>,
     state: State,
+    refusals_at_start: u32,
     posts: mpsc::UnboundedSender<Posted>,
     sent: mpsc::UnboundedReceiver<Sent>,
 }
@@ -95,6 +98,7 @@ impl Session<'_> {
             path,
             events: std::sync::Arc::new(events),
             state: State::Connected,
+            refusals_at_start: 0,
             posts,
             sent,
         };
@@ -179,6 +183,11 @@ impl Session<'_> {
             Step::Subscribed(Ok(answer)) => {
                 self.state = State::Connected;
                 match whole(answer).await {
+                    Ok(whole) if matches!(whole.code, 404 | 503) && self.refusals_at_start < REFUSALS_AT_START => {
+                        self.refusals_at_start += 1;
+                        let cause = if whole.code == 503 { String::from_utf8_lossy(&whole.body) } else { "No scheduler API yet".into() };
+                        info!("The master is not ready for SUBSCRIBE: {cause}");
+                    }
                     Ok(whole) => self.refused(call::Type::Subscribe, &whole),
                     Err(failure) => return Err(Ended::Interrupted(failure)),
                 }
