@@ -65,6 +65,6 @@ def steady(text, **names):
     for name, literal in sorted(names.items(), key=lambda i: -len(i[1])):
         text = text.replace(literal, f"<{name}>")
     text = UUID.sub("<uuid>", text)
-    # Ours appends the cause of a failed fetch (docs/compatibility.md). `text` may be JSON.
+    # Ours appends the cause of a failed fetch (docs/differences.md). `text` may be JSON.
     text = re.sub(r"""(Failed to fetch all URIs for container '[^']*': exited with status 1): (?:[^"\\\n]|\\.)*""", r"\1", text)
     return re.sub(rf"({'|'.join(map(re.escape, CLUSTER))}):\d+", "<address>", text)

@@ -23,7 +23,7 @@ from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, NO_FILTER, task, with_executor
 from harness.waiting import eventually
 
-pytestmark = pytest.mark.ours_only("ours asks more lists: see docs/compatibility.md")
+pytestmark = pytest.mark.ours_only("ours asks more lists: see docs/differences.md")
 LISTS = {field.name: field.message_type for field in messages.message_class("mesos.ACLs").DESCRIPTOR.fields if field.message_type}
 ROUTES = {"master": table.MASTER, "agent": table.OF_AGENT}
 OPERATIONS = [Route(one.name, f"register_frameworks {one.needs}", one.body) for one in table.OPERATIONS]

@@ -16,7 +16,7 @@ from suites.cgroups import why_not
 from suites.csi_volumes import volume
 from suites.storage_providers import config
 
-pytestmark = [pytest.mark.skipif(bool(why_not()), reason=str(why_not())), pytest.mark.ours_only("deliberate differences: see docs/compatibility.md")]
+pytestmark = [pytest.mark.skipif(bool(why_not()), reason=str(why_not())), pytest.mark.ours_only("deliberate differences: see docs/differences.md")]
 ODD = "vol(1)~x"
 PLUGIN = "csi/org.apache.mesos.compat/plugin"
 

@@ -17,7 +17,7 @@ from suites.docker import container, daemon, text_of  # noqa: F401
 from suites.networks import addresses
 
 REASON = why_not() or dockerd.why_not()
-pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("deliberate differences: see docs/compatibility.md")]
+pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("deliberate differences: see docs/differences.md")]
 CLIENTS = sorted({os.path.realpath(found) for directory in os.get_exec_path() if (found := shutil.which("docker", path=directory))})
 DOCKER = {"containerizers": "docker", "docker_socket": dockerd.SOCKET}
 

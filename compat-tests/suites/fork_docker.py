@@ -11,7 +11,7 @@ from harness.linux_agent import linux_agent
 from suites.docker import container, daemon  # noqa: F401
 
 REASON = why_not() or dockerd.why_not()
-pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("deliberate differences: see docs/compatibility.md")]
+pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("deliberate differences: see docs/differences.md")]
 #: What agents of clusterd pass to the Docker executor in addition, in one release or another.
 PASSED = "--cleanup_log_files=0 --enable_cgroupsv2=false --enable_cgroups_v2=true --initialize_driver_logging=true --logbufsecs=0 --quiet=false"
 

@@ -14,7 +14,7 @@ from harness.linux_agent import linux_agent
 from harness.scripted_registry import Registry, container, digest, layer, special
 from suites.image_registries import REASON
 
-pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("deliberate differences: see docs/compatibility.md")]
+pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("deliberate differences: see docs/differences.md")]
 FLAGS = {"isolation": "filesystem/linux,docker/runtime,volume/image", "image_providers": "docker"}
 WAIT = "until [ -e $MESOS_SANDBOX/go ]; do sleep 0.1; done"
 

@@ -103,7 +103,7 @@ class Life:
             ("operate", choose(["DRAIN_AGENT", "DEACTIVATE_AGENT", "REACTIVATE_AGENT", "REACTIVATE_AGENT", "MARK_AGENT_GONE"]), choose(list(self.agents))),
             ("status", agent, framework, "nope", "TASK_RUNNING", {}), ("return_of", agent, [])]
         if draining:
-            # A framework that ends lets an agent be drained here, see docs/compatibility.md.
+            # A framework that ends lets an agent be drained here, see docs/differences.md.
             events = [e for e in events if e[0] != "leave" and "TEARDOWN" not in e]
         if place in here and tasks:
             more = choose([{}, {"healthy": r.random() < 0.5}, {"message": "m", "reason": "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED"}, {"data": b"x", "labels": {
@@ -227,7 +227,7 @@ class Life:
 
     def return_of(self, side, name, forget):
         side.agents[name].answers_pings = side.agents[name].linked = True
-        # Ours kills what a registered agent has and the master has given up, see docs/compatibility.md.
+        # Ours kills what a registered agent has and the master has given up, see docs/differences.md.
         side.agents[name].drop_strays(http.get_json(side.address, "/state"), forget)
         side.agents[name].come_back(forget)
 

@@ -10,12 +10,12 @@ def uid(case: Case) -> int:
 
 
 def is_locked_out_upstream(case: Case) -> bool:
-    """In 1.11.0 a Docker image's USER cannot use another user's sandbox: see docs/compatibility.md."""
+    """In 1.11.0 a Docker image's USER cannot use another user's sandbox: see docs/differences.md."""
     return uid(case) not in (0, USERS[case.user][2])
 
 
 def fails_upstream(case: Case) -> bool:
-    """Tasks that 1.11.0 cannot run to their end: see docs/compatibility.md."""
+    """Tasks that 1.11.0 cannot run to their end: see docs/differences.md."""
     cannot_reach_sandbox = (case.executor, case.user) == ("group", "command_user") and (case.uris != "no_uri" or case.image == "no_image")
     is_not_recovered = (case.containerizer, case.executor) == ("docker", "custom") and case.restart != "no_restart"
     return cannot_reach_sandbox or is_not_recovered
