@@ -1,0 +1,87 @@
+"""From the election of a successor until the last agent is back."""
+import contextlib
+import os
+import shutil
+from collections.abc import Iterator
+
+from harness import http
+from harness.cluster import Daemon, scratch
+
+from ..masters import AGENTS, cpu
+from ..working_day.security import Security
+from .cluster import Quorum, descriptors, metrics, peak_megabytes, quorum, verify, wait_until_recovered
+from .figures import Figures, compare, print_figures, repeat
+from .generator import Generator, Size, generator
+
+SECONDS = "Until the last agent is reregistered, s"
+MASTER_CPU = "CPU time of the successor, s"
+MEMORY = "Peak memory of the successor, MB"
+METHOD = """
+Three masters with a replicated log on disk; the leader is killed. The clock starts when ZooKeeper expires its session. The time includes
+the recovery of the log and the registry, new connections, and the agents' default backoff: the first attempt comes after up to 1 s, and
+one that arrives during the recovery is lost. The generator has one thread: it limits the result if its CPU time is near the elapsed time."""
+
+
+def fail_over(masters: Quorum, load: Generator, schedulers: bool = False) -> Figures:
+    """With `schedulers`, the frameworks subscribe as soon as the successor has recovered."""
+    successor, size = masters.kill_leader(), load.size
+    start, cpu_before = load.follow(successor), cpu(successor)
+    if schedulers:
+        wait_until_recovered(successor)
+        load.subscribe(successor)
+    end = load.wait_for_agents(successor)
+    agents = end["agents"]
+    figures = {SECONDS: agents["last_registered"], MASTER_CPU: cpu(successor) - cpu_before,
+               "CPU time of the generator, s": end["cpu_seconds"] - start["cpu_seconds"]}
+    for kind in ("authentication", "registration"):
+        if (attempts := agents[f"{kind}s"])["total"]:
+            figures |= {f"Attempts at {kind} per agent": attempts["total"] / size.agents, f"Most attempts at {kind} of one agent": attempts["most"]}
+    figures["Agents marked unreachable"] = metrics(successor)["master/slave_unreachable_completed"]
+    verify(successor, slaves_active=size.agents, tasks_running=size.tasks)
+    return figures | {MEMORY: peak_megabytes(successor), "Descriptors of the successor": descriptors(successor)}
+
+
+def fill_registry(leader: Daemon, load: Generator) -> None:
+    """The registry holds no tasks, so the first leader need not hear of them."""
+    load.follow(leader, tasks=False, retry=False)
+    load.wait_for_agents(leader)
+
+
+def measure(target: str, size: Size, secured: Security | None = None, session_timeout: str = "10secs") -> Figures:
+    with generator(size, secured) as load, quorum(target, secured, session_timeout) as masters:
+        fill_registry(masters.leader, load)
+        return fail_over(masters, load)
+
+
+@contextlib.contextmanager
+def tls() -> Iterator[Security]:
+    """Meanwhile the harness uses TLS too."""
+    directory, previous = scratch("tls"), http.TLS
+    try:
+        secured = Security(directory)
+        secured.client.load_cert_chain(secured.certificate, secured.key)
+        http.TLS = secured.client
+        yield secured
+    finally:
+        http.TLS = previous
+        shutil.rmtree(directory)
+
+
+def chosen_size() -> Size:
+    return Size.of(AGENTS, int(os.environ.get("BENCH_FRAMEWORKS", "1")))
+
+
+def failover() -> int:
+    size = chosen_size()
+    compare(f"Failover of {size}", lambda target: measure(target, size), costs=(SECONDS, MASTER_CPU, MEMORY))
+    print(METHOD)
+    return 0
+
+
+def failover_secure() -> int:
+    size = chosen_size()
+    with tls() as secured:
+        results = repeat({"ours": lambda: measure("ours", size, secured)})
+    print_figures(f"Failover with TLS, CRAM-MD5 and ACLs of {size}", results)
+    print(METHOD, "Certificates are verified in both directions. The masters have an RSA-2048 key, and the agents a P-256 key.", sep="\n")
+    return 0

@@ -1,0 +1,62 @@
+"""Repeats a measurement, and prints the medians with all values."""
+import functools
+import os
+import statistics
+import sys
+from collections.abc import Callable
+
+from ..masters import ROUNDS
+from ..working_day.tables import print_table
+
+Figures = dict[str, float]  # by row
+Rounds = list[Figures]
+
+NAMES = {"upstream": "1.11.0", "ours": "ours"}
+
+
+def targets() -> list[str]:
+    chosen = os.environ.get("BENCH_MASTERS", "upstream,ours").split(",")
+    assert set(chosen) <= set(NAMES), f"BENCH_MASTERS may list {' and '.join(NAMES)}"
+    return [target for target in NAMES if target in chosen]
+
+
+def repeat(sides: dict[str, Callable[[], Figures]]) -> dict[str, Rounds]:
+    """The sides alternate, so that a change in the machine's load affects all of them."""
+    results: dict[str, Rounds] = {name: [] for name in sides}
+    for number in range(ROUNDS):
+        for name, measure in sides.items():
+            print(f"round {number + 1} of {ROUNDS}: {name}", file=sys.stderr, flush=True)
+            results[name].append(measure())
+    return results
+
+
+def median(rounds: Rounds, row: str) -> float:
+    return statistics.median(figures[row] for figures in rounds)
+
+
+def figure(value: float) -> str:
+    return f"{value:,.{0 if value >= 100 or value == int(value) else 1 if value >= 10 else 2}f}"
+
+
+def cell(rounds: Rounds, row: str) -> str:
+    values = f" ({'; '.join(figure(figures[row]) for figures in rounds)})" if len(rounds) > 1 else ""
+    return figure(median(rounds, row)) + values
+
+
+def print_figures(title: str, results: dict[str, Rounds], last_column: str = "", compared: dict[str, str] | None = None) -> None:
+    """`compared` has the texts of the last column, by row."""
+    rows = next(iter(results.values()))[0]
+    lines = [[row, *(cell(rounds, row) for rounds in results.values()), *([compared.get(row, "")] if compared else [])] for row in rows]
+    print_table(title, ["", *results, *([last_column] if compared else [])], lines)
+
+
+def compare(title: str, measure: Callable[[str], Figures], costs: tuple[str, ...], rates: tuple[str, ...] = ()) -> dict[str, Rounds]:
+    """Measures both masters. A ratio above 1 means that ours is better."""
+    results = repeat({NAMES[target]: functools.partial(measure, target) for target in targets()})
+    ratios = {}
+    if len(results) == 2:
+        theirs, ours = results.values()
+        ratios = {row: f"{median(theirs, row) / median(ours, row):.1f}" for row in costs}
+        ratios |= {row: f"{median(ours, row) / median(theirs, row):.1f}" for row in rates}
+    print_figures(title, results, "times better", ratios)
+    return results
