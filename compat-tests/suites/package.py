@@ -48,6 +48,8 @@ mesos-init-wrapper slave &
 daemons="$daemons $!"
 read finished
 grep -qz ^MESOS_REQUIRE_VERIFIED_MASTER=true /proc/$!/environ
+# ULIMIT leaves the master its hard limit.
+grep -E "^Max open files +[0-9]+ +$(ulimit -Hn) " /proc/${{daemons% *}}/limits
 kill $daemons
 wait || true
 dpkg --force-depends -r mesos
@@ -271,3 +273,10 @@ def test_a_daemon_in_the_background_has_the_variables_of_its_file(tmp_path):
     subprocess.run([daemon, "mesos-agent", "--attributes=a:b c"], check=True, env=plain_environment())
     eventually((tmp_path / "told").exists, 30, "the daemon runs")
     assert (tmp_path / "told").read_text() == "10.0.0.1:5050|--attributes=a:b c|8192|"
+
+
+def test_a_master_in_the_background_keeps_its_hard_limit_of_descriptors(tmp_path):
+    program(tmp_path / "usr/sbin/mesos-master", f"ulimit -Hn >{tmp_path}/new && mv {tmp_path}/new {tmp_path}/told")
+    subprocess.run([installed(tmp_path, "deploy/mesos-daemon.sh"), "mesos-master"], check=True, env=plain_environment())
+    eventually((tmp_path / "told").exists, 30, "the daemon runs")
+    assert int((tmp_path / "told").read_text()) >= int(subprocess.getoutput("ulimit -Hn"))

@@ -11,8 +11,9 @@ if [ $# = 0 ]; then
 fi
 program=$1
 shift
-# What tasks get as well, unless an administrator allows less.
-ulimit -n 8192
+# Tasks inherit the soft limit. The daemon raises its own to the hard limit, and a master needs two descriptors for each agent.
+[ "$(ulimit -Hn)" -ge 524288 ] || ulimit -Hn 524288 2>/dev/null
+ulimit -Sn 8192 2>/dev/null || ulimit -n 8192
 if [ -e "/etc/mesos/$program-env.sh" ]; then
   # shellcheck disable=SC1090
   . "/etc/mesos/$program-env.sh"
