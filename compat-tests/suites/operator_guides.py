@@ -1,5 +1,7 @@
-"""The guides on sharing a cluster and on maintenance, run as written. Only the master's port differs."""
+"""The guides on requirements, sharing a cluster and maintenance, run as written. Only the master's address and directory differ."""
 
+import re
+import resource
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -22,14 +24,21 @@ def mesos(master, tmp_path):  # noqa: F811
 
 
 @pytest.fixture
-def follow(master, mesos):  # noqa: F811
+def follow(master, mesos, tmp_path):  # noqa: F811
     def run_blocks(page, *labels):
         script = "".join(block for label in labels for block in blocks(f"operate/{page}.md", f"sh {label}"))
-        done = run(mesos, script.replace("127.0.0.1:5050", master.address))
+        done = run(mesos, re.sub(r"(127\.0\.0\.1|master1):5050", master.address, script).replace("/var/lib/mesos", str(tmp_path)))
         assert done.returncode == 0, done.stderr
         return done.stdout
 
     return run_blocks
+
+
+def test_the_checks_of_the_requirements_show_ports_descriptors_and_disk(agent, follow):  # noqa: F811
+    assert follow("requirements", "ports") == f"{agent.address} is reachable\n"
+    found = dict(line.split() for line in follow("requirements", "descriptors").splitlines())
+    assert 0 < float(found["process_open_fds"]) < float(found["process_max_fds"]) == min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], 1 << 20)
+    assert "100+0 records out" in follow("requirements", "disk")
 
 
 def offered_cpus(scheduler):
