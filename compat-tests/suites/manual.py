@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import json
 import os
 import pathlib
 import re
@@ -110,6 +111,27 @@ def test_five_fresh_machines_become_a_cluster_that_is_mended_upgraded_and_locked
         for name in re.findall("`(.*?)`", row):
             shutil.copy(hosts[0].root / "etc/mesos/private" / name, host.root / "etc/mesos/private")
     list(steps)
+    share_and_maintain(hosts[0])
+
+
+def share_and_maintain(host):
+    """The guides that follow the locking, with the changes that their text asks for. Both agents are in the rack r1."""
+    sharing, maintenance = (dict(blocks(f"docs/operate/{page}.md")) for page in ("sharing", "maintenance"))
+
+    def states():
+        return [one["state"] for one in json.loads(host.run("mesos agent list -o json"))]
+
+    eventually(lambda: states() == ["active"] * 2, 120, "both agents have reregistered")
+    host.run(sharing["weights"] + sharing["quota"])
+    assert {role["name"] for role in json.loads(host.run("mesos quota show -o json"))} == {"web", "batch"}
+    agent = json.loads(host.run("mesos agent show agent1 -o json"))["id"]
+    script = f"agent={agent}\n" + sharing["reserve"].partition("\n")[2] + sharing["volume"]
+    login = '--cacert /etc/mesos/private/ca.pem -u "ops:$(cat /etc/mesos/private/ops.secret)" --location-trusted'
+    script = script.replace("http://127.0.0.1", f"{login} https://master1")
+    host.run(re.sub(r'"role": "db"|"id": "pg-data"', r'\g<0>, "principal": "ops"', script) + sharing["release"])
+    for label, state in (("announce", "active"), ("prepare", "deactivated"), ("drain", "drained"), ("finish", "active")):
+        host.run(maintenance[label].replace("node", "agent"))
+        assert states() == [state] * 2
 
 
 @long
