@@ -85,19 +85,21 @@ class Quorum:
 
 
 @contextlib.contextmanager
-def quorum(target: str, secured: security.Security | None = None, session_timeout: str = "10secs") -> Iterator[Quorum]:
+def quorum(target: str, secured: security.Security | None = None) -> Iterator[Quorum]:
     assert not zookeeper.missing(), zookeeper.missing()
     with contextlib.ExitStack() as cleanup:
-        server, masters = zookeeper.ZooKeeper(), []
+        server = zookeeper.ZooKeeper()
+        masters: list[Daemon] = []
+        kind = zookeeper.GenuineMaster if target == "upstream" else zookeeper.ElectedMaster
         cleanup.callback(server.remove)
         client = cleanup.enter_context(zookeeper.closing(server.start().client()))
         for count in (1, 2, 3):
-            master = zookeeper.MASTERS[target](server.url(), dict(registry="replicated_log", quorum=2, zk_session_timeout=session_timeout))
+            master = kind(server.url(), dict(registry="replicated_log", quorum=2, zk_session_timeout="10secs"))
             cleanup.callback(master.remove)
             cleanup.callback(master.kill)
             if secured:
                 master.extra |= dict(LIBPROCESS_SSL_CA_FILE=str(secured.certificate), LIBPROCESS_SSL_VERIFY_SERVER_CERT="true",
-                                     LIBPROCESS_SSL_REQUIRE_CLIENT_CERT="true")
+                                     LIBPROCESS_SSL_REQUIRE_CLIENT_CERT="true", LIBPROCESS_SSL_VERIFY_IPADD="true")
                 secured.start(master)
             else:
                 master.start()

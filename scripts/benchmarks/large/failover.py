@@ -1,15 +1,14 @@
 """From the election of a successor until the last agent is back."""
 import contextlib
-import os
 import shutil
 from collections.abc import Iterator
 
 from harness import http
 from harness.cluster import Daemon, scratch
 
-from ..masters import AGENTS, cpu
+from ..masters import cpu
 from ..working_day.security import Security
-from .cluster import Quorum, descriptors, metrics, peak_megabytes, quorum, verify, wait_until_recovered
+from .cluster import Quorum, descriptors, metrics, peak_megabytes, quorum, verify
 from .figures import Figures, compare, print_figures, repeat
 from .generator import Generator, Size, generator
 
@@ -23,16 +22,16 @@ one that arrives during the recovery is lost. The generator has one thread: it l
 
 
 def fail_over(masters: Quorum, load: Generator, schedulers: bool = False) -> Figures:
-    """With `schedulers`, the frameworks subscribe as soon as the successor has recovered."""
+    """With `schedulers`, the frameworks subscribe as soon as the first agent is back."""
     successor, size = masters.kill_leader(), load.size
     start, cpu_before = load.follow(successor), cpu(successor)
+    first = load.wait(successor, "an agent is registered", lambda now: now["agents"]["registered"] > 0)
     if schedulers:
-        wait_until_recovered(successor)
         load.subscribe(successor)
     end = load.wait_for_agents(successor)
     agents = end["agents"]
-    figures = {SECONDS: agents["last_registered"], MASTER_CPU: cpu(successor) - cpu_before,
-               "CPU time of the generator, s": end["cpu_seconds"] - start["cpu_seconds"]}
+    figures = {"Until the first agent is reregistered, s": first["seconds"] - start["seconds"], SECONDS: agents["last_registered"],
+               MASTER_CPU: cpu(successor) - cpu_before, "CPU time of the generator, s": end["cpu_seconds"] - start["cpu_seconds"]}
     for kind in ("authentication", "registration"):
         if (attempts := agents[f"{kind}s"])["total"]:
             figures |= {f"Attempts at {kind} per agent": attempts["total"] / size.agents, f"Most attempts at {kind} of one agent": attempts["most"]}
@@ -47,8 +46,8 @@ def fill_registry(leader: Daemon, load: Generator) -> None:
     load.wait_for_agents(leader)
 
 
-def measure(target: str, size: Size, secured: Security | None = None, session_timeout: str = "10secs") -> Figures:
-    with generator(size, secured) as load, quorum(target, secured, session_timeout) as masters:
+def measure(target: str, size: Size, secured: Security | None = None) -> Figures:
+    with generator(size, secured) as load, quorum(target, secured) as masters:
         fill_registry(masters.leader, load)
         return fail_over(masters, load)
 
@@ -67,19 +66,15 @@ def tls() -> Iterator[Security]:
         shutil.rmtree(directory)
 
 
-def chosen_size() -> Size:
-    return Size.of(AGENTS, int(os.environ.get("BENCH_FRAMEWORKS", "1")))
-
-
 def failover() -> int:
-    size = chosen_size()
+    size = Size.from_environment(default_frameworks=1)
     compare(f"Failover of {size}", lambda target: measure(target, size), costs=(SECONDS, MASTER_CPU, MEMORY))
     print(METHOD)
     return 0
 
 
 def failover_secure() -> int:
-    size = chosen_size()
+    size = Size.from_environment(default_frameworks=1)
     with tls() as secured:
         results = repeat({"ours": lambda: measure("ours", size, secured)})
     print_figures(f"Failover with TLS, CRAM-MD5 and ACLs of {size}", results)

@@ -15,6 +15,7 @@ from typing import Any
 
 from harness.cluster import BIN_DIR, REPOSITORY, Daemon
 
+from ..masters import AGENTS
 from ..working_day import security, workload
 from ..working_day.run import reserve_descriptors
 from ..working_day.workload import TASKS_PER_AGENT, Json
@@ -22,6 +23,8 @@ from ..working_day.workload import TASKS_PER_AGENT, Json
 MAX_ADDRESSES = 8000  # each needs two descriptors in the master and in the generator
 PATIENCE = 900  # seconds for one step
 POLL_SECONDS = 0.02
+UNLIMITED = 1 << 60  # tasks
+IN_FLIGHT = int(os.environ.get("BENCH_IN_FLIGHT", "200"))
 
 
 @dataclass(frozen=True)
@@ -31,10 +34,11 @@ class Size:
     agents_per_address: int
 
     @classmethod
-    def of(cls, agents: int, frameworks: int) -> "Size":
+    def from_environment(cls, default_frameworks: int) -> "Size":
         """As few agents as possible share connections."""
-        assert agents > 0 and frameworks > 0, "the numbers of agents and frameworks must be positive"
-        return cls(agents, frameworks, math.ceil(agents / MAX_ADDRESSES))
+        frameworks = int(os.environ.get("BENCH_FRAMEWORKS", default_frameworks))
+        assert AGENTS > 0 and frameworks > 0, "the numbers of agents and frameworks must be positive"
+        return cls(AGENTS, frameworks, math.ceil(AGENTS / MAX_ADDRESSES))
 
     @property
     def tasks(self) -> int:
@@ -42,7 +46,8 @@ class Size:
 
     def __str__(self) -> str:
         sharing = "each agent has its own" if self.agents_per_address == 1 else f"{self.agents_per_address} agents share"
-        return f"{self.agents:,} agents with {self.tasks:,} tasks of {self.frameworks} framework{'s' * (self.frameworks > 1)}; {sharing} two connections"
+        frameworks = "one framework" if self.frameworks == 1 else f"{self.frameworks} frameworks"
+        return f"{self.agents:,} agents with {self.tasks:,} tasks of {frameworks}; {sharing} two connections"
 
 
 @functools.cache

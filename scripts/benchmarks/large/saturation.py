@@ -1,13 +1,11 @@
 """Tasks per second, in a closed loop that keeps the master busy."""
 import os
 
-from ..masters import AGENTS, cpu
+from ..masters import cpu
 from .cluster import descriptors, peak_megabytes, single_master, verify
 from .figures import Figures, compare, median
-from .generator import Size, generator
+from .generator import IN_FLIGHT, UNLIMITED, Size, generator
 
-UNLIMITED = 1 << 60
-IN_FLIGHT = int(os.environ.get("BENCH_IN_FLIGHT", "200"))
 # An ACCEPT uses the offer of one agent, so the default of 1 s would limit 6,000 agents to about 6,000 tasks a second.
 ALLOCATION_INTERVAL = "500ms"
 MOST_WITHOUT_OFFER = 5  # percent
@@ -47,7 +45,7 @@ def measure(target: str, size: Size, seconds: float) -> Figures:
 
 
 def saturation() -> int:
-    size, seconds = Size.of(AGENTS, int(os.environ.get("BENCH_FRAMEWORKS", "50"))), float(os.environ.get("BENCH_SECONDS", "20"))
+    size, seconds = Size.from_environment(default_frameworks=50), float(os.environ.get("BENCH_SECONDS", "20"))
     results = compare(f"Launches on {size}", lambda target: measure(target, size, seconds), costs=(MASTER_CPU, MEMORY), rates=(RATE,))
     print(METHOD)
     starved = [name for name, rounds in results.items() if median(rounds, WITHOUT_OFFER) > MOST_WITHOUT_OFFER]

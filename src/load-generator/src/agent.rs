@@ -26,7 +26,7 @@ const BACKOFF_FACTOR: Duration = Duration::from_secs(1);
 const AUTHENTICATION_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 /// Of both the registration backoff and the authentication timeout.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
-const PING_TIMEOUT: Duration = Duration::from_secs(75);
+const DEFAULT_PING_TIMEOUT: Duration = Duration::from_secs(75);
 
 enum Phase {
     Detected,
@@ -56,6 +56,7 @@ pub struct Agent {
     /// The number of its latest authenticatee process.
     authenticatee: usize,
     last_ping: Option<Instant>,
+    ping_timeout: Duration,
     ping_deadline: Option<Instant>,
 }
 
@@ -90,6 +91,7 @@ impl Agent {
             authentications: 0,
             authenticatee: position,
             last_ping: None,
+            ping_timeout: DEFAULT_PING_TIMEOUT,
             ping_deadline: None,
         }
     }
@@ -233,14 +235,19 @@ impl Agent {
         if !connected && matches!(self.phase, Phase::Registered) {
             self.redetect(context);
         }
-        self.ping_deadline = Some(context.now + PING_TIMEOUT);
+        self.ping_deadline = Some(context.now + self.ping_timeout);
         context.send_encoded(&self.process, from, "PongSlaveMessage", &[]);
     }
 
     fn reregistered(&mut self, message: &msg::SlaveReregisteredMessage, context: &mut Context) {
+        let seconds = message
+            .connection
+            .as_ref()
+            .and_then(|connection| connection.total_ping_timeout_seconds);
+        self.ping_timeout = seconds.map_or(DEFAULT_PING_TIMEOUT, Duration::from_secs_f64);
         if !matches!(self.phase, Phase::Registered) {
             self.phase = Phase::Registered;
-            self.ping_deadline = Some(context.now + PING_TIMEOUT);
+            self.ping_deadline = Some(context.now + self.ping_timeout);
             context.counters.since_follow.registered += 1;
             context.counters.since_follow.last_registered =
                 (context.now - context.followed_at).as_secs_f64();
