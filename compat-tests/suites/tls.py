@@ -1,14 +1,18 @@
 """Encrypted connections: messages and HTTP on one port, as `LIBPROCESS_SSL_*` say. Apache Mesos and ours understand each other with what
 both have by default."""
+import contextlib
 import json
+import os
 import shutil
+import socket
 import ssl
 import subprocess
 
 import pytest
 
 from harness import cluster as clusters
-from harness import http, java
+from harness import http, java, messages
+from harness.sim_agent import CAPABILITIES
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, task
 from harness.waiting import eventually, never
@@ -132,6 +136,75 @@ def test_a_task_runs_where_everything_is_encrypted(target, start, daemons, certi
     scheduler.update_to("server", "TASK_KILLED")
     scheduler.call("TEARDOWN")
     scheduler.close()
+
+
+def sockets_of(daemon):
+    directory, count = f"/proc/{daemon.process.pid}/fd", 0
+    for name in os.listdir(directory):
+        with contextlib.suppress(FileNotFoundError):
+            count += os.readlink(f"{directory}/{name}").startswith("socket:")
+    return count
+
+
+class EncryptedAgent:
+    """Registers with Python's TLS in both directions. `incoming` is the master's connection to it."""
+
+    def __init__(self, master, certificates, **info):
+        server = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=certificates / "ca")
+        server.load_cert_chain(certificates / "certificate", certificates / "key")
+        server.verify_mode = ssl.CERT_REQUIRED
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            listener.settimeout(60)
+            port = listener.getsockname()[1]
+            slave = dict(hostname="encrypted", port=port, checkpoint=True, resources=messages.resources(1, 128, 128, ((31000, 32000),)), **info)
+            body = messages.internal("RegisterSlaveMessage", slave=slave, version="1.11.0", agent_capabilities=[{"type": c} for c in CAPABILITIES])
+            self.outgoing = http.Connection(master.address, timeout=60)
+            self.outgoing.send("POST", "/master/mesos.internal.RegisterSlaveMessage", {"Libprocess-From": f"slave(1)@127.0.0.1:{port}"},
+                               messages.encode(body))
+            assert self.outgoing.receive().status == 202
+            accepted, _ = listener.accept()
+        accepted.settimeout(60)
+        self.incoming = server.wrap_socket(accepted, server_side=True, suppress_ragged_eofs=False)
+        received = b""
+        while b"SlaveRegisteredMessage" not in received:
+            data = self.incoming.recv(65536)
+            assert data, received
+            received += data
+
+    def close(self):
+        self.outgoing.socket.close()
+        self.incoming.close()
+
+
+@pytest.mark.ours_only("counts the descriptors of this build")
+@pytest.mark.parametrize("version", ["TLSv1.2", "TLSv1.3"])
+def test_a_connection_in_either_direction_takes_one_descriptor(start, certificates, version):
+    master = start(require_cert="true", ca_file=certificates / "ca", enable_tls_v1_3=str(version == "TLSv1.3").lower())
+    before = sockets_of(master)
+    agents = [EncryptedAgent(master, certificates) for _ in range(20)]
+    assert {side.version() for agent in agents for side in (agent.incoming, agent.outgoing.socket)} == {version}
+    # `before` may include the harness's last requests.
+    eventually(lambda: 30 <= sockets_of(master) - before <= 40, 30, "one socket for each connection")
+    for agent in agents:
+        agent.close()
+    eventually(lambda: sockets_of(master) <= before, 30, "the sockets are released")
+
+
+@pytest.mark.ours_only("counts the descriptors of this build")
+def test_a_slow_reader_gets_a_large_response_and_a_close_notify(start, certificates):
+    master, text = start(), "0123456789" * 10**6
+    agent = EncryptedAgent(master, certificates, attributes=[dict(name="large", type="TEXT", text={"value": text})])
+    before = sockets_of(master)
+    with http.Connection(master.address, timeout=60) as slow:
+        slow.socket.suppress_ragged_eofs = False
+        slow.send("GET", "/slaves", [("Connection", "close")])
+        length = int(slow.head().header("Content-Length"))
+        # Others are served while this socket is full.
+        assert http.get_json(master.address, "/slaves")["slaves"][0]["attributes"] == {"large": text}
+        assert json.loads(slow.exactly(length))["slaves"][0]["attributes"] == {"large": text}
+        assert slow.socket.recv(1) == b""
+        eventually(lambda: sockets_of(master) <= before, 30, "the socket is released although the client keeps its side open")
+    agent.close()
 
 
 @java.installed

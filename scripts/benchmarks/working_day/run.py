@@ -176,8 +176,8 @@ def reserve_descriptors(needed: int) -> None:
 
 def run_day(kind: type[Master], workload: Workload) -> Result:
     assert workload.agents > 0 and workload.agents % BATCHES == 0, f"the number of agents must be a positive multiple of {BATCHES}"
-    # Each agent has two connections. With TLS, our master needs three descriptors for each.
-    reserve_descriptors(workload.agents * (6 if workload.secure else 2))
+    # Each agent has two connections.
+    reserve_descriptors(workload.agents * 2)
     master = kind(flags={"registry": "in_memory"} | ({} if workload.pings else {"agent_ping_timeout": "15mins"}))
     try:
         if workload.secure:

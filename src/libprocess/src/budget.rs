@@ -4,12 +4,11 @@
 //! large messages are not read. One of them at a time may exceed the budget and complete its message, because otherwise they could
 //! all wait for each other.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use crate::pauses::{Pause, Paused, Pauses};
 use crate::upid::Address;
 
 /// This much of each message is never charged.
@@ -52,48 +51,12 @@ impl Charge {
     }
 }
 
-/// A time in which a node's connection was not read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Pause {
-    /// The sender, as its message names it.
-    pub node: Address,
-    pub length: Duration,
-    /// It waited for memory that all connections share, and not for its own earlier messages.
-    pub shared: bool,
-}
-
-#[derive(Debug, Default)]
-struct Pauses {
-    current: BTreeMap<u64, (Address, Instant, bool)>,
-    /// `None` until somebody asks for pauses.
-    ended: Option<Vec<Pause>>,
-    next: u64,
-}
-
-/// Records a pause until it is dropped.
-pub(crate) struct Paused<'a>(&'a Budget, u64);
-
-impl Drop for Paused<'_> {
-    fn drop(&mut self) {
-        let mut pauses = self.0.pauses();
-        if let (Some((node, since, shared)), Some(ended)) =
-            (pauses.current.remove(&self.1), &mut pauses.ended)
-        {
-            ended.push(Pause {
-                node,
-                length: since.elapsed(),
-                shared,
-            });
-        }
-    }
-}
-
 /// See the module's documentation.
 #[derive(Debug)]
 pub struct Budget {
     bytes: Arc<Semaphore>,
     exemption: Arc<Semaphore>,
-    pauses: Mutex<Pauses>,
+    pauses: Pauses,
 }
 
 impl Default for Budget {
@@ -107,50 +70,28 @@ impl Budget {
         Self {
             bytes: Arc::new(Semaphore::new(bytes)),
             exemption: Arc::new(Semaphore::new(1)),
-            pauses: Mutex::default(),
+            pauses: Pauses::default(),
         }
-    }
-
-    fn pauses(&self) -> MutexGuard<'_, Pauses> {
-        self.pauses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The pauses that last, and those that have ended since the previous call.
     pub fn take_pauses(&self) -> Vec<Pause> {
-        let mut pauses = self.pauses();
-        let mut all = pauses.ended.replace(Vec::new()).unwrap_or_default();
-        let current = pauses.current.values();
-        all.extend(current.map(|&(node, since, shared)| Pause {
-            node,
-            shared,
-            length: since.elapsed(),
-        }));
-        all
+        self.pauses.take()
     }
 
     /// Records a wait for shared memory.
     pub(crate) fn pause(&self, node: Address) -> Paused<'_> {
-        self.begin_pause(node, true)
+        self.pauses.begin(node, true)
     }
 
     /// Records a wait for the connection's own earlier messages.
     pub(crate) fn pause_for_own(&self, node: Address) -> Paused<'_> {
-        self.begin_pause(node, false)
-    }
-
-    fn begin_pause(&self, node: Address, shared: bool) -> Paused<'_> {
-        let mut pauses = self.pauses();
-        pauses.next += 1;
-        let number = pauses.next;
-        pauses
-            .current
-            .insert(number, (node, Instant::now(), shared));
-        Paused(self, number)
+        self.pauses.begin(node, false)
     }
 
     /// Whether a connection waits for shared memory.
     pub(crate) fn is_contended(&self) -> bool {
-        self.pauses().current.values().any(|(_, _, shared)| *shared)
+        self.pauses.any_shared()
     }
 
     /// Waits until `charge` covers a body of this length. Returns whether it had to wait.

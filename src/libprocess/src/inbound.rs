@@ -32,9 +32,8 @@ use crate::http::serve::serve;
 use crate::mailbox::Together;
 use crate::message::Message;
 use crate::node::{Behind, Delivery, NodeInner};
-use crate::reading::Elsewhere;
 use crate::spare::{self, Spares};
-use crate::tls::Greeted;
+use crate::stream::Stream;
 use crate::upid::Upid;
 
 /// Bytes that are read at once.
@@ -93,13 +92,9 @@ pub(crate) async fn accept(node: Arc<NodeInner>, listener: std::net::TcpListener
 
 async fn receive(node: &Arc<NodeInner>, stream: TcpStream, peer: SocketAddr) {
     let stream = match &node.tls {
-        Some(tls) => {
-            // Other connections do not wait for a handshake.
-            let tls = tls.clone();
-            let greeted = Elsewhere::new(&node.handle, async move { tls.greet(stream, peer).await }).await;
-            greeted.unwrap_or_else(|| Err(io::ErrorKind::Other.into())).and_then(Greeted::into_stream)
-        }
-        None => Ok(stream),
+        // Boxed, so that established connections do not keep the memory.
+        Some(tls) => Box::pin(tls.accept(stream, peer)).await,
+        None => Ok(stream.into()),
     };
     match stream {
         Ok(stream) => Connection::new(Arc::clone(node), stream, peer).run().await,
@@ -109,7 +104,7 @@ async fn receive(node: &Arc<NodeInner>, stream: TcpStream, peer: SocketAddr) {
 
 struct Connection {
     node: Arc<NodeInner>,
-    stream: TcpStream,
+    stream: Stream,
     peer: SocketAddr,
     buffer: BytesMut,
     decoder: Decoder,
@@ -130,7 +125,7 @@ enum Next {
 }
 
 impl Connection {
-    fn new(node: Arc<NodeInner>, stream: TcpStream, peer: SocketAddr) -> Connection {
+    fn new(node: Arc<NodeInner>, stream: Stream, peer: SocketAddr) -> Connection {
         let limits = Limits { max_header: node.config.max_header, max_body: node.config.max_body };
         let decoder = Decoder::new(limits);
         let (buffer, answers) = (BytesMut::new(), Answers::default());
@@ -139,7 +134,7 @@ impl Connection {
 
     async fn run(mut self) {
         // Answers are small; waiting to combine them would hold back pipelined HTTP.
-        let _ = self.stream.set_nodelay(true);
+        self.stream.disable_nagle();
         match self.messages().await {
             // Boxed, so that the many connections that only carry messages stay small.
             Ok(true) => {
@@ -171,7 +166,7 @@ impl Connection {
                     }
                     self.try_flush();
                     let interest =
-                        if self.answers.is_empty() { Interest::READABLE } else { Interest::READABLE | Interest::WRITABLE };
+                        if self.is_flushed() { Interest::READABLE } else { Interest::READABLE | Interest::WRITABLE };
                     tokio::select! {
                         biased;
                         ready = self.stream.ready(interest) => { ready?; }
@@ -287,7 +282,7 @@ impl Connection {
             }
             while self.answers.is_full() {
                 together.deliver();
-                self.stream.writable().await?;
+                self.stream.ready(Interest::WRITABLE).await?;
                 self.try_flush();
             }
         }
@@ -360,13 +355,18 @@ impl Connection {
                 Err(_) => self.answers = Answers::default(),
             }
         }
+        let _ = self.stream.try_flush();
+    }
+
+    fn is_flushed(&self) -> bool {
+        self.answers.is_empty() && !self.stream.has_unsent()
     }
 
     /// Writes everything that is owed.
     async fn flush(&mut self) -> io::Result<()> {
         self.try_flush();
-        while !self.answers.is_empty() {
-            self.stream.writable().await?;
+        while !self.is_flushed() {
+            self.stream.ready(Interest::WRITABLE).await?;
             self.try_flush();
         }
         Ok(())

@@ -68,7 +68,8 @@
 //!
 //! [`Upid`] and [`Message`] are values; [`decode`] cuts bytes into messages without I/O. `inbound` reads
 //! connections (`reading` says on which thread) and hands those that carry HTTP to `http::serve`; `outbound` owns the sockets to other
-//! nodes and the links; [`Node`] is the registry between them. [`http`] is what handlers see.
+//! nodes and the links; [`Node`] is the registry between them. [`http`] is what handlers see. All of them read and write a
+//! [`Stream`], which is plain or encrypted ([`tls`]).
 //!
 //! # Invariants
 //!
@@ -95,16 +96,20 @@ pub mod metrics;
 pub mod mime;
 mod node;
 mod outbound;
+mod pauses;
 pub mod processes;
 mod reading;
 mod spare;
+mod stream;
 pub mod tls;
 mod upid;
 
 pub use bind::BindError;
-pub use budget::{Budget, Charge, Pause};
+pub use budget::{Budget, Charge};
 pub use config::{Config, ConfigError};
 pub use mailbox::{DEFAULT_CAPACITY, Event, Mailbox, SharedMailbox};
 pub use message::{BODY_END, Message, encode, encode_head};
 pub use node::{Challenge, HeldLink, LinkMode, Node, Sending, SpawnError, Verification};
+pub use pauses::Pause;
+pub use stream::Stream;
 pub use upid::{Address, ParseAddressError, ParseUpidError, Upid};

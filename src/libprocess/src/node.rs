@@ -119,7 +119,7 @@ fn write<T>(lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
 impl Node {
     /// Listens and starts to accept connections on the current runtime.
     pub async fn bind(config: Config) -> Result<Node, BindError> {
-        let tls = Tls::new(&config.tls)?;
+        let tls = Tls::new(&config.tls)?.map(|tls| tls.with_workers(Handle::current()));
         let (listener, address) = bind(&config).await?;
         let listening = listener.local_addr().map_err(|error| BindError::Bind(address.into(), error))?;
         let delegate = config.delegate.clone();

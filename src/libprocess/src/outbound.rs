@@ -7,19 +7,24 @@
 //! Upstream: `SocketManager` in `3rdparty/libprocess/src/process.cpp`.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::future::poll_fn;
 use std::io::{self, IoSlice};
+use std::mem::MaybeUninit;
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
-use tokio::io::Interest;
+use tokio::io::{AsyncRead as _, AsyncWrite as _, AsyncWriteExt as _, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
 use crate::message::{BODY_END, COPY_LIMIT, encode, encode_head};
 use crate::node::{LinkMode, NodeInner};
+use crate::stream::Stream;
 use crate::upid::{Address, Upid};
 
 /// How long a socket that was shut down waits for the peer to close it. Closing it ourselves while
@@ -301,9 +306,7 @@ impl Outbound {
 fn start(node: &Arc<NodeInner>, address: Address, persistent: bool) -> Arc<Socket> {
     let socket = Socket::new(persistent);
     let (node, task) = (Arc::clone(node), Arc::clone(&socket));
-    // Handshakes and encryption would hold up the other connections.
-    let handle = if node.tls.is_some() { node.handle.clone() } else { node.reading.clone() };
-    handle.spawn(async move {
+    node.reading.clone().spawn(async move {
         let mut stop = node.stop.subscribe();
         let result = tokio::select! {
             result = run(&node, address, &task) => result,
@@ -321,80 +324,91 @@ fn start(node: &Arc<NodeInner>, address: Address, persistent: bool) -> Arc<Socke
 }
 
 async fn run(node: &Arc<NodeInner>, address: Address, socket: &Arc<Socket>) -> io::Result<()> {
-    let stream = match &node.tls {
-        Some(tls) => tls.connect(SocketAddr::from(address), None).await?,
-        None => TcpStream::connect(SocketAddr::from(address)).await?,
+    let mut stream = match &node.tls {
+        // Boxed, so that established connections do not keep the memory.
+        Some(tls) => Box::pin(tls.connect(SocketAddr::from(address), None)).await?,
+        None => TcpStream::connect(SocketAddr::from(address)).await?.into(),
     };
-    let _ = stream.set_nodelay(true);
+    stream.disable_nagle();
     loop {
         let (mut batch, superseded) = {
             let mut queue = lock(&socket.queue);
             (queue.take(), queue.superseded)
         };
         if !batch.is_empty() {
-            write(node, &stream, socket, &mut batch).await?;
+            write(node, &mut stream, socket, &mut batch).await?;
         } else if superseded || (!socket.persistent && node.outbound.release(address, socket)) {
             return finish(stream).await;
         } else {
             tokio::select! {
                 () = socket.wake.notified() => {}
-                result = watch(&stream) => return result,
+                error = poll_fn(|cx| discard(&mut stream, cx)) => return Err(error),
             }
         }
     }
 }
 
 /// Ends our half and waits for the peer to end its own.
-async fn finish(mut stream: TcpStream) -> io::Result<()> {
-    tokio::io::AsyncWriteExt::shutdown(&mut stream).await?;
-    let _ = tokio::time::timeout(LINGER, watch(&stream)).await;
-    Ok(())
+async fn finish(mut stream: Stream) -> io::Result<()> {
+    let closed = async {
+        stream.shutdown().await?;
+        poll_fn(|cx| discard(&mut stream, cx)).await;
+        Ok(())
+    };
+    tokio::time::timeout(LINGER, closed).await.unwrap_or(Ok(()))
 }
 
 /// Writes all pieces while answers are thrown away.
-async fn write(
-    node: &NodeInner,
-    stream: &TcpStream,
-    socket: &Socket,
-    batch: &mut VecDeque<Bytes>,
-) -> io::Result<()> {
+async fn write(node: &NodeInner, stream: &mut Stream, socket: &Socket, batch: &mut VecDeque<Bytes>) -> io::Result<()> {
     while !batch.is_empty() {
-        match write_some(stream, batch) {
-            Ok(count) => {
-                let mut queue = lock(&socket.queue);
-                queue.bytes = queue.bytes.saturating_sub(count);
-                if queue.bytes == 0 {
-                    queue.dropping = false;
-                    node.outbound.idle.notify_waiters();
-                }
+        let mut accepted = None;
+        let written = poll_fn(|cx| {
+            let written = write_some(stream, batch, &mut accepted, cx)?;
+            match discard(stream, cx) {
+                Poll::Ready(error) => Poll::Ready(Err(error)),
+                Poll::Pending => written.map(Ok),
             }
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                let ready = stream.ready(Interest::READABLE | Interest::WRITABLE);
-                if lock(&socket.queue).superseded {
-                    tokio::time::timeout(SUPERSEDED, ready).await??;
-                } else {
-                    tokio::select! {
-                        ready = ready => { ready?; }
-                        () = socket.wake.notified() => {}
-                    }
-                }
-            }
-            Err(error) => return Err(error),
+        });
+        let count = tokio::select! {
+            biased;
+            count = written => count?,
+            () = superseded(socket) => return Err(io::ErrorKind::TimedOut.into()),
+        };
+        let mut queue = lock(&socket.queue);
+        queue.bytes = queue.bytes.saturating_sub(count);
+        if queue.bytes == 0 {
+            queue.dropping = false;
+            node.outbound.idle.notify_waiters();
         }
-        discard(stream)?;
     }
     Ok(())
 }
 
-fn write_some(stream: &TcpStream, batch: &mut VecDeque<Bytes>) -> io::Result<usize> {
-    let mut slices = [IoSlice::new(&[]); SLICES];
-    let mut used = 0;
-    for (slice, piece) in slices.iter_mut().zip(batch.iter()) {
-        *slice = IoSlice::new(piece);
-        used += 1;
+/// Completes when a socket that was replaced has had its time.
+async fn superseded(socket: &Socket) {
+    while !lock(&socket.queue).superseded {
+        socket.wake.notified().await;
     }
-    let count = stream.try_write_vectored(slices.get(..used).unwrap_or_default())?;
-    let mut left = count;
+    tokio::time::sleep(SUPERSEDED).await;
+}
+
+/// Gives the first bytes of the batch to the kernel, and returns their number. `accepted` keeps it while the stream is flushed.
+fn write_some(stream: &mut Stream, batch: &mut VecDeque<Bytes>, accepted: &mut Option<usize>, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
+    if accepted.is_none() {
+        let mut slices = [IoSlice::new(&[]); SLICES];
+        let mut used = 0;
+        for (slice, piece) in slices.iter_mut().zip(batch.iter()) {
+            *slice = IoSlice::new(piece);
+            used += 1;
+        }
+        let count = ready!(Pin::new(&mut *stream).poll_write_vectored(cx, slices.get(..used).unwrap_or_default()))?;
+        advance(batch, count);
+        *accepted = Some(count);
+    }
+    Pin::new(stream).poll_flush(cx).map_ok(|()| accepted.unwrap_or_default())
+}
+
+fn advance(batch: &mut VecDeque<Bytes>, mut left: usize) {
     while left > 0 {
         let Some(piece) = batch.front_mut() else { break };
         let step = left.min(piece.len());
@@ -404,26 +418,18 @@ fn write_some(stream: &TcpStream, batch: &mut VecDeque<Bytes>) -> io::Result<usi
             batch.pop_front();
         }
     }
-    Ok(count)
 }
 
-/// Throws answers away until the peer closes.
-async fn watch(stream: &TcpStream) -> io::Result<()> {
+/// Throws answers away until the connection ends, and returns the cause.
+fn discard(stream: &mut Stream, cx: &mut Context<'_>) -> Poll<io::Error> {
+    let mut bytes = [const { MaybeUninit::uninit() }; 8192];
     loop {
-        stream.readable().await?;
-        discard(stream)?;
-    }
-}
-
-/// Throws away what has arrived. The end of the stream is an error.
-fn discard(stream: &TcpStream) -> io::Result<()> {
-    let mut bytes = [0; 8192];
-    loop {
-        match stream.try_read(&mut bytes) {
-            Ok(0) => return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the peer closed the connection")),
-            Ok(_) => {}
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(()),
-            Err(error) => return Err(error),
+        let mut answers = ReadBuf::uninit(&mut bytes);
+        if let Err(error) = ready!(Pin::new(&mut *stream).poll_read(cx, &mut answers)) {
+            return Poll::Ready(error);
+        }
+        if answers.filled().is_empty() {
+            return Poll::Ready(io::Error::new(io::ErrorKind::UnexpectedEof, "the peer closed the connection"));
         }
     }
 }

@@ -1,42 +1,38 @@
 //! TLS on the one port of a node, for messages and HTTP alike.
 //!
-//! A task of its own encrypts what goes over an encrypted connection; the rest of this crate holds the other end of a pair
-//! of local sockets and need not know. So a node without TLS pays nothing for it.
+//! `handshake` turns a socket into a [`Stream`], whose `session` encrypts on the thread that reads and writes it. The computations of
+//! a node's handshakes take much longer, and run on its `workers`.
 //!
-//! ```text
-//! peer <--TLS--> socket <-- [task] --> pair of sockets <--> inbound, outbound, http::client
-//! ```
 //! OpenSSL and not a library in Rust: what Apache Mesos offers by default, key exchange with RSA and CBC, none of those
 //! speaks, and peers would have to be configured anew before they could talk to this node.
 //!
 //! Upstream: `3rdparty/libprocess/src/openssl.cpp`, `src/ssl/openssl_socket.cpp`, `src/posix/libevent`.
 
-mod bridge;
 mod config;
 mod expiry;
+mod handshake;
 mod host_cas;
 mod reload;
+mod session;
 mod verify;
+mod workers;
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::pin::Pin;
 use std::sync::{Arc, Mutex, OnceLock};
-use std::time::Duration;
 
 use openssl::error::ErrorStack;
-use openssl::ssl::{Ssl, SslContext, SslFiletype, SslMethod, SslOptions, SslSessionCacheMode, SslVerifyMode};
-use openssl::x509::X509VerifyResult;
+use openssl::ssl::{Ssl, SslContext, SslFiletype, SslMethod, SslMode, SslOptions, SslSessionCacheMode, SslVerifyMode};
 use tokio::net::TcpStream;
-use tokio_openssl::SslStream;
+use tokio::runtime::Handle;
 
-use self::bridge::bridge;
+use self::handshake::Handshake;
+use self::workers::Workers;
 use crate::metrics::lock;
+use crate::{Address, Node, Pause, Stream};
 
 pub use config::{HostnameValidation, TlsConfig};
-
-/// How long a handshake may take.
-const HANDSHAKE: Duration = Duration::from_secs(30);
+pub(crate) use session::Session;
 
 /// What the first byte of a TLS connection is.
 const HANDSHAKE_RECORD: u8 = 0x16;
@@ -63,6 +59,8 @@ pub enum TlsError {
 pub struct Tls {
     context: Arc<Mutex<SslContext>>,
     config: Arc<TlsConfig>,
+    /// Only a node has them.
+    workers: Option<Arc<Workers>>,
 }
 
 impl Tls {
@@ -123,7 +121,15 @@ impl Tls {
             }
         }
         context.set_options(SslOptions::CIPHER_SERVER_PREFERENCE | SslOptions::NO_SSLV2);
-        Ok(Tls { context: Arc::new(Mutex::new(context.build())), config: Arc::new(config.clone()) })
+        // A second handshake would run on the network thread, and its certificate would not be matched with the peer's name.
+        context.set_options(SslOptions::NO_RENEGOTIATION);
+        context.set_mode(SslMode::RELEASE_BUFFERS);
+        Ok(Tls { context: Arc::new(Mutex::new(context.build())), config: Arc::new(config.clone()), workers: None })
+    }
+
+    /// Moves the computations of handshakes to this runtime.
+    pub(crate) fn with_workers(self, runtime: Handle) -> Tls {
+        Tls { workers: Some(Arc::new(Workers::new(runtime))), ..self }
     }
 
     /// As the environment of this program asks for it; read once.
@@ -137,43 +143,39 @@ impl Tls {
     }
 
     /// The stream of a peer that has connected.
-    pub async fn accept(&self, stream: TcpStream, peer: SocketAddr) -> io::Result<TcpStream> {
-        self.greet(stream, peer).await?.into_stream()
-    }
-
-    /// The handshake of a peer that has connected.
-    pub(crate) async fn greet(&self, stream: TcpStream, peer: SocketAddr) -> io::Result<Greeted> {
+    pub async fn accept(&self, mut stream: TcpStream, peer: SocketAddr) -> io::Result<Stream> {
         if self.config.support_downgrade {
             let mut first = [0];
             if stream.peek(&mut first).await? == 0 || first != [HANDSHAKE_RECORD] {
-                return Ok(Greeted::Plain(stream));
+                return Ok(stream.into());
             }
         }
         let mut ssl = Ssl::new(&lock(&self.context))?;
         if self.config.require_client_cert {
             ssl.set_verify(SslVerifyMode::PEER | SslVerifyMode::FAIL_IF_NO_PEER_CERT);
         }
-        let mut stream = SslStream::new(ssl, stream)?;
-        within(Pin::new(&mut stream).accept()).await?;
+        ssl.set_accept_state();
+        let mut handshake = Handshake::incoming(self.workers.as_ref(), peer.ip());
+        let session = handshake.run(&mut stream, Session::new(ssl)?).await?;
         if self.config.require_client_cert {
-            self.verify(&stream, peer.ip(), None).await?;
+            self.verify(&handshake, &session, peer.ip(), None).await?;
         }
-        Ok(Greeted::Encrypted(Box::new(stream)))
+        Ok(Stream::encrypted(stream, session))
     }
 
     /// Connects to a server; `host` is the name by which it was asked for, if it was not an address.
-    pub async fn connect(&self, address: SocketAddr, host: Option<&str>) -> io::Result<TcpStream> {
+    pub async fn connect(&self, address: SocketAddr, host: Option<&str>) -> io::Result<Stream> {
         match self.handshake(address, host).await {
             Err(error) if self.config.support_downgrade => {
                 tracing::debug!("calling {address} without TLS: {error}");
-                TcpStream::connect(address).await
+                TcpStream::connect(address).await.map(Stream::from)
             }
             result => result,
         }
     }
 
-    async fn handshake(&self, address: SocketAddr, host: Option<&str>) -> io::Result<TcpStream> {
-        let stream = TcpStream::connect(address).await?;
+    async fn handshake(&self, address: SocketAddr, host: Option<&str>) -> io::Result<Stream> {
+        let mut stream = TcpStream::connect(address).await?;
         let _ = stream.set_nodelay(true);
         let mut ssl = Ssl::new(&lock(&self.context))?;
         if let Some(host) = host {
@@ -193,29 +195,23 @@ impl Tls {
                 }
             }
         }
-        let mut stream = SslStream::new(ssl, stream)?;
-        let connected = within(Pin::new(&mut stream).connect()).await;
-        let verdict = stream.ssl().verify_result();
-        if verifies && verdict != X509VerifyResult::OK {
-            return Err(io::Error::other(format!("certificate verify failed: {verdict}")));
-        }
-        connected?;
+        ssl.set_connect_state();
+        let mut handshake = Handshake::outgoing(self.workers.as_ref(), address);
+        let session = handshake.run(&mut stream, Session::new(ssl)?).await?;
         if verifies {
-            self.verify(&stream, address.ip(), host).await?;
+            self.verify(&handshake, &session, address.ip(), host).await?;
         }
-        bridge(stream)
+        Ok(Stream::encrypted(stream, session))
     }
 
     /// Whether a certificate, which is good, is also the peer's.
-    async fn verify(&self, stream: &SslStream<TcpStream>, ip: IpAddr, host: Option<&str>) -> io::Result<()> {
+    async fn verify(&self, handshake: &Handshake<'_>, session: &Session, ip: IpAddr, host: Option<&str>) -> io::Result<()> {
         let refused = |text: String| io::Error::new(io::ErrorKind::PermissionDenied, text);
-        let certificate = stream.ssl().peer_certificate().ok_or_else(|| refused("Peer did not provide certificate".to_owned()))?;
+        let certificate = session.ssl().peer_certificate().ok_or_else(|| refused("Peer did not provide certificate".to_owned()))?;
         if self.config.hostname_validation_scheme == HostnameValidation::OpenSsl {
             return Ok(());
         }
-        // Names may take their time.
-        let found = tokio::task::spawn_blocking(move || dns_lookup::lookup_addr(&ip)).await;
-        let name = found.ok().and_then(Result::ok).or_else(|| host.map(str::to_owned));
+        let name = handshake.reverse_lookup(ip).await.or_else(|| host.map(str::to_owned));
         if name.is_none() && !self.config.verify_ipadd && !self.config.require_client_cert {
             return Ok(());
         }
@@ -223,19 +219,19 @@ impl Tls {
     }
 }
 
-/// A peer that has connected, after its handshake.
-pub(crate) enum Greeted {
-    Plain(TcpStream),
-    Encrypted(Box<SslStream<TcpStream>>),
-}
+impl Node {
+    /// The waits of TLS handshakes for this node: those that last, and those that have ended since the previous call.
+    pub fn take_handshake_pauses(&self) -> Vec<Pause> {
+        self.handshake_workers().map(|workers| workers.pauses.take()).unwrap_or_default()
+    }
 
-impl Greeted {
-    /// What this node reads and writes. The task that encrypts runs where this is called.
-    pub(crate) fn into_stream(self) -> io::Result<TcpStream> {
-        match self {
-            Greeted::Plain(stream) => Ok(stream),
-            Greeted::Encrypted(stream) => bridge(*stream),
-        }
+    /// Whether a connection to this peer is waiting for this node's part of a TLS handshake.
+    pub fn is_handshake_paused(&self, peer: Address) -> bool {
+        self.handshake_workers().is_some_and(|workers| workers.pauses.includes(peer))
+    }
+
+    fn handshake_workers(&self) -> Option<&Workers> {
+        self.inner.tls.as_ref()?.workers.as_deref()
     }
 }
 
@@ -243,9 +239,4 @@ impl std::fmt::Debug for Tls {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Tls").field("config", &self.config).finish_non_exhaustive()
     }
-}
-
-async fn within(handshake: impl Future<Output = Result<(), openssl::ssl::Error>>) -> io::Result<()> {
-    let result = tokio::time::timeout(HANDSHAKE, handshake).await?;
-    result.map_err(|error| error.into_io_error().unwrap_or_else(io::Error::other))
 }

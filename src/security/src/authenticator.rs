@@ -142,7 +142,7 @@ impl Authenticator {
             biased;
             _ = &mut closed => Err(Failure::Evicted),
             result = self.session(node, id, client, mailbox) => result,
-            () = timeout::excluding_stalls(self.0.timeout) => Err(Failure::Timeout),
+            () = timeout::excluding_stalls(self.0.timeout, || node.is_handshake_paused(client.address)) => Err(Failure::Timeout),
         };
         node.terminate(id);
         // Known before it is told: the peer registers at once.

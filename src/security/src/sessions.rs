@@ -48,7 +48,7 @@ impl Sessions {
     }
 }
 
-/// One for every eight file descriptors, up to [`MAX_SESSIONS`]. A TLS connection uses three.
+/// One for every eight file descriptors, up to [`MAX_SESSIONS`].
 pub(crate) fn default_limit() -> usize {
     let descriptors = getrlimit(Resource::RLIMIT_NOFILE).map_or(u64::MAX, |(soft, _)| soft);
     usize::try_from(descriptors / 8).map_or(MAX_SESSIONS, |share| share.min(MAX_SESSIONS))

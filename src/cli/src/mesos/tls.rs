@@ -8,8 +8,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{Arc, Once};
 
+use libprocess::Stream;
 use libprocess::tls::{HostnameValidation, Tls, TlsConfig};
-use tokio::net::TcpStream;
 
 use super::Failure;
 use super::options::Options;
@@ -129,7 +129,7 @@ impl Connector {
         &self,
         authority: &str,
         hostname: Option<&str>,
-    ) -> io::Result<(TcpStream, SocketAddr)> {
+    ) -> io::Result<(Stream, SocketAddr)> {
         if !self.verifies {
             self.warning.call_once(|| {
                 note(&format!(

@@ -45,6 +45,7 @@ async fn relay(arguments: &[String]) -> io::Result<()> {
         }
         _ => return Err(invalid("usage: mesos-tls-relay connect IP:PORT | accept")),
     };
-    tokio::io::copy_bidirectional(&mut program, &mut peer).await?;
+    // The program sees the end of its connection, and reports it. Standard error may be a task's.
+    let _ = tokio::io::copy_bidirectional(&mut program, &mut peer).await;
     Ok(())
 }

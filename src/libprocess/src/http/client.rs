@@ -16,6 +16,7 @@ use tokio::sync::{Mutex, mpsc, watch};
 
 use super::request::{BodyError, BodyReader};
 use super::rewind::Rewind;
+use crate::stream::Stream;
 use crate::tls::Tls;
 
 /// Why a request got no answer.
@@ -85,11 +86,11 @@ impl Answer {
     }
 }
 
-async fn dial(authority: &str) -> io::Result<(TcpStream, SocketAddr)> {
+async fn dial(authority: &str) -> io::Result<(Stream, SocketAddr)> {
     let Some(tls) = Tls::of_process()? else {
         let stream = TcpStream::connect(authority).await?;
         let peer = stream.peer_addr()?;
-        return Ok((stream, peer));
+        return Ok((stream.into(), peer));
     };
     let nowhere = || io::Error::new(io::ErrorKind::NotFound, "the name has no address");
     let address = tokio::net::lookup_host(authority).await?.next().ok_or_else(nowhere)?;
@@ -106,8 +107,8 @@ impl Connection {
     }
 
     /// Speaks HTTP on a stream that is already connected to `authority`.
-    pub async fn over(stream: TcpStream, peer: SocketAddr, authority: &str) -> Result<Connection, ClientError> {
-        let _ = stream.set_nodelay(true);
+    pub async fn over(stream: Stream, peer: SocketAddr, authority: &str) -> Result<Connection, ClientError> {
+        stream.disable_nagle();
         let io = Rewind::new(Bytes::new(), stream);
         let (sender, connection) =
             hyper::client::conn::http1::Builder::new().title_case_headers(true).handshake(io).await?;

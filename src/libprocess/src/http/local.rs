@@ -56,7 +56,7 @@ fn as_tcp(stream: std::os::unix::net::UnixStream) -> io::Result<TcpStream> {
 async fn serve(node: Arc<NodeInner>, stream: TcpStream, paths: Arc<[String]>) {
     let mut stop = node.stop.subscribe();
     tokio::select! {
-        () = serve_only(node, stream, Bytes::new(), NOWHERE, Some(paths)) => {}
+        () = serve_only(node, stream.into(), Bytes::new(), NOWHERE, Some(paths)) => {}
         _ = stop.wait_for(|stop| *stop) => {}
     }
 }

@@ -7,7 +7,8 @@ use std::task::{Context, Poll, ready};
 use bytes::{Buf, Bytes};
 use hyper::rt::{Read, ReadBufCursor, Write};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
+
+use crate::stream::Stream;
 
 /// Bytes that are read at once.
 const READ: usize = 16 * 1024;
@@ -15,16 +16,16 @@ const READ: usize = 16 * 1024;
 /// Bytes that a connection writes before others have their turn: many are served by one thread.
 const TURN: usize = 256 * 1024;
 
-/// A TCP stream in the shape that hyper asks for.
+/// A stream in the shape that hyper asks for.
 pub(crate) struct Rewind {
     prefix: Bytes,
-    stream: TcpStream,
+    stream: Stream,
     /// Bytes written in this turn.
     written: usize,
 }
 
 impl Rewind {
-    pub(crate) fn new(prefix: Bytes, stream: TcpStream) -> Rewind {
+    pub(crate) fn new(prefix: Bytes, stream: Stream) -> Rewind {
         Rewind { prefix, stream, written: 0 }
     }
 

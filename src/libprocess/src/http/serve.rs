@@ -15,7 +15,6 @@ use ::http::{Method, StatusCode, header};
 use bytes::Bytes;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
-use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
 use super::authentication::{Authentication, Principal, RequestHead};
@@ -32,17 +31,18 @@ use crate::http::send::Sent;
 use crate::message::Message;
 use crate::node::{Delivery, NodeInner};
 use crate::reading::{Elsewhere, Within};
+use crate::stream::Stream;
 
 /// Headers that one request may have.
 const MAX_HEADERS: usize = 512;
 
 /// Serves a connection whose next request is not a message. `prefix` was read from it already.
-pub(crate) async fn serve(node: Arc<NodeInner>, stream: TcpStream, prefix: Bytes, peer: SocketAddr) {
+pub(crate) async fn serve(node: Arc<NodeInner>, stream: Stream, prefix: Bytes, peer: SocketAddr) {
     serve_only(node, stream, prefix, peer, None).await;
 }
 
 /// Like [`serve`], with 403 for any path but these.
-pub(super) async fn serve_only(node: Arc<NodeInner>, stream: TcpStream, prefix: Bytes, peer: SocketAddr, paths: Option<Arc<[String]>>) {
+pub(super) async fn serve_only(node: Arc<NodeInner>, stream: Stream, prefix: Bytes, peer: SocketAddr, paths: Option<Arc<[String]>>) {
     let max_header = node.config.max_header.max(8192);
     let (account, close) = (Arc::new(Account::new()), Arc::new(Notify::new()));
     let service = service_fn(|request: hyper::Request<Incoming>| {

@@ -111,7 +111,8 @@ impl Keepalive {
         std::mem::take(&mut agent.missed).then_some(Event::Pong(observer))
     }
 
-    /// The master has not been reading from these nodes, so their pongs may be stuck behind their other messages.
+    /// The master has not been reading from these nodes, so their pongs may be stuck behind their other messages, or behind
+    /// a TLS handshake. Port 0 stands for every node at an IP address.
     pub fn reading_paused(&mut self, now: Instant, nodes: impl IntoIterator<Item = SocketAddr>) {
         self.paused
             .extend(nodes.into_iter().map(|node| (node, now)));
@@ -162,10 +163,12 @@ impl Keepalive {
             agent.prolonged = true;
             return Some(lateness.min(GRACE));
         }
-        let unread = self
-            .paused
-            .get(&agent.pid.address)
-            .is_some_and(|at| *at > agent.pinged);
+        let unread = [
+            agent.pid.address,
+            SocketAddr::new(agent.pid.address.ip(), 0),
+        ]
+        .iter()
+        .any(|node| self.paused.get(node).is_some_and(|at| *at > agent.pinged));
         if answered || !unread {
             agent.missed = !answered;
             events.push(Event::PingRound { observer, answered });
@@ -238,6 +241,15 @@ mod tests {
         let mut keepalive = observing();
         keepalive.reading_paused(at(14), [pid().address]);
         assert_eq!(round(&mut keepalive, 15), (1, None));
+        assert_eq!(round(&mut keepalive, 30), (1, Some(false)));
+    }
+
+    #[test]
+    fn a_queued_handshake_excuses_only_the_agents_at_its_ip_address() {
+        let mut keepalive = observing();
+        keepalive.reading_paused(at(14), ["10.0.0.1:0".parse().unwrap()]);
+        assert_eq!(round(&mut keepalive, 15), (1, None));
+        keepalive.reading_paused(at(29), ["10.0.0.2:0".parse().unwrap()]);
         assert_eq!(round(&mut keepalive, 30), (1, Some(false)));
     }
 

@@ -107,7 +107,7 @@ impl Pulse {
             if self.shell.inputs().is_closed() {
                 return;
             }
-            let pauses = budget.take_pauses();
+            let pauses = [budget.take_pauses(), self.node.take_handshake_pauses()].concat();
             // A connection's own earlier messages are in the inbox, which knows whose fault their wait is.
             let shared = pauses.iter().filter(|pause| pause.shared);
             delays.record(shared.map(|pause| pause.length).max().unwrap_or_default());
