@@ -16,6 +16,7 @@ from harness import auth_plugins
 from harness import cluster as clusters
 from harness import http, messages
 from harness.acl_routes import Route
+from harness.living_agent import ENDED
 from harness.long import long
 from harness.plugins import modules
 from harness.sim_agent import SimAgent
@@ -112,8 +113,14 @@ def populate(master, agent, ending):
     launched = with_executor(scheduler, offer, command={"value": "sleep 1000"}) | {"name": "the-task"}
     launched["executor"]["name"] = "the-executor"
     scheduler.call("SUPPRESS")
-    scheduler.launch([offer], [launched])
-    sandbox = eventually(lambda: list(agent.work_dir.glob("slaves/*/frameworks/*/executors/*/runs/latest/stdout")))[0].parent.resolve()
+    failing = [task(f"the-failure.{n}", offer, cpus=0.1, command={"value": "the-command", "user": "no-such-user"}) for n in range(5)]
+    reserved = messages.scalar("cpus", 0.1, reservations=[{"type": "DYNAMIC", "role": "dev", "principal": "all"}])
+    unacknowledged = {"type": "RESERVE", "id": {"value": "the-operation"}, "reserve": {"resources": [reserved]}}
+    scheduler.accept([offer], [unacknowledged, {"type": "LAUNCH", "launch": {"task_infos": [launched, *failing]}}])
+    scheduler.wait("UPDATE_OPERATION_STATUS", seconds=60)
+    for one in failing:
+        scheduler.update_to(one["name"], ENDED, seconds=60)
+    sandbox = eventually(lambda: list(agent.work_dir.glob("slaves/*/frameworks/*/executors/exec/runs/latest/stdout")))[0].parent.resolve()
     ids = {"AGENT": offer["agent_id"]["value"], "SANDBOX": str(sandbox), "CONTAINER": sandbox.name, "FRAMEWORK": scheduler.framework_id}
     ids |= {name: ending.enter_context(framework(master, "all", roles=[])).subscribe().framework_id for name in ("FIRST", "SECOND")}
     alone = {"container_id": {"value": "the-container"}, "command": {"value": "sleep 1000"}, "resources": messages.resources(0.1)}
@@ -150,10 +157,12 @@ def test_the_table_has_every_action_call_and_endpoint(site):
 def test_each_route_is_for_who_may_do_all_that_it_needs(site, name):
     wrong = []
     for route in ROUTES[name]:
-        expected = {"": "unknown"} | {f"without-{need}": "refused" for need in route.needs.split()} | {only(route.needs): "allowed"}
+        required = table.required(ROUTES[name], route.bare_name)
+        lacking = {f"without-{need}": "refused" if need in required else "filtered" for need in route.needs.split()}
+        expected = {"": "unknown"} | lacking | {only(route.needs): "allowed"}
         for who, verdict in expected.items():
             status, text = ask(site[name], route, who, site["ids"])
-            seen = "unknown" if status == 401 else "refused" if status == 403 or route.shows not in text else "allowed"
+            seen = "unknown" if status == 401 else "refused" if status == 403 else "filtered" if route.shows not in text else "allowed"
             if seen != verdict:
                 wrong.append(f"{route.name} by {who!r}: {seen}, {status} {text[:150]}")
     assert not wrong, "\n".join(wrong)
