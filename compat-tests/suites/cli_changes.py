@@ -45,7 +45,7 @@ def test_an_agent_is_drained_after_a_preview_and_comes_back(mesos, busy):
     assert "confirm with --yes" in mesos("agent drain node7", status=5)
     assert "whole name" in mesos("agent drain node --yes", status=2)
     assert mesos.json("agent show node7")["state"] == "active"
-    assert "the drain goes on" in mesos("agent drain node7 --yes --wait=200ms --max-grace-period 1.5", status=6)
+    assert "it is still draining" in mesos("agent drain node7 --yes --wait=200ms --max-grace-period 1.5", status=6)
     assert agent.wait("DrainSlaveMessage").config.max_grace_period.nanoseconds == 1_500_000_000
     assert "cannot be cancelled" in mesos("agent undrain node7", status=1)
     with mesos.running("agent undrain node7 --wait") as (process, said):
@@ -103,7 +103,7 @@ def test_quota_and_weights_change_only_in_what_is_named(mesos, busy):
 def test_maintenance_of_one_machine_keeps_the_windows_of_others(mesos, busy):
     mesos("maintenance schedule spare=10.0.0.9 --start 2091-05-01T22:00:00Z --duration 90m")
     spare = {"hostname": "spare", "ip": "10.0.0.9", "state": "scheduled", "start": "2091-05-01T22:00:00Z", "duration": "1h 30m", "replies": ""}
-    assert "comes first" in mesos("maintenance down node7 --yes", status=1)
+    assert "Run 'mesos maintenance schedule" in mesos("maintenance down node7 --yes", status=1)
     mesos("maintenance schedule node7")
     busy[1].wait("INVERSE_OFFERS")
     assert "Touches 1 task" in mesos("maintenance down node7", status=5)

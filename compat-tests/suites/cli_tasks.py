@@ -57,7 +57,7 @@ def test_files_arrive_byte_for_byte_directly_and_through_the_master(cluster, mes
     mesos(execute, "--name=writes", f"--command=mkdir empty; touch nothing; cp {tmp_path}/content '{name}'")
     for via in "--via=agent", "--via=master":
         if via == "--via=master" and cluster.master.kind != "ours":
-            assert "cannot pass reads on to agents" in mesos("task logs writes", via, status=1)
+            assert "cannot proxy file reads to agents" in mesos("task logs writes", via, status=1)
             continue
         assert {entry["path"]: entry["size"] for entry in mesos.json("task files writes", via)}[name] == len(content)
         assert mesos("task files writes", name, via).encode(errors="surrogateescape") == content

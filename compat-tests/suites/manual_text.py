@@ -115,6 +115,43 @@ def test_help_uses_the_usual_terms():
         assert unusual_terms(done.stdout + done.stderr) == [], (program, *words)
 
 
+#: Phrases that operators could not understand in messages, and the usual term for each.
+UNCLEAR_IN_MESSAGES = {
+    r"as things are": "now",
+    r"has to end first": "stop it first",
+    r"(kill|drain) stands": "remains in effect",
+    r"(tasks?|drain|container) (go|goes|run|runs) on(?=[.;,]|$)": "keeps running",
+    r"learned of no": "has not found",
+    r"proves? who (it is|they are)": "authenticate",
+    r"anew": "again",
+    r"makes? no sense": "cannot be parsed",
+    r"is no (number|object|text|regular file)": "is not a",
+    r"processor time": "CPU time",
+    r"control groups?": "cgroups",
+}
+
+
+def messages(path):
+    """The string literals of a Rust or JavaScript file, without its unit tests."""
+    source = path.read_text().partition("#[cfg(test)]\nmod tests {")[0]
+    literal = r"""'(?:[^'\\\n]|\\.)*'|`[^`]*`|""" if path.suffix == ".js" else r"'\\?.'|"
+    tokens = re.findall(r"//[^\n]*|" + literal + r'"(?:[^"\\]|\\.)*"', source, re.S)
+    return [re.sub(r"\\\n\s*", "", token[1:-1]) for token in tokens if not token.startswith("//")]
+
+
+def test_messages_are_found_in_strings_but_not_in_comments(tmp_path):
+    (tmp_path / "a.rs").write_text('// "anew"\nif quote == \'"\' { fail("the kill \\\n    stands") }\n')
+    assert messages(tmp_path / "a.rs") == ['"', "the kill stands"]
+
+
+def test_messages_use_the_usual_terms():
+    files = [*REPOSITORY.glob("src/*/src/**/*.rs"), *REPOSITORY.glob("src/master/webui/**/*.js")]
+    texts = [(path, text) for path in files if "tests" not in str(path.relative_to(REPOSITORY)) for text in messages(path) if " " in text]
+    assert any("It would start here" in text for _, text in texts)
+    assert [f"{path}: '{text}': write '{usual}'" for path, text in texts for phrase, usual in UNCLEAR_IN_MESSAGES.items()
+            if re.search(rf"\b{phrase}\b", text, re.I)] == []
+
+
 def test_the_help_of_the_conformance_kit_uses_the_usual_terms():
     text = subprocess.check_output([sys.executable, REPOSITORY / "compat-tests/run", "--help"], text=True)
     assert "--target" in text

@@ -30,7 +30,7 @@ def test_the_registry_of_a_master_that_runs_is_read(target, daemons):
         found = preflight("master", "--ip=127.0.0.1", f"--port={master.port}", f"--work_dir={work_dir}", "--quorum=1", status=0)
     finally:
         agent.close()
-    assert found["warning"] == [f"version 1.11.0 serves {master.address}: it has to end first"]
+    assert found["warning"] == [f"version 1.11.0 serves {master.address}: stop that master before you start this one"]
     assert any(text.endswith("can be read: 1 admitted agents, 0 unreachable") for text in found["ok"]), found
 
 

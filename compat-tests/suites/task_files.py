@@ -212,7 +212,7 @@ def test_a_mount_point_whose_name_is_no_text_stops_no_launch(site):
 
 @linux
 def test_the_name_of_an_image_does_not_leave_the_directory_of_images(site):
-    assert "'..' is no part" in site.end(site.launch("true", container=image(f"../{site.directory.name}/plain")))["message"]
+    assert "'..' is not allowed in an image name" in site.end(site.launch("true", container=image(f"../{site.directory.name}/plain")))["message"]
 
 
 @pytest.mark.parametrize("site", ["posix"], indirect=True)

@@ -66,7 +66,7 @@ def test_hung_executors_of_every_kind_are_destroyed_and_their_frameworks_learn_w
     shop.start_custom("c1", "c2", "c3")
     processes = [pid_in(tmp_path / name) for name in ("web", "g1", "g2")]
     processes += [pid for name in ("web", "group-executor", "custom") for pid in freeze(shop.agent, name)]
-    assert "the kill stands" in shop.mesos("task kill web --yes --grace-period 0 --wait=300ms", status=6)
+    assert "the kill request remains in effect" in shop.mesos("task kill web --yes --grace-period 0 --wait=300ms", status=6)
     assert "No other task ends." in shop.mesos("task kill web --force --plan")
     assert [one["id"] for one in shop.mesos.json("task kill c2 --force --plan")["tasks"]] == ["c2", "c1", "c3"]
     refusal = shop.mesos("task kill g1 c2 --force", status=5)

@@ -66,7 +66,7 @@ def test_running_and_pending_tasks_and_pods_end_as_if_their_framework_had_killed
     assert "has already ended as TASK_KILLED" in mesos("task kill by-operator --yes --wait")
 
     eventually((tmp_path / "trapped").exists)
-    assert "the kill stands" in mesos("task kill stubborn --yes --wait=200ms", status=6)
+    assert "the kill request remains in effect" in mesos("task kill stubborn --yes --wait=200ms", status=6)
     batch.wait(["stubborn"], ["TASK_KILLING"])
     assert "has ended as TASK_KILLED" in mesos("task kill stubborn --yes --grace-period 0 --wait=60s")
 

@@ -38,7 +38,7 @@ impl LoadLimits {
             *limit = Some(
                 value
                     .parse()
-                    .map_err(|_| format!("'{value}' of '{key}' is no number"))?,
+                    .map_err(|_| format!("'{value}' of '{key}' is not a number"))?,
             );
         }
         Ok(limits)

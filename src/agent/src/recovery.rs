@@ -71,7 +71,7 @@ fn read(mut reader: Reader, by_flags: Option<&mesos::SlaveInfo>) -> Result<Recov
             Some(id) => state.slave = recover_slave(&mut reader, &meta, id, state.rebooted, by_flags)?,
             // Which agent this was must be known, whatever else is missing.
             None if link.symlink_metadata().is_ok() => {
-                return Err(format!("Failed to determine latest '{}': it is no link to a directory beside it", link.display()));
+                return Err(format!("Failed to determine latest '{}': it is not a symbolic link to a sibling directory", link.display()));
             }
             None => {}
         }
@@ -91,7 +91,7 @@ fn rebooted(reader: &mut Reader, meta: &Path) -> Result<bool, String> {
         Found::Nothing => false,
         Found::Sound(known) => known != now,
         Found::Damaged(why) => {
-            reader.report(&path, &why, "its age tells whether the machine was restarted, nothing is lost");
+            reader.report(&path, &why, "its modification time shows whether the machine has rebooted, nothing is lost");
             modified(&path) < process::boot_time().map(to_time)
         }
     })
@@ -112,7 +112,7 @@ fn recover_slave(
         Found::Damaged(why) => {
             let by_flags = by_flags.ok_or_else(|| format!("Failed to read agent info from '{}': {why}", path.display()))?;
             let info = mesos::SlaveInfo { id: Some(id.to_proto()), ..by_flags.clone() };
-            reader.report(&path, &why, "the agent keeps its id and takes the rest from its flags, which must be as they were");
+            reader.report(&path, &why, "the agent keeps its id and rebuilds the rest from its flags, which must be unchanged");
             reader.repair(&path, || checkpoint::write_synced(&path, &checkpoint::record(&info)));
             info
         }
@@ -124,7 +124,7 @@ fn recover_slave(
     resources::upgrade_resources(&mut info.resources);
     let path = directory.join("drain.config");
     let drain_config = reader.twice::<mesos::DrainConfig>(&path, |_| Ok(()))?;
-    let drain_config = reader.or_lose(&path, drain_config, "the master tells the agent again to drain");
+    let drain_config = reader.or_lose(&path, drain_config, "the master sends the drain request again");
     // To read it is to lock it: another agent may be at work there.
     let resource_providers = if reader.repairs { providers(reader, &directory)? } else { Registry::default() };
     let mut frameworks = Vec::new();

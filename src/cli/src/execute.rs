@@ -110,7 +110,7 @@ async fn talk(
                     explanation.hear(&notice, progress.awaits_offer());
                     scheduler.hear(Instant::now(), notice)
                 }
-                None => return Err("the client has ended".to_owned()),
+                None => return Err("the scheduler client stopped unexpectedly".to_owned()),
             },
             _ = reports.tick() => {
                 if let Some(line) = progress.tick() {

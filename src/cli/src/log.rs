@@ -86,7 +86,7 @@ fn within<T: Send + 'static>(
     match result.recv_timeout(limit.to_std()) {
         Ok(result) => result,
         Err(RecvTimeoutError::Timeout) => Err(format!("Timed out while {what}")),
-        Err(RecvTimeoutError::Disconnected) => Err("it was given up".to_owned()),
+        Err(RecvTimeoutError::Disconnected) => Err("the operation was aborted".to_owned()),
     }
 }
 
@@ -105,11 +105,11 @@ impl Directory {
     }
 
     pub(crate) fn store(&self, write: Write) -> Result<(), String> {
-        self.storage.as_ref().ok_or("the storage has ended")?.store(Ticket(1), write);
+        self.storage.as_ref().ok_or("the log's storage thread has stopped")?.store(Ticket(1), write);
         match self.stored.recv() {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(error)) => Err(error.to_string()),
-            Err(_) => Err("the storage has ended".to_owned()),
+            Err(_) => Err("the log's storage thread has stopped".to_owned()),
         }
     }
 }

@@ -256,7 +256,7 @@ pub fn check(config: &Config, machine: &Machine) -> Vec<ConfigError> {
         {
             errors.push(ConfigError::new(
                 Kind::Machine,
-                "the Linux launcher needs root, and control groups that can be frozen".to_owned(),
+                "the Linux launcher needs root and the cgroup freezer".to_owned(),
             ));
         }
         errors.extend(

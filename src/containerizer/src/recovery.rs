@@ -267,7 +267,7 @@ fn is_helper(pid: i32, container: &str) -> bool {
 fn leader(pid: i32, container: &str) -> Leader {
     let leader = Leader::of(pid);
     match leader {
-        Leader::Replaced => tracing::warn!("Process {pid} is not that of container {container} any more"),
+        Leader::Replaced => tracing::warn!("Process {pid} no longer belongs to container {container}"),
         Leader::Unknown => tracing::warn!("Cannot inspect process {pid} of container {container}; assuming that it runs"),
         Leader::Running | Leader::Exited => {}
     }

@@ -116,7 +116,7 @@ fn asked(volume: &Volume) -> Option<(&str, &volume::source::csi_volume::StaticPr
 
 impl PluginVolumes for Server {
     fn publish(&self, volume: &Volume) -> Result<PathBuf, String> {
-        let (plugin, there) = asked(volume).ok_or("it is no volume of a CSI plugin")?;
+        let (plugin, there) = asked(volume).ok_or("it is not a CSI volume")?;
         let mut state = VolumeState {
             volume_capability: Some(there.volume_capability.clone()),
             volume_context: there.volume_context.clone(),

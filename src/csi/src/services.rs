@@ -109,7 +109,7 @@ impl Services {
             let id = ContainerId::parse(&entry.file_name().to_string_lossy());
             let path = entry.path().join("container.info");
             let mut known = checkpoint::read_sound::<CsiPluginContainerInfo>(&path).unwrap_or_else(|error| {
-                checkpoint::report_damage(&path, &error, "the plugin's container is started anew");
+                checkpoint::report_damage(&path, &error, "the plugin's container is restarted");
                 None
             });
             // Apache Mesos writes resources as agents before 1.4 knew them.
@@ -145,7 +145,7 @@ impl Services {
         let running = self.running.iter().find(|running| running.services.contains(&service.served()));
         let mut answering = running.ok_or_else(absent)?.answering.clone();
         let answer = answering.wait_for(Option::is_some).await.map(|answer| answer.clone());
-        answer.ok().flatten().unwrap_or_else(|| Err(ServiceError::Container("its container is not kept any more".to_owned())))
+        answer.ok().flatten().unwrap_or_else(|| Err(ServiceError::Container("its container is no longer supervised".to_owned())))
     }
 }
 

@@ -78,17 +78,14 @@ impl Reload {
         };
         if node.config().tls.enabled {
             let node = node.clone();
-            reload.step(
-                "the TLS certificate, key and authorities".to_owned(),
-                move || {
-                    Ok(Reread::Changed(
-                        match node.reload_tls().map_err(|error| error.to_string())? {
-                            Some(end) => format!("the new certificate expires {end}"),
-                            None => "the certificate is the same".to_owned(),
-                        },
-                    ))
-                },
-            );
+            reload.step("the TLS certificate, key and CAs".to_owned(), move || {
+                Ok(Reread::Changed(
+                    match node.reload_tls().map_err(|error| error.to_string())? {
+                        Some(end) => format!("the new certificate expires {end}"),
+                        None => "the certificate is the same".to_owned(),
+                    },
+                ))
+            });
         }
         for flag in AT_START {
             let Some(path) = reload.files.get(flag).cloned() else {
@@ -125,7 +122,7 @@ impl Reload {
         let path = path.to_owned();
         self.step(format!("--{flag} from '{path}'"), move || {
             if is_special(&path) {
-                return Ok(Reread::NeedsRestart("it is no regular file"));
+                return Ok(Reread::NeedsRestart("it is not a regular file"));
             }
             let new = read(&path)?;
             if new == known {
@@ -291,7 +288,7 @@ pub fn changes<V: PartialEq>(old: &BTreeMap<String, V>, new: &BTreeMap<String, V
         })
         .collect();
     if told.is_empty() {
-        "it means the same".to_owned()
+        "no effective change".to_owned()
     } else {
         told.join(", ")
     }

@@ -79,7 +79,7 @@ fn process(all: &mut Exposition) {
         (
             "cpu_seconds_total",
             Counter,
-            "Processor time, user and system, in seconds.",
+            "CPU time, user and system, in seconds.",
             seconds(),
         ),
         (

@@ -15,6 +15,7 @@ mod log;
 pub mod version;
 mod vmodule;
 mod writer;
+mod zookeeper_client;
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};

@@ -153,6 +153,9 @@ impl<S: Subscriber> Layer<S> for Log {
             multiline: false,
         };
         event.record(&mut read);
+        if metadata.target().starts_with("zookeeper_client") {
+            read.record.text = crate::zookeeper_client::reword(&read.record.text);
+        }
         lines.write(&read.record, line::now(), read.multiline);
     }
 }

@@ -143,7 +143,7 @@ fn run_in_work_dir(
     ) = &ended
         && let Err(error) = directory.retry(failure)
     {
-        logging::errln!("Failed to start again in '{}': {error}", flags.work_dir);
+        logging::errln!("Failed to restart in '{}': {error}", flags.work_dir);
     }
     ended
 }

@@ -38,7 +38,7 @@ Checks whether this build's mesos-master or mesos-agent would start on this mach
 With a PID, uses the flags, environment and working directory of that running master or agent.
 Otherwise, uses FLAGS and the MESOS_* environment variables as the daemon would.
 
-For an agent, it names the tasks that the restart would end. Those of frameworks without checkpoint are warnings.
+For an agent, it names the tasks that the restart would end. Tasks of frameworks without checkpointing are warnings.
 
 With -o json or --output=json, it prints one JSON object.
 
@@ -194,13 +194,13 @@ fn conclude(report: &Report, rollback_to: Option<Release>) -> ExitCode {
         }
         count if rollback_to.is_some() => {
             say(&format!(
-                "\nThe start here or the rollback would fail, or lose something: {count} problem(s)."
+                "\nStarting it here or rolling back would fail, or would lose tasks or data: {count} problem(s)."
             ));
             ExitCode::FAILURE
         }
         count => {
             say(&format!(
-                "\nIt would not start here as things are, or lose something: {count} problem(s)."
+                "\nIt would not start here, or starting it would lose tasks or data: {count} problem(s)."
             ));
             ExitCode::FAILURE
         }

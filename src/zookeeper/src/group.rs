@@ -223,7 +223,7 @@ impl Task {
             Output::Perform { number, session, operation } => self.perform(number, session, operation),
             Output::Close => {
                 if let Some(session) = self.session.take() {
-                    tracing::warn!("The ZooKeeper session {} is over", session.client.session());
+                    tracing::warn!("The ZooKeeper session {} has ended", session.client.session());
                 }
                 self.work = JoinSet::new();
             }

@@ -112,7 +112,7 @@ async fn read(group: &Group, members: &Members) -> Result<BTreeSet<Upid>, GroupE
         let Some(data) = group.data(member).await? else { continue };
         match std::str::from_utf8(&data).ok().and_then(|text| text.parse::<Upid>().ok()) {
             Some(replica) => drop(replicas.insert(replica)),
-            None => tracing::warn!("The data of replica {} is no process id", member.name()),
+            None => tracing::warn!("The data of replica {} is not a libprocess PID", member.name()),
         }
     }
     Ok(replicas)

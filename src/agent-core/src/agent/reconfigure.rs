@@ -144,7 +144,10 @@ fn shortages(
             let more = lines.split_off(LISTED).len();
             lines.push(format!("\n    and {more} more"));
         }
-        format!("what is running, which lacks {resource}:{}", lines.concat())
+        format!(
+            "running tasks and executors, which would be short of {resource}:{}",
+            lines.concat()
+        )
     };
     missing
         .iter()

@@ -80,7 +80,7 @@ impl SecurityFlags {
     pub(super) fn warnings(&self) -> Vec<Warning> {
         let met = self.authenticate_http_readonly || self.authenticate_http_readwrite || self.authenticate_http_executors;
         let unused = !met && self.authenticators().split(',').any(|name| !["basic", "jwt"].contains(&name));
-        let text = "Flag 'http_authenticators' has no effect: no HTTP request has to authenticate";
+        let text = "Flag 'http_authenticators' has no effect: HTTP authentication is not enabled";
         unused.then(|| Warning(text.to_owned())).into_iter().chain(daemon::authorization::unused_acls(&self.authorizer, self.acls.as_deref())).collect()
     }
 

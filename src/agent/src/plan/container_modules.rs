@@ -31,7 +31,7 @@ pub(super) fn create<T>(
         failed("Module is not built in, or not named by --modules or --modules_dir")
     })?;
     if name != known {
-        return Err(failed(&format!("It is no {what}")));
+        return Err(failed(&format!("It is not a {what}")));
     }
     make(parameters).map(Some).map_err(|error| failed(&error))
 }

@@ -199,7 +199,7 @@ mod tests {
                 "--container_logger=org_apache_mesos_LoadQoSController"
             ])
             .2[0]
-                .ends_with("It is no container logger")
+                .ends_with("It is not a container logger")
         );
         assert!(
             planned(&[

@@ -72,7 +72,7 @@ fn configured(
     };
     read(text).or_else(earlier).map_err(|error| {
         PlanError::flag(stout::flags::json::mistake(text).map_or(error, |mistake| {
-            format!("--resources is no JSON: {mistake}")
+            format!("--resources is not valid JSON: {mistake}")
         }))
     })
 }

@@ -67,7 +67,7 @@ pub(super) fn framework(
         tracing::warn!("Failed to find or empty framework info file '{}'", path.display());
     }
     let info = reader.or_lose(&path, info, "the framework's executors here are ended and their tasks reported as lost; launch them again");
-    let pid = address(reader, &directory.join("framework.pid"), "the master tells it again, nothing is lost")?;
+    let pid = address(reader, &directory.join("framework.pid"), "the master sends it again, nothing is lost")?;
     let mut executors = Vec::new();
     for name in directories(&directory.join("executors")) {
         let (executor_id, directory) = (ExecutorId::new(name.as_str()), directory.join("executors").join(&name));
@@ -110,7 +110,7 @@ fn executor(
     }
     let path = directory.join("executor_generated_for_command_task");
     let kind = reader.text(&path, |text| matches!(text, "0" | "1"))?;
-    let generated_for_command_task = match reader.or_lose(&path, kind, "the executor's info tells the same, nothing is lost") {
+    let generated_for_command_task = match reader.or_lose(&path, kind, "it is derived from the executor's info, nothing is lost") {
         Some(text) => text == "1",
         None => info.as_ref().is_some_and(looks_generated),
     };

@@ -7,7 +7,9 @@ use proto::mesos::{ExecutorInfo, FrameworkInfo, Resource, SlaveInfo, Task};
 
 fn id(found: Option<&String>, expected: &str) -> Result<(), String> {
     match found {
-        Some(found) if found != expected => Err(format!("it says {found:?} for {expected:?}")),
+        Some(found) if found != expected => {
+            Err(format!("it has the ID {found:?} instead of {expected:?}"))
+        }
         _ => Ok(()),
     }
 }
@@ -24,7 +26,7 @@ pub(super) fn agent(info: &SlaveInfo, agent: &str) -> Result<(), String> {
         .map(|resource| &resource.name)
         .chain([&info.hostname]);
     if names.any(|name| name.contains(char::REPLACEMENT_CHARACTER)) {
-        return Err("a name in it is no text".to_owned());
+        return Err("a name in it is not valid UTF-8".to_owned());
     }
     resources(&info.resources)
 }

@@ -94,7 +94,7 @@ impl Reader {
         Ok(self.judge(path, read)?.check(|text| match text.as_str() {
             "" => Err("it is empty".to_owned()),
             text if text.contains(['\0', char::REPLACEMENT_CHARACTER]) || !is_right(text) => {
-                Err("its text makes no sense".to_owned())
+                Err("its content cannot be parsed".to_owned())
             }
             _ => Ok(()),
         }))

@@ -12,7 +12,7 @@ use super::plausible;
 use super::reader::{Found, Reader};
 
 const REMEDY: &str =
-    "the other updates are kept; the framework may hear one twice, or can reconcile the task";
+    "the other updates are kept; the framework may receive one twice, or can reconcile the task";
 
 /// What is left of a file.
 #[derive(Default)]

@@ -109,9 +109,9 @@ impl Server {
             let basic = format!("Basic {}", STANDARD.encode(format!("{principal}:{secret}")));
             headers.insert(
                 "Authorization",
-                basic
-                    .parse()
-                    .map_err(|_| Failure::new("The principal or secret cannot be sent"))?,
+                basic.parse().map_err(|_| {
+                    Failure::new("The principal or secret cannot be encoded as an HTTP header")
+                })?,
             );
         }
         Ok(headers)
@@ -135,7 +135,7 @@ impl Server {
     }
 
     pub fn malformed(&self, error: impl std::fmt::Display) -> Failure {
-        Failure::new(format!("{self} does not respond as Mesos does: {error}"))
+        Failure::new(format!("{self} sent an invalid response: {error}"))
     }
 
     pub fn response_timeout(&self) -> Duration {
@@ -269,9 +269,11 @@ impl Server {
         let piece = timeout(limit, response.body.read())
             .await
             .map_err(|_| self.silent(limit))?;
-        piece
-            .transpose()
-            .map_err(|_| Kind::Unreachable.because(format!("{self} broke off its response")))
+        piece.transpose().map_err(|_| {
+            Kind::Unreachable.because(format!(
+                "{self} closed the connection before the response was complete"
+            ))
+        })
     }
 
     pub async fn body(&self, mut response: Answer) -> Result<Vec<u8>, Failure> {
@@ -279,7 +281,7 @@ impl Server {
         while let Some(piece) = self.piece(&mut response, self.response_timeout()).await? {
             body.extend_from_slice(&piece);
             if body.len() > LARGEST_RESPONSE {
-                return Err(self.malformed("more than 4 GB"));
+                return Err(self.malformed("it is larger than 4 GB"));
             }
         }
         Ok(body)

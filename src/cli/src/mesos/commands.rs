@@ -49,7 +49,7 @@ pub enum Command {
     #[command(after_help = "Example: mesos doctor -o json\n\n\
         Exit status: 0 healthy, 1 warnings, 2 critical findings, 3 could not examine.")]
     Doctor(doctor::Doctor),
-    /// Say why a framework gets no offers, and what would change that
+    /// Explain why a framework gets no offers, and how to fix it
     #[command(subcommand, after_help = "Example: mesos explain offers marathon")]
     Explain(super::explain::Command),
     /// Roles and their allocated resources
@@ -94,7 +94,7 @@ pub enum Command {
     /// Plan and check a migration from Apache Mesos or clusterd
     #[command(subcommand, after_help = super::migrate::EPILOGUE)]
     Migrate(super::migrate::Command),
-    /// Test a plug-in without a cluster, or get the files of its contract
+    /// Test a plug-in without a cluster, or write out the plug-in .proto files
     #[command(subcommand, after_help = "Example: mesos plugin test ./spare.py")]
     Plugin(super::plugin::Command),
     /// List tasks with their memory usage and CPU time

@@ -83,7 +83,7 @@ impl Report {
                 .map_err(|failure| {
                     match failure.kind {
                 Kind::NotFound => failure.and(
-                    "Apache Mesos and earlier builds cannot examine a cluster: upgrade this master",
+                    "Apache Mesos and earlier builds do not support 'mesos doctor': upgrade this master",
                 ),
                 _ => failure,
             }
@@ -185,11 +185,13 @@ impl Report {
         if !self.masters.is_empty() {
             let mut table = Table::new(&["Master", "Address", "State", "Replica", "Version"], &[]);
             for one in &self.masters {
+                // Scripts match the value in JSON.
+                let replica = one.replica.replace("silent", "no reply");
                 table.row(&[
                     &one.hostname,
                     &one.address,
                     &one.state,
-                    &one.replica,
+                    &replica,
                     &one.version,
                 ]);
             }
@@ -269,7 +271,7 @@ async fn examine(options: &Options) -> Result<Report, Failure> {
     }
     let mut report = Report::default();
     report.add_silence(
-        "No master answers from here. It is unknown whether one leads.",
+        "No master answers from here, so it is unknown whether the cluster has a leader.",
         &failures,
     );
     Ok(report)

@@ -112,7 +112,7 @@ impl Drain {
         let afterwards = if self.mark_gone {
             GONE
         } else {
-            "it is no longer offered"
+            "its resources are no longer offered"
         };
         let effect = format!("its tasks are killed; {afterwards}");
         let Some(agent) = target
@@ -144,7 +144,7 @@ pub async fn deactivate(cluster: &Cluster, selection: &Selection) -> Result<(), 
     let Some(target) = selection.single() else {
         return batch::deactivate(cluster, selection).await;
     };
-    let effect = "it is no longer offered; its tasks keep running";
+    let effect = "its resources are no longer offered; its tasks keep running";
     let Some(agent) = target
         .chosen(cluster, "Deactivate", effect, Undo::Possible)
         .await?
@@ -164,7 +164,12 @@ pub async fn reactivate(
         return batch::reactivate(cluster, selection, patience).await;
     };
     let Some(agent) = target
-        .chosen(cluster, "Reactivate", "it is offered again", Undo::Possible)
+        .chosen(
+            cluster,
+            "Reactivate",
+            "its resources are offered again",
+            Undo::Possible,
+        )
         .await?
     else {
         return Ok(());
@@ -219,7 +224,7 @@ async fn wait(cluster: &mut Cluster, id: &str, limit: Option<Duration>) -> Resul
     let limit = limit.unwrap_or(time::LONGEST);
     let late = |_| {
         Kind::WaitExpired.because(format!(
-            "The agent is not drained after {limit:?}; the drain goes on"
+            "The agent is not drained after {limit:?}; it is still draining. 'mesos agent show' lists its remaining tasks"
         ))
     };
     tokio::time::timeout(limit, polling).await.map_err(late)?

@@ -18,7 +18,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 const PIECE: u64 = 1 << 16;
 /// How long an agent may take to accept a connection before the master is asked instead.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
-const NO_PROXY: &str = "cannot pass reads on to agents (Apache Mesos has no such endpoint)";
+const NO_PROXY: &str = "cannot proxy file reads to agents (Apache Mesos has no such endpoint)";
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
 enum Via {
@@ -277,7 +277,7 @@ impl Remote {
             .await
             .map_err(|failure| match failure.kind {
                 Kind::NotFound => {
-                    failure.and("A log is served with --log_dir or --external_log_file")
+                    failure.and("The daemon serves its log only if it runs with --log_dir or --external_log_file")
                 }
                 _ => failure,
             })

@@ -40,7 +40,7 @@ pub struct Kill {
     /// Time between SIGTERM and SIGKILL [default: the task's own]
     #[arg(long, value_name = "DURATION", value_parser = time::duration)]
     grace_period: Option<Duration>,
-    /// Destroy the container of an executor that does not react, with all its tasks
+    /// Destroy the container of an unresponsive executor, with all its tasks
     #[arg(long, conflicts_with = "grace_period")]
     force: bool,
     /// Wait until the tasks have ended, at most for this long
@@ -291,7 +291,9 @@ async fn wait_for_all(
     for task in tasks {
         let id = &task.id;
         let Ok(state) = tokio::time::timeout_at(deadline, wait(cluster, task)).await else {
-            let text = format!("Task '{id}' has not ended after {limit:?}; the kill stands");
+            let text = format!(
+                "Task '{id}' has not ended after {limit:?}; the kill request remains in effect"
+            );
             return Err(Kind::WaitExpired.because(text));
         };
         report.add(format!("Task '{id}' has ended as {}.", state?))?;

@@ -176,7 +176,7 @@ async fn ask(cluster: &Cluster, agents: &[&Agent]) -> HashMap<String, Phases> {
             Ok(None) | Err(_) => break,
         }
     }
-    let not_asked = || Phases::unknown("no time was left to ask (--timeout)");
+    let not_asked = || Phases::unknown("--timeout expired before the agent was queried");
     all.extend(waiting.map(|agent| (agent.id.clone(), not_asked())));
     all
 }

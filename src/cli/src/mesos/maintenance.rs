@@ -44,7 +44,7 @@ pub enum Command {
         after_help = "Example: mesos maintenance down node7 --plan"
     )]
     Down(Target),
-    /// Let the agents of machines that are down register again
+    /// End maintenance, so that the machines' agents can register again
     #[command(alias = "stop", after_help = "Example: mesos maintenance up node7")]
     Up(Target),
 }
@@ -163,7 +163,7 @@ impl Command {
             Self::Status => return status(cluster, &schedule).await,
             Self::Schedule { target, start, .. } => (
                 target,
-                "Ask frameworks to leave",
+                "Ask frameworks to vacate",
                 format!("Scheduled from {}", time::shown(*start)),
             ),
             Self::Cancel(target) => (

@@ -72,7 +72,7 @@ impl Preview {
         if !terminal::present() {
             return Err(Kind::NotConfirmed
                 .because(warning)
-                .and("There is no terminal to ask on: confirm with --yes"));
+                .and("There is no terminal for the confirmation prompt: confirm with --yes"));
         }
         terminal::confirm(&format!("{warning} Continue?")).map(|()| true)
     }

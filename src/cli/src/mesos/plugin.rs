@@ -19,7 +19,7 @@ Exit status: 0 passed, 1 wrong usage or could not test, 5 refused to test an iso
 
 #[derive(clap::Subcommand)]
 pub enum Command {
-    /// Start a plug-in, call it as the daemons do, and report its mistakes
+    /// Start a plug-in, call it as the daemons do, and report its errors
     #[command(after_help = TEST_EPILOGUE)]
     Test(Box<Test>),
     /// Write the .proto files of the plug-in contract into a directory
@@ -55,7 +55,7 @@ pub struct Test {
     /// Number of containers in an isolator's large recovery; 0 skips it
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u16).range(..=10000))]
     pub containers: u16,
-    /// Test an isolator even beside an agent, whose containers' state it may release
+    /// Test an isolator even if an agent runs on this machine; it may release the state of that agent's containers
     #[arg(long)]
     pub force: bool,
     /// Print the plug-in's output even if it passes

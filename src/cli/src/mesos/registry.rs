@@ -64,7 +64,7 @@ fn parse(json: &[u8]) -> Result<Registry, String> {
         .master
         .is_some()
         .then_some(registry)
-        .ok_or_else(|| "it names no master".to_owned())
+        .ok_or_else(|| "it has no 'master' field".to_owned())
 }
 
 fn summary(registry: &Registry) -> String {
@@ -182,7 +182,7 @@ fn restore(
     let outcome = if replaces {
         format!("Restored {what}")
     } else {
-        format!("Wrote {what}, a new log that replaces none")
+        format!("Wrote {what}, which had no replicated log")
     };
     format.done(&format!(
         "{outcome}. Restore every master before you start any."

@@ -235,7 +235,7 @@ fn address(text: &str) -> Result<String, Failure> {
     let (scheme, rest) = text.trim().split_once("://").unwrap_or(("http", text.trim()));
     let rest = rest.trim_start_matches("master@").trim_end_matches(['/', '#']);
     if rest.contains('@') {
-        return Err(Failure::new("The master's address takes no credentials: use --principal"));
+        return Err(Failure::new("The master's address must not contain credentials: use --principal"));
     }
     let (host, port) = rest.rsplit_once(':').unwrap_or((rest, "5050"));
     if !["http", "https"].contains(&scheme) || host.is_empty() || host.contains('/') || port.parse::<u16>().is_err() {
@@ -251,7 +251,7 @@ async fn leader(place: &str, patience: Duration) -> Result<(String, String), Fai
     let find = async {
         let mut detector = MasterDetector::create(place, patience).await.map_err(|error| failed(&error))?;
         let leader = detector.detect(None).await.map_err(|error| failed(&error))?;
-        leader.ok_or_else(|| failed(&"nobody leads"))
+        leader.ok_or_else(|| failed(&"no leader is elected"))
     };
     let late = |_| {
         Kind::Unreachable.because(format!("Failed to detect master from '{shown}' within {patience:?}: ZooKeeper does not answer, or no master is elected"))

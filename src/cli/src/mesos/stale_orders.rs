@@ -26,7 +26,7 @@ pub fn review(registry: &mut Registry, keep: bool) -> Vec<String> {
                 "Agent {name} is drained again, which KILLS the tasks now on it."
             ));
         } else if drain.take().is_some() {
-            lines.push(format!("The drain of agent {name} is left out: it keeps its tasks, but is deactivated until 'mesos agent reactivate'."));
+            lines.push(format!("The drain of agent {name} is not restored: it keeps its tasks, but is deactivated until 'mesos agent reactivate'."));
         } else if deactivated == Some(true) {
             lines.push(format!(
                 "Agent {name} is deactivated until 'mesos agent reactivate'."

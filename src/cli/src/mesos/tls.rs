@@ -158,6 +158,7 @@ impl Connector {
         let error = errors
             .into_iter()
             .min_by_key(|error| error.raw_os_error().is_some());
-        Err(error.unwrap_or_else(|| io::Error::other("the name has no address")))
+        Err(error
+            .unwrap_or_else(|| io::Error::other("the host name does not resolve to an address")))
     }
 }

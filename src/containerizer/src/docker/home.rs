@@ -33,7 +33,7 @@ fn parse(text: &[u8]) -> Result<Config, String> {
             Ok([("auths".to_owned(), Value::Object(config))].into())
         }
         Value::Object(config) => Ok(config),
-        _ => Err("it is no JSON object".to_owned()),
+        _ => Err("it is not a JSON object".to_owned()),
     }
 }
 

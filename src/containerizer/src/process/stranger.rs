@@ -76,7 +76,7 @@ pub fn is_stranger(pid: i32, file: &Path, container: &str) -> bool {
     let stranger = is_younger() == Some(true) && !bears_name(pid, container);
     if stranger {
         tracing::warn!(
-            "Process {pid} is younger than '{}': it is not that of container {container}",
+            "Process {pid} is newer than '{}', so it does not belong to container {container}",
             file.display()
         );
     }

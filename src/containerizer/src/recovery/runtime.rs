@@ -26,7 +26,8 @@ pub(super) fn examine(runtime_dir: &Path, id: &str, alive: Option<i32>) {
         paths::STATUS,
     ]
     .map(|name| directory.join(name));
-    let nesting = "the container runs on; restart its task if containers cannot be launched in it";
+    let nesting =
+        "the container keeps running; restart its task if nested containers fail to launch";
     if let Err(why) = read_sound::<ContainerConfig>(&config) {
         report_damage(&config, &why, nesting);
     }
@@ -37,7 +38,7 @@ pub(super) fn examine(runtime_dir: &Path, id: &str, alive: Option<i32>) {
         report_damage(
             &termination,
             &why,
-            "how the container ended is not known any more",
+            "the container's termination reason is lost",
         );
     }
     match (checkpoint::read_pid(&pid), alive) {
@@ -50,7 +51,7 @@ pub(super) fn examine(runtime_dir: &Path, id: &str, alive: Option<i32>) {
             report_damage(
                 &pid,
                 &format!("the process is {alive}"),
-                "it is written anew, nothing is lost",
+                "it is rewritten, nothing is lost",
             );
             if let Err(error) = checkpoint::write(&pid, alive.to_string().as_bytes()) {
                 tracing::warn!("Failed to write '{}': {error}", pid.display());

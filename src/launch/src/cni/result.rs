@@ -62,7 +62,7 @@ pub fn parse(output: &str) -> Result<NetworkInfo, String> {
     let result = members(output);
     for entry in list(&result, "ips") {
         let Value::Object(entry) = entry else {
-            return Err("An entry of 'ips' is no object".to_owned());
+            return Err("An entry of 'ips' is not an object".to_owned());
         };
         let address = text(entry, "address")?.ok_or("An entry of 'ips' has no 'address'")?;
         if !is_of_host(entry, list(&result, "interfaces")) {

@@ -121,7 +121,7 @@ where
 {
     native(env, |env| {
         let log = log(env, this)?;
-        let position = wait(None, ask(log, question)).unwrap_or_else(|| Err("it was given up".to_owned()));
+        let position = wait(None, ask(log, question)).unwrap_or_else(|| Err("the operation was aborted".to_owned()));
         position_to_java(env, position.map_err(Failure::state)?)
     })
 }

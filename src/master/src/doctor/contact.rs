@@ -99,7 +99,7 @@ pub(super) fn missed_pings(report: &mut Report, scene: &Scene<'_>) {
                 format!("has missed {missed}, although its process replied to the latest survey")
             }
             Some(registrations) => format!(
-                "reaches the master, but the master does not reach it at {address}: it registered again {} ago, and responds to no message",
+                "reaches the master, but the master does not reach it at {address}: it registered again {} ago, but has not responded to any message",
                 scene.ago(registrations.last)
             ),
             None => format!(
@@ -192,6 +192,6 @@ pub(super) fn dead_agents(report: &mut Report, doctor: &Doctor, scene: &Scene<'_
         "The master has no contact with agents. Their tasks may still be running.",
         away.map(|agent| disconnected(scene, agent)).chain(awaited).chain(unreachable),
         "Check the network, and start mesos-agent if it has stopped: executors end their tasks after its --recovery_timeout \
-         (15 minutes by default). Run 'mesos agent gone ID' only if the machine is off for good, because that cannot be undone.",
+         (15 minutes by default). Run 'mesos agent gone ID' only if the machine is permanently down, because that cannot be undone.",
     );
 }

@@ -199,7 +199,7 @@ pub(super) fn launches(report: &mut Report, scene: &Scene<'_>) {
     report.add(
         "launches_failing",
         Warning,
-        "Launches fail on these agents, which keep attracting tasks.",
+        "Launches fail on these agents, which keep receiving new tasks.",
         evidence,
         "Run 'mesos task show TASK' and read the agent's log. If many agents are named, look for what they share, such as a registry. \
          If tasks start on other agents, 'mesos agent deactivate AGENT' stops new launches on this one and leaves its tasks running.",

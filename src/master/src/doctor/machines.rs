@@ -172,9 +172,9 @@ fn plugins(report: &mut Report, daemons: &[Daemon<'_>]) {
     report.add(
         "plugins_down",
         Warning,
-        "Plug-ins do not work. What depends on them fails, waits or goes without them.",
+        "Plug-ins are failing. Operations that use them fail, wait or skip them.",
         evidence,
-        "Search that daemon's log for 'Plug-in program', and fix the program or the service that it calls. The daemon restarts it by itself.",
+        "Search that daemon's log for 'Plug-in program', and fix the program or the service that it calls. The daemon restarts it automatically.",
     );
 }
 

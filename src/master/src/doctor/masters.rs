@@ -97,7 +97,7 @@ pub(super) fn check(report: &mut Report, doctor: &Doctor, survey: &Survey, state
                 .push(format!("The leader: {own} is still starting."));
             None
         }
-        None => Some(format!("ZooKeeper names no leader to {own}")),
+        None => Some(format!("{own} has not found a leader in ZooKeeper")),
         Some(leader) if leader == own && !state.is_leading() => Some(format!(
             "{own} is elected, but has not recovered the registry"
         )),
@@ -165,8 +165,12 @@ fn check_votes(
         "{voting} of {expected} replicas vote; the quorum is {quorum}; ZooKeeper lists {listed}"
     );
     let idle = masters.iter().filter(|master| master.replica != "voting");
-    let idle = idle
-        .map(|master| master.evidence(format!("the replica of {master} is {}", master.replica)));
+    let idle = idle.map(|master| {
+        master.evidence(match master.replica.as_str() {
+            "silent" => format!("the replica of {master} does not reply"),
+            status => format!("the replica of {master} is {status}"),
+        })
+    });
     let departed = departed.iter().filter_map(|info| {
         Some(format!(
             "master {} ({}) has left ZooKeeper",
@@ -223,7 +227,7 @@ fn check_size(report: &mut Report, masters: &[Master], quorum: usize) {
     report.add(
         "quorum_wrong",
         Critical,
-        "--quorum does not fit the masters.",
+        "--quorum does not match the number of masters, or differs between them.",
         surplus.into_iter().chain(differing),
         remedy,
     );

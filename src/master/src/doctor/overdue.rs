@@ -145,7 +145,7 @@ pub(super) fn kills(report: &mut Report, scene: &Scene<'_>) {
     report.add(
         "kills_overdue",
         Warning,
-        "Killed tasks have outlasted their grace period.",
+        "Killed tasks are still running after their grace period.",
         evidence,
         "Read the executor's stderr with 'mesos task logs TASK'. If it hangs, 'mesos task kill --force TASK' destroys its container \
          without a clean shutdown; it first names the other tasks that would end too.",
@@ -280,7 +280,7 @@ pub(super) fn drains(report: &mut Report, scene: &Scene<'_>) {
     report.add(
         "drains_overdue",
         Warning,
-        "Drains have outlasted the grace periods of their tasks.",
+        "Drains are not complete after the grace periods of their tasks.",
         evidence,
         "Do not stop the machine yet. A framework must be connected to acknowledge. For a task that does not end, read its executor's stderr; \
          'mesos task kill --force TASK' destroys its container without a clean shutdown.",

@@ -156,9 +156,9 @@ impl Doctor {
             }
             workload::reservations(&mut report, &state, viewer);
         } else {
-            report
-                .not_checked
-                .push("Agents, frameworks and roles: only a working leader knows them.".to_owned());
+            report.not_checked.push(
+                "Agents, frameworks and roles: this check needs a working leader.".to_owned(),
+            );
         }
         machines::versions(&mut report, &daemons);
         report.findings.sort_by_key(|finding| finding.severity);

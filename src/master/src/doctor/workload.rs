@@ -38,7 +38,7 @@ pub(super) fn hoarded_offers(report: &mut Report, state: &State, now: f64, limit
     report.add(
         "offers_hoarded",
         Warning,
-        "Frameworks keep offers, whose resources no other framework can get.",
+        "Frameworks hold offers without responding, so no other framework can use those resources.",
         evidence,
         remedy,
     );
@@ -168,7 +168,7 @@ pub(super) fn reservations(report: &mut Report, state: &State, viewer: &Viewer) 
         remedy,
     );
     let remedy = "Start a framework in that role (with SHARED_RESOURCES for a shared volume); its scheduler may only be stopped. \
-        'mesos volume remove' deletes the data for good, so use it only when their owner confirms that.";
+        'mesos volume remove' deletes the data permanently, so use it only when their owner confirms that.";
     report.add(
         "volumes_unusable",
         Warning,

@@ -25,7 +25,7 @@ impl Kind {
     pub(super) const HIDDEN: Self = blocking(
         "hidden",
         "The reason involves a role or quota that you may not view.",
-        "Ask with a principal that view_roles and get_quotas allow.",
+        "Use a principal that the ACLs view_roles and get_quotas allow.",
     );
 
     const MISSING_CAPABILITY: Self = blocking(
@@ -58,7 +58,7 @@ impl Kind {
             ),
             Cause::LeaderRecovering { .. } => blocking(
                 "leader_recovering",
-                "The new leader makes no offers until enough agents are back, because quota is set.",
+                "The new leader makes no offers until enough agents have reregistered, because quota is set.",
                 "Start the missing agents, or wait for --allocator_recovery_timeout.",
             ),
             Cause::AgentDisconnected => blocking(
@@ -106,12 +106,12 @@ impl Kind {
             Reason::Capability(_) => Self::MISSING_CAPABILITY,
             Reason::TooSmall { .. } => blocking(
                 "too_small",
-                "The agent would not have enough even if it were empty.",
+                "The agent's total resources are too small for the request.",
                 "Ask for less, or add a larger agent.",
             ),
             Reason::InUse { .. } => blocking(
                 "too_little_free",
-                "Running tasks leave too little free.",
+                "Running tasks leave too few free resources.",
                 "End tasks, ask for less, or add agents.",
             ),
             Reason::Reserved { .. } => blocking(
@@ -121,7 +121,7 @@ impl Kind {
             ),
             Reason::QuotaLimit { .. } => blocking(
                 "quota_limit",
-                "The role's quota limit leaves too little.",
+                "The request would exceed the role's quota limit.",
                 "Raise the limit with 'mesos quota set', or release tasks, offers or reservations of the role.",
             ),
             Reason::Headroom { .. } => blocking(
@@ -173,7 +173,7 @@ impl Kind {
             Mismatch::Gpus => Self::MISSING_CAPABILITY,
             Mismatch::Region => blocking(
                 "region",
-                "The agent is in another region than the master.",
+                "The agent is in a different region from the master.",
                 "Add REGION_AWARE to FrameworkInfo.capabilities.",
             ),
             Mismatch::MultiRole | Mismatch::HierarchicalRole => blocking(

@@ -126,7 +126,7 @@ impl SecurityFlags {
 
     /// What is taken and has no effect.
     pub fn warnings(&self) -> Vec<Warning> {
-        let unused = self.unused_authenticators().map(|flag| Warning(format!("Flag '{flag}' has no effect: no such request has to authenticate")));
+        let unused = self.unused_authenticators().map(|flag| Warning(format!("Flag '{flag}' has no effect: authentication is not enabled for these requests")));
         unused.chain(daemon::authorization::unused_acls(&self.authorizers, self.acls.as_deref())).collect()
     }
 

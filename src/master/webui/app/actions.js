@@ -25,7 +25,7 @@ function plan(tasks, reserved, frameworks = tasks.map((task) => task.framework_i
     list('task', tasks.map((task) => task.id)),
     list('framework', [...new Set(frameworks)].map((id) => model().frameworks.get(id)?.name || id)),
     list('reservation', reserved.map((r) => [`${r.role} on ${r.host}: ${resources(r.amounts)}`, ...r.volumes].join(', volume '))),
-    note('Listed is what you may see.'),
+    note('Only objects that you may view are listed.'),
   ]
 }
 
@@ -42,8 +42,8 @@ function rolePlan(name) {
 
 export const drain = ({ id, hostname }) => ask({
   verb: 'Drain', subject: hostname ?? id, optional: true,
-  fields: [field('Longest grace period, seconds', 'grace', { ...AMOUNT, placeholder: 'that of each task' }), field('Mark gone when drained', 'gone', { type: 'checkbox' })],
-  preview: ({ gone }) => [effect(`Its tasks are killed, and it ${gone ? 'is removed with its reservations' : 'is offered to nobody until it is reactivated'}.`, true), agentPlan([id])],
+  fields: [field('Maximum grace period, seconds', 'grace', { ...AMOUNT, placeholder: "each task's own" }), field('Mark gone when drained', 'gone', { type: 'checkbox' })],
+  preview: ({ gone }) => [effect(`Its tasks are killed, and it ${gone ? 'is removed with its reservations' : 'is deactivated until you reactivate it'}.`, true), agentPlan([id])],
   change: ({ grace, gone }) => call('DRAIN_AGENT', {
     agent_id: { value: id }, mark_gone: Boolean(gone), max_grace_period: grace ? { seconds: Math.floor(grace), nanos: Math.floor((grace % 1) * 1e9) } : undefined }),
 })
@@ -52,13 +52,13 @@ const agentAction = (verb, type, text, final) => ({ id, hostname }) => ask({
   verb, subject: hostname ?? id, preview: () => [effect(text, final), agentPlan([id])], change: () => call(type, { agent_id: { value: id } }),
 })
 
-export const deactivate = agentAction('Deactivate', 'DEACTIVATE_AGENT', 'It is offered to nobody until it is reactivated. Its tasks go on.')
-export const reactivate = agentAction('Reactivate', 'REACTIVATE_AGENT', 'It is offered to frameworks again.')
-export const markGone = agentAction('Mark gone', 'MARK_AGENT_GONE', 'It is shut down and never admitted again under this id. Its tasks and reservations are gone.', true)
+export const deactivate = agentAction('Deactivate', 'DEACTIVATE_AGENT', 'Its resources are not offered until it is reactivated. Its tasks keep running.')
+export const reactivate = agentAction('Reactivate', 'REACTIVATE_AGENT', 'Its resources are offered to frameworks again.')
+export const markGone = agentAction('Mark gone', 'MARK_AGENT_GONE', 'It is shut down and can never register again with this ID. Its tasks and reservations are lost.', true)
 
 export const tearDown = (framework) => ask({
   verb: 'Tear down', subject: framework.name || framework.id,
-  preview: () => [effect('Its tasks are killed, and it cannot subscribe again under this id. The reservations of its roles stay.', true),
+  preview: () => [effect('Its tasks are killed, and it cannot subscribe again with this ID. The reservations of its roles stay.', true),
     plan(activeTasks((task) => task.framework_id === framework.id), reservationsOf((role) => rolesOf(framework).includes(role)), [framework.id])],
   change: () => call('TEARDOWN', { framework_id: { value: framework.id } }),
 })
@@ -69,7 +69,7 @@ export function killTask({ id, framework_id, slave_id, executor_id }) {
   ask({
     verb: 'Kill task', subject: id, optional: true, fields: [field('Grace period, seconds', 'grace', { ...AMOUNT, placeholder: "the task's own" })],
     preview: () => [effect('Its framework sees TASK_KILLED and may launch it again.', true),
-      !agents().get(slave_id)?.active && effect('If its agent is away, the task is killed when the agent returns, unless the leading master changes first.'),
+      !agents().get(slave_id)?.active && effect('If its agent is disconnected, the task is killed when the agent reconnects, unless the leading master changes first.'),
       sharing().length > 0 && [effect("A task group (pod) is killed as a whole, which may include the executor's other tasks."), list('other task', sharing().map((task) => task.id))]],
     change: ({ grace }) => postForm('kill-task', { framework_id, task_id: id, agent_id: slave_id, ...(grace && { grace_period: `${Number(grace)}secs` }) })
       .catch((error) => Promise.reject(missing(error))),
@@ -82,7 +82,7 @@ const roleField = (role) => (role ? [] : [field('Role', 'name', { required: true
 // Without a role, its name is asked for.
 export const setWeight = (role) => ask({
   verb: 'Set weight', subject: role?.name, fields: [...roleField(role), field('Weight', 'weight', { ...AMOUNT, required: true, value: role?.weight ?? 1 })],
-  preview: ({ name = role.name }) => [effect(`The weight is ${roleNamed(name)?.weight ?? 1} now. A new one counts for future offers; no task is killed.`), rolePlan(name)],
+  preview: ({ name = role.name }) => [effect(`The weight is ${roleNamed(name)?.weight ?? 1} now. A new weight applies to future offers; no task is killed.`), rolePlan(name)],
   change: ({ name = role.name, weight }) => call('UPDATE_WEIGHTS', { weight_infos: [{ role: name, weight: Number(weight) }] }),
 })
 
@@ -96,7 +96,7 @@ export function setQuota(role) {
   ask({
     verb: 'Set quota', subject: role?.name,
     fields: [...roleField(role), ...kinds.flatMap((kind) => [amount('guarantee', kind), amount('limit', kind)]),
-      field('Even beyond the cluster, or below what is consumed', 'force', { type: 'checkbox' })],
+      field('Force, even above cluster capacity or below current usage', 'force', { type: 'checkbox' })],
     preview: ({ name = role.name }) => [
       effect(`This replaces the guarantee (${now(name, 'guarantee')}) and the limit (${now(name, 'limit')}). Consumed: ${now(name, 'consumed')}. No task is killed.`), rolePlan(name)],
     change: ({ name = role.name, force, ...values }) => call('UPDATE_QUOTA', {

@@ -21,7 +21,7 @@ if (session.base.username) {
   session.base.username = session.base.password = ''
 }
 
-const REFUSALS = { 401: 'The master asks for a name and a password', 403: 'The access control lists do not allow you this', 404: 'Not found' }
+const REFUSALS = { 401: 'The master requires a user name and password', 403: 'The ACLs do not allow this request', 404: 'Not found' }
 
 let passwordCheck
 
@@ -32,7 +32,7 @@ async function checkPassword(headers) {
     .then((response) => response.headers.get('WWW-Authenticate')?.includes('mesos-master'), () => false)
   if (!(await Promise.all(['flags', 'weights'].map(refuses))).includes(true)) return
   passwordCheck = undefined
-  throw new Error('The master refuses the name or password in the address')
+  throw new Error('The master refuses the name or password in the URL')
 }
 
 async function request(address, { headers = {}, signal = AbortSignal.timeout(MASTER_PATIENCE), ...more } = {}) {
@@ -44,7 +44,7 @@ async function request(address, { headers = {}, signal = AbortSignal.timeout(MAS
   } catch {
     throw Object.assign(new Error('The master does not answer'), { unanswered: true })
   }
-  if (response.type === 'opaqueredirect') throw new AnotherLeads('Another master leads')
+  if (response.type === 'opaqueredirect') throw new AnotherLeads('Another master is the leader')
   if (response.ok) return response
   const { status, statusText } = response
   const text = (await response.text()).trim()
@@ -55,7 +55,7 @@ async function request(address, { headers = {}, signal = AbortSignal.timeout(MAS
 // What GET of a master's endpoint answers, as JSON.
 export async function master(path, parameters = {}) {
   const query = new URLSearchParams(parameters).toString()
-  return (await request(query ? `${path}?${query}` : path)).json().catch(() => Promise.reject(new Error('The answer is cut off or is not JSON')))
+  return (await request(query ? `${path}?${query}` : path)).json().catch(() => Promise.reject(new Error('The response is truncated or is not JSON')))
 }
 
 export const post = (message, signal) => request('api/v1', {
@@ -106,7 +106,7 @@ export function elsewhere(address, parameters = {}) {
       port1.close()
       frame.remove()
       if (answer) resolve(answer)
-      else reject(new Error(`${url.host} does not answer, or refuses`))
+      else reject(new Error(`${url.host} does not answer, or refuses the request`))
     }
     const timer = setTimeout(done, PATIENCE)
     port1.onmessage = ({ data }) => done(data)

@@ -36,7 +36,7 @@ export function ask({ verb, subject, fields = [], optional = !fields.length, pre
       await change(values())
       dialog.close()
     } catch (error) {
-      patch(refusal, error.message, error.unanswered && '. The change may have been made all the same')
+      patch(refusal, error.message, error.unanswered && '. The change may still have been applied')
     }
     sent = false
     outdate()

@@ -74,7 +74,8 @@ export function findingsNote() {
 }
 
 const member = ({ hostname, address, state, replica }) => h('li', {},
-  h('a', { href: `//${encodeURIComponent(hostname)}:${address.split(':')[1]}/` }, hostname), ` (${address}): ${state}`, replica !== 'none' && `, replica ${replica}`)
+  h('a', { href: `//${encodeURIComponent(hostname)}:${address.split(':')[1]}/` }, hostname), ` (${address}): ${state}`,
+  replica !== 'none' && (replica === 'silent' ? ', no reply from its replica' : `, replica ${replica}`))
 
 // Nothing for a master of Apache Mesos.
 export function health() {

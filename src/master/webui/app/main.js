@@ -59,7 +59,7 @@ function route(address) {
 function say(problem) {
   const place = document.getElementById('problem')
   place.hidden = !problem
-  if (problem instanceof AnotherLeads) patch(place, 'Another master leads. ', h('a', { href: `master/redirect${location.hash}` }, 'Go there'))
+  if (problem instanceof AnotherLeads) patch(place, 'Another master is the leader. ', h('a', { href: `master/redirect${location.hash}` }, 'Go there'))
   else patch(place, problem?.message, problem?.status === 401 ? [' ', button('Sign in', outdate)] : problem && ' (trying again)')
 }
 

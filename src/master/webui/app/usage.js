@@ -55,7 +55,7 @@ export function executorCharts(agent, framework, executor) {
   const { time, executors } = usage(agent)
   const key = `${framework}/${executor}`
   const now = executors.get(key)
-  if (!now) return 'The agent has no figures of its container'
+  if (!now) return 'The agent has no usage statistics for its container'
   return [chart(`${agent} ${key} cpus`, 'CPUs', { time, used: now.cpus, total: now.cpus_soft_limit ?? now.cpus_limit ?? 0 }, cpus),
     chart(`${agent} ${key} mem`, 'Memory', { time, used: now.mem_rss_bytes, total: now.mem_limit_bytes ?? now.mem_soft_limit_bytes ?? 0 }, bytes)]
 }

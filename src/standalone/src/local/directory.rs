@@ -124,7 +124,7 @@ impl Directory {
         move_state(&self.path, &failed)?;
         move_state(aside, &self.path)?;
         logging::errln!(
-            "An empty cluster fails too. The old state is back in '{}'",
+            "An empty cluster also fails to start. The old state was moved back to '{}'",
             self.path.display()
         );
         fs::remove_dir_all(aside)

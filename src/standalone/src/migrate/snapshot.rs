@@ -68,7 +68,7 @@ pub async fn run(options: &Options, path: &Path) -> Result<u8, Failure> {
         ]);
     }
     table.section(
-        "Tasks without checkpoint, which end when their agent restarts",
+        "Tasks without checkpointing, which end when their agent restarts",
         MOST_ROWS,
         options.output,
     )?;

@@ -81,7 +81,7 @@ async fn connect(
                 })
         });
         return Err(Failure::new(format!(
-            "The snapshot was taken {then}, and cannot be verified {now}: ACLs may show them different objects"
+            "The snapshot was taken {then}, and cannot be verified {now}: ACLs may show different objects to each. Use the same principal"
         )));
     }
     follow_leader(&master).await?;

@@ -267,7 +267,7 @@ impl Tester<'_> {
             } else if before.as_ref() != Some(&declared) {
                 return Outcome::failed(
                     name,
-                    format!("The module declares other kinds than before the restart: {names}"),
+                    format!("The module declares different kinds after the restart: {names}"),
                 );
             }
             Outcome::ok(name, format!("Kinds: {names}"))

@@ -52,7 +52,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     let running = upgrade::check_predecessor(&place, upgrade::OF_AGENT, report).await;
     if let Some((answered, version)) = &running {
         report.warn(format!(
-            "version {version} serves {address}: it has to end first"
+            "version {version} serves {address}: stop that agent before you start this one"
         ));
         let daemon = daemon::forks::Daemon::Agent;
         forks::check_predecessor(answered, daemon, flags::given(&argv), report).await;
@@ -78,7 +78,9 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
     }
     let work_dir = &flags.directories.work_dir;
     if !Path::new(work_dir).join("meta").exists() {
-        return report.fine(format!("{work_dir} holds no agent: this will be a new one"));
+        return report.fine(format!(
+            "{work_dir} holds no agent state: this agent will register with a new ID"
+        ));
     }
     match recovery::inspect(work_dir, &flags.directories.runtime_dir) {
         Ok(found) => {
@@ -86,7 +88,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
             check_recovery(&flags, core, address, found, report);
         }
         Err(text) => report.problem(format!(
-            "what the agent left in {work_dir} cannot be read: {text}"
+            "the agent's checkpoints in {work_dir} cannot be read: {text}"
         )),
     }
 }
@@ -121,12 +123,14 @@ fn check_recovery(
     }
     if found.errors > 0 {
         report.warn(format!(
-            "{} checkpoints in {work_dir} are damaged: the agent names them when it starts",
+            "{} checkpoints in {work_dir} are damaged: the agent logs their paths when it starts",
             found.errors
         ));
     }
     if found.rebooted {
-        report.warn("the machine was started anew since: no task can be running");
+        report.warn(
+            "the machine has rebooted since the agent last ran, so none of its tasks are running",
+        );
     }
     // Without it, the errors that have been reported keep the agent from getting this far.
     let Some(core) = core else { return };
@@ -143,6 +147,6 @@ fn check_recovery(
         }
     }) {
         Some(text) => report.problem(text),
-        None => report.fine("the agent would take over what is there"),
+        None => report.fine("the agent would recover its checkpointed state"),
     }
 }

@@ -66,7 +66,9 @@ pub fn tell<F: AsRef<StandardFlags>>(
 ) -> Option<Loaded<F>> {
     let standard: &StandardFlags = (*examined.flags).as_ref();
     if standard.help || standard.version {
-        report.problem("--help and --version do not start anything");
+        report.problem(
+            "the daemon would exit at once because of --help or --version: remove that flag",
+        );
         return None;
     }
     for error in &examined.errors {

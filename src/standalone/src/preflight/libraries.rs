@@ -12,7 +12,7 @@ use super::Report;
 pub fn check(report: &Report) {
     for (library, programs) in users() {
         report.warn(format!(
-            "{library} of Apache Mesos is in use by {}: it has to stay there. The package keeps it",
+            "{library} of Apache Mesos is in use by {}: do not delete it. The package keeps it",
             programs.join(", ")
         ));
     }

@@ -36,7 +36,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
             upgrade::check_predecessor(place, upgrade::OF_MASTER, report).await
     {
         report.warn(format!(
-            "version {version} serves {answered}: it has to end first"
+            "version {version} serves {answered}: stop that master before you start this one"
         ));
         let daemon = daemon::forks::Daemon::Master;
         forks::check_predecessor(&answered, daemon, flags::given(&argv), report).await;
@@ -51,9 +51,9 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
             )
             .await
         }
-        Ok(_) => {
-            report.warn("the registry is kept in memory: agents are forgotten with this master")
-        }
+        Ok(_) => report.warn(
+            "the registry is kept in memory: the list of agents is lost when this master stops",
+        ),
         Err(error) => report.problem(error),
     }
     let mut leader = address;
@@ -74,7 +74,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
 async fn check_registry(path: &Path, rollback_to: Option<Release>, report: &mut Report) {
     if !path.exists() {
         return report.warn(format!(
-            "there is no registry at {} yet: this master learns it from the others",
+            "there is no registry at {} yet: this master will copy it from the other masters, or create it in a new cluster",
             path.display()
         ));
     }

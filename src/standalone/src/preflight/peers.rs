@@ -64,11 +64,14 @@ pub async fn leader(place: &str) -> Result<Master, String> {
         .await
         .map_err(|error| error.to_string())?;
     let found = tokio::time::timeout(PATIENCE, detector.detect(None)).await;
-    let leader =
-        found.map_err(|_| format!("no master leads at {place}, or ZooKeeper does not answer"))?;
+    let leader = found.map_err(|_| {
+        format!(
+            "no leading master was found at {place}: none is elected, or ZooKeeper does not answer"
+        )
+    })?;
     let leader = leader
         .map_err(|error| error.to_string())?
-        .ok_or("no master leads")?;
+        .ok_or("no leading master is elected")?;
     let address = address_of(&leader);
     match version(&address).await {
         Some(version) => Ok(Master { address, version }),

@@ -64,8 +64,9 @@ fn of_file(name: &str, value: &str) -> Option<&'static str> {
     }
     let is_plain = matches!(name, "resources" | "attributes" | "hostname")
         && !text.trim_start().starts_with('[');
-    (is_plain && text != text.trim())
-        .then_some("takes the line end or blanks of this file for a part of the value")
+    (is_plain && text != text.trim()).then_some(
+        "treats this file's leading or trailing whitespace as part of the value; remove it",
+    )
 }
 
 fn of_value(name: &str, value: &str) -> Option<&'static str> {
@@ -84,15 +85,17 @@ fn of_value(name: &str, value: &str) -> Option<&'static str> {
             "does not start with linux/capabilities on Linux 5.8 and later"
         }
         "network_cni_config_dir" if std::fs::read_dir(value).ok()?.flatten().any(is_list) => {
-            "does not know the networks of *.conflist"
+            "does not support the networks in *.conflist files"
         }
         "agent_subsystems" if value.contains("container_exec") => {
-            "exits at the word 'container_exec'; remove it for a rollback"
+            "rejects 'container_exec'; remove it for a rollback"
         }
         "reconfiguration_policy" if value == "safe" => {
-            "exits at the value 'safe'; use 'equal' or 'additive' for a rollback"
+            "rejects the value 'safe'; use 'equal' or 'additive' for a rollback"
         }
-        "hostname" if value.trim().is_empty() => "takes an empty value for the name",
+        "hostname" if value.trim().is_empty() => {
+            "uses the empty value as the host name; remove the flag"
+        }
         "launcher_dir" if Path::new(value).is_relative() => "needs an absolute path",
         _ => return None,
     })

@@ -105,5 +105,5 @@ fn open(path: &Path, reserve: Option<Rc<Reserve>>) -> Result<DB, StorageError> {
 /// The database panics at files that make no sense.
 pub fn attempt<T>(work: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
     let done = std::panic::catch_unwind(std::panic::AssertUnwindSafe(work));
-    done.unwrap_or_else(|_| Err("the database gave up".to_owned()))
+    done.unwrap_or_else(|_| Err("the database aborted the operation".to_owned()))
 }

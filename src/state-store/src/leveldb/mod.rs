@@ -39,8 +39,7 @@ pub enum StorageError {
 }
 
 /// What an operator can do about damaged files.
-pub(crate) const REMEDY: &str = "restore the directory from a copy, or, if it is a replica of a log that a quorum of others \
-                                 has, move it away and start again: the replica then catches up with the others";
+pub(crate) const REMEDY: &str = "restore the directory from a copy or, if a quorum of other replicas has the log, move it away and restart: the replica then catches up with the others";
 
 /// Bytes that a replica sets aside: twice what is written between two compactions.
 const RESERVE: u64 = 64 << 20;
@@ -74,7 +73,7 @@ impl Storage {
         let directory = path.clone();
         let run = move || {
             let database = std::panic::catch_unwind(|| Replica::open(&directory));
-            let broken = |_| Err(StorageError::Open { path: directory.clone(), reason: format!("its files make no sense; {REMEDY}") });
+            let broken = |_| Err(StorageError::Open { path: directory.clone(), reason: format!("its files are corrupt; {REMEDY}") });
             match database.unwrap_or_else(broken) {
                 Err(error) => drop(opened.send(Err(error))),
                 Ok((mut replica, restored)) => {

@@ -61,7 +61,7 @@ pub fn verify(directory: &Path) -> Result<(), Damage> {
         let content = |name: &&String| ["log", "ldb", "sst"].iter().any(|extension| number(name, extension).is_some());
         return match names.iter().find(content) {
             None => Ok(()),
-            Some(name) => Err(damage(&current, format!("it is gone, but '{name}' is there"))),
+            Some(name) => Err(damage(&current, format!("it is missing, but '{name}' exists"))),
         };
     }
     let pointer = read(&current)?;
@@ -70,7 +70,7 @@ pub fn verify(directory: &Path) -> Result<(), Damage> {
     let manifest_name = named.ok_or_else(|| damage(&current, "it names no manifest"))?;
     let file = directory.join(manifest_name);
     if !file.exists() {
-        return Err(damage(&current, format!("it names '{manifest_name}', which is gone")));
+        return Err(damage(&current, format!("it names '{manifest_name}', which is missing")));
     }
     let edits = whole_records(&file)?;
     if edits.is_empty() {
@@ -78,11 +78,11 @@ pub fn verify(directory: &Path) -> Result<(), Damage> {
     }
     let mut manifest = Manifest::default();
     for edit in edits {
-        manifest.apply(&edit).ok_or_else(|| damage(&file, "it holds a change that is not known"))?;
+        manifest.apply(&edit).ok_or_else(|| damage(&file, "it contains an unknown record type"))?;
     }
     for (table, size) in &manifest.tables {
         let found = ["ldb", "sst"].iter().map(|extension| directory.join(format!("{table:06}.{extension}"))).find(|path| path.exists());
-        let path = found.ok_or_else(|| damage(&directory.join(format!("{table:06}.ldb")), "it is gone"))?;
+        let path = found.ok_or_else(|| damage(&directory.join(format!("{table:06}.ldb")), "it is missing"))?;
         let bytes = read(&path)?;
         if bytes.len() as u64 != *size {
             return Err(damage(&path, format!("it has {} bytes instead of {size}", bytes.len())));
@@ -93,7 +93,7 @@ pub fn verify(directory: &Path) -> Result<(), Damage> {
     let mut logs: Vec<u64> = names.iter().filter_map(|name| number(name, "log")).filter(|log| *log >= manifest.log).collect();
     logs.sort_unstable();
     if manifest.log != 0 && !logs.contains(&manifest.log) {
-        return Err(damage(&directory.join(format!("{:06}.log", manifest.log)), "it is gone"));
+        return Err(damage(&directory.join(format!("{:06}.log", manifest.log)), "it is missing"));
     }
     for log in logs {
         whole_records(&directory.join(format!("{log:06}.log")))?;

@@ -352,7 +352,7 @@ impl Actor {
                 self.next();
             }
             Effect::Uninitialized => tracing::warn!(
-                "All replicas of the log are empty and may not begin one by themselves: run `mesos-log initialize --path=<PATH>` on each host"
+                "All replicas of the log are empty and automatic initialization is disabled: run `mesos-log initialize --path=<PATH>` on each host"
             ),
             Effect::Elected(position) | Effect::Written(position) => self.result(Ok(Some(position))),
             Effect::NotElected | Effect::Demoted => self.result(Ok(None)),

@@ -83,7 +83,7 @@ impl Senders {
             .filter(|_| self.warned.is_none_or(|warned| now - warned > PATIENCE))
         {
             let cause = format_args!(
-                "Holding back a message of {} from {source}, which is no known replica of the log",
+                "Holding back a message of {} from {source}, which is not a known replica of the log",
                 message.from
             );
             tracing::warn!("{}", Guard::LogMembers.refusal(cause));

@@ -55,7 +55,7 @@ impl LevelDbStorage {
         work: impl FnOnce(&mut Database) -> Result<T, StateError> + Send + 'static,
     ) -> Result<T, StateError> {
         let (answer, answered) = oneshot::channel();
-        let ended = || StateError::Storage("the storage has ended".to_owned());
+        let ended = || StateError::Storage("the storage thread has stopped".to_owned());
         let job: Job = Box::new(move |database| {
             let _ = answer.send(database.map_err(StateError::clone).and_then(work));
         });

@@ -146,7 +146,7 @@ async fn addresses(server: &Server) -> Result<Vec<SocketAddr>, String> {
             let cause = text.strip_prefix("failed to lookup address information: ");
             cause.unwrap_or(&text).to_owned()
         }),
-        Err(_) => Err("the look-up was given up".to_owned()),
+        Err(_) => Err("the lookup was aborted".to_owned()),
     }
 }
 

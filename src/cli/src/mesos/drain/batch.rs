@@ -159,7 +159,7 @@ pub async fn drain(cluster: &mut Cluster, command: &Drain) -> Result<(), Failure
     let afterwards = if command.mark_gone {
         "they can never register again, and their reservations and volumes are lost"
     } else {
-        "they are no longer offered"
+        "their resources are no longer offered"
     };
     let effect = format!(
         ", {} at a time: their tasks are killed; {afterwards}",
@@ -294,7 +294,7 @@ pub async fn deactivate(cluster: &Cluster, selection: &Selection) -> Result<(), 
         &snapshot,
         &agents,
         "Deactivate",
-        ": they are no longer offered; their tasks keep running",
+        ": their resources are no longer offered; their tasks keep running",
     );
     if !selection
         .preview
@@ -330,7 +330,12 @@ pub async fn reactivate(
     let mut agents = selection.among(&snapshot.agents)?;
     // The others need not wait for those that are still draining.
     agents.sort_by_key(|agent| agent.state == DRAINING);
-    let (change, touched) = preview(&snapshot, &agents, "Reactivate", ": they are offered again");
+    let (change, touched) = preview(
+        &snapshot,
+        &agents,
+        "Reactivate",
+        ": their resources are offered again",
+    );
     if !selection
         .preview
         .allows(&change, &touched, cluster.format)?

@@ -16,7 +16,7 @@ pub struct Selection {
     /// Host names, IDs, or unique prefixes of either
     #[arg(value_name = "AGENT", required_unless_present = "attributes")]
     agents: Vec<String>,
-    /// All agents with this attribute. If repeated: all of the names, and any of the values of one name
+    /// Select agents by attribute. If repeated, an agent must match every name, with any of the values given for it
     #[arg(long = "attribute", value_name = "NAME:VALUE", value_parser = attribute, conflicts_with = "agents")]
     attributes: Vec<Attribute>,
     #[command(flatten)]

@@ -51,7 +51,7 @@ pub(super) async fn down(
         .await
         .map_err(|failure| match unscheduled {
             Some(machine) if failure.kind == Kind::Other => failure.and(&format!(
-                "'mesos maintenance schedule {}' comes first",
+                "Run 'mesos maintenance schedule {}' first",
                 machine.hostname
             )),
             _ => failure,

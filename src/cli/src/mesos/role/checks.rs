@@ -42,7 +42,7 @@ pub(super) async fn role(
             .as_str()
             .is_some_and(|allowed| name != "*" && allowed.split(',').all(|one| one.trim() != name))
         {
-            return Err(refused(&format!("'{name}' is not in its --roles")));
+            return Err(refused(&format!("'{name}' is not in the master's --roles")));
         }
     }
     note(&format!("Warning: the cluster has no role '{name}' yet"));

@@ -20,7 +20,7 @@ pub fn plugins(network: &Configuration) -> Result<Vec<Configuration>, String> {
     };
     let complete = |plugin: &Value| {
         let Value::Object(plugin) = plugin else {
-            return Err("An entry of 'plugins' is no object".to_owned());
+            return Err("An entry of 'plugins' is not an object".to_owned());
         };
         let shared = ["name", "cniVersion"]
             .into_iter()

@@ -76,7 +76,7 @@ impl Contents {
         let failed = |why: &str| format!("Failed to read '{path}': {why}");
         let real = Held::trusted(&self.0).and_then(|archive| archive.follow(path)?.location());
         let real = real.map_err(|error| failed(&stout::strerror(&error)))?;
-        if real.is_file() { Ok(real) } else { Err(failed("it is no file of the archive")) }
+        if real.is_file() { Ok(real) } else { Err(failed("it is not a file in the archive")) }
     }
 
     fn json(&self, path: &str) -> Result<Value, String> {
@@ -90,7 +90,7 @@ fn repository(
     reference: &ImageReference,
 ) -> Result<std::collections::BTreeMap<String, Value>, String> {
     let Value::Object(mut all) = contents.json("repositories")? else {
-        return Err("Failed to parse 'repositories': it is no object".to_owned());
+        return Err("Failed to parse 'repositories': it is not an object".to_owned());
     };
     let short = &reference.repository;
     let full = reference.registry.as_ref().map(|registry| format!("{registry}/{short}"));

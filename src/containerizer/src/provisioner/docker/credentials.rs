@@ -102,13 +102,13 @@ impl Credentials {
         let section = |name: &str| match config.get(name) {
             None | Some(Value::Null) => Ok(None),
             Some(Value::Object(members)) => Ok(Some(members)),
-            Some(_) => Err(format!("Failed to parse docker config: '{name}' is no object")),
+            Some(_) => Err(format!("Failed to parse docker config: '{name}' is not an object")),
         };
         let auths = if is_old_format(config) { Some(config) } else { section("auths")? };
         let mut credentials = Credentials { store: text(config, "credsStore").map(str::to_owned), ..Credentials::default() };
         for (registry, value) in auths.into_iter().flatten() {
             let Value::Object(value) = value else {
-                return Err(format!("Failed to parse docker config: '{registry}' is no object"));
+                return Err(format!("Failed to parse docker config: '{registry}' is not an object"));
             };
             if let Some(login) = Login::of(value) {
                 credentials.logins.entry(key(registry)).or_insert(login);
@@ -128,7 +128,7 @@ impl Credentials {
         let value = launch::secrets::value(secret).map_err(|error| error.to_string())?;
         match stout::flags::json::parse_secret(&stout::text::decode(value)) {
             Ok(Value::Object(config)) => Credentials::parse(&config),
-            Ok(_) => Err("Failed to parse docker config: it is no object".to_owned()),
+            Ok(_) => Err("Failed to parse docker config: it is not an object".to_owned()),
             Err(error) => Err(format!("Failed to parse docker config: {error}")),
         }
     }

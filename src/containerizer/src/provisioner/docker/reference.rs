@@ -25,7 +25,7 @@ pub fn parse(name: &str) -> Result<ImageReference, String> {
         return Err(format!("Invalid repository '{repository}'"));
     }
     if name.split('/').any(|part| part == "..") {
-        return Err("'..' is no part of an image's name".to_owned());
+        return Err("'..' is not allowed in an image name".to_owned());
     }
     Ok(ImageReference { registry, repository: repository.to_owned(), tag: tag.map(|(_, tag)| tag.to_owned()), digest })
 }

@@ -194,7 +194,7 @@ impl Repository {
         }
         let file = self.blob(&config).await?;
         // A layer's archive, passed off as a configuration, would take that layer's name in the store.
-        proto::json::parse_value(&read_short(&file)?).map_err(|_| invalid("'config' is no JSON"))?;
+        proto::json::parse_value(&read_short(&file)?).map_err(|_| invalid("'config' is not valid JSON"))?;
         std::fs::rename(file, self.place.staging.join(&config))
             .map_err(|error| format!("Failed to store '{config}': {}", stout::strerror(&error)))?;
         self.layers(layer_ids.iter().map(|id| (id.clone(), id.clone())).collect()).await?;

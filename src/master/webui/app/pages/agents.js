@@ -17,7 +17,7 @@ const share = (agent, kind) => (agent.resources?.[kind] ? (agent.used_resources[
 const attributes = (agent) => Object.entries(agent.attributes ?? {}).map(([name, value]) => `${name}: ${value}`).join(', ')
 
 export function life(agent) {
-  if (agent.recovered) return 'expected back'
+  if (agent.recovered) return 'not reregistered'
   if (agent.unreachable) return 'unreachable'
   return agent.drain_info ? agent.drain_info.state.toLowerCase() : agent.deactivated ? 'deactivated' : agent.active ? 'active' : 'disconnected'
 }
@@ -83,9 +83,9 @@ function about(agent, left) {
   const own = attempt(() => readAgent(agent.id, 'state')).made
   return facts([
     ['State', [shownLife(agent), state === 'DRAINING' && `, ${count(left, 'task')} left`]], ['Since', when(agent.unreachable ?? agent.estimated_drain_start_time_seconds)],
-    ['Longest grace', config?.max_grace_period && span(seconds(config.max_grace_period))], ['When drained', config?.mark_gone && 'marked gone'],
-    ['Id', agent.id], ['Address', agent.pid?.split('@')[1]], ['Version', agent.version], ['Registered', when(agent.registered_time)],
-    ['Registered again', when(agent.reregistered_time)], ['Attributes', attributes(agent)],
+    ['Maximum grace period', config?.max_grace_period && span(seconds(config.max_grace_period))], ['When drained', config?.mark_gone && 'marked gone'],
+    ['ID', agent.id], ['Address', agent.pid?.split('@')[1]], ['Version', agent.version], ['Registered', when(agent.registered_time)],
+    ['Reregistered', when(agent.reregistered_time)], ['Attributes', attributes(agent)],
     ['Domain', agent.domain?.fault_domain && `${agent.domain.fault_domain.region.name}, ${agent.domain.fault_domain.zone.name}`],
     ['Log', (own?.log_dir || own?.external_log_file) && [
       link(['agents', agent.id, 'browse'], 'Follow', { file: '/slave/log' }), ' · ', h('a', { href: downloadAddress(agent, '/slave/log') }, 'Download')]]])

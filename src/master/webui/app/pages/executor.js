@@ -12,7 +12,7 @@ const tasksOf = (executor) => [...executor.tasks, ...executor.completed_tasks]
 function find({ agent, framework, executor, task, started: start }) {
   const runs = executors(agent).filter((e) => e.framework_id === framework && e.id === executor)
   const has = (run) => tasksOf(run).some((t) => t.id === task && (!start || Math.abs(started(t) - start) < 0.001))
-  if (!runs.length) throw new Error(`The agent remembers no executor ${executor} of this framework`)
+  if (!runs.length) throw new Error(`The agent has no record of the executor ${executor} of this framework`)
   return runs.find(has) ?? runs[0]
 }
 

@@ -10,7 +10,7 @@ import { isActive } from '../model.js'
 import { attempt, read } from '../sources.js'
 import { table } from '../table.js'
 
-export const life = (f) => (f.unregistered_time ? 'completed' : f.recovered ? 'expected back' : !f.connected ? 'disconnected' : f.active ? 'active' : 'inactive')
+export const life = (f) => (f.unregistered_time ? 'completed' : f.recovered ? 'not reregistered' : !f.connected ? 'disconnected' : f.active ? 'active' : 'inactive')
 
 // What frameworks use and are offered has no events.
 const summaries = () => new Map(read('state-summary').frameworks.map((f) => [f.id, f]))
@@ -39,15 +39,15 @@ export function frameworks() {
 
 export function framework({ framework: id }) {
   const found = model().frameworks.get(id)
-  if (!found) return { title: `Framework ${id}`, body: note('The master remembers no such framework, or you may not see it.') }
+  if (!found) return { title: `Framework ${id}`, body: note('The master has no record of this framework, or you may not view it.') }
   const summary = attempt(summaries).made?.get(id)
   return { title: `Framework ${found.name || id}`, body: [
     findingsAbout((object) => ownerOf(object) === id),
     tools(!found.unregistered_time && button('Tear down', () => tearDown(found)), link(['services'], 'Its services', { 'services.framework': id })),
     facts([
-      ['State', life(found)], ['Id', id], ['Web', found.webui_url && foreignLink(found.webui_url)], ['Host', found.hostname], ['User', found.user],
+      ['State', life(found)], ['ID', id], ['Web', found.webui_url && foreignLink(found.webui_url)], ['Host', found.hostname], ['User', found.user],
       ['Roles', rolesOf(found).join(', ')], ['Principal', found.principal], ['Registered', when(found.registered_time)],
-      ['Registered again', found.reregistered_time !== found.registered_time && when(found.reregistered_time)], ['Ended', when(found.unregistered_time)],
+      ['Reregistered', found.reregistered_time !== found.registered_time && when(found.reregistered_time)], ['Ended', when(found.unregistered_time)],
       ['Failover timeout', span(found.failover_timeout ?? 0)], ['Allocated', resources(summary?.used_resources)], ['Offered', resources(summary?.offered_resources)],
       ['Capabilities', found.capabilities.join(', ')]]),
     section('Tasks', taskTable(model().tasks.filter((task) => task.framework_id === id), 'Framework')),

@@ -25,7 +25,7 @@ export function home() {
   const { tasks, frameworks } = model()
   const ended = now && ['finished', 'killed', 'failed', 'lost'].map((state) => `${now[`master/tasks_${state}`]} ${state}`).join(', ')
   return { title: 'Cluster', body: [
-    h('p', { class: 'notice', hidden: !expected }, `This master waits for ${count(expected, 'agent')} of its registry. Their tasks and resources appear when they are back.`),
+    h('p', { class: 'notice', hidden: !expected }, `This master waits for ${count(expected, 'agent')} in its registry to reregister. Their tasks and resources appear when they do.`),
     cards(
       section('Now', facts([
         ['Agents', states(everyAgent(), agentLife, (text, state) => link(['agents'], text, { 'agents.filter': state }))],
@@ -35,7 +35,7 @@ export function home() {
       section('Allocated', part(charts)),
       section('Master', facts([
         ['Cluster', flags().cluster], ['Address', location.host], ['Version', version?.version], ['Build', version?.git_sha?.slice(0, 12)],
-        ['Up for', now && span(now['master/uptime_secs'])], ['Ended tasks', ended],
+        ['Uptime', now && span(now['master/uptime_secs'])], ['Ended tasks', ended],
         ['Log', (flags().log_dir || flags().external_log_file) && h('a', { href: 'files/download?path=/master/log' }, 'Download')]]))),
     section('Tasks', taskTable(tasks)),
   ] }

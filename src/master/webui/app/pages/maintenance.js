@@ -39,10 +39,10 @@ export function schedule(agent) {
   const chosen = ({ hosts }) => (agent ? [machineOf(agent)] : machinesNamed(hosts))
   ask({
     verb: 'Schedule maintenance', subject: agent?.hostname,
-    fields: [!agent && field('Hosts, with commas between', 'hosts', { required: true, autocapitalize: 'none' }),
+    fields: [!agent && field('Hosts, separated by commas', 'hosts', { required: true, autocapitalize: 'none' }),
       field('From, in your time zone', 'start', { type: 'datetime-local', required: true, value: now }),
-      field('Hours', 'hours', { type: 'number', min: 0, step: 'any', placeholder: 'open end' })],
-    preview: (values) => [effect('Frameworks are asked to leave. No task is killed until a machine is taken down.'),
+      field('Hours', 'hours', { type: 'number', min: 0, step: 'any', placeholder: 'unlimited' })],
+    preview: (values) => [effect('Frameworks are asked to vacate the machines. No task is killed until a machine is taken down.'),
       list('machine', chosen(values).map(machine)), plan(chosen(values))],
     change: (values) => reschedule(chosen(values), {
       start: nanoseconds(new Date(values.start) / 1000), duration: values.hours ? nanoseconds(values.hours * 3600) : undefined }),
@@ -52,16 +52,16 @@ export function schedule(agent) {
 const action = (verb, id, change, text, final) => button(verb, () => ask({ verb, subject: machine(id), preview: () => [effect(text, final), plan([id])], change }))
 
 const actions = ({ id, down }) => tools(down
-  ? action('Bring up', id, () => call('STOP_MAINTENANCE', { machines: [id] }), 'It leaves the schedule, and its agents may register again.')
+  ? action('Bring up', id, () => call('STOP_MAINTENANCE', { machines: [id] }), 'It is removed from the schedule, and its agents may register again.')
   : [action('Take down', id, () => call('START_MAINTENANCE', { machines: [id] }), 'Its agents are shut down and their tasks are killed.', true),
-    action('Unschedule', id, () => reschedule([id]), 'It leaves the schedule. Its tasks go on.')])
+    action('Unschedule', id, () => reschedule([id]), 'It is removed from the schedule. Its tasks keep running.')])
 
 const columns = [
   { name: 'Machine', kind: 'name', value: (row) => machine(row.id) },
   { name: 'State', value: (row) => (row.down ? 'down' : 'draining') },
   { name: 'From', value: (row) => seconds(row.start), show: (row) => when(seconds(row.start)) },
-  { name: 'For', value: (row) => (row.duration ? seconds(row.duration) : Number.MAX_VALUE), show: (row) => (row.duration ? span(seconds(row.duration)) : 'an open end') },
-  { name: 'Answers of frameworks', kind: 'text', value: (row) => row.answers.map(({ status }) => words(status)).join(', ') },
+  { name: 'Duration', value: (row) => (row.duration ? seconds(row.duration) : Number.MAX_VALUE), show: (row) => (row.duration ? span(seconds(row.duration)) : 'unlimited') },
+  { name: 'Framework replies', kind: 'text', value: (row) => row.answers.map(({ status }) => words(status)).join(', ') },
   { name: 'Actions', show: actions },
 ]
 

@@ -63,6 +63,6 @@ export function tail(id, path, first = TAIL) {
     }
     return text.length > KEPT ? { offset, text: text.slice(-KEPT / 2), cut: true } : { offset, text, cut }
   })
-  return [shown.cut && note(`The end of ${bytes(shown.offset)}.`),
+  return [shown.cut && note(`Showing only the end of the file (${bytes(shown.offset)} in total).`),
     shown.text ? h('div', { id: 'log', tabindex: 0, role: 'region', 'aria-label': base(path) }, h('pre', {}, shown.text)) : note('The file is empty')]
 }

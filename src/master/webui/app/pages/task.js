@@ -42,7 +42,7 @@ function about(task) {
   const networks = statuses.findLast((status) => status.container_status)?.container_status.network_infos ?? []
   return facts([
     ['State', stateAndPhase(task)], ['Exit status', last?.message?.match(/exited with status (\d+)/)?.[1]],
-    ['Signal', last?.message?.match(/terminated with signal (.+)/)?.[1]], ['Id', task.id], ['Name', task.name !== task.id && task.name],
+    ['Signal', last?.message?.match(/terminated with signal (.+)/)?.[1]], ['ID', task.id], ['Name', task.name !== task.id && task.name],
     ['Started', when(started(task))],
     ['Ran for', last && !isActive(task) && span(Math.max(0, last.timestamp - started(task)))], ['Resources', resources(task.resources)],
     ['Limits', resources(limits)], ['Role', task.role], ['User', task.user], ['Image', container?.docker?.image ?? container?.mesos?.image?.docker?.name],
@@ -53,7 +53,7 @@ function about(task) {
 export function task({ framework, task: id, started: start }) {
   const runs = model().tasks.filter((t) => t.id === id && t.framework_id === framework)
   const found = (start && runs.find((run) => same(started(run), start))) || model().latest.get(taskKey(framework, id))
-  if (!found) return { title: `Task ${id}`, body: note('The master remembers no such task, or you may not see it.') }
+  if (!found) return { title: `Task ${id}`, body: note('The master has no record of this task, or you may not view it.') }
   const [agent, executor] = [found.slave_id, found.executor_id || id]
   const file = (name) => `${sandboxPath({ agent, framework, executor, task: id, started: started(found) })}/${name}`
   const logs = attempt(() => ['stdout', 'stderr'].map((name) => [' · ', link(['agents', agent, 'browse'], name, { file: file(name) })])).made
@@ -69,6 +69,6 @@ export function task({ framework, task: id, started: start }) {
       isActive(found) && section('Used by its executor', part(() => executorCharts(agent, framework, executor)))),
     section('History', plainTable(columns, found.statuses, { empty: 'No status yet' }), !mayCall() && note('Sign in to see reasons and messages.')),
     failed && section('End of stderr', part(() => tail(agent, file('stderr'), STDERR))),
-    runs.length > 1 && section('Other runs with this id', taskTable(runs.filter((run) => run !== found), 'Framework')),
+    runs.length > 1 && section('Other runs with this ID', taskTable(runs.filter((run) => run !== found), 'Framework')),
   ] }
 }

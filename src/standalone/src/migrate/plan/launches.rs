@@ -49,7 +49,7 @@ pub fn check(launch: &Launch<'_>) -> Vec<Finding> {
             launch.may_need_docker_cni(),
             may_fail,
             "docker_cni",
-            "clusterd attaches Docker tasks to CNI networks, and this build does not. If theirs is one, move them to a Docker network \
+            "clusterd attaches Docker tasks to CNI networks, and this build does not. If these tasks use a CNI network, move them to a Docker network \
              or to the Mesos containerizer. To run them without it, as Apache Mesos does, add \"ignoredByDockerTasks\": true to the \
              network's configuration",
         ),

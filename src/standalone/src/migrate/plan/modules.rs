@@ -29,7 +29,7 @@ pub fn check(flags: &Flags, build: &Build) -> Vec<Finding> {
     let mut findings = Vec::new();
     if flags.contains_key("modules_dir") {
         findings.push(Finding::not_checked(
-            "--modules_dir: its manifests. Only the modules that other flags select are checked",
+            "--modules_dir: the manifests in this directory. Only the modules that other flags select are checked",
         ));
     } else if flags.contains_key("modules") {
         findings.push(Finding::not_checked(

@@ -109,7 +109,7 @@ fn maintenance(evidence: &Evidence<'_>) -> Vec<Finding> {
                 Lost.because("The machine is no longer down")
             }
             (true, _) if !now.maintenance.contains(window) => {
-                Lost.because("The window has another start or duration")
+                Lost.because("The window's start or duration has changed")
             }
             (true, _) => return None,
         };

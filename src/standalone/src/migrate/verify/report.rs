@@ -82,7 +82,7 @@ pub fn print(
         table.row(&[&before.hostname(id), cause, id]);
     }
     table.section(
-        "Agents that could not be asked, and were judged by the master's state",
+        "Agents that could not be queried, and were checked against the master's state only",
         MOST_ROWS,
         format,
     )?;

@@ -95,7 +95,7 @@ impl Case<'_> {
                 "It is gone after a restart of its agent, but a framework may have released it",
             )),
             History::Reconnected | History::Unknown => {
-                Some(Undecided.because("It is gone, and its agent could not be asked"))
+                Some(Undecided.because("It is gone, and its agent could not be queried"))
             }
         }
     }

@@ -36,8 +36,10 @@ pub fn check(evidence: &Evidence<'_>, absent: &HashMap<String, Verdict>) -> Vec<
             absent.get(&key.agent_id).copied(),
         )?;
         if !evidence.before.is_checkpointed(task) {
-            judgement =
-                Expected.because(format!("Its framework has no checkpoint. {}", judgement.1));
+            judgement = Expected.because(format!(
+                "Its framework does not enable checkpointing. {}",
+                judgement.1
+            ));
         }
         let finding = Finding {
             framework_id: key.framework_id.clone(),
@@ -182,7 +184,7 @@ fn judge_missing(
         return None;
     }
     Some(Undecided.because(match view {
-        Some(_) => "It has ended, and neither master nor agent remembers how",
-        None => "It has ended. The master does not remember how, and its agent could not be asked",
+        Some(_) => "It has ended, and neither master nor agent has its final status",
+        None => "It has ended. The master does not have its final status, and its agent could not be queried",
     }))
 }

@@ -61,7 +61,7 @@ pub(super) async fn authenticate(
             Outcome::ok(method, format!("Accepted as {principal}"))
         }
         Authentication::Refused(response) if response.status == StatusCode::SERVICE_UNAVAILABLE => {
-            Outcome::failed(method, "There is no decision")
+            Outcome::failed(method, "The response contains no decision")
         }
         Authentication::Refused(response) => {
             Outcome::ok(method, format!("The client gets {}", response.status))
@@ -74,7 +74,7 @@ pub(super) async fn permissions(plugin: &Plugin, sample: &Sample, case: Case) ->
     let answer = AuthorizerPlugin::new(plugin.clone()).fetch(&identity).await;
     Outcome::of(
         GET_PERMISSIONS.name(),
-        answer.ok_or("There is no decision"),
+        answer.ok_or("The response contains no decision"),
         |method, answer| {
             let decided = |allowed: bool| {
                 let matching = QUESTIONS.iter().filter(|(action, object, _)| {

@@ -267,7 +267,7 @@ impl Attached {
         )];
         for added in [&info.environment, &info.task_environment] {
             if let Err(error) = check_environment(added.as_ref()) {
-                let text = format!("{error}. No process can have it");
+                let text = format!("{error}. It cannot be set in a process's environment");
                 outcomes.push(Outcome::warning(PREPARE.name(), text));
             }
         }
