@@ -16,7 +16,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No master leads. Tasks run on, but none starts. Check ZooKeeper and the quorum."
+          summary: "No master leads. Tasks keep running, but none can start. Check ZooKeeper and the quorum."
       - alert: MesosQuorumLost
         expr: sum without (instance) (mesos_registrar_log_recovered) < max without (instance) (mesos_registrar_log_quorum)
         for: 1m

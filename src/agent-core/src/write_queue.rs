@@ -239,7 +239,7 @@ impl WriteQueue {
                 let count: usize = self.held.values().map(|held| held.stores.len()).sum();
                 let error = &first.last_error;
                 let text = format!(
-                    "{error}; holding {count} checkpoints until they can be written. Tasks run on"
+                    "{error}; holding {count} checkpoints until they can be written. Tasks keep running"
                 );
                 Record::new(Level::Error, text)
             }

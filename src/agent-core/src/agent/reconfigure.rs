@@ -145,7 +145,7 @@ fn shortages(
             lines.push(format!("\n    and {more} more"));
         }
         format!(
-            "running tasks and executors, which would be short of {resource}:{}",
+            "these running tasks and executors, for which the agent lacks {resource}:{}",
             lines.concat()
         )
     };

@@ -148,7 +148,7 @@ fn an_error_that_only_reads_like_a_full_disk_leaves_the_reserve_alone() {
 #[test]
 fn held_writes_are_logged_once_a_minute_and_when_they_end() {
     let (mut queue, mut disk) = (WriteQueue::new("/w"), Blocks::default());
-    let holding = ["full; holding 1 checkpoints until they can be written. Tasks run on"];
+    let holding = ["full; holding 1 checkpoints until they can be written. Tasks keep running"];
     queue.store(START, Ticket(1), marker(), &mut disk);
     assert_eq!(shown(queue.retry(START, &mut disk)), holding);
     assert!(queue.retry(START + RETRY_INTERVAL, &mut disk).is_empty());

@@ -64,9 +64,8 @@ fn of_file(name: &str, value: &str) -> Option<&'static str> {
     }
     let is_plain = matches!(name, "resources" | "attributes" | "hostname")
         && !text.trim_start().starts_with('[');
-    (is_plain && text != text.trim()).then_some(
-        "treats this file's leading or trailing whitespace as part of the value; remove it",
-    )
+    (is_plain && text != text.trim())
+        .then_some("takes the line end or blanks of this file for a part of the value")
 }
 
 fn of_value(name: &str, value: &str) -> Option<&'static str> {
@@ -85,17 +84,15 @@ fn of_value(name: &str, value: &str) -> Option<&'static str> {
             "does not start with linux/capabilities on Linux 5.8 and later"
         }
         "network_cni_config_dir" if std::fs::read_dir(value).ok()?.flatten().any(is_list) => {
-            "does not support the networks in *.conflist files"
+            "does not know the networks of *.conflist"
         }
         "agent_subsystems" if value.contains("container_exec") => {
-            "rejects 'container_exec'; remove it for a rollback"
+            "exits at the word 'container_exec'; remove it for a rollback"
         }
         "reconfiguration_policy" if value == "safe" => {
-            "rejects the value 'safe'; use 'equal' or 'additive' for a rollback"
+            "exits at the value 'safe'; use 'equal' or 'additive' for a rollback"
         }
-        "hostname" if value.trim().is_empty() => {
-            "uses the empty value as the host name; remove the flag"
-        }
+        "hostname" if value.trim().is_empty() => "takes an empty value for the name",
         "launcher_dir" if Path::new(value).is_relative() => "needs an absolute path",
         _ => return None,
     })

@@ -55,7 +55,7 @@ export function services() {
 
 export function service({ framework, service: name }) {
   const tasks = model().tasks.filter((task) => task.framework_id === framework && serviceOf(task) === name)
-  if (!tasks.length) return { title: `Service ${name}`, body: note('The master has no record of this service's tasks, or you may not view them.') }
+  if (!tasks.length) return { title: `Service ${name}`, body: note('The master has no record of tasks of this service, or you may not view them.') }
   const choice = selection('tasks')
   const counted = selected(tasks, { ...choice, state: '' })
   const to = (text, state) => link(['frameworks', framework, 'services', name], text, carried('tasks', { ...choice, state }))
