@@ -84,7 +84,7 @@ function about(agent, left) {
   return facts([
     ['State', [shownLife(agent), state === 'DRAINING' && `, ${count(left, 'task')} left`]], ['Since', when(agent.unreachable ?? agent.estimated_drain_start_time_seconds)],
     ['Maximum grace period', config?.max_grace_period && span(seconds(config.max_grace_period))], ['When drained', config?.mark_gone && 'marked gone'],
-    ['ID', agent.id], ['Address', agent.pid?.split('@')[1]], ['Version', agent.version], ['Registered', when(agent.registered_time)],
+    ['Id', agent.id], ['Address', agent.pid?.split('@')[1]], ['Version', agent.version], ['Registered', when(agent.registered_time)],
     ['Reregistered', when(agent.reregistered_time)], ['Attributes', attributes(agent)],
     ['Domain', agent.domain?.fault_domain && `${agent.domain.fault_domain.region.name}, ${agent.domain.fault_domain.zone.name}`],
     ['Log', (own?.log_dir || own?.external_log_file) && [

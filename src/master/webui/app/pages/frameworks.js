@@ -45,7 +45,7 @@ export function framework({ framework: id }) {
     findingsAbout((object) => ownerOf(object) === id),
     tools(!found.unregistered_time && button('Tear down', () => tearDown(found)), link(['services'], 'Its services', { 'services.framework': id })),
     facts([
-      ['State', life(found)], ['ID', id], ['Web', found.webui_url && foreignLink(found.webui_url)], ['Host', found.hostname], ['User', found.user],
+      ['State', life(found)], ['Id', id], ['Web', found.webui_url && foreignLink(found.webui_url)], ['Host', found.hostname], ['User', found.user],
       ['Roles', rolesOf(found).join(', ')], ['Principal', found.principal], ['Registered', when(found.registered_time)],
       ['Reregistered', found.reregistered_time !== found.registered_time && when(found.reregistered_time)], ['Ended', when(found.unregistered_time)],
       ['Failover timeout', span(found.failover_timeout ?? 0)], ['Allocated', resources(summary?.used_resources)], ['Offered', resources(summary?.offered_resources)],

@@ -42,7 +42,7 @@ function about(task) {
   const networks = statuses.findLast((status) => status.container_status)?.container_status.network_infos ?? []
   return facts([
     ['State', stateAndPhase(task)], ['Exit status', last?.message?.match(/exited with status (\d+)/)?.[1]],
-    ['Signal', last?.message?.match(/terminated with signal (.+)/)?.[1]], ['ID', task.id], ['Name', task.name !== task.id && task.name],
+    ['Signal', last?.message?.match(/terminated with signal (.+)/)?.[1]], ['Id', task.id], ['Name', task.name !== task.id && task.name],
     ['Started', when(started(task))],
     ['Ran for', last && !isActive(task) && span(Math.max(0, last.timestamp - started(task)))], ['Resources', resources(task.resources)],
     ['Limits', resources(limits)], ['Role', task.role], ['User', task.user], ['Image', container?.docker?.image ?? container?.mesos?.image?.docker?.name],
