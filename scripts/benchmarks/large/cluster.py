@@ -54,6 +54,11 @@ def wait_until_recovered(master: Daemon) -> None:
     master.until(lambda: "registrar/state_store_ms" in metrics(master), PATIENCE, "has recovered its registry")
 
 
+def wait_until_drained(master: Daemon) -> None:
+    """What agents send after their registration can be queued behind all other registrations."""
+    master.until(lambda: metrics(master)["master/event_queue_messages"] == 0, PATIENCE, "has handled all messages")
+
+
 @contextlib.contextmanager
 def single_master(target: str, **flags: str) -> Iterator[Daemon]:
     master = start_master(target, **flags)

@@ -1,6 +1,7 @@
 """Repeats a measurement, and prints the medians with all values."""
 import functools
 import os
+import pathlib
 import statistics
 import sys
 from collections.abc import Callable
@@ -20,13 +21,23 @@ def targets() -> list[str]:
     return [target for target in NAMES if target in chosen]
 
 
+def tcp_memory_shortages() -> int:
+    names, values = (line.split() for line in pathlib.Path("/proc/net/netstat").read_text().splitlines()[:2])
+    return int(values[names.index("TCPMemoryPressures")])
+
+
 def repeat(sides: dict[str, Callable[[], Figures]]) -> dict[str, Rounds]:
     """The sides alternate, so that a change in the machine's load affects all of them."""
     results: dict[str, Rounds] = {name: [] for name in sides}
     for number in range(ROUNDS):
         for name, measure in sides.items():
             print(f"round {number + 1} of {ROUNDS}: {name}", file=sys.stderr, flush=True)
-            results[name].append(measure())
+            shortages = tcp_memory_shortages()
+            try:
+                results[name].append(measure())
+            finally:
+                if tcp_memory_shortages() > shortages:
+                    print("WARNING: the kernel ran short of TCP memory (net.ipv4.tcp_mem), which stalls connections", flush=True)
     return results
 
 

@@ -9,7 +9,7 @@ from harness.cluster import Daemon
 
 from ..masters import cpu, settled
 from ..working_day.workload import IDLE_SECONDS, OFFER_CYCLES
-from .cluster import descriptors, single_master, verify
+from .cluster import descriptors, single_master, verify, wait_until_drained
 from .figures import Figures, median, print_figures, repeat
 from .generator import IN_FLIGHT, Generator, Size, generator
 from .mix import largest_mix
@@ -42,6 +42,7 @@ def agent_costs(master: Daemon, load: Generator) -> Figures:
     with cost(master, figures, REGISTRATION, agents):
         load.follow(master, retry=False)
         load.wait_for_agents(master)
+        wait_until_drained(master)
     figures[MEMORY] = (settled(master) - empty) / agents
     with cost(master, figures, IDLE, agents):
         time.sleep(IDLE_SECONDS - SETTLE_SECONDS)
@@ -55,6 +56,7 @@ def scheduler_costs(master: Daemon, load: Generator) -> Figures:
     load.follow(master, retry=False)
     load.wait_for_agents(master)
     load.wait_for_offers(master)
+    wait_until_drained(master)
     with cost(master, figures, OFFER, size.agents * OFFER_CYCLES):
         for _ in range(OFFER_CYCLES):
             load.command("decline")

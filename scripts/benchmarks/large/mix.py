@@ -13,7 +13,7 @@ from harness.cluster import Daemon
 from ..masters import cpu
 from ..working_day.workload import IDLE_SECONDS, TASKS_PER_AGENT, Json
 from .cluster import descriptors, metrics, peak_megabytes, quorum, verify
-from .failover import fail_over
+from .failover import fail_over, fill_registry
 from .figures import Figures, print_figures, repeat
 from .generator import IN_FLIGHT, PATIENCE, UNLIMITED, Generator, Size, generator
 
@@ -97,9 +97,7 @@ class Mix:
 
 def measure(size: Size, seconds: float) -> Figures:
     with generator(size) as load, quorum("ours") as masters:
-        load.subscribe(masters.leader)
-        load.follow(masters.leader, retry=False)
-        load.wait_for_agents(masters.leader)
+        fill_registry(masters.leader, load)
         figures = {f"Failover: {row[0].lower() if row[1].islower() else row[0]}{row[1:]}": value
                    for row, value in fail_over(masters, load, schedulers=True).items()}
         leader, mix, times = masters.leader, Mix(masters.leader, load), Figures()

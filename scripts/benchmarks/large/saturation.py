@@ -2,7 +2,7 @@
 import os
 
 from ..masters import cpu
-from .cluster import descriptors, peak_megabytes, single_master, verify
+from .cluster import descriptors, peak_megabytes, single_master, verify, wait_until_drained
 from .figures import Figures, compare, median
 from .generator import IN_FLIGHT, UNLIMITED, Size, generator
 
@@ -28,6 +28,7 @@ def measure(target: str, size: Size, seconds: float) -> Figures:
         load.follow(master, retry=False)
         load.wait_for_agents(master)
         load.wait_for_offers(master)
+        wait_until_drained(master)
         warm = load.command("launch", tasks=UNLIMITED, in_flight=IN_FLIGHT)["seconds"] + seconds / 5
         start, cpu_before = load.wait(master, "the loop is warm", lambda now: now["seconds"] >= warm), cpu(master)
         end = load.wait(master, "the time is over",

@@ -15,6 +15,10 @@ use crate::{Shared, World};
 
 pub const BACKLOG: u32 = 1024;
 
+/// What the master has not read waits in the generator. In the kernel, the backlog of thousands of
+/// agents would exhaust the TCP memory that they share with the master here.
+const SEND_BUFFER: u32 = 16 << 10;
+
 /// Like libprocess, an agent responds to every message.
 const ACCEPTED: &[u8] =
     b"HTTP/1.1 202 Accepted\r\nDate: Thu, 01 Jan 2026 00:00:00 GMT\r\nContent-Length: 0\r\n\r\n";
@@ -71,6 +75,7 @@ async fn link(
 ) -> io::Result<()> {
     let socket = TcpSocket::new_v4()?;
     socket.bind((ip, 0).into())?;
+    socket.set_send_buffer_size(SEND_BUFFER)?;
     socket.set_nodelay(true)?;
     let socket = socket.connect(master).await?;
     match identity {
