@@ -95,6 +95,29 @@ def test_clients_have_to_show_a_certificate_where_that_is_required(start, certif
     assert (answers(master, client(certificates)), answers(master, client(certificates, own=False))) == (200, "refused")
 
 
+@pytest.mark.ours_only("Apache Mesos has no TLS 1.3 with its OpenSSL")
+@pytest.mark.parametrize("tls_1_3", ["false", "true"], ids=["TLSv1.2", "TLSv1.3"])
+def test_a_client_with_a_certificate_may_offer_its_previous_session(start, certificates, tls_1_3):
+    master = start(require_cert="true", ca_file=certificates / "ca", enable_tls_v1_3=tls_1_3)
+    context, session = client(certificates), None
+    for _ in range(2):
+        with context.wrap_socket(socket.create_connection(http.host_and_port(master.address), 60), server_hostname="localhost", session=session) as stream:
+            stream.sendall(http.encode_request("GET", "/version"))
+            assert stream.recv(12) == b"HTTP/1.1 200"
+            session = stream.session
+
+
+@pytest.mark.ours_only("Apache Mesos leaves renegotiation to OpenSSL's default")
+def test_renegotiation_is_refused(start):
+    master = start()
+    command = ["openssl", "s_client", "-brief", "-connect", master.address]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as peer:
+        print("R", file=peer.stdin, flush=True)
+        peer.wait(60)
+        assert "no renegotiation" in peer.stdout.read()
+    assert http.get(master.address, "/version").status == 200
+
+
 @pytest.mark.ours_only("a genuine agent of its own process is not to be had")
 @pytest.mark.needs("mesos-agent")
 @pytest.mark.parametrize("kind", ["ours", "upstream"])

@@ -124,6 +124,11 @@ impl Tls {
         // A second handshake would run on the network thread, and its certificate would not be matched with the peer's name.
         context.set_options(SslOptions::NO_RENEGOTIATION);
         context.set_mode(SslMode::RELEASE_BUFFERS);
+        if config.require_client_cert {
+            // Every connection proves its certificate anew. A ticket would contain it, and OpenSSL decodes it again to issue one.
+            context.set_options(SslOptions::NO_TICKET);
+            context.set_num_tickets(0)?;
+        }
         Ok(Tls { context: Arc::new(Mutex::new(context.build())), config: Arc::new(config.clone()), workers: None })
     }
 

@@ -8,7 +8,7 @@ use cli::mesos::{Failure, Kind};
 use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 
-/// A TLS connection takes several descriptors, and a workstation's limit is often 1,024.
+/// Each connection takes a descriptor, and a workstation's limit is often 1,024.
 const MOST_AT_ONCE: usize = 128;
 /// Default limit for all requests to one daemon.
 const TIMEOUT: Duration = Duration::from_secs(10);
