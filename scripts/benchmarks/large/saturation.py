@@ -1,7 +1,9 @@
 """Tasks per second, in a closed loop that keeps the master busy."""
 import os
+from collections.abc import Callable
 
 from ..masters import cpu
+from ..working_day.workload import Json
 from .cluster import descriptors, peak_megabytes, single_master, verify, wait_until_drained
 from .figures import Figures, compare, median
 from .generator import IN_FLIGHT, UNLIMITED, Size, generator
@@ -21,6 +23,11 @@ all offers, and both masters have --allocation_interval={ALLOCATION_INTERVAL}. T
 The generator has one thread: it limits the result if it uses nearly 100 % of a CPU."""
 
 
+def after(start: Json, seconds: float, tasks: int) -> Callable[[Json], bool]:
+    """The tasks in flight tend to finish together, so a slow master needs more than a fixed time."""
+    return lambda now: now["seconds"] >= start["seconds"] + seconds and now["agents"]["finished"] >= start["agents"]["finished"] + tasks
+
+
 def measure(target: str, size: Size, seconds: float) -> Figures:
     with generator(size) as load, single_master(target, allocation_interval=ALLOCATION_INTERVAL) as master:
         # The frameworks come first, or the first of them would get all offers.
@@ -29,10 +36,9 @@ def measure(target: str, size: Size, seconds: float) -> Figures:
         load.wait_for_agents(master)
         load.wait_for_offers(master)
         wait_until_drained(master)
-        warm = load.command("launch", tasks=UNLIMITED, in_flight=IN_FLIGHT)["seconds"] + seconds / 5
-        start, cpu_before = load.wait(master, "the loop is warm", lambda now: now["seconds"] >= warm), cpu(master)
-        end = load.wait(master, "the time is over",
-                        lambda now: now["seconds"] >= start["seconds"] + seconds and now["agents"]["finished"] > start["agents"]["finished"])
+        first = load.command("launch", tasks=UNLIMITED, in_flight=IN_FLIGHT)
+        start, cpu_before = load.wait(master, "the loop is warm", after(first, seconds / 5, IN_FLIGHT)), cpu(master)
+        end = load.wait(master, "the time is over", after(start, seconds, 5 * IN_FLIGHT))
         master_cpu, generator_cpu = cpu(master) - cpu_before, end["cpu_seconds"] - start["cpu_seconds"]
         launched = load.finish_launches(master)["schedulers"]["launched"]
         verify(master, slaves_active=size.agents, tasks_running=size.tasks, tasks_finished=launched)
