@@ -52,7 +52,7 @@ impl Stream {
     pub(crate) fn has_unsent(&self) -> bool {
         self.session
             .as_ref()
-            .is_some_and(|session| !session.output().is_empty())
+            .is_some_and(|session| !session.unsent().is_empty())
     }
 
     /// Waits until a read or a write may make progress.
@@ -87,12 +87,12 @@ impl Stream {
 
 /// Gives the session's output to the kernel. This raises no SIGPIPE, which a vectored write would.
 fn try_send(socket: &TcpStream, session: &mut Session) -> io::Result<()> {
-    while !session.output().is_empty() {
-        match socket.try_write(session.output()) {
-            Ok(count) => session.consume_output(count),
+    while !session.unsent().is_empty() {
+        match socket.try_write(session.unsent()) {
+            Ok(count) => session.mark_sent(count),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Err(error),
             Err(error) => {
-                session.consume_output(session.output().len());
+                session.mark_sent(session.unsent().len());
                 return Err(error);
             }
         }
@@ -156,9 +156,9 @@ impl AsyncRead for Stream {
             return Pin::new(socket).poll_read(cx, buffer);
         };
         loop {
-            let unsent = session.output().len();
+            let unsent = session.unsent().len();
             let decrypted = session.decrypt(buffer);
-            if session.output().len() > unsent {
+            if session.unsent().len() > unsent {
                 // An alert or a key update. What the socket does not accept leaves with the next write.
                 let _ = try_send(socket, session);
             }

@@ -99,7 +99,7 @@ impl<'a> Handshake<'a> {
                 // Later, a peer may have completed its side, sent its data and closed.
                 () = abandoned(socket), if !has_sent => return Err(closed()),
             };
-            has_sent |= !session.output().is_empty();
+            has_sent |= !session.unsent().is_empty();
             // After a failure, this is the alert that tells the peer why.
             let sent = self.wait_for_peer(send(socket, &mut session)).await;
             if complete? {

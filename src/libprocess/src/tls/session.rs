@@ -200,12 +200,12 @@ impl Session {
     }
 
     /// The bytes that must be sent to the peer.
-    pub(crate) fn output(&self) -> &[u8] {
+    pub(crate) fn unsent(&self) -> &[u8] {
         &self.ssl.get_ref().output
     }
 
     /// Removes the first `count` bytes of the output.
-    pub(crate) fn consume_output(&mut self, count: usize) {
+    pub(crate) fn mark_sent(&mut self, count: usize) {
         consume(&mut self.ssl.get_mut().output, count);
     }
 }
