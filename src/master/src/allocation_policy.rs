@@ -42,6 +42,7 @@ pub(crate) async fn follow(plugin: Plugin, handle: Handle, changed: Arc<Notify>)
     // Why the last call failed. Only changes are logged.
     let mut last_failure = None;
     loop {
+        handle.catch_up().await;
         let state = handle.state();
         if state.is_leading() {
             let Ok(request) = tokio::task::spawn_blocking(move || request(&state)).await else {

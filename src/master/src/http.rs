@@ -6,6 +6,7 @@ mod allowances;
 mod calls;
 mod changes;
 mod check;
+mod current;
 mod decoding;
 mod diagnosis;
 mod explain;
@@ -29,6 +30,7 @@ use master_core::ids::Principal;
 use proto::mesos::MasterInfo;
 use master_core::state::Leadership;
 
+use self::current::Current;
 use crate::election::Leader;
 use crate::registrar::Registrar;
 use crate::shell::Handle;
@@ -167,7 +169,7 @@ pub fn install(node: &Node, context: Arc<Context>, webui: &Path) {
             .realm(READWRITE)
             .help(HelpText::new("Removes a framework and kills its tasks.").authenticated()),
     );
-    node.route("master", Arc::new(webui::provide(router, webui)));
+    node.route("master", Current::new(webui::provide(router, webui), &context.handle));
     let of_registry = context.clone();
 
     let help = HelpText::new("The agents that offer constraints keep from frameworks, by role.").authenticated();

@@ -22,9 +22,11 @@ use crate::views::roles::{known_roles, reserving_agents};
 pub fn install(metrics: &Metrics, handle: &Handle, subscribers: &Subscribers, registrar: &Registrar, per_framework: bool) {
     let (handle, subscribers, registrar) = (handle.clone(), subscribers.clone(), registrar.clone());
     let added = metrics.source("master", move || {
-        let hits = handle.bodies.shared();
-        let (state, count, registrar, waiting) = (handle.state(), subscribers.count(), registrar.clone(), handle.waiting());
+        let (hits, waiting) = (handle.bodies.shared(), handle.waiting());
+        let (handle, count, registrar) = (handle.clone(), subscribers.count(), registrar.clone());
         Box::pin(async move {
+            handle.catch_up().await;
+            let state = handle.state();
             let collected = tokio::task::spawn_blocking(move || {
                 let mut values = collect(&state, count, per_framework);
                 put(&mut values, "event_queue_messages", waiting as f64);

@@ -3,6 +3,7 @@
 
 mod handle;
 mod pulse;
+mod snapshots;
 mod thread;
 
 use std::collections::HashMap;
@@ -16,15 +17,17 @@ use libprocess::metrics::Timer;
 use libprocess::{LinkMode, Node, Sending};
 use logging::Log;
 use master_core::dispatch::{Batch, Inbox, Next, Source};
+use master_core::explain::Extract;
 use master_core::ids::RequestId;
 use master_core::state::Leadership;
-use master_core::{Effect, Event, Master, Now, OperatorEvent, Sender, State};
+use master_core::{Effect, Event, Master, OperatorEvent, Sender};
 use record::Sink as _;
 use security::Authenticator;
-use tokio::sync::{Notify, mpsc, oneshot, watch};
+use tokio::sync::{Notify, mpsc, oneshot};
 
 pub use self::handle::{Handle, Input, Inputs, PeerInput};
 use self::pulse::Pulse;
+use self::snapshots::Publisher;
 use crate::clock::Clock;
 use crate::delays::Delays;
 use crate::hooks::Hooks;
@@ -63,6 +66,16 @@ enum Interruption {
     Failed(String),
 }
 
+/// A decoded input.
+#[allow(clippy::large_enum_variant, reason = "it is never stored")]
+enum Step {
+    Take(Event),
+    Confirm(oneshot::Sender<()>),
+    Explain(oneshot::Sender<Extract>),
+    Interrupt(Interruption),
+    Skip,
+}
+
 /// Where the responses to the requests in the core go.
 type Answers = HashMap<RequestId, oneshot::Sender<Response>>;
 
@@ -74,7 +87,7 @@ pub(crate) struct Shell {
     clock: Clock,
     arrivals: mpsc::Receiver<Input>,
     inbox: Inbox<Input>,
-    published: watch::Sender<Arc<State>>,
+    publisher: Publisher,
     /// Runs the tasks that effects start.
     workers: tokio::runtime::Handle,
     streams: Streams,
@@ -111,8 +124,8 @@ impl Shell {
         let delays = Delays::default();
         let clock = delays.clock();
         let master = Master::new(config.clone(), clock.now().wall);
-        let (published, state) = watch::channel(Arc::new(master.snapshot()));
-        let (handle, arrivals) = Handle::new(state, delays);
+        let (publisher, snapshots) = snapshots::channel(&master);
+        let (handle, arrivals) = Handle::new(snapshots, delays);
         let shell = Self {
             master,
             pulse: Pulse::start(&config, &parts.node, &handle),
@@ -121,7 +134,7 @@ impl Shell {
             clock,
             arrivals,
             inbox: Inbox::default(),
-            published,
+            publisher,
             workers: tokio::runtime::Handle::current(),
             streams: Streams::default(),
             answers: HashMap::new(),
@@ -192,8 +205,7 @@ impl Shell {
             }
             Some(Interruption::Subscribe(_)) | None => {}
         }
-        // The old snapshot is freed outside the lock that readers take, and after the effects.
-        let _previous = self.published.send_replace(Arc::new(self.master.snapshot()));
+        let _previous = self.publisher.end_batch(&self.master);
         self.handle.shared.waiting.store(self.inbox.waiting(), Ordering::Relaxed);
         let mut sending = self.parts.node.sending();
         effects.into_iter().try_for_each(|effect| self.carry_out(effect, &mut sending))?;
@@ -213,50 +225,63 @@ impl Shell {
     }
 
     fn decide(&mut self) -> (Batch, Option<Interruption>) {
-        let Self { master, inbox, answers, handle, clock, .. } = self;
+        let Self { master, inbox, answers, handle, clock, publisher, .. } = self;
         master.set_detail(Log.detail());
         master.record_delay(clock.instant(), handle.delays().take());
+        if master.next_timeout().is_some_and(|at| at <= clock.instant()) {
+            publisher.before_other_work(master);
+        }
         let mut interruption = None;
         let batch = master.run_batch(inbox, || clock.now(), |master, now, input| {
-            match input {
-                Input::Event(event) => master.take(now, event),
-                Input::Peer(_, _, input, _charge) => interruption = Self::take(master, now, *input, answers, handle),
-                Input::Probe(probe) => _ = probe.send(()),
-                Input::Failed(reason) => interruption = Some(Interruption::Failed(reason)),
-                Input::Demoted { config, forgotten } => interruption = Some(Interruption::Demoted(config, forgotten)),
+            let (step, _charge) = match input {
+                Input::Event(event) => (Step::Take(event), None),
+                Input::Peer(_, _, input, charge) => (Self::decode(master, *input, answers, handle), charge),
+                Input::Probe(probe) => (Step::Confirm(probe), None),
+                Input::Failed(reason) => (Step::Interrupt(Interruption::Failed(reason)), None),
+                Input::Demoted { config, forgotten } => (Step::Interrupt(Interruption::Demoted(config, forgotten)), None),
+            };
+            if !matches!(&step, Step::Take(event) if event.is_brief()) {
+                publisher.before_other_work(master);
+            }
+            match step {
+                Step::Take(event) => master.take(now, event),
+                Step::Confirm(probe) => _ = probe.send(()),
+                Step::Explain(extract) => drop(extract.send(master.extract(now))),
+                Step::Interrupt(reason) => interruption = Some(reason),
+                Step::Skip => {}
             }
             if interruption.is_some() { Next::EndBatch } else { Next::Continue }
         });
         (batch, interruption)
     }
 
-    /// Decodes a peer's input and hands it to the core.
-    fn take(master: &mut Master, now: Now, input: PeerInput, answers: &mut Answers, handle: &Handle) -> Option<Interruption> {
+    /// Decodes a peer's input.
+    fn decode(master: &Master, input: PeerInput, answers: &mut Answers, handle: &Handle) -> Step {
         match input {
-            PeerInput::Event(event) => master.take(now, event),
+            PeerInput::Event(event) => Step::Take(event),
             PeerInput::Message(received) => {
-                let event = received.decode()?;
+                let Some(event) = received.decode() else { return Step::Skip };
                 if let Event::Message { from, message, .. } = &event
                     && daemon::hardening::refuses_sender(from, master.impersonated(from, message))
                 {
-                    return None;
+                    return Step::Skip;
                 }
-                master.take(now, event);
+                Step::Take(event)
             }
             // It was asked while it still led.
             PeerInput::Request(_, answer) if master.state().leadership == Leadership::Follower => {
                 _ = answer.send(Response::service_unavailable("No leader elected"));
+                Step::Skip
             }
             PeerInput::Request(event, answer) => {
                 let request = RequestId(handle.next_id());
                 answers.insert(request, answer);
-                master.take(now, event(request));
+                Step::Take(event(request))
             }
-            PeerInput::Subscribe(subscriber) => return Some(Interruption::Subscribe(subscriber)),
-            PeerInput::Explain(extract) if extract.is_closed() => {}
-            PeerInput::Explain(extract) => drop(extract.send(master.extract(now))),
+            PeerInput::Subscribe(subscriber) => Step::Interrupt(Interruption::Subscribe(subscriber)),
+            PeerInput::Explain(extract) if extract.is_closed() => Step::Skip,
+            PeerInput::Explain(extract) => Step::Explain(extract),
         }
-        None
     }
 
     /// Ends everything that the master had begun, and starts another in its place.

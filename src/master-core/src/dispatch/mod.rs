@@ -7,6 +7,7 @@
 //! ```
 
 mod batch;
+mod brief;
 mod inbox;
 mod keepalive;
 mod outbox;

@@ -14,6 +14,7 @@ use master_core::ids::{ConnectionId, RequestId};
 use master_core::{Event, Instant, State};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
+use super::snapshots::Snapshots;
 use crate::delays::Delays;
 use crate::intake::Received;
 use crate::subscribers::NewSubscriber;
@@ -37,7 +38,7 @@ pub enum Input {
         Box<PeerInput>,
         Option<OwnedSemaphorePermit>,
     ),
-    /// Is confirmed as soon as the loop runs.
+    /// Is confirmed as soon as the loop runs, and causes a snapshot.
     Probe(oneshot::Sender<()>),
     /// The registry cannot be read or written: the master ends.
     Failed(String),
@@ -89,7 +90,7 @@ pub struct Lag {
 #[derive(Clone)]
 pub struct Handle {
     inputs: Inputs,
-    state: watch::Receiver<Arc<State>>,
+    snapshots: Snapshots,
     pub(super) shared: Arc<Shared>,
     budgets: [Arc<Semaphore>; 2],
     delays: Delays,
@@ -100,7 +101,7 @@ pub struct Handle {
 impl Handle {
     /// A handle, and the loop's end of its channel.
     pub(super) fn new(
-        state: watch::Receiver<Arc<State>>,
+        snapshots: Snapshots,
         delays: Delays,
     ) -> (Self, mpsc::Receiver<Input>) {
         let (inputs, receiver) = mpsc::channel(Semaphore::MAX_PERMITS);
@@ -108,7 +109,7 @@ impl Handle {
         (
             Self {
                 inputs,
-                state,
+                snapshots,
                 shared: Arc::default(),
                 budgets,
                 delays,
@@ -118,9 +119,15 @@ impl Handle {
         )
     }
 
-    /// The latest snapshot. Whoever had an answer from the loop sees at least that. It never waits for a batch.
+    /// The latest snapshot. It never waits, and may lack the last second's offers and tasks unless [`Handle::catch_up`] came first.
     pub fn state(&self) -> Arc<State> {
-        self.state.borrow().clone()
+        self.snapshots.latest.borrow().clone()
+    }
+
+    /// Completes when [`Handle::state`] shows at least what the loop has told anybody. It does not wait for a long call.
+    pub async fn catch_up(&self) {
+        let probe = || _ = self.inputs.try_send(Input::Probe(oneshot::channel().0));
+        self.snapshots.catch_up(probe).await;
     }
 
     /// The latest snapshot, unless this master leads no longer: then `before`, from when it did.
@@ -131,7 +138,7 @@ impl Handle {
 
     /// Follows the snapshots.
     pub fn watch(&self) -> watch::Receiver<Arc<State>> {
-        self.state.clone()
+        self.snapshots.latest.clone()
     }
 
     pub(super) fn next_id(&self) -> u64 {
