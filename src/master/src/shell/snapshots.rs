@@ -12,7 +12,7 @@ use std::time::Duration;
 use master_core::{Master, State};
 use tokio::sync::watch;
 
-/// A reader takes the outdated snapshot after this time. That happens only if a brief input was not brief.
+/// A reader takes the outdated snapshot after this time. That happens only if the loop is stuck, or a brief input was not brief.
 const LONGEST_WAIT: Duration = Duration::from_secs(2);
 
 /// Both are cleared only while the snapshot is locked.
@@ -95,7 +95,16 @@ impl Snapshots {
         if is_first {
             request();
         }
-        let _ = tokio::time::timeout(LONGEST_WAIT, latest.changed()).await;
+        if tokio::time::timeout(LONGEST_WAIT, latest.changed())
+            .await
+            .is_err()
+        {
+            let locked = latest.borrow();
+            if !locked.has_changed() {
+                // Later readers need not wait too. The request is still queued.
+                self.flags.outdated.store(false, Ordering::SeqCst);
+            }
+        }
     }
 }
 
@@ -153,9 +162,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_reader_does_not_wait_for_ever_for_a_stuck_loop() {
+    async fn readers_wait_only_once_for_a_stuck_loop() {
         let (_master, _publisher, snapshots) = outdated();
         let reading = tokio::time::timeout(30 * LONGEST_WAIT, snapshots.catch_up(|| ()));
         assert!(reading.await.is_ok());
+        assert!(is_ready(pin!(snapshots.catch_up(|| ()))));
     }
 }
