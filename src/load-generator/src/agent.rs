@@ -179,10 +179,11 @@ impl Agent {
 
     fn register(&mut self, backoff: Duration, context: &mut Context) {
         let backoff = backoff.min(LONGEST_WAIT);
-        let mut body = vec![self.registration.clone()];
+        let mut parts = vec![self.registration.clone()];
         if context.leader.is_some_and(|leader| leader.tasks) {
-            body.extend(self.tasks.inventory());
+            parts.extend(self.tasks.inventory());
         }
+        let body = bodies::merge(&parts);
         context.send_encoded(&self.process, "master", "ReregisterSlaveMessage", &body);
         context
             .counters

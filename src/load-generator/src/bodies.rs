@@ -5,6 +5,7 @@ use std::time::SystemTime;
 
 use bytes::Bytes;
 use prost::{Message, Name};
+use proto::Fields;
 use proto::mesos::internal::{ReregisterSlaveMessage, UpdateSlaveMessage};
 use proto::mesos::slave_info::capability::Type as Capability;
 use proto::mesos::{
@@ -33,7 +34,7 @@ const CAPABILITIES: [Capability; 8] = [
 const FIRST_PORT: usize = 31000;
 const USED_PORTS: usize = 900;
 
-/// Part of a ReregisterSlaveMessage. Encoded parts of a message can be concatenated.
+/// Part of a ReregisterSlaveMessage. See [`merge`].
 #[derive(Default)]
 pub struct Inventory {
     pub tasks: Vec<Task>,
@@ -69,6 +70,27 @@ impl Inventory {
             self.frameworks.push(owner.clone());
         }
     }
+}
+
+/// The fields of all parts of a ReregisterSlaveMessage in the order of their numbers, as a real agent sends them. Nothing is copied.
+pub fn merge(parts: &[Bytes]) -> Vec<Bytes> {
+    let mut cursors: Vec<_> = parts.iter().map(|part| (part, Fields::new(part))).collect();
+    let mut pieces = Vec::new();
+    for end in [
+        EXECUTOR_INFOS,
+        EXECUTOR_INFOS + 1,
+        FRAMEWORKS,
+        FRAMEWORKS + 1,
+        u32::MAX,
+    ] {
+        pieces.extend(
+            cursors
+                .iter_mut()
+                .map(|(part, fields)| part.slice_ref(fields.below(end))),
+        );
+    }
+    pieces.retain(|piece| !piece.is_empty());
+    pieces
 }
 
 /// What the running tasks are drawn from.

@@ -90,7 +90,7 @@ impl Pulse {
 
     async fn run(self, mut pongs: Mailbox, budget: Arc<Budget>) {
         let (delays, clock) = (self.shell.delays(), self.shell.delays().clock());
-        let mut next = clock.instant();
+        let (mut next, mut next_tick) = (clock.instant(), clock.instant());
         loop {
             let late = delays.begin_at(next);
             let mut due = std::pin::pin!(tokio::time::sleep_until(clock.to_std(next).into()));
@@ -107,21 +107,29 @@ impl Pulse {
             if self.shell.inputs().is_closed() {
                 return;
             }
-            let pauses = [budget.take_pauses(), self.node.take_handshake_pauses()].concat();
-            // A connection's own earlier messages are in the inbox, which knows whose fault their wait is.
-            let shared = pauses.iter().filter(|pause| pause.shared);
-            delays.record(shared.map(|pause| pause.length).max().unwrap_or_default());
             let (now, mut targets) = (clock.instant(), self.targets());
-            targets
-                .keepalive
-                .reading_paused(now, pauses.iter().map(|pause| SocketAddr::from(pause.node)));
+            // Not for every ping: in a large cluster, both pings and pauses are many.
+            if now >= next_tick {
+                self.record_pauses(&mut targets, &budget, now);
+                next_tick = now + TICK;
+            }
             self.send_what_is_due(&mut targets, now);
             next = targets
                 .keepalive
                 .next_timeout()
-                .map_or(now + TICK, |at| at.min(now + TICK));
+                .map_or(next_tick, |at| at.min(next_tick));
             drop(late);
         }
+    }
+
+    fn record_pauses(&self, targets: &mut Targets, budget: &Budget, now: master_core::Instant) {
+        let pauses = [budget.take_pauses(), self.node.take_handshake_pauses()].concat();
+        // A connection's own earlier messages are in the inbox, which knows whose fault their wait is.
+        let shared = pauses.iter().filter(|pause| pause.shared);
+        let longest = shared.map(|pause| pause.length).max();
+        self.shell.delays().record(longest.unwrap_or_default());
+        let nodes = pauses.iter().map(|pause| SocketAddr::from(pause.node));
+        targets.keepalive.reading_paused(now, nodes);
     }
 
     fn receive(&self, arrival: Arrival) {
