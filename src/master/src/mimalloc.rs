@@ -24,7 +24,11 @@ unsafe impl GlobalAlloc for Mimalloc {
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        unsafe { mi::mi_realloc_aligned(block.cast(), size, layout.align()).cast() }
+        match layout.align() {
+            ..=ALIGNED => unsafe { mi::mi_realloc(block.cast(), size) },
+            align => unsafe { mi::mi_realloc_aligned(block.cast(), size, align) },
+        }
+        .cast()
     }
 
     unsafe fn dealloc(&self, block: *mut u8, _: Layout) {

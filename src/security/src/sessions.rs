@@ -48,8 +48,8 @@ impl Sessions {
     }
 }
 
-/// One for every eight file descriptors, up to [`MAX_SESSIONS`].
+/// One for every four file descriptors, up to [`MAX_SESSIONS`]. With its incoming connection, a session takes two.
 pub(crate) fn default_limit() -> usize {
     let descriptors = getrlimit(Resource::RLIMIT_NOFILE).map_or(u64::MAX, |(soft, _)| soft);
-    usize::try_from(descriptors / 8).map_or(MAX_SESSIONS, |share| share.min(MAX_SESSIONS))
+    usize::try_from(descriptors / 4).map_or(MAX_SESSIONS, |share| share.min(MAX_SESSIONS))
 }

@@ -111,10 +111,10 @@ pub fn mistake(text: &str) -> Option<String> {
             "JSON takes only straight double quotes"
         }
         _ if rest.is_some_and(|rest| rest.starts_with(text::INVISIBLE)) => {
-            "an invisible character that is no blank"
+            "an invisible character that is not a blank"
         }
         _ if rest.is_some_and(|rest| rest.starts_with("```")) => {
-            "the fence of a Markdown block is no JSON"
+            "the fence of a Markdown block is not JSON"
         }
         "EOF while parsing an object" => "the closing } is missing",
         "EOF while parsing a list" => "the closing ] is missing",
