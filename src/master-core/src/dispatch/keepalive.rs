@@ -22,6 +22,10 @@ const LATE: Duration = Duration::from_millis(50);
 /// The longest time that is then allowed for reading them.
 const GRACE: Duration = Duration::from_secs(1);
 
+/// Rounds without a pong that TLS handshakes can excuse if each wait is shorter than a round. A ping and its pong need only two
+/// handshakes, but other clients on a dead agent's host may connect for ever.
+const MAX_EXCUSED: u8 = 4;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Target {
     Agent(ObserverId),
@@ -39,6 +43,29 @@ struct Agent {
     missed: bool,
     /// The current round has had its [`GRACE`].
     prolonged: bool,
+    /// Of [`MAX_EXCUSED`], since the last pong.
+    excused: u8,
+}
+
+impl Agent {
+    /// Whether the master may be the cause that the current round has no pong.
+    fn excuse(
+        &mut self,
+        paused: &BTreeMap<SocketAddr, Instant>,
+        briefly_paused: &BTreeMap<SocketAddr, Instant>,
+    ) -> bool {
+        let nodes = [self.pid.address, SocketAddr::new(self.pid.address.ip(), 0)];
+        let in_this_round = |pauses: &BTreeMap<SocketAddr, Instant>| {
+            let mut times = nodes.iter().filter_map(|node| pauses.get(node));
+            times.any(|at| *at > self.pinged)
+        };
+        if in_this_round(paused) {
+            return true;
+        }
+        let excused = self.excused < MAX_EXCUSED && in_this_round(briefly_paused);
+        self.excused += u8::from(excused);
+        excused
+    }
 }
 
 /// See the module's documentation.
@@ -52,6 +79,8 @@ pub struct Keepalive {
     timers: BTreeSet<(Instant, Target)>,
     /// When the master last refused to read from these nodes.
     paused: BTreeMap<SocketAddr, Instant>,
+    /// When a handshake with these nodes last waited for less than a round.
+    briefly_paused: BTreeMap<SocketAddr, Instant>,
 }
 
 impl Keepalive {
@@ -64,6 +93,7 @@ impl Keepalive {
             streams: BTreeSet::new(),
             timers: BTreeSet::new(),
             paused: BTreeMap::new(),
+            briefly_paused: BTreeMap::new(),
         }
     }
 
@@ -85,6 +115,7 @@ impl Keepalive {
                         answered: false,
                         missed: false,
                         prolonged: false,
+                        excused: 0,
                     }
                 });
                 (agent.pid, agent.connected) = (pid.clone(), *connected);
@@ -107,16 +138,32 @@ impl Keepalive {
     /// A pong has arrived. The core is told at once only if it has counted a missed ping.
     pub fn pong(&mut self, observer: ObserverId) -> Option<Event> {
         let agent = self.agents.get_mut(&observer)?;
-        agent.answered = true;
+        (agent.answered, agent.excused) = (true, 0);
         std::mem::take(&mut agent.missed).then_some(Event::Pong(observer))
     }
 
-    /// The master has not been reading from these nodes, so their pongs may be stuck behind their other messages, or behind
-    /// a TLS handshake. Port 0 stands for every node at an IP address.
+    /// The master has not been reading from these nodes, so their pongs may be stuck behind their other messages.
     pub fn reading_paused(&mut self, now: Instant, nodes: impl IntoIterator<Item = SocketAddr>) {
         self.paused
             .extend(nodes.into_iter().map(|node| (node, now)));
         self.paused.retain(|_, at| now - *at <= self.ping_interval);
+    }
+
+    /// The master has kept TLS handshakes with these nodes waiting for so long. Port 0 stands for every node at an IP address.
+    pub fn handshakes_paused(
+        &mut self,
+        now: Instant,
+        waits: impl IntoIterator<Item = (SocketAddr, Duration)>,
+    ) {
+        for (node, length) in waits {
+            if length < self.ping_interval {
+                self.briefly_paused.insert(node, now);
+            } else {
+                self.paused.insert(node, now);
+            }
+        }
+        self.briefly_paused
+            .retain(|_, at| now - *at <= self.ping_interval);
     }
 
     /// When [`Keepalive::run`] must be called again.
@@ -163,13 +210,7 @@ impl Keepalive {
             agent.prolonged = true;
             return Some(lateness.min(GRACE));
         }
-        let unread = [
-            agent.pid.address,
-            SocketAddr::new(agent.pid.address.ip(), 0),
-        ]
-        .iter()
-        .any(|node| self.paused.get(node).is_some_and(|at| *at > agent.pinged));
-        if answered || !unread {
+        if answered || !agent.excuse(&self.paused, &self.briefly_paused) {
             agent.missed = !answered;
             events.push(Event::PingRound { observer, answered });
         }
@@ -211,6 +252,10 @@ mod tests {
         keepalive
     }
 
+    fn wait(node: &str, seconds: u64) -> (SocketAddr, Duration) {
+        (node.parse().unwrap(), Duration::from_secs(seconds))
+    }
+
     /// The number of pings, and whether the round was reported as answered.
     fn round(keepalive: &mut Keepalive, seconds: u64) -> (usize, Option<bool>) {
         let (pings, events) = keepalive.run(at(seconds));
@@ -247,10 +292,28 @@ mod tests {
     #[test]
     fn a_queued_handshake_excuses_only_the_agents_at_its_ip_address() {
         let mut keepalive = observing();
-        keepalive.reading_paused(at(14), ["10.0.0.1:0".parse().unwrap()]);
+        keepalive.handshakes_paused(at(14), [wait("10.0.0.1:0", 1)]);
         assert_eq!(round(&mut keepalive, 15), (1, None));
-        keepalive.reading_paused(at(29), ["10.0.0.2:0".parse().unwrap()]);
+        keepalive.handshakes_paused(at(29), [wait("10.0.0.2:0", 1)]);
         assert_eq!(round(&mut keepalive, 30), (1, Some(false)));
+    }
+
+    #[test]
+    fn other_clients_on_its_host_do_not_excuse_a_dead_agent_for_ever() {
+        let (mut keepalive, mut now) = (observing(), 0);
+        let mut round_with_wait = |keepalive: &mut Keepalive, seconds| {
+            now += 15;
+            keepalive.handshakes_paused(at(now - 1), [wait("10.0.0.1:0", seconds)]);
+            round(keepalive, now).1
+        };
+        for _ in 0..2 {
+            let rounds = [10; 6].map(|seconds| round_with_wait(&mut keepalive, seconds));
+            assert_eq!(rounds, [None, None, None, None, Some(false), Some(false)]);
+            // A long wait is always an excuse.
+            assert_eq!(round_with_wait(&mut keepalive, 15), None);
+            keepalive.pong(OBSERVER);
+            assert_eq!(round_with_wait(&mut keepalive, 10), Some(true));
+        }
     }
 
     #[test]

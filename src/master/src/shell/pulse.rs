@@ -123,13 +123,20 @@ impl Pulse {
     }
 
     fn record_pauses(&self, targets: &mut Targets, budget: &Budget, now: master_core::Instant) {
-        let pauses = [budget.take_pauses(), self.node.take_handshake_pauses()].concat();
+        let (pauses, handshakes) = (budget.take_pauses(), self.node.take_handshake_pauses());
         // A connection's own earlier messages are in the inbox, which knows whose fault their wait is.
-        let shared = pauses.iter().filter(|pause| pause.shared);
+        let shared = pauses
+            .iter()
+            .chain(&handshakes)
+            .filter(|pause| pause.shared);
         let longest = shared.map(|pause| pause.length).max();
         self.shell.delays().record(longest.unwrap_or_default());
         let nodes = pauses.iter().map(|pause| SocketAddr::from(pause.node));
         targets.keepalive.reading_paused(now, nodes);
+        let waits = handshakes
+            .iter()
+            .map(|wait| (wait.node.into(), wait.length));
+        targets.keepalive.handshakes_paused(now, waits);
     }
 
     fn receive(&self, arrival: Arrival) {
