@@ -17,7 +17,7 @@ from .waiting import eventually
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 CACHE = REPOSITORY / ".cache"
 ORACLE = pathlib.Path(os.environ.get("COMPAT_ORACLE", CACHE / "oracle"))
-BIN_DIR = pathlib.Path(os.environ.get("MESOS_BIN_DIR", REPOSITORY / "target" / "debug"))
+BIN_DIR = pathlib.Path(os.environ.get("MESOS_BIN_DIR", REPOSITORY / "target" / "debug")).absolute()
 INSTALLED = pathlib.Path(os.environ.get("COMPAT_UPSTREAM_PREFIX", "/nowhere"))  # sbin, bin, libexec/mesos of a genuine 1.11.0
 THEIR_HELPERS = INSTALLED / "libexec/mesos"
 SCRATCH = pathlib.Path(os.environ.get("COMPAT_SCRATCH", tempfile.gettempdir())) / "mesos-compat"

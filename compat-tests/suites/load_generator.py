@@ -1,19 +1,18 @@
 """The load generator of scripts/bench keeps working against both masters. Nothing here is timed."""
-import sys
-
 import pytest
 
 from harness import http
 from harness.cluster import REPOSITORY
 
-sys.path.append(str(REPOSITORY / "scripts"))
-from benchmarks.large.cluster import single_master, verify  # noqa: E402
-from benchmarks.large.generator import Size, generator  # noqa: E402
-
 pytestmark = pytest.mark.needs("examples/load-generator")
 
 
-def test_simulated_agents_and_frameworks_keep_the_masters_state_right(target):
+def test_simulated_agents_and_frameworks_keep_the_masters_state_right(target, monkeypatch):
+    # The conformance kit loads every suite, but lacks scripts/.
+    monkeypatch.syspath_prepend(REPOSITORY / "scripts")
+    from benchmarks.large.cluster import single_master, verify
+    from benchmarks.large.generator import Size, generator
+
     size = Size(agents=20, frameworks=2, agents_per_address=3)
     with generator(size) as load, single_master(target, allocation_interval="50ms") as master:
         load.subscribe(master)

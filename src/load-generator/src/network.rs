@@ -112,6 +112,8 @@ async fn transmit(
 /// One listener serves many addresses, which saves a descriptor for each.
 pub fn listen() -> io::Result<TcpListener> {
     let socket = TcpSocket::new_v4()?;
+    // Before Linux 5.7, only root may do this. `serve` closes connections from elsewhere in any case.
+    let _ = socket.bind_device(Some(b"lo"));
     socket.bind((Ipv4Addr::UNSPECIFIED, 0).into())?;
     socket.listen(BACKLOG)
 }

@@ -41,6 +41,11 @@ pub struct Received {
 }
 
 impl Received {
+    /// The length of its body.
+    pub fn size(&self) -> usize {
+        self.message.body.len()
+    }
+
     /// `None`: it is no valid message for a master.
     pub fn decode(self) -> Option<Event> {
         let Message { from, name, body, .. } = &self.message;

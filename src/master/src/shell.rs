@@ -228,11 +228,11 @@ impl Shell {
         let Self { master, inbox, answers, handle, clock, publisher, .. } = self;
         master.set_detail(Log.detail());
         master.record_delay(clock.instant(), handle.delays().take());
-        if master.next_timeout().is_some_and(|at| at <= clock.instant()) {
-            publisher.before_other_work(master);
-        }
         let mut interruption = None;
-        let batch = master.run_batch(inbox, || clock.now(), |master, now, input| {
+        let batch = master.run_batch(inbox, || clock.now(), |master| publisher.before_other_work(master), |master, now, input| {
+            if input.is_large() {
+                publisher.before_other_work(master);
+            }
             let (step, _charge) = match input {
                 Input::Event(event) => (Step::Take(event), None),
                 Input::Peer(_, _, input, charge) => (Self::decode(master, *input, answers, handle), charge),

@@ -169,6 +169,7 @@ impl World {
         let batch = core.run_batch(
             &mut core_loop.inbox,
             || clock.read(),
+            |_| (),
             |core, now, input| {
                 match input {
                     Input::Busy(time) => clock.advance(time),

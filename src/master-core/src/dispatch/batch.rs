@@ -36,10 +36,12 @@ pub struct Batch {
 
 impl Master {
     /// Handles a bounded number of inputs, and then all that is due. `apply` passes one input to [`Master::take`].
+    /// `before_due_work` is called before timers, rate-limited calls and allocations, which may take long.
     pub fn run_batch<T>(
         &mut self,
         inbox: &mut Inbox<T>,
         clock: impl Fn() -> Now,
+        before_due_work: impl Fn(&Master),
         mut apply: impl FnMut(&mut Master, Now, T) -> Next,
     ) -> Batch {
         let mut now = clock();
@@ -52,6 +54,9 @@ impl Master {
             let handled = inbox.handle_next(|input| {
                 let before = now.instant;
                 next = apply(self, now, input);
+                if self.throttle.next().is_some_and(|at| at <= now.instant) {
+                    before_due_work(self);
+                }
                 self.run_throttle();
                 now = clock();
                 now.instant - before
@@ -64,6 +69,10 @@ impl Master {
         self.record_delay(now.instant, now.instant - oldest);
         if self.config.offer_timeout.is_some() {
             self.held_back = inbox.held_back();
+        }
+        let timer_is_due = self.next_timeout().is_some_and(|at| at <= now.instant);
+        if timer_is_due || self.allocator.is_allocation_due() {
+            before_due_work(self);
         }
         let (runs, due) = (self.state.counters.allocation_runs, self.timers.next());
         let effects = self.settle(now);
@@ -99,8 +108,27 @@ mod tests {
             });
             Next::Continue
         };
-        master.run_batch(&mut inbox, || now.get(), apply);
+        master.run_batch(&mut inbox, || now.get(), |_| (), apply);
         100 - inbox.waiting()
+    }
+
+    #[test]
+    fn a_timer_that_falls_due_during_a_batch_is_announced() {
+        let mut master = Master::new(Config::new(Default::default()), WallTime(0));
+        let (mut inbox, now) = (Inbox::default(), Cell::new(Now::default()));
+        master.take(now.get(), crate::Event::Elected);
+        master.take(now.get(), crate::Event::RegistryRecovered(Box::default()));
+        master.settle(now.get());
+        for (instant, expected) in [(Instant(0), false), (master.next_timeout().unwrap(), true)] {
+            let announced = Cell::new(false);
+            inbox.push(Source::Master, Instant(0), ());
+            let apply = |_: &mut Master, before: Now, ()| {
+                now.set(Now { instant, ..before });
+                Next::Continue
+            };
+            master.run_batch(&mut inbox, || now.get(), |_| announced.set(true), apply);
+            assert_eq!(announced.get(), expected);
+        }
     }
 
     #[test]

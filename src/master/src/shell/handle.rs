@@ -49,6 +49,20 @@ pub enum Input {
     },
 }
 
+impl Input {
+    /// Whether decoding it may take long.
+    pub(super) fn is_large(&self) -> bool {
+        let Input::Peer(_, _, input, charge) = self else {
+            return false;
+        };
+        let size = match &**input {
+            PeerInput::Message(received) => received.size(),
+            _ => charge.as_ref().map_or(0, OwnedSemaphorePermit::num_permits),
+        };
+        size > SMALL
+    }
+}
+
 /// What a peer has sent or caused. Calls stay encoded until their turn, because they can take a thousand times as much memory
 /// once they are decoded.
 pub enum PeerInput {
@@ -100,10 +114,7 @@ pub struct Handle {
 
 impl Handle {
     /// A handle, and the loop's end of its channel.
-    pub(super) fn new(
-        snapshots: Snapshots,
-        delays: Delays,
-    ) -> (Self, mpsc::Receiver<Input>) {
+    pub(super) fn new(snapshots: Snapshots, delays: Delays) -> (Self, mpsc::Receiver<Input>) {
         let (inputs, receiver) = mpsc::channel(Semaphore::MAX_PERMITS);
         let budgets = BUDGETS.map(|bytes| Arc::new(Semaphore::new(bytes)));
         (

@@ -5,6 +5,7 @@
 //! outdated, and a reader then asks for a new one. Before any other work the loop replaces an outdated snapshot itself, so that no
 //! reader waits for a long call.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -29,7 +30,7 @@ pub(super) struct Publisher {
     latest: watch::Sender<Arc<State>>,
     flags: Arc<Flags>,
     /// Whether the present batch has had only brief inputs.
-    brief: bool,
+    brief: Cell<bool>,
 }
 
 /// The readers' end.
@@ -45,15 +46,15 @@ pub(super) fn channel(master: &Master) -> (Publisher, Snapshots) {
     let publisher = Publisher {
         latest: sender,
         flags: flags.clone(),
-        brief: true,
+        brief: Cell::new(true),
     };
     (publisher, Snapshots { latest, flags })
 }
 
 impl Publisher {
     /// To be called before work that may take long, or whose result must be visible without a request.
-    pub(super) fn before_other_work(&mut self, master: &Master) {
-        self.brief = false;
+    pub(super) fn before_other_work(&self, master: &Master) {
+        self.brief.set(false);
         if self.flags.outdated.load(Ordering::SeqCst) {
             self.publish(master);
         }
@@ -61,7 +62,7 @@ impl Publisher {
 
     /// To be called before the batch's effects leave. Returns a replaced snapshot, so that it can be freed after them.
     pub(super) fn end_batch(&mut self, master: &Master) -> Option<Arc<State>> {
-        if std::mem::replace(&mut self.brief, true) {
+        if self.brief.replace(true) {
             self.flags.outdated.store(true, Ordering::SeqCst);
             return None;
         }
@@ -110,7 +111,6 @@ impl Snapshots {
 
 #[cfg(test)]
 mod tests {
-    use std::cell::Cell;
     use std::pin::pin;
     use std::task::{Context, Waker};
 
@@ -155,7 +155,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_reader_neither_waits_for_other_work_nor_misses_what_came_before_it() {
-        let (master, mut publisher, snapshots) = outdated();
+        let (master, publisher, snapshots) = outdated();
         publisher.before_other_work(&master);
         assert!(is_ready(pin!(snapshots.catch_up(|| panic!("a request")))));
         assert!(shows_change(&snapshots));
