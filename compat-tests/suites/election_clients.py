@@ -1,5 +1,7 @@
 """Other people's clients that are given `zk://...`: each reads the leader from ZooKeeper in its own way, and follows the next one."""
+import contextlib
 import signal
+import threading
 
 import pytest
 
@@ -72,13 +74,40 @@ def test_they_follow_the_next_leader(elect, zookeeper, path):  # noqa: F811
     try:
         eventually(lambda: led_by(first), what="mesos-go sees the first leader")
         since = scheduler.mark()
-        first.kill()
+        # If pymesos is faster than the successor, it follows a redirect to the dead leader and never leaves it.
+        scheduler.process.send_signal(signal.SIGSTOP)
+        try:
+            first.kill()
+            second.wait_leads()
+        finally:
+            scheduler.process.send_signal(signal.SIGCONT)
         eventually(lambda: led_by(second), 20, "mesos-go sees the next leader")
         scheduler.wait("reregistered", since=since, seconds=30)
         assert scheduler.framework_id in [f["id"] for f in http.get_json(second.address, "/frameworks")["frameworks"]]
     finally:
         detector.close()
         scheduler.close()
+
+
+def test_a_successor_with_a_slow_zookeeper_and_the_dead_leader(target, elect, enter, zookeeper, path):  # noqa: F811
+    """Between learning that the leader's node is gone and reading the successor's, 1.11.0 still redirects to the dead leader."""
+    first, = elect(1)
+    with contextlib.closing(Proxy(zookeeper.port)) as proxy:
+        second = enter(proxy.url(path), zk_session_timeout="20secs")
+        dead = second.until(second.points_to, 20, "knows who leads")
+        second.until(lambda: "has entered the contest for leadership" in second.log(), 20, "is a candidate")
+        released = threading.Event()
+        proxy.change = lambda data: (second.address.encode() not in data or released.wait(30)) and data
+        try:
+            first.kill()
+            second.until(lambda: "Detected a new leader: (id='1')" in second.log(), 30, "knows that the leader is gone")
+            if target == "upstream":
+                assert second.points_to() == dead
+            else:
+                eventually(lambda: http.get(second.address, "/redirect").status == 503, what="it stops redirecting")
+        finally:
+            released.set()
+        second.wait_leads()
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ use master_core::election::{Standing, Step};
 use proto::mesos::MasterInfo;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
-use zookeeper::{Candidacy, Contender, Group, MasterDetector};
+use zookeeper::{Candidacy, Contender, DetectorError, Group, MasterDetector};
 
 use crate::flags::OnLostLeadership;
 use crate::membership::{Membership, follow_candidates};
@@ -115,6 +115,7 @@ impl Election {
         let mut entering = Box::pin(contender.contend());
         let mut leader: Option<MasterInfo> = None;
         loop {
+            let leads = term.is_some();
             let step = tokio::select! {
                 entered = &mut entering, if candidacy.is_none() => match entered {
                     Ok(entered) => {
@@ -136,10 +137,12 @@ impl Election {
                     candidacy = None;
                     standing.lost_candidacy()
                 }
-                detected = detector.detect(leader.as_ref()) => match detected {
+                detected = detect(&mut detector, leader.as_ref(), leads) => match detected {
                     Ok(detected) => {
                         leader = detected;
-                        self.tell(leader.as_ref());
+                        if leader.is_some() || !detector.awaits_successor() {
+                            self.tell(leader.as_ref());
+                        }
                         standing.detected(leader.as_ref())
                     }
                     Err(error) => {
@@ -152,6 +155,7 @@ impl Election {
                 Step::Stay => tracing::info!("Re-elected as the leading master"),
                 Step::Lead => {
                     tracing::info!("Elected as the leading master!");
+                    self.publish(None);
                     *term = Some(self.lead().await);
                     self.publish(leader.as_ref());
                 }
@@ -201,6 +205,12 @@ impl Election {
         self.registrar.recover(self.config.info.clone(), of_term);
         Term { forward, failed: Some(failed) }
     }
+}
+
+/// A follower forgets a leader as soon as its node is gone. A client that has already found the successor in ZooKeeper
+/// would otherwise be redirected to a dead master, and some clients never leave it.
+async fn detect(detector: &mut MasterDetector, known: Option<&MasterInfo>, leads: bool) -> Result<Option<MasterInfo>, DetectorError> {
+    if leads { detector.detect(known).await } else { detector.detect_with_vacancies(known).await }
 }
 
 async fn lost(candidacy: Option<&mut Candidacy>) {

@@ -33,6 +33,8 @@ pub enum DetectorError {
 struct Known {
     leader: Option<Box<MasterInfo>>,
     error: Option<DetectorError>,
+    /// The node of `leader` is gone, and its successor's node has not been read yet.
+    superseded: bool,
 }
 
 /// Follows who leads. Clones see the same.
@@ -80,7 +82,7 @@ impl MasterDetector {
 
     /// A leader that never changes.
     pub fn standalone(leader: MasterInfo) -> MasterDetector {
-        let (_, known) = watch::channel(Known { leader: Some(Box::new(leader)), error: None });
+        let (_, known) = watch::channel(Known { leader: Some(Box::new(leader)), ..Known::default() });
         MasterDetector { known, _alive: std::sync::Arc::new(AbortOnDrop(None)) }
     }
 
@@ -93,9 +95,26 @@ impl MasterDetector {
 
     /// Completes once another leads than `previous`, or nobody does any more.
     pub async fn detect(&mut self, previous: Option<&MasterInfo>) -> Result<Option<MasterInfo>, DetectorError> {
+        self.detect_change(previous, false).await
+    }
+
+    /// Whether the successor of the last leader is still being looked up.
+    pub fn awaits_successor(&self) -> bool {
+        self.known.borrow().superseded
+    }
+
+    /// Like [`Self::detect`], but reports no leader while it [awaits a successor](Self::awaits_successor).
+    pub async fn detect_with_vacancies(&mut self, previous: Option<&MasterInfo>) -> Result<Option<MasterInfo>, DetectorError> {
+        self.detect_change(previous, true).await
+    }
+
+    async fn detect_change(&mut self, previous: Option<&MasterInfo>, vacancies: bool) -> Result<Option<MasterInfo>, DetectorError> {
         let other = |known: &Known| known.error.is_some() || known.leader.as_deref() != previous;
         loop {
-            let known = self.known.borrow_and_update().clone();
+            let mut known = self.known.borrow_and_update().clone();
+            if vacancies && known.superseded {
+                known.leader = None;
+            }
             if other(&known) {
                 return known.error.map_or_else(|| Ok(known.leader.map(|leader| *leader)), Err);
             }
@@ -115,7 +134,7 @@ async fn follow(group: Group, publish: watch::Sender<Known>) {
     let mut reading: Option<Reading> = None;
     let fail = |reason: String| {
         tracing::error!("Failed to detect the leader: {reason}");
-        publish.send_replace(Known { leader: None, error: Some(DetectorError::Lost(reason)) });
+        publish.send_replace(Known { error: Some(DetectorError::Lost(reason)), ..Known::default() });
     };
     loop {
         // The end of a session is told at once, also while data are still on their way.
@@ -136,6 +155,7 @@ async fn follow(group: Group, publish: watch::Sender<Known>) {
         };
         match step {
             Some(Step::Read(membership)) => {
+                publish.send_modify(|known| known.superseded = true);
                 tracing::info!("Detected a new leader: (id='{}')", membership.sequence);
                 let group = group.clone();
                 reading = Some(Box::pin(async move {
@@ -148,9 +168,11 @@ async fn follow(group: Group, publish: watch::Sender<Known>) {
                     Some(leader) => tracing::info!("A new leading master (UPID={}) is detected", leader.pid()),
                     None => tracing::info!("Detected a new leader: None"),
                 }
-                publish.send_replace(Known { leader, error: None });
+                publish.send_replace(Known { leader, ..Known::default() });
             }
             Some(Step::Fail(reason)) => return fail(reason),
+            // The successor turned out to be the same master with a new session.
+            None if reading.is_none() => drop(publish.send_if_modified(|known| std::mem::take(&mut known.superseded))),
             None => {}
         }
     }
