@@ -353,3 +353,30 @@ def test_shutdown_of_an_executor_reaches_the_agent(agents, schedulers):
     scheduler.call("SHUTDOWN", shutdown={"executor_id": {"value": "exec"}, "agent_id": {"value": agent.slave_id}})
     shut = agent.wait("ShutdownExecutorMessage")
     assert (shut.executor_id.value, shut.framework_id.value) == ("exec", scheduler.framework_id)
+
+
+def test_a_read_shows_each_effect_that_an_agent_or_scheduler_has_seen(master, agents, schedulers):
+    """Our master takes a snapshot for these calls only when somebody reads. No read here is repeated."""
+    agent = agents()
+    scheduler = dev(schedulers).subscribe()
+    since = 0
+    for name in map("t{}".format, range(3)):
+        declined = scheduler.offers(since)
+        since = scheduler.mark()
+        scheduler.decline(declined, **NO_FILTER)
+        offers = scheduler.offers(since)
+        assert declined[0]["id"]["value"] not in [offer["id"] for offer in shown(master, scheduler)["offers"]]
+
+        since = scheduler.mark()
+        scheduler.launch(offers, [task(name, offers[0])], filters=NO_FILTER)
+        agent.wait("RunTaskMessage", lambda run, name=name: run.task.task_id.value == name)
+        assert [(one["id"], one["state"]) for one in shown(master, scheduler)["tasks"]] == [(name, "TASK_STAGING")]
+
+        agent.status(scheduler.framework_id, name, "TASK_FINISHED")
+        status = scheduler.update(name, "TASK_FINISHED")
+        assert [one["state"] for one in shown(master, scheduler)["tasks"]] == ["TASK_FINISHED"]
+
+        scheduler.acknowledge(status)
+        agent.wait("StatusUpdateAcknowledgementMessage", lambda message, name=name: message.task_id.value == name)
+        framework = shown(master, scheduler)
+        assert not framework["tasks"] and name in [one["id"] for one in framework["completed_tasks"]]

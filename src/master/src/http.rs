@@ -174,7 +174,8 @@ pub fn install(node: &Node, context: Arc<Context>, webui: &Path) {
 
     let help = HelpText::new("The agents that offer constraints keep from frameworks, by role.").authenticated();
     let constraints = Endpoint::new(move |request| reads::offer_constraints(context.clone(), request));
-    node.route("allocator", Arc::new(Router::new().route("/offer_constraints_debug", constraints.realm(READONLY).help(help))));
+    let allocator = Router::new().route("/offer_constraints_debug", constraints.realm(READONLY).help(help));
+    node.route("allocator", Current::new(allocator, &of_registry.handle));
 
     let registry = Endpoint::new(move |request| {
         let context = of_registry.clone();
