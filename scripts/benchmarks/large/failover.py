@@ -35,7 +35,9 @@ def fail_over(masters: Quorum, load: Generator, schedulers: bool = False) -> Fig
     for kind in ("authentication", "registration"):
         if (attempts := agents[f"{kind}s"])["total"]:
             figures |= {f"Attempts at {kind} per agent": attempts["total"] / size.agents, f"Most attempts at {kind} of one agent": attempts["most"]}
-    figures["Agents marked unreachable"] = metrics(successor)["master/slave_unreachable_completed"]
+    counted = metrics(successor)
+    figures["Handled reregistrations per agent"] = counted["master/messages_reregister_slave"] / size.agents
+    figures["Agents marked unreachable"] = counted["master/slave_unreachable_completed"]
     verify(successor, slaves_active=size.agents, tasks_running=size.tasks)
     return figures | {MEMORY: peak_megabytes(successor), "Descriptors of the successor": descriptors(successor)}
 

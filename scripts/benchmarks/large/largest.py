@@ -12,7 +12,6 @@ from ..working_day.workload import IDLE_SECONDS, OFFER_CYCLES
 from .cluster import descriptors, single_master, verify, wait_until_drained
 from .figures import Figures, median, print_figures, repeat
 from .generator import IN_FLIGHT, Generator, Size, generator
-from .mix import largest_mix
 
 MOST_GROWTH = 30  # percent
 SETTLE_SECONDS = 0.5  # after each step, for work that the master does after its last message
@@ -93,7 +92,6 @@ def largest() -> int:
     percentages = {row: f"{percent:+.0f} %" for row, percent in growth.items()}
     print_figures(f"Costs with {large}, as in the smaller cluster", results, "growth", percentages)
     print(METHOD, flush=True)
-    largest_mix()
     exceeded = [row for row, percent in growth.items() if percent > MOST_GROWTH]
     assert not exceeded, f"these costs grew by more than {MOST_GROWTH} %: {'; '.join(exceeded)}"
     return 0

@@ -112,7 +112,7 @@ def measure(size: Size, seconds: float) -> Figures:
             "CPU time of the generator, s": end["cpu_seconds"] - start["cpu_seconds"],
             "Finished tasks": end["agents"]["finished"],
             "Status updates that were repeated after 10 s": end["agents"]["repeated_updates"],
-            "Agents that lost contact and reregistered": end["agents"]["redetections"],
+            "Agents that lost contact and reregistered": end["agents"]["redetections"] - start["agents"]["redetections"],
             "Latest ping since the election, s late": max(0, end["agents"]["longest_ping_interval"] - IDLE_SECONDS),
             "Peak memory of the leader, MB": peak_megabytes(leader),
             "Descriptors of the leader": descriptors(leader)}
