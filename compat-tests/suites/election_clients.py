@@ -96,8 +96,17 @@ def test_a_successor_with_a_slow_zookeeper_and_the_dead_leader(target, elect, en
         second = enter(proxy.url(path), zk_session_timeout="20secs")
         dead = second.until(second.points_to, 20, "knows who leads")
         second.until(lambda: "has entered the contest for leadership" in second.log(), 20, "is a candidate")
-        released = threading.Event()
-        proxy.change = lambda data: (second.address.encode() not in data or released.wait(30)) and data
+        vacant, released = threading.Event(), threading.Event()
+
+        def hold_the_successors_node(data):
+            # In a list of children, a name follows its length.
+            if b"\x14json.info_0000000001" in data and b"json.info_0000000000" not in data:
+                vacant.set()
+            if vacant.is_set() and second.address.encode() in data:
+                released.wait(60)
+            return data
+
+        proxy.change = hold_the_successors_node
         try:
             first.kill()
             second.until(lambda: "Detected a new leader: (id='1')" in second.log(), 30, "knows that the leader is gone")
