@@ -136,7 +136,7 @@ MASTER = [
     Route("SHRINK_VOLUME", "resize_volumes", AGENT | {"volume": volume("new", 2.0), "subtract": {"value": 1.0}}),
     Route("DESTROY_VOLUMES", "destroy_volumes", AGENT | {"volumes": [VOLUME]}),
     Route("POST /destroy-volumes", "destroy_volumes", {"slaveId": "$AGENT", "volumes": [volume("w", 1.0)]}, form=True),
-    Route("DRAIN_AGENT", "drain_agents", NO_AGENT),
+    Route("DRAIN_AGENT", "drain_agents", NO_AGENT, when="without `mark_gone`"),
     Route("DRAIN_AGENT", "drain_agents mark_agents_gone", NO_AGENT | {"mark_gone": True}, when="with `mark_gone`"),
     Route("DEACTIVATE_AGENT", "deactivate_agents", NO_AGENT),
     Route("REACTIVATE_AGENT", "reactivate_agents", NO_AGENT),
@@ -195,8 +195,8 @@ OPERATIONS = [
     Route("GROW_VOLUME", "resize_volumes", {"volume": volume("new", 2.0), "addition": ROOM}),
     Route("SHRINK_VOLUME", "resize_volumes", {"volume": volume("new", 2.0), "subtract": {"value": 1.0}}),
     *(
-        Route("CREATE_DISK", f"create_{kind.lower()}_disks", {"source": disk("RAW"), "target_type": kind, "target_profile": "p"})
+        Route("CREATE_DISK", f"create_{kind.lower()}_disks", {"source": disk("RAW"), "target_type": kind, "target_profile": "p"}, when=f"to {kind}")
         for kind in ("BLOCK", "MOUNT")
     ),
-    *(Route("DESTROY_DISK", f"destroy_{kind.lower()}_disks", {"source": disk(kind)}) for kind in ("BLOCK", "MOUNT", "RAW")),
+    *(Route("DESTROY_DISK", f"destroy_{kind.lower()}_disks", {"source": disk(kind)}, when=f"of a {kind} disk") for kind in ("BLOCK", "MOUNT", "RAW")),
 ]

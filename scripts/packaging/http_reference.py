@@ -92,10 +92,10 @@ def describe(field: Any) -> str:
 
 
 def scheduler_acl() -> str:
-    users: dict[str, dict[str, None]] = {}
+    users: dict[str, list[str]] = {"register_frameworks": ["`SUBSCRIBE`"]}
     for operation in acl_routes.OPERATIONS:
-        users.setdefault(operation.needs, {})[operation.name] = None
-    return "Requires `register_frameworks` for `SUBSCRIBE`; " + "; ".join(f"`{acl}` for {code(names)}" for acl, names in users.items()) + "."
+        users.setdefault(operation.needs, []).append(f"`{operation.name}` {operation.when}".strip())
+    return "Requires " + "; ".join(f"`{acl}` for {' and '.join(names)}" for acl, names in users.items()) + "."
 
 
 def acl(entry: Entry) -> str:
