@@ -258,6 +258,8 @@ def started(launcher: str, master_flags: Json | None = None, target: str = "ours
             daemon.start()
         ending.callback(site.scheduler.close)
         site.scheduler.subscribe().offers()
+        # An agent that is killed before it has stored its ID comes back under another.
+        eventually((site.agent.work_dir / "meta/slaves/latest/slave.info").exists, 60, "the agent has stored its ID")
         yield site
         site.scheduler.call("TEARDOWN")
         if target == "upstream":
