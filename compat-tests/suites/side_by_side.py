@@ -156,6 +156,12 @@ def drop_stale_inverse_offers(side):
         agents = [[offer["agent_id"]["value"] for offer in framework.get("inverse_offers", [])] for framework in frameworks]
         return any(len(set(ids)) < len(ids) for ids in agents)
     while isinstance(side.master, OracleMaster) and has_two():
+        renew_inverse_offers(side)
+
+
+def renew_inverse_offers(side):
+    """Apache Mesos sends no inverse offer for a reactivated agent until the schedule is updated (see docs/differences.md)."""
+    if isinstance(side.master, OracleMaster):
         assert http.post_json(side.address, "/maintenance/schedule", http.get_json(side.address, "/maintenance/schedule")).status == 200
         send_inverse_offers(side)
 
@@ -165,6 +171,8 @@ def compare(both, request, act):
     answer, lines = both.compare(act)
     assert not lines, f"{json.dumps(request)}\n" + "\n".join(lines[:12])
     if answer["status"].startswith("2"):
+        if isinstance(request, dict) and request.get("type") == "REACTIVATE_AGENT":
+            both.each(renew_inverse_offers)
         both.each(send_inverse_offers)
         both.each(drop_stale_inverse_offers)
         lines = both.state_differs()

@@ -11,7 +11,7 @@ from harness.sim_agent import SimAgent
 from harness.v1_tasks import MULTI, dev, task
 from harness.waiting import eventually
 
-MASTER_FLAGS = {"agent_ping_timeout": "1secs", "max_agent_ping_timeouts": 8}
+MASTER_FLAGS = {"agent_ping_timeout": "1secs", "max_agent_ping_timeouts": 8, "allocation_interval": "50ms"}
 MACHINES = [{"hostname": "spare"}]
 
 
@@ -40,6 +40,31 @@ def test_the_metric_of_unreachable_tasks_after_their_agent_returns(target, maste
     agent.answers_pings = True
     agent.reregister(tasks=[agent.task(scheduler.framework_id, "t")], frameworks=[run.framework])
     assert counted() == (1 if target == "upstream" else 0)
+
+
+def test_inverse_offers_for_a_reactivated_agent(target, master, agents, schedulers):
+    agent = agents(hostname="paused")
+    scheduler = dev(schedulers).subscribe()
+    offers = scheduler.offers()
+    scheduler.launch(offers, [task("t", offers[0])])
+    agent.wait("RunTaskMessage")
+
+    def runs():
+        return http.get_json(master.address, "/metrics/snapshot")["allocator/mesos/allocation_runs"]
+
+    def call(kind, **fields):
+        assert http.post_json(master.address, "/api/v1", {"type": kind, kind.lower(): fields}).status == 200
+        before = runs()
+        eventually(lambda: runs() >= before + 2, what="two allocations")
+
+    window = {"machine_ids": [{"hostname": "paused", "ip": "127.0.0.1"}], "unavailability": {"start": {"nanoseconds": 1}}}
+    call("DEACTIVATE_AGENT", agent_id={"value": agent.slave_id})
+    call("UPDATE_MAINTENANCE_SCHEDULE", schedule={"windows": [window]})
+    call("REACTIVATE_AGENT", agent_id={"value": agent.slave_id})
+    if target == "upstream":
+        assert not scheduler.of_type("INVERSE_OFFERS")
+        call("UPDATE_MAINTENANCE_SCHEDULE", schedule={"windows": [window]})
+    scheduler.wait("INVERSE_OFFERS")
 
 
 def test_required_fields_in_two_occurrences_of_a_submessage(target, master):
