@@ -154,3 +154,14 @@ def test_only_ports_that_the_agent_offers_are_mapped(site: LinuxAgent) -> None:
     site.until_idle()
     site.restart(disabled_guards="host_ports")
     site.run("true", mapped("mapper", 80))
+
+
+def test_an_unreadable_saved_result_stops_neither_the_agent_nor_the_task(site: LinuxAgent) -> None:
+    task = site.launch("sleep 1000", container("single"))
+    site.reaches(task, "TASK_RUNNING")
+    (saved,) = site.agent.directory.glob("run/isolators/network/cni/*/single/eth0/network.info")
+    saved.write_text('{"ips": [')
+    site.restart(executor_reregistration_timeout="8secs")
+    assert site.batch.states(task)[-1] == "TASK_RUNNING"
+    site.kill(task)
+    eventually(lambda: not saved.exists(), 60, "the container has left the network")

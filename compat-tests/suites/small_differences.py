@@ -2,14 +2,20 @@
 
 import contextlib
 import json
+import os
 import re
+import signal
 
 import pytest
 from harness import cluster as clusters
 from harness import http, messages
+from harness.linux_agent import linux_agent
+from harness.plugins import is_running
 from harness.sim_agent import SimAgent
 from harness.v1_tasks import MULTI, dev, task
 from harness.waiting import eventually
+
+from suites.cgroups import why_not
 
 MASTER_FLAGS = {"agent_ping_timeout": "1secs", "max_agent_ping_timeouts": 8, "allocation_interval": "50ms"}
 MACHINES = [{"hostname": "spare"}]
@@ -120,3 +126,17 @@ def test_logbufsecs_delays_no_line(own_master, tmp_path):
 def test_an_invalid_default_role_is_rejected(master, daemons):
     agent = daemons(clusters.OurAgent(master.address, {"default_role": "a b"})).start(wait=False)
     assert agent.process.wait(60) == 1 and "role" in agent.log().lower() and "a b" in agent.log()
+
+
+@pytest.mark.ours_only("1.11.0 leaves the processes running")
+@pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
+def test_a_container_of_the_posix_launcher_is_destroyed_by_the_linux_launcher():
+    with linux_agent(launcher="posix", isolation="posix/cpu") as node:
+        name = node.launch("echo $$ $PPID; exec sleep 1000")
+        node.reaches(name, "TASK_RUNNING")
+        task, executor = map(int, eventually(lambda: node.output(name).split(), 60, "the task has started"))
+        node.restart(launcher="linux", executor_reregistration_timeout="8secs")
+        assert is_running(task)
+        os.kill(executor, signal.SIGKILL)
+        node.reaches(name, "TASK_FAILED")
+        eventually(lambda: not is_running(task), 60, "the task's process is killed")
