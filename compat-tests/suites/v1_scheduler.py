@@ -42,6 +42,8 @@ def test_a_protobuf_subscriber_gets_protobuf_records(master, schedulers):
         assert (head.status, head.header("Content-Type")) == (200, "application/x-protobuf")
         stream = RecordStream(connection)
         events = [messages.decode("mesos.v1.scheduler.Event", stream.next()) for _ in range(2)]
+        while events[-1].type in (events[-1].OFFERS, events[-1].RESCIND):  # in 1.11.0, offers race with the first heartbeat
+            events[-1] = messages.decode("mesos.v1.scheduler.Event", stream.next())
     assert events[0].subscribed.framework_id.value and events[0].subscribed.master_info.version == identity.VERSION
     assert [e.Type.Name(e.type) for e in events] == ["SUBSCRIBED", "HEARTBEAT"]
 
