@@ -166,7 +166,7 @@ pub fn provided_disk(size: &str, made: bool) -> Resource {
 }
 
 /// The provider `p` with one raw disk of that size; `gone` for none. `<size>@<framework>`: that framework has a disk
-/// made of it, which is operation 1 of a former master.
+/// made of it, which is operation 1000000 of a former master. No history here reaches that number, so UUIDs stay unique.
 pub fn provider(raw: &str) -> update_slave_message::ResourceProviders {
     let (raw, framework) = raw.split_once('@').map_or((raw, None), |(raw, framework)| (raw, Some(framework)));
     if raw == "gone" {
@@ -199,7 +199,7 @@ fn making(raw: &str, framework: &str) -> proto::mesos::Operation {
         info,
         latest_status: OperationStatus { state: OperationState::OperationPending as i32, ..OperationStatus::default() },
         statuses: Vec::new(),
-        uuid: Uuid { value: [[0; 8], 1_u64.to_be_bytes()].concat().into() },
+        uuid: Uuid { value: [[0; 8], 1_000_000_u64.to_be_bytes()].concat().into() },
     }
 }
 
