@@ -86,6 +86,17 @@ def test_a_mounted_volume_with_an_odd_id_is_taken_over(site: LinuxAgent, spellin
     site.kill(task)
 
 
+def test_the_content_of_a_deleted_volume_that_is_still_mounted_is_kept(site: LinuxAgent, tmp_path: pathlib.Path) -> None:
+    (tmp_path / "precious").touch()
+    target = site.agent.work_dir / PLUGIN / "mounts/deleted/target"
+    target.mkdir(parents=True)
+    subprocess.run(["mount", "--bind", tmp_path, target], check=True)
+    site.restart()
+    site.logs(f"Failed to remove directory '{target}'")
+    assert (target / "precious").exists()
+    subprocess.run(["umount", target], check=True)
+
+
 def test_a_mounted_volume_needs_its_secrets_and_is_closed_to_users_of_the_host(site: LinuxAgent) -> None:
     right, wrong = (using(node_stage_secrets={"password": secret(word)}) for word in ("right", "wrong"))
     task = holder(site, right)

@@ -113,3 +113,19 @@ def test_a_failed_pull_with_fetched_settings_names_the_guard(site: LinuxAgent, r
     (tmp_path / ".dockercfg").write_text("{}")
     task = site.launch("true", container(image=f"{registry.address}/missing"), uris=[{"value": str(tmp_path / ".dockercfg")}])
     assert "--disabled_guards=docker_home" in site.reaches(task, "TASK_FAILED")["message"]
+
+
+def test_neither_the_version_of_the_client_nor_container_config_is_needed(tmp_path: pathlib.Path) -> None:
+    client = tmp_path / "docker"
+    client.write_text(f"""#!/bin/bash
+set -o pipefail
+case "$*" in
+  *--version) echo "Docker version 1.7.1, build 786b29d" ;;
+  *--format*) exec {CLIENTS[0]} "$@" ;;
+  *" inspect "*) {CLIENTS[0]} "$@" | jq 'map(del(.ContainerConfig))' ;;
+  *) exec {CLIENTS[0]} "$@" ;;
+esac
+""")
+    client.chmod(0o755)
+    with linux_agent(None, docker_kill_orphans="false", docker=client, **DOCKER) as site:
+        assert site.run("echo works", container()) == "works\n"

@@ -327,3 +327,18 @@ def test_a_terminal_outlives_the_agent_and_a_session_does_not(daemons):
     agent.start()
     assert ask("WAIT_CONTAINER", container_id=ended).json()["wait_container"] == {"exit_status": 9}
     talk(cluster, kept, b"word")
+
+
+@pytest.mark.ours_only("in 1.11.0 the signal can terminate the container")
+def test_a_terminal_can_be_resized_while_its_container_starts(cluster, parent, ask):
+    container = child(parent)
+    connection = post(cluster, session(container, "read line; stty size", container=TERMINAL), STREAM)
+    assert connection.head().status == 200
+    writer = attach_input(cluster, container)
+    for rows in range(1, 1001):
+        size = {"type": "CONTROL", "control": {"type": "TTY_INFO", "tty_info": {"window_size": {"rows": rows, "columns": 80}}}}
+        send_record(writer, {"type": "ATTACH_CONTAINER_INPUT", "attach_container_input": {"type": "PROCESS_IO", "process_io": size}})
+    send_record(writer, stdin(b"\n"))
+    writer.send_raw(b"0\r\n\r\n")
+    assert output(connection)["STDOUT"].split() == [b"1000", b"80"]
+    assert wait(ask, container) == {"exit_status": 0}

@@ -67,6 +67,7 @@ for site in {" ".join(sites)}; do /usr/bin/python3 -ESc "import site; site.addsi
 export PKG_CONFIG_PATH=/usr/lib64/pkgconfig
 test -f $(pkg-config --variable=libdir mesos)/libmesos.so
 test -f $(pkg-config --variable=includedir mesos)/mesos/executor.hpp
+test ! -e $(pkg-config --variable=includedir mesos)/mesos/resources.hpp
 protoc -I/usr/include -o /dev/null mesos/scheduler/scheduler.proto mesos/v1/master/master.proto mesos/slave/containerizer.proto
 protoc -I/usr/include -o /dev/null /usr/include/mesos/plugin/v1/*.proto
 cmp /usr/lib/libmesos-1.11.0.so /usr/local/lib/libmesos.so

@@ -189,3 +189,12 @@ def test_numbers_that_json_cannot_hold_reach_neither_clients_nor_frameworks(node
     node.logs("failed, and its containers keep running")
     write_atomically(exceeded, "64")
     assert node.reaches("t", "TASK_FAILED")["limitation"]["resources"][0]["scalar"] == {"value": 64}
+
+
+def test_a_launch_whose_cleanup_fails_too_reports_the_launch_error(node_of, isolator):
+    for method in ("Isolate", "Cleanup"):
+        isolator.behave(method, "reject")
+    node = node_of(isolator)
+    message = node.run("t", state="TASK_FAILED")["message"]
+    assert "Isolate" in message and "Cleanup" not in message
+    node.logs("Failed to clean up an isolator when destroying container")

@@ -5,13 +5,19 @@ import json
 import os
 import re
 import signal
+import socket
+import subprocess
+import time
 
 import pytest
 from harness import cluster as clusters
 from harness import http, messages
+from harness.breakages import FAKETIME
 from harness.linux_agent import linux_agent
+from harness.long import long
 from harness.plugins import is_running
 from harness.sim_agent import SimAgent
+from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, dev, task
 from harness.waiting import eventually
 
@@ -140,3 +146,66 @@ def test_a_container_of_the_posix_launcher_is_destroyed_by_the_linux_launcher():
         os.kill(executor, signal.SIGKILL)
         node.reaches(name, "TASK_FAILED")
         eventually(lambda: not is_running(task), 60, "the task's process is killed")
+
+
+@pytest.mark.ours_only("1.11.0 does not start")
+@pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
+def test_the_default_launcher_is_posix_where_cgroups_are_read_only(master, daemons):
+    agent = daemons(clusters.OurAgent(master.address))
+    assert "(default: linux)" in subprocess.check_output([agent.program, "--help"], text=True)
+    arguments = [word for word in agent.arguments() if not word.startswith("--launcher=")]
+    agent.arguments = lambda: arguments
+    script = 'for path in $(findmnt -rno TARGET -t cgroup,cgroup2); do mount -o remount,bind,ro $path; done; exec "$@"'
+    agent.enter = ["unshare", "--mount", "sh", "-ec", script, "enter"]
+    assert http.get_json(agent.start().address, "/flags")["flags"]["launcher"] == "posix"
+
+
+def test_agent_features_reach_the_master(target, master, daemons):
+    names = ["MULTI_ROLE", "HIERARCHICAL_ROLE", "RESERVATION_REFINEMENT", "RESOURCE_PROVIDER", "AGENT_OPERATION_FEEDBACK", "AGENT_DRAINING",
+             "TASK_RESOURCE_LIMITS"]
+    kind = clusters.OracleAgent if target == "upstream" else clusters.OurAgent
+    features = json.dumps({"capabilities": [{"type": name} for name in names]})
+    agent_id = daemons(kind(master.address, {"agent_features": features})).start().registered_with_master()
+    (listed,) = http.get_json(master.address, f"/slaves?slave_id={agent_id}")["slaves"]
+    assert sorted(listed["capabilities"]) == sorted(names)
+
+
+@long
+@pytest.mark.ours_only("1.11.0 keeps them all")
+def test_the_metrics_of_at_most_10000_former_principals_are_kept(own_master):
+    master = own_master()
+    for number in range(10_005):
+        with contextlib.closing(V1Scheduler(master.address, principal=f"p{number}").subscribe()) as scheduler:
+            scheduler.call("TEARDOWN")
+            scheduler.wait_end()
+    metrics = http.get_json(master.address, "/metrics/snapshot")
+    kept = {name.split("/")[1] for name in metrics if re.fullmatch(r"frameworks/p\d+/messages_received", name)}
+    assert kept == {f"p{number}" for number in range(10_000)}
+
+
+@long
+@pytest.mark.ours_only("1.11.0 runs forever")
+@pytest.mark.skipif(not FAKETIME, reason="not installed: libfaketime")
+def test_a_switchboard_without_an_acknowledgement_exits_after_15_minutes(tmp_path):
+    speed, path = 200, str(tmp_path / "socket")
+    (stdin, to_stdin), (from_stdout, stdout), (from_stderr, stderr) = os.pipe(), os.pipe(), os.pipe()
+    flags = {"stdin_to_fd": to_stdin, "stdout_from_fd": from_stdout, "stderr_from_fd": from_stderr, "stdout_to_fd": 1, "stderr_to_fd": 2}
+    command = [clusters.BIN_DIR / "mesos-io-switchboard", f"--socket_address={path}", *(f"--{name}={fd}" for name, fd in flags.items())]
+    record = json.dumps({"type": "ATTACH_CONTAINER_INPUT", "attach_container_input": {"type": "CONTAINER_ID", "container_id": {"value": "c"}}})
+    body = f"{len(record)}\n{record}"
+    head = "POST / HTTP/1.1\r\nContent-Type: application/recordio\r\nMessage-Content-Type: application/json\r\nAccept: application/json"
+    with contextlib.ExitStack() as stack:
+        fast = {"LD_PRELOAD": str(FAKETIME), "FAKETIME": f"+0 x{speed}"}
+        switchboard = stack.enter_context(subprocess.Popen(command, env=fast, pass_fds=(to_stdin, from_stdout, from_stderr)))
+        stack.callback(switchboard.kill)
+        for fd in (stdin, to_stdin, from_stdout, from_stderr):
+            stack.callback(os.close, fd)
+        client = stack.enter_context(socket.socket(socket.AF_UNIX))
+        eventually(lambda: client.connect_ex(path) == 0, 60, "the switchboard listens")
+        client.sendall(f"{head}\r\nTransfer-Encoding: chunked\r\n\r\n{len(body):x}\r\n{body}\r\n0\r\n\r\n".encode())
+        assert client.recv(100).startswith(b"HTTP/1.1 200")
+        ended = time.monotonic()
+        os.close(stdout)
+        os.close(stderr)
+        assert switchboard.wait(120) == 0
+        assert (time.monotonic() - ended) * speed >= 15 * 60
