@@ -154,3 +154,16 @@ def test_preflight_agrees_about_the_quorum_while_zookeeper_is_down():
     election = base("master") | {"zk": "zk://127.0.0.1:<closed>/mesos"}
     cases = [election | more for more in ({}, {"quorum": "0"}, {"quorum": "2"}, {"registry": "in_memory"})]
     assert refusals("master", cases, workers=4) == [True, True, False, False]
+
+
+@both_daemons
+def test_the_json_examples_of_the_help_are_accepted(daemon):
+    text = subprocess.check_output([BIN_DIR / f"mesos-{daemon}", "--help"], text=True)
+    entries = (" ".join(entry.split()) for entry in re.split(r"^  (?=--)", text, flags=re.M))
+    examples = dict(found.groups() for entry in entries if (found := re.match(r"--(\w+)=.* Example: ([\[{].*[\]}])", entry)))
+    # These name a file, show an excerpt, or need root.
+    others = {"credential", "credentials", "http_credentials", "agent_features", "bounding_capabilities", "effective_capabilities"}
+    names = sorted(set(examples) - others)
+    assert "acls" in names
+    refused = refusals(daemon, [base(daemon) | {name: examples[name]} for name in names])
+    assert [name for name, is_refused in zip(names, refused, strict=True) if is_refused] == []

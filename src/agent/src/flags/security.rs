@@ -30,7 +30,7 @@ stout::flags! {
         authorizer: String = "local", Implemented;
         /// Access control lists, as JSON or a JSON file. See docs/operate/acls.md.
         /// Example:
-        ///   {"get_endpoints": [{"principals": {"values": ["a"]}, "paths": {"values": ["/flags"]}}]}
+        ///   {"get_endpoints": [{"principals": {"values": ["a"]}, "paths": {"values": ["/containers"]}}]}
         acls: Option<Acls>, Implemented;
         /// HTTP endpoints that return 403 to everyone, as JSON or a JSON file. Example:
         ///   {"disabled_endpoints": {"paths": ["/files/browse"]}}
