@@ -114,7 +114,12 @@ impl World {
             self.record_connection_fault(from, to, 0);
             return self.reset(from, to);
         }
-        if !receiver.up || connection.peer.is_some_and(|life| life != receiver.life) {
+        let is_stale = connection.peer.is_some_and(|life| life != receiver.life);
+        if !receiver.up || is_stale {
+            // An idle connection to a machine that lost power breaks only when it is next used, however late that is.
+            if is_stale && matches!(to, Node::Agent(_)) {
+                self.record_fault(to, 0);
+            }
             return self.reset(from, to);
         }
         connection.reset_after = connection.reset_after.map(|count| count - 1);
