@@ -182,6 +182,8 @@ pub struct Agent {
     report: report::Report,
     /// A re-registration was sent since the last answer.
     report_unanswered: bool,
+    /// No report is repeated before this time.
+    next_repeat: Time,
     proof: authenticate::Proof,
     ping_timer: Option<TimerId>,
     ping_timeout: stout::Duration,
@@ -251,6 +253,7 @@ impl Agent {
             registration_timer: None,
             report: report::Report::Due,
             report_unanswered: false,
+            next_repeat: Time::default(),
             proof: authenticate::Proof::default(),
             ping_timer: None,
             ping_timeout: ping::DEFAULT_MASTER_PING_TIMEOUT,

@@ -210,6 +210,49 @@ fn an_operation_on_more_than_there_is_is_dropped() {
 }
 
 #[test]
+fn a_dropped_operation_makes_the_agent_report_its_resources_at_the_next_ping() {
+    let mut world = World::registered(world::config());
+    let reports = |world: &World| world.sent.iter().filter(|(_, sent)| matches!(sent, OutgoingMessage::ReregisterSlave(_))).count();
+    let ping = m::PingSlaveMessage { connected: true };
+    world.master_says(ping);
+    assert_eq!(reports(&world), 0);
+    world.master_says(reserve(5.0));
+    world.master_says(ping);
+    assert_eq!(reports(&world), 1);
+}
+
+#[test]
+fn a_persistence_id_is_used_once_for_each_role() {
+    let mut world = World::registered(world::config());
+    let mut number = 1;
+    let mut create = |id: &str, role: &str| {
+        let mut disk = resources::Resources::parse("disk:8", "*").unwrap().remove(0);
+        disk.reservations = reserved(1.0, role).reservations;
+        let mut message = reserve(1.0);
+        number += 1;
+        message.operation_uuid.value = vec![number; 16].into();
+        message.operation_info.reserve.as_mut().unwrap().resources = vec![disk.clone()];
+        world.master_says(message.clone());
+        disk.disk = Some(Box::new(mesos::resource::DiskInfo {
+            persistence: Some(mesos::resource::disk_info::Persistence { id: id.to_owned(), principal: None }),
+            ..Default::default()
+        }));
+        message.operation_uuid.value = vec![100 + number; 16].into();
+        message.operation_info = mesos::offer::Operation {
+            r#type: Some(mesos::offer::operation::Type::Create as i32),
+            create: Some(mesos::offer::operation::Create { volumes: vec![disk] }),
+            ..Default::default()
+        };
+        world.master_says(message);
+        statuses(&world, 0).pop().unwrap().state()
+    };
+    for (id, role) in [("a", "r"), ("b", "r"), ("a", "s")] {
+        assert_eq!(create(id, role), OperationState::OperationFinished);
+    }
+    assert_eq!(create("a", "r"), OperationState::OperationDropped);
+}
+
+#[test]
 fn a_task_on_resources_that_are_not_reserved_here_is_lost() {
     let mut world = World::registered(world::config());
     world.master_says(run("t1"));

@@ -4,10 +4,16 @@
 //! from messages that are sent once. If that knowledge may be wrong, the agent repeats its re-registration while it stays
 //! registered. It waits for the next ping to do so: that shows that the master is alive, and limits the rate.
 
+use stout::Duration;
+
 use super::Agent;
 use crate::effect::Effect;
 use crate::ids::Pid;
 use crate::state::{AgentState, ExecutorState, FrameworkState};
+
+/// When a partition ends, old pings and old answers arrive together. A second report at that moment would count as answered,
+/// although the master ignores it while it stores the first.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The state of the registration message that describes this agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,6 +79,11 @@ impl Agent {
         self.report = Report::Outdated;
     }
 
+    /// The master applied this operation when it sent it, and does not undo it.
+    pub(super) fn report_dropped_operation(&mut self) {
+        self.report = Report::Outdated;
+    }
+
     /// The master takes a launch that has ended here for one that is on its way. It keeps that executor until another report.
     pub(super) fn report_overtook_update(&mut self) {
         self.report = Report::Outdated;
@@ -99,6 +110,7 @@ impl Agent {
     pub(super) fn report_again_if_needed(&mut self, from: &Pid) {
         let needed = self.state == AgentState::Running
             && matches!(self.report, Report::Due | Report::Outdated)
+            && self.now >= self.next_repeat
             && !self.has_live_task_without_executor();
         let Some(master) = self
             .master
@@ -108,6 +120,7 @@ impl Agent {
             return;
         };
         self.note("Re-registering because the master may have missed a change of this agent");
+        self.next_repeat = self.now + REPEAT_INTERVAL;
         self.effects.push(Effect::Link {
             to: master.pid.clone(),
             reconnect: false,
