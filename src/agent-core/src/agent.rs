@@ -53,6 +53,7 @@ mod status_update;
 mod subscribe;
 mod task_state;
 mod update_framework;
+mod volume_checks;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

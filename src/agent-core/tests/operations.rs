@@ -221,35 +221,62 @@ fn a_dropped_operation_makes_the_agent_report_its_resources_at_the_next_ping() {
     assert_eq!(reports(&world), 1);
 }
 
+fn volume(id: &str, role: &str) -> mesos::Resource {
+    let mut disk = resources::Resources::parse("disk:8", "*").unwrap().remove(0);
+    disk.reservations = reserved(1.0, role).reservations;
+    disk.allocation_info = reserved(1.0, role).allocation_info;
+    let persistence = Some(mesos::resource::disk_info::Persistence { id: id.to_owned(), principal: None });
+    disk.disk = Some(Box::new(mesos::resource::DiskInfo { persistence, ..Default::default() }));
+    disk
+}
+
+fn perform(world: &mut World, operation_info: mesos::offer::Operation) -> OperationState {
+    let operation_uuid = mesos::Uuid { value: (world.sent.len() as u128).to_be_bytes().to_vec().into() };
+    let before = world.sent.len();
+    world.master_says(m::ApplyOperationMessage { operation_info, operation_uuid, ..reserve(1.0) });
+    statuses(world, before).pop().expect("a status").state()
+}
+
+fn create(world: &mut World, volume: mesos::Resource) -> OperationState {
+    let mut reservation = reserve(1.0).operation_info;
+    reservation.reserve.as_mut().unwrap().resources = vec![mesos::Resource { disk: None, ..volume.clone() }];
+    assert_eq!(perform(world, reservation), OperationState::OperationFinished);
+    let create = Some(mesos::offer::operation::Create { volumes: vec![volume] });
+    let r#type = Some(mesos::offer::operation::Type::Create as i32);
+    perform(world, mesos::offer::Operation { r#type, create, ..Default::default() })
+}
+
+fn destroy(world: &mut World, volume: mesos::Resource) -> OperationState {
+    let destroy = Some(mesos::offer::operation::Destroy { volumes: vec![volume] });
+    let r#type = Some(mesos::offer::operation::Type::Destroy as i32);
+    perform(world, mesos::offer::Operation { r#type, destroy, ..Default::default() })
+}
+
 #[test]
 fn a_persistence_id_is_used_once_for_each_role() {
     let mut world = World::registered(world::config());
-    let mut number = 1;
-    let mut create = |id: &str, role: &str| {
-        let mut disk = resources::Resources::parse("disk:8", "*").unwrap().remove(0);
-        disk.reservations = reserved(1.0, role).reservations;
-        let mut message = reserve(1.0);
-        number += 1;
-        message.operation_uuid.value = vec![number; 16].into();
-        message.operation_info.reserve.as_mut().unwrap().resources = vec![disk.clone()];
-        world.master_says(message.clone());
-        disk.disk = Some(Box::new(mesos::resource::DiskInfo {
-            persistence: Some(mesos::resource::disk_info::Persistence { id: id.to_owned(), principal: None }),
-            ..Default::default()
-        }));
-        message.operation_uuid.value = vec![100 + number; 16].into();
-        message.operation_info = mesos::offer::Operation {
-            r#type: Some(mesos::offer::operation::Type::Create as i32),
-            create: Some(mesos::offer::operation::Create { volumes: vec![disk] }),
-            ..Default::default()
-        };
-        world.master_says(message);
-        statuses(&world, 0).pop().unwrap().state()
-    };
     for (id, role) in [("a", "r"), ("b", "r"), ("a", "s")] {
-        assert_eq!(create(id, role), OperationState::OperationFinished);
+        assert_eq!(create(&mut world, volume(id, role)), OperationState::OperationFinished);
     }
-    assert_eq!(create("a", "r"), OperationState::OperationDropped);
+    assert_eq!(create(&mut world, volume("a", "r")), OperationState::OperationDropped);
+}
+
+#[test]
+fn a_volume_in_use_is_destroyed_only_after_its_framework_is_removed() {
+    let mut world = World::registered(world::config());
+    for id in ["used", "idle"] {
+        create(&mut world, volume(id, "r"));
+    }
+    let mut launch = run("t");
+    launch.task.resources = vec![volume("used", "r")];
+    world.master_says(launch);
+    assert_eq!(world.containers.len(), 1);
+    assert_eq!(destroy(&mut world, volume("idle", "r")), OperationState::OperationFinished);
+    assert_eq!(destroy(&mut world, volume("used", "r")), OperationState::OperationDropped);
+
+    world.master_says(m::ShutdownFrameworkMessage { framework_id: mesos::FrameworkId { value: "F".to_owned() } });
+    assert_eq!(world.containers.len(), 1, "the executor has not exited yet");
+    assert_eq!(destroy(&mut world, volume("used", "r")), OperationState::OperationFinished);
 }
 
 #[test]

@@ -7,12 +7,10 @@
 //! Such an operation is over as soon as it is applied, so that it has one status. What comes after that is in
 //! `operation_status`.
 
-use std::collections::BTreeSet;
-
 use proto::mesos::internal::ApplyOperationMessage;
 use proto::mesos::{self, OperationState};
 use record::warning;
-use resources::{Resource, Resources, each_resource, needs_checkpointing, resource_provider};
+use resources::{each_resource, needs_checkpointing, resource_provider};
 
 use super::operation_status::KeptOperation;
 use super::{Agent, Continuation};
@@ -43,7 +41,7 @@ impl Agent {
             self.apply_to_provider(uuid, &provider, message);
             return;
         }
-        match self.check_new_volumes(&message.operation_info).and_then(|()| self.apply(&message.operation_info)) {
+        match self.check_volumes(&message.operation_info).and_then(|()| self.apply(&message.operation_info)) {
             Ok(()) => {
                 let operation = mesos::Operation {
                     framework_id: message.framework_id,
@@ -58,6 +56,7 @@ impl Agent {
                 self.store_resource_state(Continuation::OperationStored(uuid));
             }
             Err(error) => {
+                self.warn(format!("Dropping operation {uuid}: {error}"));
                 let status = mesos::OperationStatus {
                     operation_id: message.operation_info.id,
                     state: OperationState::OperationDropped as i32,
@@ -68,20 +67,6 @@ impl Agent {
                 self.send_operation_status(message.framework_id, Some(message.operation_uuid), status);
                 self.report_dropped_operation();
             }
-        }
-    }
-
-    /// The master checks this too, but forgets the operations that are in flight when the agent becomes unreachable.
-    /// Two volumes with one ID would share a directory, and neither could be destroyed.
-    fn check_new_volumes(&self, operation: &mesos::offer::Operation) -> Result<(), String> {
-        fn key(volume: &Resource) -> Option<(&str, Option<&str>)> {
-            Some((volume.persistence_id()?, volume.reservation_role()))
-        }
-        let (mesos::offer::operation::Type::Create, Some(create)) = (operation.r#type(), &operation.create) else { return Ok(()) };
-        let existing: BTreeSet<_> = self.checkpointed_resources.iter().filter_map(key).collect();
-        match Resources::from_proto(&create.volumes).iter().filter_map(key).find(|volume| existing.contains(volume)) {
-            Some((id, _)) => Err(format!("Persistence ID '{id}' is not unique")),
-            None => Ok(()),
         }
     }
 

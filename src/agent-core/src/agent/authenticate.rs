@@ -25,13 +25,16 @@ pub(super) struct Proof {
     /// When its timeout ends. If it fails earlier, the next attempt waits until then.
     deadline: Time,
     succeeded: bool,
+    /// Attempts have begun. They continue until one succeeds.
+    begun: bool,
 }
 
 impl Agent {
     /// Whether the agent may register. Otherwise an attempt to authenticate begins, unless one is under way.
     pub(super) fn is_authenticated(&mut self) -> bool {
         let Some(settings) = self.config.authentication else { return true };
-        if !self.proof.succeeded {
+        if !self.proof.begun {
+            self.proof.begun = true;
             let longest = settings.timeout_min.as_nanos().saturating_add(settings.backoff_factor.as_nanos());
             self.authenticate(settings, Duration::from_nanos(longest));
         }
@@ -56,6 +59,7 @@ impl Agent {
     pub(super) fn forget_authentication(&mut self) {
         self.proof.attempt += 1;
         self.proof.succeeded = false;
+        self.proof.begun = false;
     }
 
     /// Whether the master accepts, or why that is not known.

@@ -119,6 +119,10 @@ impl Agent {
         else {
             return;
         };
+        // An old answer can make the agent registered before it has authenticated. The master would refuse the report.
+        if !self.is_authenticated() {
+            return;
+        }
         self.note("Re-registering because the master may have missed a change of this agent");
         self.next_repeat = self.now + REPEAT_INTERVAL;
         self.effects.push(Effect::Link {

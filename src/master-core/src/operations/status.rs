@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use proto::mesos::internal as m;
+use proto::mesos::{OperationState, internal as m};
 use record::{Field, info, warning, words};
 
 use crate::frameworks::FrameworkMessage;
@@ -103,7 +103,9 @@ impl Master {
             // Nobody else will.
             self.acknowledge_operation(operation, uuid.clone());
         }
-        if is_final(operation.latest.state()) && (framework.is_none() || uuid.is_none()) {
+        // The agent reported the operation before it had stored it, and lost it in a restart. No status is left to acknowledge.
+        let forgotten = message.status.uuid.is_none() && message.status.state() == OperationState::OperationDropped;
+        if is_final(operation.latest.state()) && (framework.is_none() || uuid.is_none() || forgotten) {
             self.remove_operation(&operation.agent_id, &operation.uuid);
         }
     }
