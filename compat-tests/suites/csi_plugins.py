@@ -91,10 +91,12 @@ def test_the_content_of_a_deleted_volume_that_is_still_mounted_is_kept(site: Lin
     target = site.agent.work_dir / PLUGIN / "mounts/deleted/target"
     target.mkdir(parents=True)
     subprocess.run(["mount", "--bind", tmp_path, target], check=True)
-    site.restart()
-    site.logs(f"Failed to remove directory '{target}'")
-    assert (target / "precious").exists()
-    subprocess.run(["umount", target], check=True)
+    try:
+        site.restart()
+        site.logs(f"Failed to remove directory '{target}'")
+        assert (target / "precious").exists()
+    finally:
+        subprocess.run(["umount", target], check=True)
 
 
 def test_a_mounted_volume_needs_its_secrets_and_is_closed_to_users_of_the_host(site: LinuxAgent) -> None:

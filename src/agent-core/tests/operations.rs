@@ -262,21 +262,31 @@ fn a_persistence_id_is_used_once_for_each_role() {
 }
 
 #[test]
-fn a_volume_in_use_is_destroyed_only_after_its_framework_is_removed() {
+fn a_volume_cannot_be_destroyed_until_its_task_ends_or_its_framework_is_removed() {
     let mut world = World::registered(world::config());
-    for id in ["used", "idle"] {
+    let framework_id = mesos::FrameworkId { value: "F".to_owned() };
+    for id in ["a", "b"] {
         create(&mut world, volume(id, "r"));
+        let mut launch = run(id);
+        launch.task.resources = vec![volume(id, "r")];
+        launch.task.executor = Some(mesos::ExecutorInfo {
+            executor_id: mesos::ExecutorId { value: "both".to_owned() },
+            framework_id: Some(framework_id.clone()),
+            command: launch.task.command.take(),
+            ..Default::default()
+        });
+        world.master_says(launch);
+        assert_eq!(destroy(&mut world, volume(id, "r")), OperationState::OperationDropped);
     }
-    let mut launch = run("t");
-    launch.task.resources = vec![volume("used", "r")];
-    world.master_says(launch);
-    assert_eq!(world.containers.len(), 1);
-    assert_eq!(destroy(&mut world, volume("idle", "r")), OperationState::OperationFinished);
-    assert_eq!(destroy(&mut world, volume("used", "r")), OperationState::OperationDropped);
 
-    world.master_says(m::ShutdownFrameworkMessage { framework_id: mesos::FrameworkId { value: "F".to_owned() } });
+    let task_id = mesos::TaskId { value: "a".to_owned() };
+    world.master_says(m::KillTaskMessage { framework_id: framework_id.clone(), task_id, kill_policy: None });
+    assert_eq!(destroy(&mut world, volume("a", "r")), OperationState::OperationFinished);
+    assert_eq!(destroy(&mut world, volume("b", "r")), OperationState::OperationDropped);
+
+    world.master_says(m::ShutdownFrameworkMessage { framework_id });
     assert_eq!(world.containers.len(), 1, "the executor has not exited yet");
-    assert_eq!(destroy(&mut world, volume("used", "r")), OperationState::OperationFinished);
+    assert_eq!(destroy(&mut world, volume("b", "r")), OperationState::OperationFinished);
 }
 
 #[test]

@@ -104,7 +104,8 @@ impl Master {
             self.acknowledge_operation(operation, uuid.clone());
         }
         // The agent reported the operation before it had stored it, and lost it in a restart. No status is left to acknowledge.
-        let forgotten = message.status.uuid.is_none() && message.status.state() == OperationState::OperationDropped;
+        let answers_master = message.framework_id.is_none() && message.status.uuid.is_none();
+        let forgotten = answers_master && message.status.state() == OperationState::OperationDropped;
         if is_final(operation.latest.state()) && (framework.is_none() || uuid.is_none() || forgotten) {
             self.remove_operation(&operation.agent_id, &operation.uuid);
         }
