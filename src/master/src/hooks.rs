@@ -199,7 +199,8 @@ fn is_late(error: &Error, took: Duration, plugin: &Plugin) -> bool {
 }
 
 fn rejection(module: &str, task: &str, text: &str) -> Refusal {
-    let text = &text[..text.floor_char_boundary(MAX_REJECTION)];
+    let end = (0..=MAX_REJECTION).rfind(|end| text.is_char_boundary(*end));
+    let text = &text[..end.unwrap_or_default()];
     let colon = if text.is_empty() { "" } else { ": " };
     Refusal::Rejected(format!(
         "Hook '{module}' rejected task '{task}'{colon}{text}"
