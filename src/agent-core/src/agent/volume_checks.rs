@@ -11,15 +11,20 @@ use super::Agent;
 use crate::state::{ExecutorState, FrameworkState};
 
 /// The persistence ID and the role, which together name a volume's directory.
-fn key(volume: &Resource) -> Option<(&str, Option<&str>)> {
+type Key<'a> = (&'a str, Option<&'a str>);
+
+fn key(volume: &Resource) -> Option<Key<'_>> {
     let id = volume.persistence_id()?;
     let is_own = volume.provider_id().is_none();
     is_own.then(|| (id, volume.reservation_role()))
 }
 
+fn keys(volumes: &Resources) -> BTreeSet<Key<'_>> {
+    volumes.iter().filter_map(key).collect()
+}
+
 /// The ID of a volume that is in both.
-fn common_volume(some: &Resources, others: &Resources) -> Option<String> {
-    let keys: BTreeSet<_> = some.iter().filter_map(key).collect();
+fn common_volume(keys: &BTreeSet<Key<'_>>, others: &Resources) -> Option<String> {
     let mut others = others.iter().filter_map(key);
     let (id, _) = others.find(|volume| keys.contains(volume))?;
     Some(id.to_owned())
@@ -31,13 +36,14 @@ impl Agent {
             // Two volumes with one ID would share a directory, and neither could be destroyed.
             (Type::Create, Some(create), _) => {
                 let volumes = Resources::from_proto(&create.volumes);
-                common_volume(&volumes, &self.checkpointed_resources)
+                common_volume(&keys(&volumes), &self.checkpointed_resources)
                     .map(|id| format!("Persistence ID '{id}' is not unique"))
             }
             (Type::Destroy, _, Some(destroy)) => {
                 let volumes = Resources::from_proto(&destroy.volumes);
+                let destroyed = keys(&volumes);
                 self.resources_in_use()
-                    .find_map(|used| common_volume(&volumes, &used))
+                    .find_map(|used| common_volume(&destroyed, &used))
                     .map(|id| format!("Persistent volume '{id}' is in use"))
             }
             _ => None,
