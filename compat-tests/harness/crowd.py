@@ -43,6 +43,10 @@ class Framework(threading.Thread):
     def ended(self):
         return collections.Counter(self.states.values())
 
+    def progress(self):
+        scheduler = getattr(self, "scheduler", None)
+        return f"{self.name} has {dict(self.states)}, and last told {scheduler and scheduler.events[-5:]}"
+
     def problems(self):
         """What cannot be: a task without an end, one that finished without having run, ran twice, or is lost although it ran."""
         if self.failure or self.is_alive():
@@ -203,6 +207,11 @@ class Node(Steered):
         self.agents[status["task_id"]["value"]] = status["agent_id"]["value"]
 
     def turn(self):
+        # The package asks for its tasks once, when it subscribes. A new leader does not answer before their agent has reregistered.
+        for event in self.scheduler.of("subscribed"):
+            for task, agent in event["launched"]:
+                self.states.setdefault(task, "launched")
+                self.agents.setdefault(task, agent)
         if self.over.is_set():
             self.scheduler.tell(rest=True)
 

@@ -16,7 +16,10 @@ for (const task of Object.values(options.tasks)) {
 const tell = (event, fields) => process.stdout.write(JSON.stringify(Object.assign({ event }, fields)) + "\n");
 const scheduler = new Scheduler(options);
 scheduler.on("ready", subscribe);
-scheduler.on("subscribed", (told) => tell("subscribed", told));
+scheduler.on("subscribed", (told) => {
+    const launched = scheduler.launchedTasks.map((task) => [task.taskId, task.runtimeInfo.agentId]);
+    tell("subscribed", Object.assign({ launched }, told));
+});
 scheduler.on("update", (update) => tell("update", { status: update.status }));
 scheduler.on("error", (error) => tell("error", { message: error.message || String(error) }));
 

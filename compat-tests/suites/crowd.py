@@ -9,7 +9,7 @@ from harness import crowd, http, mesos_framework, mesos_go, mesoshttp, pymesos
 from harness.cluster import CACHE, scratch
 from harness.driver import TERMINAL
 from harness.election import zookeeper  # noqa: F401
-from harness.waiting import eventually
+from harness.waiting import NotReady, eventually
 from harness.zookeeper import ElectedMaster
 
 #: How long they work; scripts/soak wants more.
@@ -65,6 +65,16 @@ def next_leader(masters):
     masters.append(dead)
 
 
+def each_has_finished_a_task(frameworks):
+    """Those that have may stop, which leaves the offers and the processor to the others."""
+    for framework in frameworks:
+        if "TASK_FINISHED" in list(framework.states.values()):
+            framework.over.set()
+    if waiting := [f.progress() for f in frameworks if f.is_alive() and not f.over.is_set()]:
+        raise NotReady("; ".join(waiting))
+    return True
+
+
 def test_twenty_frameworks_account_for_every_task_while_leaders_die(world, zookeeper):  # noqa: F811
     masters, agents = world
     ran = scratch("crowd")
@@ -79,9 +89,7 @@ def test_twenty_frameworks_account_for_every_task_while_leaders_die(world, zooke
         deaths += 1
         time.sleep(min(BETWEEN, max(0, until - time.monotonic())) / 2)
     # Some schedulers never learn of tasks that a dying leader lost. They finish one in their next run.
-    eventually(lambda: all("TASK_FINISHED" in list(f.states.values()) or not f.is_alive() for f in frameworks), 150, "each has finished a task")
-    for framework in frameworks:
-        framework.over.set()
+    eventually(lambda: each_has_finished_a_task(frameworks), 150, "each has finished a task")
     for framework in frameworks:
         framework.join(90)
     counts = {f.name: dict(f.ended()) for f in frameworks}
