@@ -5,6 +5,7 @@ from collections.abc import Callable
 
 from ... import dockerd
 from ...batch import Json
+from ...waiting import eventually
 from ..faults import Fault
 from ..proxy import Proxy
 from ..row import Fails, Runs, Server
@@ -55,6 +56,8 @@ class DockerDaemon(Server):
 
     def restart(self, wait_until_victim_runs: Callable[[], object]) -> None:
         wait_until_victim_runs()
+        # Docker forgets a process that it has started but not yet recorded. The other two are the resident and the leaver.
+        eventually(lambda: len(dockerd.names("--filter", "status=running")) == 3, 60, "Docker has recorded the start")
         self.down()
         self.switch.set(None)
         time.sleep(OUTAGE)
