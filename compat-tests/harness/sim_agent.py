@@ -29,6 +29,7 @@ class SimAgent:
             self.info["domain"] = domain
         self.resource_version = uuids.uuid4().bytes
         self.unacknowledged = {}
+        self.authentications = 0
         self.lock = threading.Lock()
         self.peer.handlers.append(self._handle)
 
@@ -62,9 +63,12 @@ class SimAgent:
     def authenticate(self, principal, secret):
         """The client's half of CRAM-MD5; the name of the master's last word."""
         since = self.peer.mark()
+        # Like real clients, use a new sender for each attempt: 1.11.0 ignores a sender whose last session it has not yet removed.
+        self.authentications += 1
+        sender = f"authenticatee({self.authentications})"
 
         def say(to, name, **fields):
-            self.peer.send(to, f"mesos.internal.{name}", encode(internal(name, **fields)), sender="authenticatee")
+            self.peer.send(to, f"mesos.internal.{name}", encode(internal(name, **fields)), sender=sender)
         say(self.master, "AuthenticateMessage", pid=self.pid)
         session = self.peer.wait("AuthenticationMechanismsMessage", since=since)
         assert list(decode(session.name, session.body).mechanisms) == ["CRAM-MD5"]
