@@ -74,6 +74,8 @@ class Steered(Framework):
                 elif event["event"] == "offers":
                     for offer in event.get("offers", []):
                         self.offered(offer)
+                elif event["event"] == "subscribed":
+                    self.subscribed(event)
                 elif event["event"] == "launched":
                     self.agents.update({t["task_id"]["value"]: t["agent_id"]["value"] for t in event["tasks"]})
             if time.monotonic() > self.news + PATIENCE:
@@ -113,6 +115,9 @@ class Steered(Framework):
             self.launch(offer, tasks)
         else:
             self.decline(offer)
+
+    def subscribed(self, event):
+        """Called once for each subscription."""
 
     def turn(self):
         """What is to be done beside answering events."""
@@ -206,12 +211,13 @@ class Node(Steered):
         super().update(status)
         self.agents[status["task_id"]["value"]] = status["agent_id"]["value"]
 
-    def turn(self):
+    def subscribed(self, event):
         # The package asks for its tasks once, when it subscribes. A new leader does not answer before their agent has reregistered.
-        for event in self.scheduler.of("subscribed"):
-            for task, agent in event["launched"]:
-                self.states.setdefault(task, "launched")
-                self.agents.setdefault(task, agent)
+        for task, agent in event["launched"]:
+            self.states.setdefault(task, "launched")
+            self.agents.setdefault(task, agent)
+
+    def turn(self):
         if self.over.is_set():
             self.scheduler.tell(rest=True)
 
