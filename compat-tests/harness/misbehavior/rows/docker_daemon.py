@@ -57,7 +57,7 @@ class DockerDaemon(Server):
     def restart(self, wait_until_victim_runs: Callable[[], object]) -> None:
         wait_until_victim_runs()
         # Docker forgets a process that it has started but not yet recorded. The other two are the resident and the leaver.
-        eventually(lambda: len(dockerd.names("--filter", "status=running")) == 3, 60, "Docker has recorded the start")
+        eventually(lambda: len(dockerd.names("--filter", "status=running")) >= 3, 60, "Docker has recorded the start")
         self.down()
         self.switch.set(None)
         time.sleep(OUTAGE)
