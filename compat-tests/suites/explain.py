@@ -3,6 +3,7 @@
 import base64
 import json
 import re
+import subprocess
 import time
 
 import pytest
@@ -318,3 +319,17 @@ def test_the_command_and_mesos_execute_explain_or_say_why_they_cannot(site, agen
             assert "cannot explain offers: Apache Mesos" in mesos("explain offers mesos-execute", status=1)
         agents(of=master, task_reply="TASK_FINISHED")
         assert process.wait(60) == 0
+
+
+@ours
+def test_mesos_execute_prints_a_command_with_the_tasks_size_when_it_may_not_ask(site, agents, tmp_path):
+    (credentials := tmp_path / "credentials").write_text(json.dumps({"credentials": [{"principal": "ops", "secret": "s"}]}))
+    master, mesos = site(credentials=str(credentials), authenticate_http_readonly="true")
+    agent = agents(of=master, cpus=1)
+    with mesos.running("execute --name=large --command=true --resources=cpus:3;it's:1", f"--master={master.address}") as (_, said):
+        command = re.search("mesos explain offers .*", said("--resources="))[0]
+        mesos.settings.write_text(f'[master]\naddress = "{master.address}"\nprincipal = "ops"\nsecret = "s"\n')
+        text = subprocess.check_output(["sh", "-c", command], env=mesos.environment, text=True)
+    assert "too_small on 1 agent" in text and "Offers of cpus:3; it's:1 to" in text
+    # The fixture cannot list the agents of this master.
+    agent.slave_id = None

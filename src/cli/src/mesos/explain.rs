@@ -108,19 +108,32 @@ impl Group {
 }
 
 impl Query {
-    /// The master's report as JSON. The route takes only whole names.
-    async fn send(&self, master: &Server) -> Result<Vec<u8>, Failure> {
-        let mut path = format!("{ROUTE}?framework={}", percent_encode(&self.framework));
-        for (name, value) in [
+    /// The options that are set. The route's parameters have the same names.
+    fn options(&self) -> impl Iterator<Item = (&str, &str)> {
+        [
             ("agent", &self.agent),
             ("role", &self.role),
             ("resources", &self.resources),
-        ] {
-            path.extend(
-                value
-                    .iter()
-                    .map(|value| format!("&{name}={}", percent_encode(value))),
-            );
+        ]
+        .into_iter()
+        .filter_map(|(name, value)| Some((name, value.as_deref()?)))
+    }
+
+    /// The shell command that sends this query.
+    fn command(&self) -> String {
+        let quoted = |text: &str| format!("'{}'", text.replace('\'', r"'\''"));
+        let mut command = format!("mesos explain offers {}", quoted(&self.framework));
+        for (name, value) in self.options() {
+            command += &format!(" --{name}={}", quoted(value));
+        }
+        command
+    }
+
+    /// The master's report as JSON. The route takes only whole names.
+    async fn send(&self, master: &Server) -> Result<Vec<u8>, Failure> {
+        let mut path = format!("{ROUTE}?framework={}", percent_encode(&self.framework));
+        for (name, value) in self.options() {
+            path += &format!("&{name}={}", percent_encode(value));
         }
         match master.read(&path).await {
             // A master that has the route refuses a request without parameters with another status.
@@ -231,11 +244,9 @@ pub async fn answer(address: &str, credential: Option<(String, String)>, query: 
             )
         }
         Err(failure) if matches!(failure.kind, Kind::Denied | Kind::NotFound) => {
-            let line = format!(
-                "No suitable offer yet. To see why, run 'mesos explain offers {}' as a principal that may view the framework",
-                query.framework
-            );
-            (Vec::new(), vec![line])
+            let advice = "No suitable offer yet. To see why, run this as a principal that may view the framework:";
+            let command = format!("  {}", query.command());
+            (Vec::new(), vec![advice.to_owned(), command])
         }
         Err(failure) => (
             Vec::new(),
