@@ -56,8 +56,8 @@ class DockerDaemon(Server):
 
     def restart(self, wait_until_victim_runs: Callable[[], object]) -> None:
         wait_until_victim_runs()
-        # Docker forgets a process that it has started but not yet recorded. The other two are the resident and the leaver.
-        eventually(lambda: len(dockerd.names("--filter", "status=running")) >= 3, 60, "Docker has recorded the start")
+        # Docker forgets a process that it has started but not yet recorded. Until then, it lists the container as created.
+        eventually(lambda: not dockerd.names("--filter", "status=created"), 60, "Docker has recorded the start")
         self.down()
         self.switch.set(None)
         time.sleep(OUTAGE)
