@@ -1,6 +1,7 @@
 """The driver of scripts/compat and scripts/soak: its parts cover all suites, and only a whole run on a clean commit counts."""
 
 import os
+import pathlib
 import shutil
 import subprocess
 
@@ -16,6 +17,13 @@ PLAN = """
 good = { command = "echo fine", needs = [], environment = { SIZE = "10" } }
 [soak]
 switched = { command = "test ! -e $PARTS_DIR/broken", needs = [] }
+"""
+#: A slow build. Its last argument is the target directory.
+CARGO = """#!/bin/bash
+echo "$1" >>"$0.calls"
+sleep 1
+mkdir -p "${!#}/debug/examples"
+cp "$0" "${!#}/debug/mesos-master"
 """
 
 
@@ -88,3 +96,17 @@ def test_a_changed_part_or_tree_does_not_count(tmp_path):
 def test_a_part_that_could_not_run_says_why(tmp_path, said):
     status, text = Clone(tmp_path, PLAN.replace('"echo fine"', f'''"printf '{said}'"''')).run("compat", "good")
     assert status == 77 and "good: could not run: needs root" in text and "0 of 1 parts passed" in text
+
+
+def test_parts_that_start_together_build_the_last_release_once(tmp_path):
+    clone = Clone(tmp_path, PLAN)
+    script = pathlib.Path(shutil.copy(REPOSITORY / "scripts/build-last-release", clone.root / "scripts"))
+    clone.git("tag", subprocess.check_output([script, "--commit"], text=True).strip())
+    (cargo := tmp_path / "cargo").write_text(CARGO)
+    cargo.chmod(0o755)
+    environment = dict(os.environ, PATH=f"{tmp_path}:{os.environ['PATH']}")
+    runs = [subprocess.Popen([script], env=environment, stdout=subprocess.PIPE, text=True) for _ in range(3)]
+    directories = [run.communicate()[0].strip() for run in runs]
+    assert [run.returncode for run in runs] == [0, 0, 0]
+    assert all(pathlib.Path(directory, "mesos-master").exists() for directory in directories)
+    assert (tmp_path / "cargo.calls").read_text() == "build\n"
