@@ -46,9 +46,13 @@ def make_writable(address):
 
 def replace(libmesos, name, arguments, function):
     """From now on who calls that function of libmesos calls this one (x86-64)."""
-    callback = ctypes.CFUNCTYPE(None, *arguments)(function)
+    redirect(getattr(libmesos, name), ctypes.CFUNCTYPE(None, *arguments)(function))
+
+
+def redirect(original, callback):
+    """Makes a C function jump to a ctypes callback (x86-64)."""
     kept.append(callback)
-    address = ctypes.cast(getattr(libmesos, name), pointer).value
+    address = ctypes.cast(original, pointer).value
     make_writable(address)
     # mov rax, callback; jmp rax
     ctypes.memmove(address, b"\x48\xb8" + struct.pack("<Q", ctypes.cast(callback, pointer).value) + b"\xff\xe0", 12)
