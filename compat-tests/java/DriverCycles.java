@@ -33,8 +33,7 @@ public final class DriverCycles implements Scheduler {
     for (int cycle = 1; cycle <= cycles; cycle++) {
       once(given[0], framework, cycle % 5);
       if (cycle % Math.max(1, cycles / 10) == 0) {
-        System.gc();
-        System.runFinalization();
+        collectDrivers();
         SteeredScheduler.tell("cycles", "count", cycle, "rss", status("VmRSS:"), "threads", status("Threads:"),
             "files", new File("/proc/self/fd").list().length);
       }
@@ -60,6 +59,29 @@ public final class DriverCycles implements Scheduler {
     if (ending != 4) {
       driver.join();
     }
+  }
+
+  /** A driver's thread ends shortly after its finalizer returns. Threads that remain after five seconds are counted as leaked. */
+  private static void collectDrivers() throws InterruptedException {
+    long deadline = System.nanoTime() + 5_000_000_000L;
+    do {
+      System.gc();
+      System.runFinalization();
+      Thread.sleep(10);
+    } while (hasDriverThread() && System.nanoTime() < deadline);
+  }
+
+  private static boolean hasDriverThread() {
+    for (File thread : new File("/proc/self/task").listFiles()) {
+      try {
+        if (Files.readAllLines(thread.toPath().resolve("comm")).contains("scheduler")) {
+          return true;
+        }
+      } catch (java.io.IOException ended) {
+        // The thread ended after it was listed.
+      }
+    }
+    return false;
   }
 
   private static int status(String name) throws java.io.IOException {
