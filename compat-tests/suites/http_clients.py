@@ -77,9 +77,9 @@ def test_a_framework_that_another_master_registered_is_shown_as_reregistered(mas
     known = [schedulers(id={"value": f"of-another-master-{number:04}"}).subscribe() for number in range(12)]
     shown = {framework["id"]: framework for framework in http.get_json(master.address, "/frameworks")["frameworks"]}
     assert "reregistered_time" not in shown[new.framework_id]
-    # Apache Mesos leaves it out when its clock has not moved since the framework was registered: now and then, not always.
+    # Apache Mesos leaves it out when its clock has not moved since the framework was registered, which can be true of all of them.
     times = [shown[one.framework_id] for one in known if target == "ours" or "reregistered_time" in shown[one.framework_id]]
-    assert times and all(abs(one["reregistered_time"] - one["registered_time"]) < 1 for one in times)
+    assert all(abs(one["reregistered_time"] - one["registered_time"]) < 1 for one in times)
 
 
 def test_metrics_that_monitoring_reads_are_there_without_agents_and_after_frameworks(own_master):
