@@ -13,7 +13,10 @@ def older_than_source(directory: pathlib.Path) -> dict[str, str]:
         if program is None:
             continue
         built = program.stat().st_mtime
-        made, _, sources = listed.read_text().partition(": ")
+        text = listed.read_text()
+        if not text.endswith("\n"):  # another cargo process is rewriting it
+            continue
+        made, _, sources = text.partition(": ")
         # A folder of programs may have come here from another checkout.
         checkout = f"{pathlib.Path(made).parents[2]}/"
         for name in sources.replace("\\ ", "\0").split():

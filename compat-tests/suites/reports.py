@@ -1,11 +1,11 @@
-"""The test runner's own verdicts: which failures are retried, and how the reports show a retry."""
+"""The test runner's own verdicts: which failures are retried, how the reports show a retry, and which programs are out of date."""
 
 import json
 import xml.etree.ElementTree as xml
 
 import pytest
 
-from report import retries, writers
+from report import age, retries, writers
 from report.outcomes import Case
 
 pytestmark = pytest.mark.ours_only("tests the runner, not a target")
@@ -40,3 +40,13 @@ def test_every_report_shows_a_retry_and_the_first_failure():
     flaky = xml.fromstring(writers.junit(about, cases)).find("testsuite/testcase/flakyFailure")
     assert flaky.get("message") == "no offers"
     assert "traceback" in flaky.findtext("stackTrace")
+
+
+def test_a_list_of_sources_is_ignored_until_cargo_has_written_all_of_it(tmp_path):
+    (tmp_path / "program").touch()
+    whole = "/checkout/target/debug/program: /checkout/src/removed.rs\n"
+    for length in range(len(whole)):
+        (tmp_path / "program.d").write_text(whole[:length])
+        assert age.older_than_source(tmp_path) == {}
+    (tmp_path / "program.d").write_text(whole)
+    assert age.older_than_source(tmp_path) == {"program": "src/removed.rs"}
