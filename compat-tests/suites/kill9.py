@@ -212,6 +212,25 @@ def test_after_a_killed_agent_the_tasks_without_checkpoints_are_lost(own_cluster
     scheduler.close()
 
 
+def test_a_scheduler_that_was_disconnected_learns_of_a_lost_task_only_by_reconciling(own_cluster):
+    def shown():
+        (only,) = http.get_json(own_cluster.master.address, f"/master/frameworks?framework_id={first.framework_id}")["frameworks"]
+        return only
+
+    first = running(own_cluster, checkpoint=False)
+    first.close()
+    eventually(lambda: not shown()["connected"], what="the scheduler is disconnected")
+    own_cluster.agent.kill()
+    eventually(lambda: [task["state"] for task in shown()["completed_tasks"]] == ["TASK_LOST"], what="the task is lost")
+    second = V1Scheduler(own_cluster.master.address, **first.framework).subscribe()
+    second.call("RECONCILE", reconcile={"tasks": [{"task_id": {"value": "t"}}]})
+    status = second.update("t")
+    assert (status["state"], status["reason"]) == ("TASK_UNKNOWN", "REASON_RECONCILIATION")
+    own_cluster.agent.start()
+    second.call("TEARDOWN")
+    second.close()
+
+
 def test_an_agent_terminated_gently_keeps_its_executors(own_cluster):
     # upstream: SIGTERM is a plain exit, executors survive
     cluster = own_cluster

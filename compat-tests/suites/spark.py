@@ -93,6 +93,8 @@ def test_a_job_survives_the_sudden_end_of_the_leading_master_and_of_an_agent(dae
     eventually(lambda: tasks(world.leader, "sum"), 60, "an executor")
     eventually(lambda: "Finished task" in application.log, 60, "a finished partition")
     world.next_leader()
+    # Spark does not reconcile, so it would miss a task that is lost before it has registered again (docs/spark.md).
+    eventually(lambda: application.log.count("Framework registered with") > 1, 60, "Spark registers with the next master")
     finished = application.log.count("Finished task")
     eventually(lambda: application.log.count("Finished task") > finished, 60, "the job goes on under the next master")
     (used, *_) = [a for a in world.agents if a.state()["frameworks"]]
