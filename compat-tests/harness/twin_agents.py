@@ -117,10 +117,10 @@ class Site:
         process = "" if path.startswith(("/files", "/logging", "/metrics")) else "/slave(1)"
         return self.shown(http.request(self.agent.address, method, process + self.given(path), headers, body and self.given(body), timeout))
 
-    def call(self, call):
+    def call(self, call, timeout=None):
         """A call of the operator API; one that waits for a container may have no answer."""
         try:
-            return self.ask("POST", "/api/v1", JSON, json.dumps(call), timeout=5.0 if "WAIT" not in str(call.get("type")) else 1.0)
+            return self.ask("POST", "/api/v1", JSON, json.dumps(call), timeout=timeout or (1.0 if "WAIT" in str(call.get("type")) else 5.0))
         except TimeoutError:
             return "no answer"
 

@@ -128,6 +128,30 @@ def aborts_upstream(call):
     return any(isinstance(id, dict) and not id.get("parent") for id in ids)
 
 
+ALL_CONTAINERS = {"type": "GET_CONTAINERS", "get_containers": {"show_nested": True, "show_standalone": True}}
+
+
+def container_count(side):
+    return len(side.call(ALL_CONTAINERS)["body"]["get_containers"].get("containers", []))
+
+
+def compare_call(both, type, call):
+    """Also waits for a container that the call ends. While 1.11.0 destroys one, a kill gets 200, 404 or 500 by chance."""
+    launches, kills = "LAUNCH" in type, "KILL" in type
+    before = container_count(both.sides[0]) if launches else None
+    answer, lines = both.compare(lambda side: side.call(call))
+    assert not lines, f"{json.dumps(call)}\n" + "\n".join(lines[:12])
+    if not (launches or kills):
+        return
+    if answer["status"].startswith("200"):
+        part = call[type.lower()]
+        if kills and part.get("signal") != 0 or launches and "1000" not in json.dumps(part.get("command")):
+            both.each(lambda side: side.call({"type": "WAIT_CONTAINER", "wait_container": {"container_id": part["container_id"]}}, timeout=20))
+    elif launches:  # 1.11.0 responds to a failed launch before it has destroyed the container
+        both.each(lambda side: eventually(lambda: container_count(side) <= before, 20, "a failed launch leaves no container"))
+    compare(both, call, lambda side: side.call(ALL_CONTAINERS))
+
+
 @pytest.mark.parametrize("seed", SEEDS)
 def test_calls_about_containers_are_answered_alike_and_do_the_same(both, seed):
     r = random.Random(seed)
@@ -140,14 +164,16 @@ def test_calls_about_containers_are_answered_alike_and_do_the_same(both, seed):
             call = varied.vary(call)
         if aborts_upstream(call) or str(call.get("type")).startswith(("GET_", "SUBSCRIBE")) or "PROVIDER" in str(call.get("type")):
             continue
-        answer, lines = both.compare(lambda side: side.call(call))
-        assert not lines, f"{json.dumps(call)}\n" + "\n".join(lines[:12])
-        ends = "KILL" in type or "LAUNCH" in type and "1000" not in json.dumps(call)
-        if ends and answer["status"].startswith("200"):  # else it is chance what a kill finds
-            both.each(lambda side: side.call({"type": "WAIT_CONTAINER", "wait_container": {"container_id": call[type.lower()]["container_id"]}}))
-        if "LAUNCH" in type or "KILL" in type:
-            everything = {"type": "GET_CONTAINERS", "get_containers": {"show_nested": True, "show_standalone": True}}
-            compare(both, call, lambda side: side.call(everything))
+        compare_call(both, type, call)
+
+
+def test_a_kill_finds_no_container_after_a_failed_launch(both):
+    both.each(a_running_executor)
+    for number in range(10):
+        id = {"container_id": {"value": f"c{number}", "parent": {"value": "$parent"}}}
+        launch = dict(id, command={"value": "true", "uris": [{"value": "/no/such"}]})
+        compare_call(both, "LAUNCH_CONTAINER", {"type": "LAUNCH_CONTAINER", "launch_container": launch})
+        assert both.each(lambda side: side.call({"type": "KILL_CONTAINER", "kill_container": id})["status"]) == ["404 Not Found"] * 2
 
 
 @pytest.mark.parametrize("seed", SEEDS)
