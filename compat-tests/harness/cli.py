@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from . import deadline
 from .cluster import BIN_DIR, plain_environment
 from .waiting import eventually
 
@@ -24,7 +25,7 @@ class Mesos:
 
     def __call__(self, words: str, *more: str, status: int = 0) -> str:
         """Checks the exit status. Returns the standard output of a success, the standard error of a failure."""
-        done = subprocess.run(["mesos", *words.split(), *more], stdin=subprocess.DEVNULL, capture_output=True, env=self.environment, timeout=120)
+        done = deadline.run(["mesos", *words.split(), *more], 120, stdin=subprocess.DEVNULL, env=self.environment)
         assert done.returncode == status, (words, done.returncode, done.stderr.decode(errors="replace"))
         return (done.stderr if status else done.stdout).decode(errors="surrogateescape")
 

@@ -2,13 +2,16 @@
 import os
 import pty
 import select
+import socket
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from harness import http
 from harness.cluster import BIN_DIR, plain_environment
+from harness.deadline import run as run_with_deadline
 from harness.tasks import command_task
 from harness.v1_tasks import dev
 from harness.waiting import eventually
@@ -24,7 +27,7 @@ def mesos(cluster):
     environment = dict(plain_environment(), MESOS_CLI_CONFIG=str(settings))
 
     def run(*arguments, program="mesos", **options):
-        return subprocess.run([str(BIN_DIR / program), *arguments], capture_output=True, text=True, timeout=40, env=environment, **options)
+        return run_with_deadline([str(BIN_DIR / program), *arguments], 40, text=True, env=environment, **options)
     run.environment = environment
     return run
 
@@ -52,6 +55,21 @@ def test_agents_and_tasks_are_listed(cluster, mesos, task):
     assert listed[0] == ["ID", "State", "Framework ID", "Executor ID"] and ["of-cli", "TASK_RUNNING", task] in listed
     used = eventually(lambda: next((row for row in mesos("ps").stdout.splitlines() if "of-cli" in row and "MB/" in row), None), 20, "what the task uses")
     assert agent["hostname"] in used
+
+
+@pytest.mark.ours_only("tests the command line, not a target")
+@pytest.mark.parametrize("sent", [0, 20, 39, 45], ids=["nothing", "half_the_head", "the_head", "half_the_body"])
+def test_a_response_that_stalls_ends_the_command_at_its_time_limit(sent):
+    response = b'HTTP/1.1 200 OK\r\nContent-Length: 12\r\n\r\n{"tasks":[]}'
+    with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor() as pool:
+        server.settimeout(40)
+        command = [str(BIN_DIR / "mesos"), "task", "list", f"--master=127.0.0.1:{server.getsockname()[1]}", "--timeout=1s"]
+        running = pool.submit(run_with_deadline, command, 40, text=True, env=plain_environment())
+        with server.accept()[0] as client:
+            client.recv(4096)
+            client.sendall(response[:sent])
+            done = running.result()
+    assert done.returncode == 1 and "does not answer within 1s" in done.stderr, done
 
 
 def test_files_of_a_sandbox_are_read_where_the_task_runs(mesos, task):

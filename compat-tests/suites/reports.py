@@ -1,10 +1,13 @@
-"""The test runner's own verdicts: which failures are retried, how the reports show a retry, and which programs are out of date."""
+"""The test runner's own verdicts: which failures are retried, how the reports show a retry or a hang, and which programs are out of date."""
 
 import json
+import os
 import xml.etree.ElementTree as xml
 
 import pytest
 
+from harness import deadline
+from harness.waiting import Timeout
 from report import age, retries, writers
 from report.outcomes import Case
 
@@ -50,3 +53,14 @@ def test_a_list_of_sources_is_ignored_until_cargo_has_written_all_of_it(tmp_path
         assert age.older_than_source(tmp_path) == {}
     (tmp_path / "program.d").write_text(whole)
     assert age.older_than_source(tmp_path) == {"program": "src/removed.rs"}
+
+
+def test_a_program_that_misses_its_deadline_is_described():
+    with pytest.raises(Timeout, match=r"(?s)state T, wchan .* CPU ticks, .*stdout: b'begun"):
+        deadline.run(["sh", "-c", "echo begun; kill -STOP $$"], 3)
+
+
+def test_a_missed_deadline_is_not_blamed_on_a_program_that_has_exited():
+    reader, writer = os.pipe()
+    with open(reader), open(writer, "w"), pytest.raises(Timeout, match="exited with 4, but another process keeps its output open"):
+        deadline.run(["sh", "-c", "exec 3<&0; cat <&3 & exit 4"], 3, stdin=reader)
