@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 
@@ -238,6 +239,21 @@ def test_events_show_drains(single, agents):
         live = wait("reactivated")
     for text in live, mesos("events"):
         assert [line.split()[-3] for line in text.splitlines()] == ["registered", "draining", "drained", "reactivated"]
+
+
+@ours
+def test_the_time_until_a_disconnected_agent_is_unreachable_counts_pings(own_master, agents):
+    master = own_master(agent_ping_timeout="2secs", max_agent_ping_timeouts=40)
+    agent, seconds = agents(of=master), []
+    eventually(lambda: len(agent.received("PingSlaveMessage")) >= 2, 30)
+    agent.close()
+
+    def two_rounds_are_over():
+        for number, unit in re.findall(r"is disconnected; it is marked unreachable in about (\d+) (\w+)", http.get(master.address, "/doctor").text):
+            seconds.append(int(number) * {"s": 1, "minutes": 60}[unit])
+        return seconds and seconds[-1] <= 77
+    eventually(two_rounds_are_over, 60, interval=0.2)
+    assert max(seconds) <= 82, seconds
 
 
 @ours

@@ -18,7 +18,9 @@ impl Master {
         };
         let trouble = Arc::make_mut(&mut self.state.trouble);
         let earlier = trouble.links.remove(&agent.pid.address);
-        let patience = self.config.agent_ping_timeout * self.config.max_agent_ping_timeouts;
+        // The current round may already have its pong, so it is not counted.
+        let rounds = self.config.max_agent_ping_timeouts.saturating_add(1);
+        let deadline = self.now.instant + self.config.agent_ping_timeout * rounds;
         let mut link = earlier.unwrap_or_else(|| Link {
             agent: id.clone(),
             hostname: shortened(agent.info.hostname()),
@@ -26,11 +28,7 @@ impl Master {
             returns: Vec::new(),
             lost: false,
         });
-        let silence = link.silence.get_or_insert(Silence {
-            missed_pings: 0,
-            registrations: None,
-            ping_deadline: self.now.instant + patience,
-        });
+        let silence = link.silence.get_or_insert(Silence::until(deadline));
         change(&mut link.lost, silence);
         trouble.links.set(agent.pid.address, link);
     }
@@ -47,6 +45,7 @@ impl Master {
                 .is_some_and(|all| all.continue_at(now));
             silence.missed_pings += u32::from(connected || registers);
             silence.ping_deadline = deadline;
+            silence.in_first_round = false;
         });
     }
 
@@ -60,14 +59,23 @@ impl Master {
         if self.state.trouble.links.is_empty() {
             return;
         }
-        let Some(address) = self.agent(id).map(|agent| agent.pid.address) else {
+        let Some(agent) = self.agent(id) else {
             return;
         };
+        let (address, connected) = (agent.pid.address, agent.connected);
+        let patience = self.config.agent_ping_timeout * self.config.max_agent_ping_timeouts;
+        let deadline = self.now.instant + patience;
         let link = self.state.trouble.links.get(&address);
         if link.is_some_and(|link| link.silence.is_some())
             && let Some(link) = self.link_mut(&address)
         {
-            link.silence = None;
+            // A pong from before a disconnection only restarts the count of missed pings.
+            let continuing = link.silence.filter(|old| old.in_first_round && !connected);
+            link.silence = continuing.map(|old| Silence {
+                ping_deadline: deadline,
+                in_first_round: false,
+                ..old
+            });
         }
     }
 

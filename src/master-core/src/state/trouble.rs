@@ -42,6 +42,19 @@ pub struct Silence {
     pub registrations: Option<Attempts>,
     /// When it has missed too many pings to stay registered.
     pub ping_deadline: Instant,
+    /// No ping round has ended since it began. A pong that the round reports may be older than the silence.
+    pub(crate) in_first_round: bool,
+}
+
+impl Silence {
+    pub(crate) fn until(ping_deadline: Instant) -> Self {
+        Self {
+            missed_pings: 0,
+            registrations: None,
+            ping_deadline,
+            in_first_round: true,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
