@@ -69,6 +69,26 @@ def test_agents_are_deactivated_reactivated_and_gone(mesos, agents):
     assert "is gone" in mesos("agent drain node10 --mark-gone --wait --yes")
 
 
+def test_unreachable_agents_are_reactivated(own_master, agents, tmp_path):
+    master = own_master(agent_ping_timeout="1secs", max_agent_ping_timeouts=3)
+    mesos, rack = Mesos(tmp_path, master.address), [agents(of=master, hostname=name) for name in "abc"]
+    ids = [agent.slave_id for agent in rack]
+    mesos("agent drain a b c --yes --wait")
+    for agent in rack:
+        agent.answers_pings = False
+    eventually(lambda: column(mesos.json("agent list --all"), "state") == ["unreachable"] * 3, 60)
+    call = {"type": "REACTIVATE_AGENT", "reactivate_agent": {"agent_id": {"value": ids[0]}}}
+    response = http.post_json(master.address, "/api/v1", call)
+    assert (response.status, response.text) == (409, "Agent removed while processing the call")
+    assert "is reactivated" in mesos("agent undrain", ids[1])
+    assert "is unreachable, but not deactivated" in mesos("agent undrain", ids[1])
+    assert column(mesos.json("agent undrain", *ids)["agents"], "result") == ["unreachable, but not deactivated"] * 2 + ["reactivated"]
+    for agent in rack:
+        agent.answers_pings = True
+        agent.reregister()
+    assert column(mesos.json("agent list"), "state") == ["active"] * 3
+
+
 def test_a_framework_is_torn_down_and_the_events_tell(mesos, busy):
     agent, scheduler = busy
     assert column(mesos.json("framework show dev")["tasks"], "hostname") == ["node7.example"]

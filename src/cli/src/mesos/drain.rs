@@ -22,6 +22,10 @@ const REMOVE: &str = "Remove";
 const GONE: &str = "it can never register again, and its reservations and volumes are lost";
 const STILL_DRAINING: &str = "The agent is still draining, and a drain cannot be cancelled: \
     'mesos agent undrain --wait' reactivates it when its tasks have ended";
+/// The master's response after it has stored the reactivation of an unreachable or recovering agent.
+const STORED_BUT_NOT_REGISTERED: &str = "(409): Agent removed while processing the call";
+const NOT_DEACTIVATED: &str = "(400): Agent is not deactivated";
+const AWAY: [&str; 3] = ["disconnected", "recovering", "unreachable"];
 
 #[derive(clap::Args)]
 pub struct Target {
@@ -181,8 +185,26 @@ pub async fn reactivate(
         let limit = patience.wait.ok_or_else(|| Failure::new(STILL_DRAINING))?;
         wait(cluster, &agent.id, limit).await?;
     }
-    cluster.change("REACTIVATE_AGENT", part(&agent)).await?;
-    report(cluster, &agent, "reactivated")
+    report(cluster, &agent, &send_reactivation(cluster, &agent).await?)
+}
+
+/// Returns the agent's new state.
+async fn send_reactivation(cluster: &Cluster, agent: &Agent) -> Result<String, Failure> {
+    let Err(failure) = cluster.change("REACTIVATE_AGENT", part(agent)).await else {
+        return Ok("reactivated".to_owned());
+    };
+    let says = |text: &str| failure.to_string().ends_with(text);
+    if says(STORED_BUT_NOT_REGISTERED) {
+        let name = name_and_id(&agent.hostname, &agent.id);
+        note(&format!(
+            "Agent {name} is not registered. Its resources are offered when it returns."
+        ));
+        Ok("reactivated".to_owned())
+    } else if says(NOT_DEACTIVATED) && AWAY.contains(&agent.state.as_str()) {
+        Ok(format!("{}, but not deactivated", agent.state))
+    } else {
+        Err(failure)
+    }
 }
 
 pub async fn gone(cluster: &Cluster, target: &Target) -> Result<(), Failure> {

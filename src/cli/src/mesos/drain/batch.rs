@@ -8,7 +8,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::Instant;
 
 use super::selection::Selection;
-use super::{Drain, INTERVALS, STILL_DRAINING, Wait, part, state_of, wait};
+use super::{Drain, INTERVALS, STILL_DRAINING, Wait, part, send_reactivation, state_of, wait};
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::{Agent, name_and_id, name_or};
 use crate::mesos::output::{self, Format, counted, note, say};
@@ -77,9 +77,20 @@ impl<'a> Results<'a> {
         part: serde_json::Value,
         result: &str,
     ) -> Result<(), Failure> {
+        let request = async { cluster.change(call, part).await.map(|()| result.to_owned()) };
+        self.record(index, request).await
+    }
+
+    /// Runs a request that returns the agent's new state.
+    async fn record(
+        &mut self,
+        index: usize,
+        request: impl Future<Output = Result<String, Failure>>,
+    ) -> Result<(), Failure> {
         UNKNOWN.clone_into(&mut self.entries[index].result);
-        let Err(failure) = cluster.change(call, part).await else {
-            return self.set(index, result);
+        let failure = match request.await {
+            Ok(result) => return self.set(index, &result),
+            Err(failure) => failure,
         };
         if failure.kind != Kind::Unreachable {
             "failed".clone_into(&mut self.entries[index].result);
@@ -358,13 +369,7 @@ pub async fn reactivate(
                             .map_err(|failure| results.about(index, &failure))?;
                     }
                     results
-                        .change(
-                            cluster,
-                            index,
-                            "REACTIVATE_AGENT",
-                            part(agent),
-                            "reactivated",
-                        )
+                        .record(index, send_reactivation(cluster, agent))
                         .await?;
                 }
             }
