@@ -89,6 +89,21 @@ def test_unreachable_agents_are_reactivated(own_master, agents, tmp_path):
     assert column(mesos.json("agent list"), "state") == ["active"] * 3
 
 
+def test_an_unreachable_agent_must_finish_its_drain_before_it_is_reactivated(own_master, agents, tmp_path):
+    master = own_master(agent_ping_timeout="1secs", max_agent_ping_timeouts=3)
+    mesos, agent = Mesos(tmp_path, master.address), agents(of=master, pings=False)
+    eventually(lambda: column(mesos.json("agent list --all"), "state") == ["unreachable"], 60)
+    mesos("agent drain --yes", agent.slave_id)
+    assert "It is unreachable and must return first" in mesos("agent undrain", agent.slave_id, status=1)
+    with mesos.running("agent undrain --wait", agent.slave_id) as (process, said):
+        said("Waiting for the agent, which is unreachable")
+        agent.answers_pings = True
+        agent.reregister()
+        agent.send("UpdateSlaveMessage", agent.update_slave())
+        assert process.wait(60) == 0
+    assert column(mesos.json("agent list"), "state") == ["active"]
+
+
 def test_a_framework_is_torn_down_and_the_events_tell(mesos, busy):
     agent, scheduler = busy
     assert column(mesos.json("framework show dev")["tasks"], "hostname") == ["node7.example"]

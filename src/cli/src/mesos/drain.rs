@@ -25,7 +25,7 @@ const STILL_DRAINING: &str = "The agent is still draining, and a drain cannot be
 /// The master's response after it has stored the reactivation of an unreachable or recovering agent.
 const STORED_BUT_NOT_REGISTERED: &str = "(409): Agent removed while processing the call";
 const NOT_DEACTIVATED: &str = "(400): Agent is not deactivated";
-const AWAY: [&str; 3] = ["disconnected", "recovering", "unreachable"];
+const NOT_DRAINED: &str = "(400): Agent is still in the DRAINING state";
 
 #[derive(clap::Args)]
 pub struct Target {
@@ -185,7 +185,34 @@ pub async fn reactivate(
         let limit = patience.wait.ok_or_else(|| Failure::new(STILL_DRAINING))?;
         wait(cluster, &agent.id, limit).await?;
     }
-    report(cluster, &agent, &send_reactivation(cluster, &agent).await?)
+    let state = reactivate_when_drained(cluster, &agent, patience).await?;
+    report(cluster, &agent, &state)
+}
+
+/// Only the master's refusal shows that an unreachable or recovering agent is still draining.
+async fn reactivate_when_drained(
+    cluster: &mut Cluster,
+    agent: &Agent,
+    patience: Wait,
+) -> Result<String, Failure> {
+    match send_reactivation(cluster, agent).await {
+        Err(failure) if failure.to_string().ends_with(NOT_DRAINED) && is_away(agent) => {
+            let hint = format!(
+                "{STILL_DRAINING}. It is {} and must return first",
+                agent.state
+            );
+            let limit = patience.wait.ok_or_else(|| Failure::new(hint))?;
+            if wait(cluster, &agent.id, limit).await? == "gone" {
+                return Err(Failure::new("The drain has marked the agent gone"));
+            }
+            send_reactivation(cluster, agent).await
+        }
+        outcome => outcome,
+    }
+}
+
+fn is_away(agent: &Agent) -> bool {
+    ["disconnected", "recovering", "unreachable"].contains(&agent.state.as_str())
 }
 
 /// Returns the agent's new state.
@@ -197,10 +224,10 @@ async fn send_reactivation(cluster: &Cluster, agent: &Agent) -> Result<String, F
     if says(STORED_BUT_NOT_REGISTERED) {
         let name = name_and_id(&agent.hostname, &agent.id);
         note(&format!(
-            "Agent {name} is not registered. Its resources are offered when it returns."
+            "Agent {name} is not registered. Its resources are offered if it returns."
         ));
         Ok("reactivated".to_owned())
-    } else if says(NOT_DEACTIVATED) && AWAY.contains(&agent.state.as_str()) {
+    } else if says(NOT_DEACTIVATED) && is_away(agent) {
         Ok(format!("{}, but not deactivated", agent.state))
     } else {
         Err(failure)

@@ -8,7 +8,9 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::Instant;
 
 use super::selection::Selection;
-use super::{Drain, INTERVALS, STILL_DRAINING, Wait, part, send_reactivation, state_of, wait};
+use super::{
+    Drain, INTERVALS, STILL_DRAINING, Wait, part, reactivate_when_drained, state_of, wait,
+};
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::{Agent, name_and_id, name_or};
 use crate::mesos::output::{self, Format, counted, note, say};
@@ -358,7 +360,6 @@ pub async fn reactivate(
         for (index, agent) in agents.iter().enumerate() {
             match agent.state.as_str() {
                 "active" => results.set(index, "already active")?,
-                "disconnected" => results.set(index, "disconnected, but not deactivated")?,
                 state => {
                     if state == DRAINING {
                         let limit = patience
@@ -369,7 +370,7 @@ pub async fn reactivate(
                             .map_err(|failure| results.about(index, &failure))?;
                     }
                     results
-                        .record(index, send_reactivation(cluster, agent))
+                        .record(index, reactivate_when_drained(cluster, agent, patience))
                         .await?;
                 }
             }
