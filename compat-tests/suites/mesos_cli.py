@@ -59,12 +59,12 @@ def test_agents_and_tasks_are_listed(cluster, mesos, task):
 
 @pytest.mark.ours_only("tests the command line, not a target")
 @pytest.mark.parametrize("sent", [0, 20, 39, 45], ids=["nothing", "half_the_head", "the_head", "half_the_body"])
-def test_a_response_that_stalls_ends_the_command_at_its_time_limit(sent):
+def test_a_response_that_stalls_ends_the_command_at_its_time_limit(sent, tmp_path):
     response = b'HTTP/1.1 200 OK\r\nContent-Length: 12\r\n\r\n{"tasks":[]}'
     with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor() as pool:
         server.settimeout(40)
         command = [str(BIN_DIR / "mesos"), "task", "list", f"--master=127.0.0.1:{server.getsockname()[1]}", "--timeout=1s"]
-        running = pool.submit(run_with_deadline, command, 40, text=True, env=plain_environment())
+        running = pool.submit(run_with_deadline, command, 40, text=True, env=plain_environment() | {"HOME": str(tmp_path)})
         with server.accept()[0] as client:
             client.recv(4096)
             client.sendall(response[:sent])

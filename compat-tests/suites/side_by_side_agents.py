@@ -132,7 +132,7 @@ ALL_CONTAINERS = {"type": "GET_CONTAINERS", "get_containers": {"show_nested": Tr
 
 
 def container_count(side):
-    return len(side.call(ALL_CONTAINERS)["body"]["get_containers"].get("containers", []))
+    return len(side.call(ALL_CONTAINERS, timeout=20)["body"]["get_containers"].get("containers", []))
 
 
 def compare_call(both, type, call):
