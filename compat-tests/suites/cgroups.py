@@ -155,7 +155,8 @@ def test_nothing_gets_away_from_its_container(cluster, v1):
 def test_a_task_that_uses_up_its_memory_ends_with_upstreams_words(cluster, v1):
     scheduler = start(v1)
     offers = scheduler.offers()
-    scheduler.launch(offers, [command_task("t", offers[0], "head -c 500000000 /dev/zero | tail", mem=32)])
+    # The shell outlives the OOM kill: in 1.11.0, an executor's update can overtake the kernel's notification.
+    scheduler.launch(offers, [command_task("t", offers[0], "head -c 500000000 /dev/zero | tail; sleep 1000", mem=32)])
     status = scheduler.update_to("t", "TASK_FAILED")
     assert (status["reason"], status["source"]) == ("REASON_CONTAINER_LIMITATION_MEMORY", "SOURCE_AGENT"), status
     assert status["message"].startswith("Memory limit exceeded: Requested: 64MB Maximum Used: 64MB\n\nMEMORY STATISTICS: \n" + ("anon " if V2 else "cache ")), status

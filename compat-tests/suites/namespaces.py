@@ -151,7 +151,8 @@ def test_tasks_of_a_group_have_their_own_cgroups_if_they_want(cluster, v1, golde
 
 def test_a_task_of_a_group_runs_out_of_its_own_memory(cluster, v1):
     own = {"type": "MESOS", "linux_info": {"share_cgroups": False}}
-    hungry = {"command": "sleep 0.2; head -c 500000000 /dev/zero | tail", "container": own, "mem": 32}
+    # The shell outlives the OOM kill: in 1.11.0, its exit can overtake the kernel's notification.
+    hungry = {"command": "sleep 0.2; head -c 500000000 /dev/zero | tail; sleep 1000", "container": own, "mem": 32}
     scheduler = launch(dev(v1).subscribe(), task("hungry", **hungry))
     status = scheduler.update_to("hungry", "TASK_FAILED")
     assert status["reason"] == "REASON_CONTAINER_LIMITATION_MEMORY", status
