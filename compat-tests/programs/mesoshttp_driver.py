@@ -70,8 +70,9 @@ for line in iter(sys.stdin.readline, ""):
     if "launch" in command:
         waiting.append(command["launch"])
     else:
+        # During a subscription, get_driver() would cache a driver with the old address and stream ID for all later calls.
         try:
-            tell("called", call=command["call"], result=getattr(client.get_driver(), command["call"])(*command["arguments"]))
+            tell("called", call=command["call"], result=getattr(client.driver, command["call"])(*command["arguments"]))
         except Exception as e:  # the package has no driver for a moment while it subscribes again
             tell("error", message=f"{command['call']}: {e!r}")
 os._exit(0)

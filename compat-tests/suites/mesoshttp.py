@@ -61,3 +61,21 @@ def test_an_executor_gets_messages_and_is_shut_down_and_a_killed_scheduler_comes
     assert second.wait("failure")["message"]["executor_id"]["value"] == "custom"
     second.call("tearDown")
     eventually(lambda: not active(cluster, second.framework_id), what="torn down")
+
+
+def test_calls_during_a_master_restart_do_not_affect_later_calls(own_master):
+    master = own_master()
+    scheduler = MesosHttp(f"http://{master.address}", "busy")
+    try:
+        since = scheduler.mark()
+        master.kill()
+        master.start()
+
+        def subscribed_again():
+            scheduler.tell(call="reconcile", arguments=[[{"task_id": {"value": "unknown"}}]])
+            return scheduler.of("subscribed", since)
+        eventually(subscribed_again, 60, interval=0.002)
+        scheduler.tell(call="reconcile", arguments=[[{"task_id": {"value": "later"}}]])
+        scheduler.update("later", "TASK_UNKNOWN", seconds=60)
+    finally:
+        scheduler.close()
