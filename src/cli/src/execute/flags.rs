@@ -69,7 +69,8 @@ stout::flags! {
         networks: Option<String>, Implemented;
         /// The framework's principal.
         principal: Option<String>, Implemented;
-        /// Secret for --principal.
+        /// Secret for --principal, or `file:///path/to/file`, which keeps the
+        /// secret out of the process list.
         secret: Option<String>, Implemented;
         /// Volumes of the container, as a JSON array of `Volume` or
         /// `file:///path/to/file`.
