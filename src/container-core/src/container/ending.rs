@@ -1,0 +1,135 @@
+//! From the cause of a container's end to its removal: descendants, processes, cleanup, reports.
+
+use super::{Cause, Container, Output, Reported, State};
+use crate::protocol::{Effect, LaunchFailure, Owner, Termination};
+use crate::step::{Runtime, Step};
+
+#[derive(Debug, Default)]
+pub(super) struct Ending {
+    pub cause: Option<Cause>,
+    pub termination: Termination,
+    /// Somebody asked for the end, even if that was not its first cause.
+    is_requested: bool,
+    /// A restarted agent would end the container too.
+    pub is_durable: bool,
+    /// The grace period is over.
+    pub is_overdue: bool,
+    was_killed_early: bool,
+    pub skips_cleanup: bool,
+}
+
+impl Container {
+    /// Begins the end, unless it has begun.
+    pub(crate) fn end(&mut self, cause: Cause, out: &mut Output) {
+        self.ending.is_requested |= cause == Cause::Destroyed;
+        if self.ending.cause.is_some() {
+            return;
+        }
+        self.ending.cause = Some(cause);
+        self.ending.is_durable = matches!(
+            cause,
+            Cause::Exited | Cause::FoundExited | Cause::NeverForked
+        );
+        out.effects.push(Effect::StartGracePeriod(self.key.clone()));
+        self.state = match self.state {
+            State::Launching(step) => {
+                out.effects.push(Effect::Cancel(self.key.clone()));
+                State::Cancelling(step)
+            }
+            _ => State::Stopping,
+        };
+    }
+
+    pub(crate) fn limited(&mut self, termination: Termination, out: &mut Output) {
+        if self.cause().is_none() {
+            self.ending.termination = termination;
+            self.end(Cause::Limited, out);
+        }
+    }
+
+    pub(crate) fn killed(&mut self, found: Termination, out: &mut Output) {
+        if self.cause() == Some(Cause::Limited) {
+            self.ending.termination.status = found.status;
+        } else {
+            self.ending.termination = found;
+        }
+        if self.runtime == Runtime::Docker && self.launch_error.is_some() {
+            self.ending
+                .termination
+                .message
+                .clone_from(&self.launch_error);
+        }
+        self.step_done(Step::Kill, Ok(()), out);
+    }
+
+    pub(crate) fn grace_period_over(&mut self) {
+        self.ending.is_overdue = true;
+    }
+
+    /// `must_wait`: it has descendants, or its ID is held.
+    pub(super) fn advance_ending(&mut self, must_wait: bool, out: &mut Output) {
+        match self.state {
+            // The record comes first, because an agent that dies during the kill can leave the processes frozen.
+            State::Stopping
+                if must_wait || self.is_in(Step::RecordKill) || self.is_in(Step::KillEarly) =>
+            {
+                self.kill_early_if_overdue(out);
+            }
+            State::Stopping => {
+                self.state = State::Killing;
+                self.run(Step::Kill, out);
+            }
+            State::Killed if self.steps.is_empty() && self.ending.skips_cleanup => {
+                self.state = State::Gone
+            }
+            State::Killed if self.steps.is_empty() => {
+                self.state = State::CleaningUp;
+                self.run(Step::CleanUp, out);
+            }
+            _ => {}
+        }
+        if self.state == State::Gone {
+            let error = self
+                .launch_error
+                .take()
+                .unwrap_or_else(|| self.destroyed_during(Step::Provision));
+            self.report_end(LaunchFailure::Failed(error), out);
+            out.effects.push(Effect::Forget(self.key.clone()));
+        } else if self.reported == Reported::Nothing
+            && self.ending.is_requested
+            && self.ending.is_overdue
+            && !self.may_run()
+        {
+            // A blocked call cannot be interrupted safely. The command never starts, so the task can end now.
+            self.report_end(LaunchFailure::Abandoned(self.launch_error.clone()), out);
+        }
+    }
+
+    fn kill_early_if_overdue(&mut self, out: &mut Output) {
+        if self.ending.is_overdue && self.may_run() && !self.ending.was_killed_early {
+            self.ending.was_killed_early = true;
+            self.run(Step::KillEarly, out);
+        }
+    }
+
+    /// `failure` applies if the launch has not been answered.
+    fn report_end(&mut self, failure: LaunchFailure, out: &mut Output) {
+        let agent_expects_exit = match std::mem::replace(&mut self.reported, Reported::End) {
+            Reported::End => return,
+            Reported::Launch => true,
+            Reported::Nothing => {
+                out.effects
+                    .push(Effect::Launched(self.key.clone(), self.owner, Err(failure)));
+                self.ending.is_requested
+            }
+        };
+        let termination = Box::new(self.ending.termination.clone());
+        out.effects
+            .push(Effect::Ended(self.key.clone(), termination.clone()));
+        if self.owner == Owner::Agent && agent_expects_exit {
+            let termination = (self.cause() != Some(Cause::NeverForked)).then_some(termination);
+            out.effects
+                .push(Effect::ExecutorExited(self.key.id.clone(), termination));
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! Resource updates run one at a time. An older update that ran last would take back a GPU that the master has already
+//! offered, or revoke one that a new task needs.
+
+use super::{Cause, Container, Output, State};
+use crate::protocol::{Effect, Reply, Ticket};
+use crate::step::Step;
+
+#[derive(Debug, Default)]
+pub(super) struct Updates {
+    /// Answered by the current step.
+    running: Vec<Ticket>,
+    /// Answered by the next step.
+    queued: Vec<Ticket>,
+}
+
+impl Container {
+    pub(crate) fn update(&mut self, ticket: Ticket) {
+        self.updates.queued.push(ticket);
+    }
+
+    /// The failure of an update does not matter to a container that is ending.
+    pub(super) fn update_done(&mut self, result: Result<(), String>, out: &mut Output) {
+        let error = result.err().filter(|_| self.cause().is_none());
+        let reply = error.map_or(Reply::Done, Reply::Failed);
+        out.effects.extend(
+            self.updates
+                .running
+                .drain(..)
+                .map(|ticket| Effect::Reply(ticket, reply.clone())),
+        );
+    }
+
+    /// A task's terminal status waits for the answer, so that its resources are free when the master offers them.
+    /// An ending container therefore still applies updates, or answers them after its cleanup.
+    pub(super) fn advance_updates(&mut self, out: &mut Output) {
+        let ended_before_recovery = matches!(
+            self.cause(),
+            Some(Cause::FoundExited | Cause::NeverForked | Cause::Orphaned)
+        );
+        if ended_before_recovery || self.ending.is_overdue || self.state == State::Gone {
+            let all = self
+                .updates
+                .running
+                .drain(..)
+                .chain(self.updates.queued.drain(..));
+            out.effects
+                .extend(all.map(|ticket| Effect::Reply(ticket, Reply::Done)));
+        } else if !self.updates.queued.is_empty()
+            && !self.is_in(Step::Update)
+            && self.state != State::CleaningUp
+        {
+            self.updates.running = std::mem::take(&mut self.updates.queued);
+            self.run(Step::Update, out);
+        }
+    }
+}
