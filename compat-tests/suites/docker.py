@@ -18,9 +18,10 @@ from harness.dockerd import IMAGE, docker
 from harness.golden import steady
 from harness.tasks import command_task, custom_task
 from harness.v1_scheduler import V1Scheduler, capabilities
+from harness.v1_tasks import group
 from harness.waiting import eventually
 from suites.running_tasks import essence, follow, sandbox_has
-from suites.takeover import node  # noqa: F401
+from suites.takeover import ORDERS, node  # noqa: F401
 
 ANY_MASTER = True
 NAME_SERVERS = {"docker": [{"network_mode": "BRIDGE", "dns": {"nameservers": ["192.0.2.1"], "search": ["example.com"], "options": ["timeout:3"]}}]}
@@ -441,19 +442,47 @@ def test_containers_outlive_their_agent_and_those_that_nobody_knows_end(cluster,
 
 
 @pytest.mark.ours_only("both builds take part")
-def test_agents_of_both_builds_take_over_the_containers_of_each_other(node):
-    place = node("upstream", launcher="posix", isolation="posix/cpu,posix/mem", **AGENT_FLAGS)
-    offer = place.offer()
-    place.scheduler.launch([offer], [command_task("t", offer, "trap 'exit 0' TERM; while true; do sleep 0.1; done", container=container(),
-                                                  kill_policy=LONG_GRACE)])
-    place.scheduler.update_to("t", "TASK_RUNNING")
-    [name] = docker("ps", "--filter", "name=mesos-", "--format", "{{.Names}}").split()
-    for build in ("ours", "upstream", "ours"):
-        place.replace(build)
-        [found] = eventually(lambda: http.get_json(place.agent_address, "/containers"), 20, "the container is known")
-        assert f"mesos-{found['container_id']}" == name and found["statistics"]["mem_rss_bytes"]
-    place.scheduler.kill("t", place.id)
-    assert place.scheduler.update_to("t", "TASK_KILLED")["message"] == "Container exited with status 0"
+@pytest.mark.parametrize("first, second", ORDERS)
+def test_agents_of_both_builds_take_over_the_containers_of_each_other(node, first, second):
+    """Each build starts a Docker task and a pod, which the other build recovers and kills."""
+    # Executors take their retry interval from the timeout of the agent that starts them.
+    place = node(first, launcher="posix", isolation="posix/cpu,posix/mem", executor_reregistration_timeout="200ms", **AGENT_FLAGS)
+    scheduler, command = place.scheduler, "trap 'exit 0' TERM; while true; do sleep 0.1; done"
+
+    def start_tasks(build):
+        offer = place.offer()
+        task = command_task(f"{build}-docker", offer, command, container=container(), kill_policy=LONG_GRACE)
+        pod = group(scheduler, offer, task_group={"tasks": [command_task(f"{build}-pod", offer, command, kill_policy=LONG_GRACE)]})
+        pod["executor"]["executor_id"] = {"value": f"{build}-pod"}
+        scheduler.accept([offer], [{"type": "LAUNCH", "launch": {"task_infos": [task]}}, {"type": "LAUNCH_GROUP", "launch_group": pod}],
+                         filters={"refuse_seconds": 0.0})
+        for kind in ("docker", "pod"):
+            place.wait_acknowledged(scheduler.update_to(f"{build}-{kind}", "TASK_RUNNING"))
+
+    def running():
+        found = {one["container_id"] for one in http.get_json(place.agent_address, "/containers") if one["statistics"]["mem_rss_bytes"]}
+        return found, {name for name in dockerd.names("--filter", "status=running") if name.removeprefix("mesos-") in found}
+
+    def swap(build, seconds, pairs):
+        before = running()
+        assert tuple(map(len, before)) == (2 * pairs, pairs)
+        place.replace(build, executor_reregistration_timeout=f"{seconds}secs")
+        assert running() == before
+
+    def kill_tasks(build):
+        for kind, subject in (("docker", "Container"), ("pod", "Command")):
+            scheduler.kill(f"{build}-{kind}", place.id)
+            assert scheduler.update_to(f"{build}-{kind}", "TASK_KILLED")["message"] == f"{subject} exited with status 0"
+        eventually(lambda: not [one for framework in place.agent.state()["frameworks"] for one in framework["executors"] if one["id"].startswith(build)],
+                   60, "their executors have ended")
+
+    start_tasks(first)
+    swap(second, seconds=2, pairs=1)
+    start_tasks(second)
+    swap(first, seconds=4, pairs=2)
+    kill_tasks(second)
+    swap(second, seconds=2, pairs=1)
+    kill_tasks(first)
 
 
 def test_a_task_outlives_its_docker_client(cluster, v1, our_executors):

@@ -12,7 +12,7 @@ import subprocess
 import pytest
 
 from harness import cluster as clusters
-from harness import http, messages, old_kernel
+from harness import http, messages
 from harness.resource_provider import ResourceProvider
 from harness.tasks import command_task, custom_task
 from harness.v1_scheduler import V1Scheduler, capabilities
@@ -49,8 +49,7 @@ class ReleasedAgent(FollowingAgent):
 
 
 BUILDS = dict(AGENTS, released=ReleasedAgent, **({"upstream": InstalledAgent} if clusters.INSTALLED.exists() else {}))
-# Earlier releases start no task on Linux 3.10.
-if RELEASED.exists() and not old_kernel.EVERYWHERE:
+if RELEASED.exists():
     ORDERS.append(("released", "ours"))
 
 
