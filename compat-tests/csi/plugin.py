@@ -5,7 +5,7 @@
 
 It listens at CSI_ENDPOINT, and writes the names of all calls but probes to WORK_DIR/calls. While there is WORK_DIR/hold, no volume is made.
 While there is WORK_DIR/starting it is not ready, with WORK_DIR/paged it lists one volume a page, and WORK_DIR/METHOD.once holds the status
-that the next such call fails with.
+that the next such call fails with. Calls for a volume hang while WORK_DIR/ID.hangs exists, and fail while WORK_DIR/ID.fails does.
 """
 import json
 import os
@@ -153,6 +153,11 @@ def handler(method, request_class, response_class):
         if method != "Probe":
             with open(WORK / "calls", "a") as calls:
                 calls.write(f"{method}\n")
+        if (volume := getattr(request, "volume_id", "")) and os.path.exists(VOLUMES / volume):
+            while (WORK / f"{volume}.hangs").exists():
+                time.sleep(0.01)
+            if (WORK / f"{volume}.fails").exists():
+                context.abort(grpc.StatusCode.FAILED_PRECONDITION, "another node has the volume")
         if (once := WORK / f"{method}.once").exists():
             status = once.read_text()
             once.unlink()

@@ -11,6 +11,8 @@ import pytest
 from harness import http
 from harness.batch import Json
 from harness.linux_agent import LinuxAgent, linux_agent, mounts_below, secret
+from harness.long import long
+from harness.reboot import powered_off
 from harness.waiting import eventually
 from suites.cgroups import why_not
 from suites.csi_volumes import volume
@@ -154,6 +156,34 @@ def test_on_a_full_disk_a_launch_fails_and_a_volume_is_still_unmounted(site: Lin
         site.until_idle()
         assert not mounts_below(directory / "mounts")
     site.run("true", using(ODD))
+
+
+def test_an_unreadable_checkpoint_affects_only_its_volume(site: LinuxAgent) -> None:
+    state = site.agent.work_dir / PLUGIN / "volumes/a/volume.state"
+    state.mkdir(parents=True)
+    site.restart()
+    site.run("true", using(ODD))
+    assert "Failed to read volume state" in site.refusal(using())
+    state.rmdir()
+    site.run("true", using())
+
+
+@pytest.mark.parametrize("answer", [pytest.param("succeeds", marks=long), "fails", "hangs"])
+def test_after_a_reboot_the_volume_of_a_lost_task_is_not_mounted_and_stops_no_other(tmp_path: pathlib.Path, answer: str) -> None:
+    (tmp_path / "configs").mkdir()
+    (tmp_path / "configs/a.json").write_text(json.dumps(config(tmp_path, volumes=[("moved", 1), ("other", 1)])["storage"]["plugin"]))
+    with linux_agent({"TMPDIR": str(tmp_path)}, isolation="filesystem/linux,volume/csi", csi_plugin_config_dir=tmp_path / "configs") as site:
+        holder(site, using("moved"))
+        with powered_off(site.agent):
+            (tmp_path / f"moved.{answer}").touch()
+            (tmp_path / "calls").write_text("")
+        eventually(lambda: "NodeUnpublishVolume" in (tmp_path / "calls").read_text(), 30, "the plugin is told")
+        site.run("touch data/file", using("other"))
+        assert (tmp_path / "volumes/other/data/file").exists()
+        (tmp_path / "moved.hangs").unlink(missing_ok=True)
+        eventually(lambda: not list(site.agent.work_dir.glob(f"{PLUGIN}/volumes/*")), 30, "both volumes are forgotten")
+        calls = (tmp_path / "calls").read_text()
+        assert (calls.count("NodeStageVolume"), calls.count("NodeUnstageVolume")) == (1, 2)
 
 
 def disks(site: LinuxAgent) -> list[str]:

@@ -240,9 +240,7 @@ def restricted(request, opened):
     if how == "reboot":
         shutil.rmtree(machine.path(boxes.AGENT / "run"))
     try:
-        site = returned(machine, about, access.start_agent)
-        site.rebooted = how == "reboot"
-        yield site
+        yield returned(machine, about, access.start_agent)
     finally:
         machine.kill()
         boxes.remove_groups(access.ROOT)
@@ -271,9 +269,8 @@ def test_a_persistent_volume_keeps_its_group_and_a_sandbox_volume_loses_it(restr
 def test_a_volume_and_an_image_that_needed_secrets_serve_new_tasks_that_have_them(restricted):
     here = restricted.machine.path(boxes.AGENT)
     eventually(lambda: not list(here.glob("work/csi/org.apache.mesos.volumes/plugin/volumes/*")), 30, "the volume is unpublished")
-    # After a reboot nothing is mounted, and the agent does not mount the volume again without the value of its secret.
     calls = [call for call in (here / "volumes/calls").read_text().split() if call.endswith("Volume")]
-    assert calls == ["NodeStageVolume", "NodePublishVolume"] + ([] if restricted.rebooted else ["NodeUnpublishVolume", "NodeUnstageVolume"])
+    assert calls == ["NodeStageVolume", "NodePublishVolume", "NodeUnpublishVolume", "NodeUnstageVolume"]
     commands = {"private": 'test "$S" = hunter2', "csi": "test $(cat data/file) = kept", "without-secret": "true"}
     ends = run_new(restricted, lambda offer: [access.task(f"new-{kind}", offer, text, kind) for kind, text in commands.items()])
     assert [end["state"] for end in ends.values()] == ["TASK_FINISHED", "TASK_FINISHED", "TASK_FAILED"], ends

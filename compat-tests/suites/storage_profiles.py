@@ -5,6 +5,8 @@ import subprocess
 
 import pytest
 
+from harness import http
+from harness.reboot import powered_off
 from harness.tasks import command_task
 from harness.v1_tasks import NO_FILTER
 from harness.waiting import eventually
@@ -143,3 +145,53 @@ def test_a_disk_that_is_being_made_when_the_agent_dies_is_made_once(node, tmp_pa
     assert status["state"] == "OPERATION_FINISHED"
     assert len(list((tmp_path / "volumes").iterdir())) == 1
     eventually(lambda: sizes(node) == [64, 136], 10, "nothing is lost")
+
+
+def test_a_disk_that_cannot_be_mounted_after_a_reboot_stops_no_other_and_is_not_taken_for_empty(node, tmp_path):
+    def volume(offers, id):
+        disk = next(disk for offer in offers for disk in disks(offer["resources"]) if disk["disk"]["source"].get("id") == id)
+        return dict(disk, disk=dict(disk["disk"], persistence={"id": id, "principal": "p"}, volume={"container_path": id, "mode": "RW"}))
+
+    def offers_with_both():
+        offers = standing(node, "MOUNT")
+        if all(id in json.dumps(offers) for id in (moved, other)):
+            return offers
+        node.scheduler.decline(offers, **NO_FILTER)
+
+    def run(name, command, ids, before):
+        offers = eventually(offers_with_both, 30, "both disks are offered")
+        task = command_task(name, offers[0], {"value": command})
+        task["resources"] += [volume(offers, id) for id in ids]
+        node.scheduler.accept(offers, [before(offers), {"type": "LAUNCH", "launch": {"task_infos": [task]}}], filters=NO_FILTER)
+        status = next(s for s in node.scheduler.acknowledged(name) if s["state"] not in ("TASK_STARTING", "TASK_RUNNING"))
+        if status.get("reason") == "REASON_INVALID_OFFERS":
+            return run(f"{name}+", command, ids, before)
+        assert status["state"] == "TASK_FINISHED", status
+
+    def destroy(id):
+        return lambda offers: {"type": "DESTROY", "id": {"value": id}, "destroy": {"volumes": [volume(offers, moved)]}}
+
+    def outcome(id):
+        statuses = (event["update_operation_status"]["status"] for event in node.scheduler.of_type("UPDATE_OPERATION_STATUS"))
+        return next((s["state"] for s in statuses if s["operation_id"]["value"] == id and "uuid" in s), None)
+
+    for id, before in (("first", [200]), ("second", [64, 136])):
+        eventually(lambda: sizes(node) == before, 20, "there is room for the profile")
+        perform(node, "RAW", lambda offers: [dict(make(offers)[0], id={"value": id})], "UPDATE_OPERATION_STATUS")
+        assert eventually(lambda: outcome(id), 30) == "OPERATION_FINISHED"
+    moved, other = (path.name for path in (tmp_path / "volumes").iterdir())
+    run("writes", f"touch {moved}/file {other}/file", (moved, other),
+        lambda offers: {"type": "CREATE", "create": {"volumes": [volume(offers, moved), volume(offers, other)]}})
+    with powered_off(node.agent):
+        (tmp_path / f"{moved}.hangs").touch()
+        (tmp_path / "calls").write_text("")
+    eventually(lambda: "NodePublishVolume" in (tmp_path / "calls").read_text(), 30, "the other disk is mounted without a task")
+    eventually(lambda: sizes(node) == [64, 64, 72], 30, "the provider is back")
+    run("reads", f"test -e {other}/file", [other], destroy("refused"))
+    (tmp_path / f"{moved}.hangs").rename(tmp_path / f"{moved}.fails")
+    assert eventually(lambda: outcome("refused"), 30) == "OPERATION_FAILED"
+    (tmp_path / f"{moved}.fails").unlink()
+    eventually(lambda: f'"persistence": {{"id": "{moved}"' in json.dumps(http.get_json(node.agent.master, "/slaves")), 30, "the master has the volume again")
+    run("reads-again", f"test -e {other}/file", [other], destroy("done"))
+    assert eventually(lambda: outcome("done"), 30) == "OPERATION_FINISHED"
+    assert not (tmp_path / "volumes" / moved / "data/file").exists()

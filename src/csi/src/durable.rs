@@ -22,7 +22,7 @@ pub async fn write(path: &Path, message: &impl Message) -> io::Result<()> {
         checkpoint::write_synced(&path, &content)?;
         path.parent().map_or(Ok(()), checkpoint::sync_name)
     };
-    tokio::task::spawn_blocking(write).await?
+    crate::blocking::run(write).await
 }
 
 /// As [`write()`], for what has happened and must not be lost: waits until the disk takes it.
@@ -41,7 +41,7 @@ pub async fn write_when_possible(path: &Path, message: &impl Message) {
     tracing::info!("Checkpointed '{}' after all", path.display());
 }
 
-/// `None` if there is no checkpoint; an error if its copy is of no use either.
+/// `None` if there is no checkpoint; an error if its copy is of no use either. Blocks.
 pub fn read<M: Message + Name + Default>(path: &Path) -> Result<Option<M>, ReadError> {
     checkpoint::read_sound(path).or_else(|error| {
         let Ok(Some(copy)) = checkpoint::read_sound(&copy_of(path)) else {

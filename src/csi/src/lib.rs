@@ -10,6 +10,7 @@
 //!
 //! Upstream: src/csi, src/slave/container_daemon.cpp.
 
+mod blocking;
 mod counts;
 pub mod durable;
 mod grpc;

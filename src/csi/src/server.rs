@@ -12,7 +12,7 @@ use proto::mesos::{CsiPluginInfo, Volume, volume};
 use tokio::runtime::Handle;
 use tokio::sync::{OnceCell, watch};
 
-use crate::{Counts, Services, Site, Volumes, paths};
+use crate::{Counts, Services, Site, Volumes, blocking, paths};
 
 /// The ids of the plugins' containers begin with this.
 const PREFIX: &str = "mesos-internal-csi-";
@@ -48,15 +48,22 @@ impl Server {
         Ok(Self { directory: directory.into(), runtime: Handle::current(), site, plugins: Mutex::default() })
     }
 
-    /// Starts all plugins that are configured now.
-    pub async fn start(&self, site: Site) {
+    /// Starts all plugins that are configured now, each independently.
+    pub async fn start(self: Arc<Self>, site: Site) {
         self.site.send_replace(Some(site));
-        for info in configurations(&self.directory) {
-            match self.plugin(&info.r#type).await {
-                Ok(_) => tracing::info!("Initialized the CSI plugin '{}'", info.r#type),
-                Err(error) => tracing::error!("Failed to initialize the CSI plugin '{}': {error}", info.r#type),
-            }
+        for info in self.configurations().await {
+            let this = Arc::clone(&self);
+            tokio::spawn(async move {
+                match this.plugin(&info.r#type).await {
+                    Ok(_) => tracing::info!("Initialized the CSI plugin '{}'", info.r#type),
+                    Err(error) => tracing::error!("Failed to initialize the CSI plugin '{}': {error}", info.r#type),
+                }
+            });
         }
+    }
+
+    async fn configurations(&self) -> Vec<CsiPluginInfo> {
+        blocking::with(&self.directory, |directory| configurations(&directory)).await
     }
 
     /// What metrics tell of all plugins.
@@ -69,19 +76,19 @@ impl Server {
     /// A plugin by its type. One that was not there, or failed, is looked for again.
     async fn plugin(&self, name: &str) -> Result<Volumes, String> {
         let failed = |error: String| format!("Failed to initialize CSI plugin '{name}': {error}");
-        let configuration = || {
-            let info = configurations(&self.directory).into_iter().find(|info| info.r#type == name);
+        let configuration = || async {
+            let info = self.configurations().await.into_iter().find(|info| info.r#type == name);
             info.ok_or_else(|| format!("No valid CSI plugin configurations found in '{}'", self.directory.display()))
         };
         // Tasks choose the name: only configured ones are remembered.
         if !self.plugins.lock().unwrap_or_else(PoisonError::into_inner).contains_key(name) {
-            configuration().map_err(failed)?;
+            configuration().await.map_err(failed)?;
         }
         let place = self.plugins.lock().unwrap_or_else(PoisonError::into_inner).entry(name.to_owned()).or_default().clone();
         let start = || async {
             let site = self.site.subscribe().wait_for(Option::is_some).await.map(|site| site.clone());
             let site = site.ok().flatten().ok_or("the agent is ending")?;
-            let info = configuration()?;
+            let info = configuration().await?;
             let services = Services::start(&site, &info, PREFIX, &place.counts).await.map_err(|error| error.to_string())?;
             Volumes::recover(services, &paths::root(&site.work_dir), &info).await.map_err(|error| error.to_string())
         };
@@ -129,14 +136,14 @@ impl PluginVolumes for Server {
         state.set_state(State::NodeReady);
         self.runtime.block_on(async {
             let volumes = self.plugin(plugin).await?;
-            volumes.publish_given(&there.volume_id, state).await.map_err(|error| format!("Failed to publish a volume of CSI plugin '{plugin}': {error}"))?;
-            Ok(paths::target(volumes.mounts(), &there.volume_id))
+            volumes.publish_given(&there.volume_id, state).await.map_err(|error| format!("Failed to publish a volume of CSI plugin '{plugin}': {error}"))
         })
     }
 
     fn unpublish(&self, plugin: &str, volume: &str) -> Result<(), String> {
         let started = self.plugins.lock().unwrap_or_else(PoisonError::into_inner).contains_key(plugin);
-        let ever_ran = self.site.borrow().as_ref().is_none_or(|site| paths::root(&site.work_dir).join(plugin).exists());
+        let root = self.site.borrow().as_ref().map(|site| paths::root(&site.work_dir));
+        let ever_ran = root.is_none_or(|root| root.join(plugin).exists());
         if !started && !ever_ran {
             return Ok(());
         }

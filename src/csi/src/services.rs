@@ -16,7 +16,7 @@ use resources::upgrade_resources;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::{Counts, Plugin, Status, paths};
+use crate::{Counts, Plugin, Status, blocking, paths};
 
 /// How long a plugin may take to listen.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -105,20 +105,12 @@ impl Services {
     pub async fn start(site: &Site, info: &CsiPluginInfo, prefix: &str, counts: &Arc<Counts>) -> Result<Self, ServiceError> {
         let directory = paths::plugin(&paths::root(&site.work_dir), info);
         let wanted: Vec<_> = info.containers.iter().map(|container| (container_id(info, prefix, container), container)).collect();
-        for entry in std::fs::read_dir(paths::containers(&directory)).into_iter().flatten().flatten() {
-            let id = ContainerId::parse(&entry.file_name().to_string_lossy());
-            let path = entry.path().join("container.info");
-            let mut known = checkpoint::read_sound::<CsiPluginContainerInfo>(&path).unwrap_or_else(|error| {
-                checkpoint::report_damage(&path, &error, "the plugin's container is restarted");
-                None
-            });
-            // Apache Mesos writes resources as agents before 1.4 knew them.
-            known.iter_mut().for_each(|info| upgrade_resources(&mut info.resources));
+        for (id, path, known) in blocking::with(&directory, |plugin| recorded_containers(&plugin)).await {
             let runs = site.containerizer.status(&id.to_string()).is_some_and(|status| status.executor_pid.is_some());
             if !runs || !wanted.iter().any(|(wanted, info)| *wanted == id && known.as_ref() == Some(*info)) {
                 tracing::info!("Cleaning up plugin container '{id}', which {}", if runs { "runs otherwise" } else { "has ended" });
                 end(&site.containerizer, &id).await.map_err(ServiceError::Container)?;
-                clean_up(&entry.path()).map_err(|error| ServiceError::Container(stout::strerror(&error)))?;
+                blocking::run(move || clean_up(&path)).await.map_err(|error| ServiceError::Container(stout::strerror(&error)))?;
             }
         }
         let running = wanted.into_iter().map(|(id, container)| {
@@ -147,6 +139,21 @@ impl Services {
         let answer = answering.wait_for(Option::is_some).await.map(|answer| answer.clone());
         answer.ok().flatten().unwrap_or_else(|| Err(ServiceError::Container("its container is no longer supervised".to_owned())))
     }
+}
+
+/// The ID, directory and configuration of each container that a plugin had. Blocks.
+fn recorded_containers(plugin: &Path) -> Vec<(ContainerId, PathBuf, Option<CsiPluginContainerInfo>)> {
+    let read = |entry: std::fs::DirEntry| {
+        let path = entry.path().join("container.info");
+        let mut known = checkpoint::read_sound::<CsiPluginContainerInfo>(&path).unwrap_or_else(|error| {
+            checkpoint::report_damage(&path, &error, "the plugin's container is restarted");
+            None
+        });
+        // Apache Mesos writes resources as agents before 1.4 knew them.
+        known.iter_mut().for_each(|info| upgrade_resources(&mut info.resources));
+        (ContainerId::parse(&entry.file_name().to_string_lossy()), entry.path(), known)
+    };
+    std::fs::read_dir(paths::containers(plugin)).into_iter().flatten().flatten().map(read).collect()
 }
 
 /// A service that somebody else runs.
@@ -182,6 +189,7 @@ fn clean_up(container: &Path) -> std::io::Result<()> {
 }
 
 /// Keeps one container running.
+#[derive(Clone)]
 struct Keeper {
     site: Site,
     plugin: PathBuf,
@@ -204,8 +212,8 @@ impl Keeper {
         }
     }
 
-    /// Until the container has ended.
-    async fn run(&self, tell: &watch::Sender<Answering>) -> Result<(), ServiceError> {
+    /// Creates the container's files, and returns its socket and configuration. Blocks.
+    fn prepare(&self) -> Result<(PathBuf, ContainerConfig), ServiceError> {
         let failed = |what: &str, error: std::io::Error| ServiceError::Container(format!("Failed to {what}: {}", stout::strerror(&error)));
         let directory = paths::containers(&self.plugin).join(self.id.to_string());
         let path = directory.join("container.info");
@@ -217,6 +225,12 @@ impl Keeper {
         let mounts = paths::mounts(&self.plugin);
         std::fs::create_dir_all(&mounts).map_err(|error| failed("make the directory for mounts", error))?;
         let config = self.config(&socket, &mounts)?;
+        Ok((socket, config))
+    }
+
+    /// Until the container has ended.
+    async fn run(&self, tell: &watch::Sender<Answering>) -> Result<(), ServiceError> {
+        let (socket, config) = blocking::with(self, |keeper| keeper.prepare()).await?;
         tracing::info!("Launching container '{}'", self.id);
         self.site.containerizer.launch_for_call(&self.id, config).await.map_err(ServiceError::Container)?;
         let ended = self.site.containerizer.wait(&self.id);
@@ -232,7 +246,7 @@ impl Keeper {
         tracing::info!("The CSI plugin container '{}' has ended", self.id);
         self.counts.container_ended();
         // It may never have listened.
-        drop(std::fs::remove_file(&socket));
+        drop(blocking::with(&socket, std::fs::remove_file).await);
         // One that ends at once must not keep the agent busy.
         tokio::time::sleep(Duration::from_millis(100)).await;
         Ok(())

@@ -3,25 +3,25 @@
 //! Upstream: src/csi/v1_volume_manager.cpp.
 
 mod calls;
+mod records;
 mod secrets;
 mod retry;
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
-use containerizer::checkpoint::{self, ReadError};
 use guards::Guard;
 use prost::Message;
 use proto::csi::v0;
 use proto::evolve::reinterpret;
 use proto::mesos::CsiPluginInfo;
 use proto::mesos::csi::state::{VolumeState, volume_state::State};
-use tokio::sync::Mutex as Turn;
+use tokio::task::JoinSet;
 
+use self::records::{Location, Record, Records};
 use crate::step::{self, Step};
-use crate::{Able, Parameters, Service, ServiceError, Services, Status, Volume, durable, paths};
+use crate::{Able, Parameters, Service, ServiceError, Services, Status, Volume, blocking, durable, paths};
 
 /// How a volume is used.
 pub use proto::mesos::volume::source::csi_volume::VolumeCapability as Capability;
@@ -60,78 +60,40 @@ struct Shared {
     services: Services,
     able: Able,
     node: String,
-    directory: PathBuf,
-    mounts: PathBuf,
+    records: Arc<Records>,
     /// The plugin wants to find the target path, and leaves it.
     keeps_target: bool,
-    boot: String,
-    /// One thing is done with a volume at a time.
-    known: Mutex<BTreeMap<String, Arc<Turn<VolumeState>>>>,
 }
 
 impl Volumes {
-    /// Asks the plugin what it can do, and brings the volumes back to where they were before a restart.
+    /// Asks the plugin what it can do. Mounts nothing, and waits for no volume.
     pub async fn recover(services: Services, root: &Path, info: &CsiPluginInfo) -> Result<Self> {
         let directory = paths::plugin(root, info);
-        let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id");
-        let boot = boot.map_err(|error| VolumeError::Other(format!("Failed to get boot ID: {}", stout::strerror(&error))))?;
         let (able, node) = abilities(&services, info).await?;
-        let shared = Shared {
-            services,
-            able,
-            node,
-            mounts: info.target_path_root.as_ref().map_or_else(|| paths::mounts(&directory), PathBuf::from),
-            keeps_target: info.target_path_exists(),
-            boot: boot.trim().to_owned(),
-            known: Mutex::default(),
-            directory,
-        };
-        let this = Self { shared: Arc::new(shared) };
-        for volume in paths::volumes(&this.shared.directory.join("volumes")) {
-            this.recover_volume(&volume).await?;
-        }
-        for volume in paths::volumes(&this.shared.mounts) {
-            if this.volume(&volume).is_none() {
-                this.forget_mounts(&volume);
+        let mounts = info.target_path_root.as_ref().map_or_else(|| paths::mounts(&directory), PathBuf::from);
+        let records = Records::open(directory, mounts).await?;
+        Ok(Self { shared: Arc::new(Shared { services, able, node, records, keeps_target: info.target_path_exists() }) })
+    }
+
+    /// Starts to publish a resource provider's volumes again, each independently, until the result is dropped. One that fails is
+    /// tried again when it is needed.
+    pub async fn republish(&self) -> JoinSet<()> {
+        let one = |volume: String| {
+            let this = self.clone();
+            async move {
+                let restored = async { this.restore(&mut *this.shared.records.lock(&volume).await?).await };
+                restored.await.unwrap_or_else(|error| tracing::error!("Failed to publish volume '{volume}' again: {error}"));
             }
+        };
+        self.shared.records.stored().await.into_iter().map(one).collect()
+    }
+
+    /// Publishes a provider's volume if it may hold data. A pre-provisioned one may have moved to another node.
+    async fn restore(&self, record: &mut Record) -> Result<()> {
+        match &mut record.state {
+            Some(state) if state.node_publish_required && !state.pre_provisioned => self.bring(&record.location, state, State::Published).await,
+            _ => Ok(()),
         }
-        Ok(this)
-    }
-
-    async fn recover_volume(&self, volume: &str) -> Result<()> {
-        let path = paths::state(&self.shared.directory, volume);
-        let give_up = |why: &dyn std::fmt::Display| {
-            checkpoint::report_damage(&path, why, "the volume stays as it is, and is unknown until the file is restored or a task names it");
-            Ok(())
-        };
-        let mut state: VolumeState = match durable::read(&path) {
-            Ok(Some(state)) => state,
-            Ok(None) => return Ok(()),
-            Err(error @ ReadError::Io(_)) => return other(format!("Failed to read volume state from '{}': {error}", path.display())),
-            Err(error) => return give_up(&error),
-        };
-        let on_this_boot = match state.state() {
-            State::Unknown => return give_up(&"its state is UNKNOWN"),
-            State::Created | State::NodeReady | State::ControllerPublish | State::ControllerUnpublish | State::NodeStage => false,
-            State::VolReady | State::Published | State::NodeUnstage | State::NodePublish | State::NodeUnpublish => true,
-        };
-        if on_this_boot && state.boot_id != self.shared.boot {
-            state.set_state(State::NodeReady);
-            state.boot_id.clear();
-        }
-        // Values of references are not stored: the next task that names the volume brings them.
-        let needed = state.node_publish_required && secrets::are_known(&state);
-        self.shared.known().insert(volume.to_owned(), Arc::new(Turn::new(state)));
-        if needed { self.publish(volume).await } else { Ok(()) }
-    }
-
-    /// Where volumes are mounted.
-    pub fn mounts(&self) -> &Path {
-        &self.shared.mounts
-    }
-
-    fn volume(&self, volume: &str) -> Option<Arc<Turn<VolumeState>>> {
-        self.shared.known().get(volume).cloned()
     }
 
     /// All volumes that the plugin has; none if it cannot tell.
@@ -172,8 +134,9 @@ impl Volumes {
         if !is_usable(&volume.id) {
             return other(format!("The plugin made a volume with the id '{}'", volume.id));
         }
-        if self.volume(&volume.id).is_none() {
-            self.take_on(&volume, capability, parameters).await;
+        let mut record = self.shared.records.lock(&volume.id).await?;
+        if record.state.is_none() {
+            Self::take_on(&mut record, &volume, capability, parameters).await;
         }
         Ok(volume)
     }
@@ -185,8 +148,8 @@ impl Volumes {
         capability: &Capability,
         parameters: &Parameters,
     ) -> Result<std::result::Result<(), String>> {
-        if let Some(known) = self.volume(&volume.id) {
-            let known = known.lock().await;
+        let mut record = self.shared.records.lock(&volume.id).await?;
+        if let Some(known) = &record.state {
             return Ok(if known.volume_capability.as_ref() != Some(capability) {
                 Err(format!("Unsupported volume capability for volume '{}'", volume.id))
             } else if known.parameters != *parameters {
@@ -198,12 +161,12 @@ impl Volumes {
         let plugin = self.shared.services.plugin(Service::Controller).await?;
         let valid = retry::while_pending("ValidateVolumeCapabilities", || async { Ok(plugin.validate(volume, capability, parameters).await?) }).await?;
         if valid.is_ok() {
-            self.take_on(volume, capability, parameters).await;
+            Self::take_on(&mut record, volume, capability, parameters).await;
         }
         Ok(valid)
     }
 
-    async fn take_on(&self, volume: &Volume, capability: &Capability, parameters: &Parameters) {
+    async fn take_on(record: &mut Record, volume: &Volume, capability: &Capability, parameters: &Parameters) {
         let mut state = VolumeState {
             volume_capability: Some(capability.clone()),
             parameters: parameters.clone(),
@@ -211,87 +174,87 @@ impl Volumes {
             ..VolumeState::default()
         };
         state.set_state(State::Created);
-        durable::write_when_possible(&paths::state(&self.shared.directory, &volume.id), &state).await;
-        self.shared.known().insert(volume.id.clone(), Arc::new(Turn::new(state)));
+        durable::write_when_possible(&record.location.checkpoint, &state).await;
+        record.state = Some(state);
     }
 
     /// Takes a volume away from this machine and deletes it, if the plugin can. Whether it did.
     pub async fn delete(&self, volume: &str) -> Result<bool> {
-        let known = self.volume(volume);
-        let mut turn = match &known {
-            Some(known) => Some(known.lock().await),
-            None => None,
-        };
-        if let Some(state) = turn.as_deref_mut() {
+        let record = &mut *self.shared.records.lock(volume).await?;
+        self.restore(record).await?;
+        if let Record { location, state: Some(state), .. } = record {
             if state.node_publish_required {
                 // The next owner must not find what the last one left.
-                self.empty(volume)?;
+                empty(&location.target).await?;
                 state.node_publish_required = false;
-                self.shared.write(volume, state, State::Created).await?;
+                self.shared.write(location, state, State::Created).await?;
             }
-            self.bring(volume, state, State::Created).await?;
+            self.bring(location, state, State::Created).await?;
         }
         if self.shared.able.create {
             let request = v0::DeleteVolumeRequest { volume_id: volume.to_owned(), ..v0::DeleteVolumeRequest::default() };
             self.shared.patiently::<v0::DeleteVolumeResponse>("DeleteVolume", &request).await?;
         }
-        if turn.is_some() {
-            self.forget(volume)?;
+        if record.state.is_some() {
+            record.forget().await?;
         }
         Ok(self.shared.able.create)
     }
 
-    fn forget(&self, volume: &str) -> Result<()> {
-        let state = paths::state(&self.shared.directory, volume);
-        let removed = state.parent().filter(|directory| directory.exists()).map_or(Ok(()), std::fs::remove_dir_all);
-        removed.map_err(|error| VolumeError::Other(format!("Failed to remove volume state: {}", stout::strerror(&error))))?;
-        self.shared.known().remove(volume);
-        self.forget_mounts(volume);
-        Ok(())
-    }
-
     /// Like `publish`, for a volume that somebody else made and attached; `given` says how it is used, unless it is in use.
-    pub async fn publish_given(&self, volume: &str, given: VolumeState) -> Result<()> {
+    /// Returns where it is mounted.
+    pub async fn publish_given(&self, volume: &str, given: VolumeState) -> Result<PathBuf> {
         if !is_usable(volume) {
             return other(format!("'{volume}' cannot be the id of a volume"));
         }
-        let known = self.shared.known().entry(volume.to_owned()).or_insert_with(|| Arc::new(Turn::new(given.clone()))).clone();
-        let mut state = known.lock().await;
+        let Record { location, state, lost_mounts } = &mut *self.shared.records.lock(volume).await?;
+        let state = state.get_or_insert_with(|| given.clone());
         if !state.pre_provisioned {
             return other(format!("Volume '{volume}' belongs to a resource provider"));
         }
         if state.state() == State::NodeReady {
             *state = given;
-            self.shared.write(volume, &state, State::Published).await?;
-        } else if Guard::CsiSecrets.is_on() && !secrets::has_those_of(&given, &state) {
+            self.shared.write(location, state, State::Published).await?;
+            *lost_mounts = false;
+        } else if Guard::CsiSecrets.is_on() && !secrets::has_those_of(&given, state) {
             return other(Guard::CsiSecrets.refusal(format!("Volume '{volume}' is mounted with other secrets than the task's")));
         } else {
-            secrets::refresh(&mut state, &given);
+            secrets::refresh(state, &given);
         }
-        self.bring(volume, &mut state, State::Published).await
+        self.bring(location, state, State::Published).await?;
+        Ok(location.target.clone())
     }
 
     /// Takes such a volume away from this machine, and forgets it. One that is unknown is not here.
     pub async fn unpublish(&self, volume: &str) -> Result<()> {
-        let Some(known) = self.volume(volume) else { return Ok(()) };
-        let mut state = known.lock().await;
-        self.bring(volume, &mut state, State::NodeReady).await?;
-        if state.pre_provisioned { self.forget(volume) } else { Ok(()) }
+        let record = &mut *self.shared.records.lock(volume).await?;
+        let Some(state) = record.state.as_mut().filter(|state| state.pre_provisioned) else { return Ok(()) };
+        if record.lost_mounts {
+            // The plugin may still hold files or a lock for this node. Nothing is mounted, so a refusal is no reason to keep the volume.
+            for step in [Step::NodeUnpublish].into_iter().chain(self.shared.able.stage.then_some(Step::NodeUnstage)) {
+                let taken = self.shared.take(step, &record.location, state).await;
+                taken.unwrap_or_else(|error| tracing::warn!("{step:?} failed for volume '{volume}', which a reboot has unmounted: {error}"));
+            }
+        }
+        self.bring(&record.location, state, State::NodeReady).await?;
+        record.forget().await
     }
 
-    /// Removes all that is in a volume, if it is here.
-    pub fn empty(&self, volume: &str) -> Result<()> {
-        empty(&paths::target(&self.shared.mounts, volume))
+    /// Removes all that is in a volume. Fails if it may hold data and cannot be mounted.
+    pub async fn empty(&self, volume: &str) -> Result<()> {
+        let mut record = self.shared.records.lock(volume).await?;
+        self.restore(&mut record).await?;
+        empty(&record.location.target).await
     }
 
     /// Makes a volume usable for containers on this machine, and after a restart again.
     pub async fn publish(&self, volume: &str) -> Result<()> {
-        let Some(known) = self.volume(volume) else { return other(format!("Cannot publish unknown volume '{volume}'")) };
-        let mut state = known.lock().await;
-        self.bring(volume, &mut state, State::Published).await
+        let Record { location, state, .. } = &mut *self.shared.records.lock(volume).await?;
+        let Some(state) = state else { return other(format!("Cannot publish unknown volume '{volume}'")) };
+        self.bring(location, state, State::Published).await
     }
 
-    async fn bring(&self, volume: &str, state: &mut VolumeState, goal: State) -> Result<()> {
+    async fn bring(&self, volume: &Location, state: &mut VolumeState, goal: State) -> Result<()> {
         while let Some(step) = step::next(state.state(), goal) {
             let able = match step {
                 Step::ControllerPublish | Step::ControllerUnpublish => self.shared.able.attach,
@@ -304,12 +267,12 @@ impl Volumes {
                     self.shared.write(volume, &during, goal).await?;
                     *state = during;
                 }
-                tracing::info!("Taking the step {step:?} with volume '{volume}'");
+                tracing::info!("Taking the step {step:?} with volume '{}'", volume.id);
                 self.shared.take(step, volume, state).await?;
             }
             state.set_state(step.after());
             match step {
-                Step::NodeStage => state.boot_id.clone_from(&self.shared.boot),
+                Step::NodeStage => state.boot_id.clone_from(&self.shared.records.boot),
                 Step::NodeUnstage => state.boot_id.clear(),
                 Step::ControllerUnpublish => state.publish_context.clear(),
                 Step::NodePublish => state.node_publish_required = true,
@@ -321,19 +284,6 @@ impl Volumes {
         }
         Ok(())
     }
-
-    /// Only empty directories go: a volume may still be mounted there.
-    fn forget_mounts(&self, volume: &str) {
-        let (staging, target) = (paths::staging(&self.shared.mounts, volume), paths::target(&self.shared.mounts, volume));
-        for path in [Some(staging.as_path()), Some(target.as_path()), staging.parent()].into_iter().flatten() {
-            match std::fs::remove_dir(path) {
-                Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                    tracing::error!("Failed to remove directory '{}': {}", path.display(), stout::strerror(&error));
-                }
-                Ok(()) | Err(_) => {}
-            }
-        }
-    }
 }
 
 /// Whether the id can name a directory.
@@ -341,9 +291,9 @@ fn is_usable(volume: &str) -> bool {
     !matches!(volume, "" | "." | "..")
 }
 
-fn empty(directory: &Path) -> Result<()> {
+async fn empty(directory: &Path) -> Result<()> {
     // That of a block device is a file.
-    let emptied = if directory.is_dir() { containerizer::empty_directory(directory) } else { Ok(()) };
+    let emptied = blocking::with(directory, |path| if path.is_dir() { containerizer::empty_directory(&path) } else { Ok(()) }).await;
     emptied.map_err(|error| VolumeError::Other(format!("Failed to clean up '{}': {}", directory.display(), stout::strerror(&error))))
 }
 
@@ -369,14 +319,10 @@ async fn abilities(services: &Services, info: &CsiPluginInfo) -> Result<(Able, S
 }
 
 impl Shared {
-    fn known(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Turn<VolumeState>>>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// What a full disk costs depends on where the volume is going: a deletion waits, a launch fails, and the end of a
     /// container, which makes room, goes on.
-    async fn write(&self, volume: &str, state: &VolumeState, goal: State) -> Result<()> {
-        let path = paths::state(&self.directory, volume);
+    async fn write(&self, volume: &Location, state: &VolumeState, goal: State) -> Result<()> {
+        let path = volume.checkpoint.clone();
         let state = &secrets::for_checkpoint(state);
         if goal == State::Created {
             durable::write_when_possible(&path, state).await;
@@ -386,7 +332,7 @@ impl Shared {
         let text = format!("Failed to checkpoint volume state to '{}': {}", path.display(), stout::strerror(&error));
         tracing::warn!("{text}");
         // No file may go on saying that the volume is published.
-        let forgotten = goal == State::NodeReady && state.pre_provisioned && (!path.exists() || std::fs::remove_file(&path).is_ok());
+        let forgotten = goal == State::NodeReady && state.pre_provisioned && blocking::run(move || !path.exists() || std::fs::remove_file(&path).is_ok()).await;
         if forgotten { Ok(()) } else { other(text) }
     }
 

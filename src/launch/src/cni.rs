@@ -79,9 +79,13 @@ pub fn has_plain_network(name: &str, directories: &str) -> bool {
     entries.map(|entry| entry.path()).filter(|path| path.is_file()).any(|path| defines(path) == Some(true))
 }
 
-/// Runs a plugin with a network's configuration as its input and waits for its end. Its environment has nothing of this
-/// program's but `PATH`, since plugins look for `iptables`.
+/// Runs a plugin with a network's configuration as its input and waits for its end.
 pub fn run(plugin: &Path, call: &Call<'_>, configuration: &str) -> Result<Output, program::Error> {
+    program::Call::from(command(plugin, call)).input(configuration).run()
+}
+
+/// The command for a call. It inherits only `PATH`, since plugins look for `iptables`.
+pub fn command(plugin: &Path, call: &Call<'_>) -> std::process::Command {
     let path = std::env::var_os("PATH").unwrap_or_else(|| DEFAULT_PATH.into());
     let mut command = program::command(plugin);
     command.env_clear().env("PATH", path);
@@ -93,7 +97,7 @@ pub fn run(plugin: &Path, call: &Call<'_>, configuration: &str) -> Result<Output
     if let Some(arguments) = call.arguments {
         command.env("CNI_ARGS", arguments);
     }
-    program::Call::from(command).input(configuration).run()
+    command
 }
 
 /// What a plugin says about a container that it attached.

@@ -6,7 +6,7 @@
 //!
 //! Upstream: src/resource_provider/storage/provider.cpp.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -59,6 +59,7 @@ pub async fn serve(surroundings: Surroundings, mut info: ResourceProviderInfo, s
             Err(error) => pause(error).await,
         }
     };
+    let _republishing = volumes.republish().await;
     while let Err(error) = run(&surroundings, &mut info, &slave, &records, &volumes, &tally).await {
         pause(error).await;
     }
@@ -98,13 +99,15 @@ async fn run(
                 volumes: volumes.clone(),
                 tally: tally.clone(),
                 connection,
+                events,
+                postponed: VecDeque::new(),
                 answers,
                 ready: false,
                 looking: None,
                 wanted: None,
                 moving: BTreeSet::new(),
             };
-            provider.work(events, answered, surroundings.profiles.clone()).await?;
+            provider.work(answered, surroundings.profiles.clone()).await?;
         }
         tokio::time::sleep(RESUBSCRIPTION).await;
     }
@@ -122,6 +125,9 @@ struct Provider {
     volumes: Volumes,
     tally: Arc<Tally>,
     connection: Connection,
+    events: mpsc::Receiver<Event>,
+    /// Events that arrived while volumes were being emptied.
+    postponed: VecDeque<Event>,
     answers: mpsc::UnboundedSender<Answer>,
     /// What there is is known.
     ready: bool,
@@ -137,7 +143,6 @@ impl Provider {
     /// Until the stream ends. An error means that the plugin does not say what there is.
     async fn work(
         mut self,
-        mut events: mpsc::Receiver<Event>,
         mut answered: mpsc::UnboundedReceiver<Answer>,
         mut profiles: super::Profiles,
     ) -> Result<(), String> {
@@ -152,8 +157,11 @@ impl Provider {
         let mut retry = RETRY;
         let (mut next_retry, mut next_look) = (tokio::time::Instant::now() + retry, tokio::time::Instant::now() + interval);
         loop {
+            while let Some(event) = self.postponed.pop_front() {
+                self.received(event).await?;
+            }
             tokio::select! {
-                event = events.recv() => match event {
+                event = self.events.recv() => match event {
                     Some(event) => self.received(event).await?,
                     None => return Ok(()),
                 },
@@ -242,7 +250,7 @@ impl Provider {
     /// What needs no plugin is done at once: the next event may be about what comes of it.
     async fn begin(&mut self, uuid: Uuid, work: Work) -> Result<(), String> {
         if matches!(work, Work::None | Work::Empty(_)) {
-            let outcome = carry_out(&self.volumes, work).await;
+            let outcome = self.carry_out_in_order(work).await;
             return self.answered(Answer::Ended(uuid, outcome)).await.map(drop);
         }
         if self.core.moves_room(uuid) {
@@ -254,6 +262,29 @@ impl Provider {
             let _ = answers.send(Answer::Ended(uuid, carry_out(&volumes, work).await));
         });
         Ok(())
+    }
+
+    /// Emptying a volume may hang. Later operations wait for it, but launches with other volumes do not.
+    async fn carry_out_in_order(&mut self, work: Work) -> Result<Outcome, String> {
+        let emptied = if let Work::Empty(ids) = &work { ids.clone() } else { Vec::new() };
+        let mut outcome = std::pin::pin!(carry_out(&self.volumes, work));
+        loop {
+            tokio::select! {
+                biased;
+                outcome = &mut outcome => return outcome,
+                Some(event) = self.events.recv() => match event.publish_resources {
+                    Some(publish) if self.is_unaffected(&publish, &emptied) => self.publish(publish),
+                    _ => self.postponed.push_back(event),
+                },
+            }
+        }
+    }
+
+    /// Whether the resources exist already, and none of their volumes is being emptied or has a postponed DESTROY.
+    fn is_unaffected(&self, publish: &PublishResources, emptied: &[String]) -> bool {
+        let destroys = self.postponed.iter().filter_map(|event| event.apply_operation.as_ref()?.info.destroy.as_ref());
+        let later = destroys.flat_map(|destroy| &destroy.volumes).filter_map(|volume| volume.disk.as_ref()?.source.as_ref()?.id.as_ref());
+        self.core.volumes_of(&publish.resources).is_ok_and(|wanted| !emptied.iter().chain(later).any(|id| wanted.contains(id)))
     }
 
     /// Asks the plugin what there is, once no operation changes that.
@@ -365,7 +396,9 @@ async fn carry_out(volumes: &Volumes, work: Work) -> Result<Outcome, String> {
     match work {
         Work::None => Ok(Outcome::Done),
         Work::Empty(ids) => {
-            ids.iter().try_for_each(|volume| volumes.empty(volume)).map_err(failed)?;
+            for volume in ids {
+                volumes.empty(&volume).await.map_err(failed)?;
+            }
             Ok(Outcome::Done)
         }
         Work::Make { name, bytes, profile } => {

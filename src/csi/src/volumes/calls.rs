@@ -8,9 +8,9 @@ use proto::evolve::reinterpret;
 use proto::mesos::csi::state::VolumeState;
 
 use super::secrets::values;
-use super::{Result, Shared, VolumeError, other};
+use super::{Location, Result, Shared, VolumeError, other};
 use crate::step::Step;
-use crate::{Service, paths};
+use crate::{Service, blocking};
 
 impl Shared {
     async fn node<Answer: Message + Default>(&self, method: &str, request: &impl Message) -> Result<Answer> {
@@ -18,10 +18,10 @@ impl Shared {
     }
 
     /// Takes the step; what the plugin tells is kept in `state`.
-    pub(super) async fn take(&self, step: Step, volume: &str, state: &mut VolumeState) -> Result<()> {
-        let volume_id = volume.to_owned();
+    pub(super) async fn take(&self, step: Step, volume: &Location, state: &mut VolumeState) -> Result<()> {
+        let volume_id = volume.id.clone();
         let volume_capability = state.volume_capability.as_ref().map(reinterpret);
-        let (staging, target) = (paths::staging(&self.mounts, volume), paths::target(&self.mounts, volume));
+        let Location { staging, target, .. } = volume;
         let text = |path: &Path| path.to_string_lossy().into_owned();
         match step {
             Step::ControllerPublish => {
@@ -42,11 +42,11 @@ impl Shared {
                 self.controller::<v0::ControllerUnpublishVolumeResponse>("ControllerUnpublishVolume", &request).await?;
             }
             Step::NodeStage => {
-                make(&staging)?;
+                make(staging).await?;
                 let request = v0::NodeStageVolumeRequest {
                     volume_id,
                     publish_info: state.publish_context.clone(),
-                    staging_target_path: text(&staging),
+                    staging_target_path: text(staging),
                     volume_capability,
                     volume_attributes: state.volume_context.clone(),
                     node_stage_secrets: values(&state.node_stage_secrets)?,
@@ -54,30 +54,30 @@ impl Shared {
                 self.node::<v0::NodeStageVolumeResponse>("NodeStageVolume", &request).await?;
             }
             Step::NodeUnstage => {
-                let request = v0::NodeUnstageVolumeRequest { volume_id, staging_target_path: text(&staging) };
+                let request = v0::NodeUnstageVolumeRequest { volume_id, staging_target_path: text(staging) };
                 self.node::<v0::NodeUnstageVolumeResponse>("NodeUnstageVolume", &request).await?;
             }
             Step::NodePublish => {
-                make(if self.keeps_target { &target } else { target.parent().unwrap_or(&target) })?;
+                make(if self.keeps_target { target } else { target.parent().unwrap_or(target) }).await?;
                 let request = v0::NodePublishVolumeRequest {
                     volume_id,
                     publish_info: state.publish_context.clone(),
-                    staging_target_path: if self.able.stage { text(&staging) } else { String::new() },
-                    target_path: text(&target),
+                    staging_target_path: if self.able.stage { text(staging) } else { String::new() },
+                    target_path: text(target),
                     volume_capability,
                     readonly: state.readonly,
                     volume_attributes: state.volume_context.clone(),
                     node_publish_secrets: values(&state.node_publish_secrets)?,
                 };
                 self.node::<v0::NodePublishVolumeResponse>("NodePublishVolume", &request).await?;
-                if !target.exists() {
+                if !exists(target).await {
                     return other(format!("Target path '{}' not created", target.display()));
                 }
             }
             Step::NodeUnpublish => {
-                let request = v0::NodeUnpublishVolumeRequest { volume_id, target_path: text(&target) };
+                let request = v0::NodeUnpublishVolumeRequest { volume_id, target_path: text(target) };
                 self.node::<v0::NodeUnpublishVolumeResponse>("NodeUnpublishVolume", &request).await?;
-                if !self.keeps_target && target.exists() {
+                if !self.keeps_target && exists(target).await {
                     return other(format!("Target path '{}' not removed", target.display()));
                 }
             }
@@ -86,7 +86,11 @@ impl Shared {
     }
 }
 
-fn make(directory: &Path) -> Result<()> {
-    let made = std::fs::create_dir_all(directory);
+async fn exists(path: &Path) -> bool {
+    blocking::with(path, |path| path.exists()).await
+}
+
+async fn make(directory: &Path) -> Result<()> {
+    let made = blocking::with(directory, std::fs::create_dir_all).await;
     made.map_err(|error| VolumeError::Other(format!("Failed to create '{}': {}", directory.display(), stout::strerror(&error))))
 }

@@ -20,15 +20,6 @@ pub(super) fn values(secrets: &BTreeMap<String, Secret>) -> Result<Parameters> {
     secrets.iter().map(value).collect()
 }
 
-/// Whether all secrets have their values.
-pub(super) fn are_known(state: &VolumeState) -> bool {
-    state
-        .node_stage_secrets
-        .values()
-        .chain(state.node_publish_secrets.values())
-        .all(|secret| secret_value(secret).is_ok())
-}
-
 /// The state without resolved values.
 pub(super) fn for_checkpoint(state: &VolumeState) -> VolumeState {
     let mut state = state.clone();
