@@ -167,7 +167,7 @@ fn resource_gauges(values: &mut Values, snapshot: &Snapshot) {
 
 fn containers(values: &mut Values, containerizer: &Containerizer, cache_size: stout::Bytes) {
     let counters = containerizer.counters();
-    let (succeeded, failed) = counters.fetches();
+    let (succeeded, failed) = containerizer.fetches();
     values.count("containerizer/mesos/container_destroy_errors", counters.destroy_errors.load(Ordering::Relaxed));
     values.count("containerizer/fetcher/task_fetches_succeeded", succeeded);
     values.count("containerizer/fetcher/task_fetches_failed", failed);

@@ -13,9 +13,8 @@ use proto::mesos::{ContainerInfo, ContainerStatus, Image, Resource, ResourceStat
 use tokio::sync::{mpsc, watch};
 
 use crate::ContainerId;
-use crate::fetcher::FetcherCounters;
-use crate::fetcher::cache::Cache;
-use crate::isolator::{Isolators, Processes, Update};
+use crate::fetcher::Fetcher;
+use crate::isolator::{Isolators, OwnedUpdate, Processes};
 use crate::launcher::Launcher;
 use crate::provisioner::Provisioner;
 use crate::queues::{Job, Queues};
@@ -85,15 +84,6 @@ pub struct Pending {
 pub struct Counters {
     /// `containerizer/mesos/container_destroy_errors`
     pub destroy_errors: AtomicU64,
-    /// Of the fetcher.
-    pub fetcher: FetcherCounters,
-}
-
-impl Counters {
-    /// `containerizer/fetcher/task_fetches_succeeded` and `..._failed`.
-    pub fn fetches(&self) -> (u64, u64) {
-        (self.fetcher.succeeded.load(Ordering::Relaxed), self.fetcher.failed.load(Ordering::Relaxed))
-    }
 }
 
 /// How far a container is.
@@ -238,8 +228,8 @@ pub(crate) struct Shared {
     pub isolators: Isolators,
     pub provisioner: Arc<Provisioner>,
     pub counters: Counters,
-    pub cache: Arc<Cache>,
-    queues: Arc<Queues>,
+    pub fetcher: Fetcher,
+    pub queues: Arc<Queues>,
     pub timelines: crate::timeline::History,
     pub sessions: docker::session::Sessions,
     containers: Mutex<HashMap<String, Arc<Container>>>,
@@ -326,11 +316,11 @@ impl Containerizer {
         crate::private::close_directories(&config);
         isolators::gpu_nvidia::set_up(&config)?;
         config.fetcher_cache_dir = crate::store_dir::choose("fetcher_cache_dir", &config.fetcher_cache_dir, &config.work_dir, "fetch");
-        let cache = Cache::new(&config.fetcher_cache_dir, config.fetcher_cache_size.bytes());
+        let fetcher = Fetcher::new(&config);
         let provisioner = Provisioner::new(&config.work_dir, &config.images);
         let provisioner = Arc::new(provisioner.map_err(|error| failed(format!("Failed to create provisioner: {error}")))?);
         let shared = Shared {
-            cache,
+            fetcher,
             queues: Queues::new(config.queue_limits),
             timelines: Default::default(),
             sessions: Default::default(),
@@ -388,6 +378,13 @@ impl Containerizer {
         }
         let (shared, launched) = (Arc::clone(&self.shared), Arc::clone(&container));
         let job = Job::new(&shared.queues);
+        let (watched, cancelled) = (Arc::clone(&container), job.clone());
+        tokio::spawn(async move {
+            tokio::select! {
+                () = watched.doomed() => cancelled.cancel(),
+                _ = watched.launched() => {}
+            }
+        });
         if request.config.container_class() != ContainerClass::Debug {
             shared.timelines.add(&container.id, job.timeline.clone());
         }
@@ -444,14 +441,14 @@ impl Containerizer {
             let facts = container.facts();
             (facts.directory.clone(), facts.resources.clone().unwrap_or_default(), facts.pid)
         };
-        let update = Update { directory: &directory, before: &before, resources: &resources, limits: &limits };
+        let update = OwnedUpdate { directory, before, resources: resources.clone(), limits: limits.clone() };
         let updated = match &container.docker {
             // The docker executor has told docker.
             Some(docker) if docker.command_task => Ok(()),
             Some(docker) => docker.pid().or(pid).map_or(Ok(()), |pid| {
                 docker::resources::update(&self.shared.config, docker, pid, &resources, &limits)
             }),
-            None => self.shared.isolators.update(container.name(), &update),
+            None => tokio::runtime::Handle::current().block_on(Job::new(&self.shared.queues).run(self.shared.isolators.update(container.name(), update))),
         };
         let updated = updated.and_then(|()| docker::gpus::shrink(&self.shared, &container, &resources));
         if container.facts().state == State::Destroying {
@@ -573,7 +570,12 @@ impl Containerizer {
 
     /// Bytes in the fetcher's cache.
     pub fn cache_size(&self) -> u64 {
-        self.shared.cache.size()
+        self.shared.fetcher.cache_size()
+    }
+
+    /// `containerizer/fetcher/task_fetches_succeeded` and `..._failed`.
+    pub fn fetches(&self) -> (u64, u64) {
+        self.shared.fetcher.fetches()
     }
 
     /// What happened so far.

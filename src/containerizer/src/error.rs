@@ -27,6 +27,8 @@ pub enum ErrorKind {
     Program,
     /// An outside program or a plug-in did not answer in time. It may have done its work.
     TimedOut,
+    /// The launch was cancelled before the call began.
+    Cancelled,
     /// The cause is known only as text.
     Other,
 }

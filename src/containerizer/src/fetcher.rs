@@ -2,16 +2,16 @@
 //!
 //! Upstream: `src/slave/containerizer/fetcher.cpp`.
 
-pub mod cache;
+mod cache;
 mod cause;
 mod size;
+mod steps;
 mod uri;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use proto::json::{Json, Sorted};
 use proto::mesos::DurationInfo;
@@ -19,34 +19,12 @@ use proto::mesos::fetcher::FetcherInfo;
 use proto::mesos::fetcher::fetcher_info::{Item, item::Action};
 use proto::mesos::slave::ContainerConfig;
 
+use crate::blocking::{self, Dependency};
 use crate::process::Handle;
-use crate::queues::{self, Queue};
 use crate::spawn::{Command, spawn};
 use crate::{Config, process, sandbox, store_dir};
 use cache::{Cache, Claim};
-
-/// Waits until the container may ask its servers; the turn lasts until the result is dropped.
-pub async fn turn(container: &ContainerConfig) -> Option<tokio::sync::OwnedSemaphorePermit> {
-    let uris = container.command_info.uris.iter();
-    let servers: BTreeSet<&str> = uris.filter_map(|uri| uri.value.split_once("://")?.1.split('/').next()).collect();
-    queues::enter(Queue::Fetch(&Vec::from_iter(servers).join(" "))).await
-}
-
-/// How many runs went well, and how many did not.
-#[derive(Debug, Default)]
-pub struct FetcherCounters {
-    /// `containerizer/fetcher/task_fetches_succeeded`
-    pub succeeded: AtomicU64,
-    /// `containerizer/fetcher/task_fetches_failed`
-    pub failed: AtomicU64,
-}
-
-impl FetcherCounters {
-    pub(crate) fn count(&self, result: &Result<(), String>) {
-        let counter = if result.is_ok() { &self.succeeded } else { &self.failed };
-        counter.fetch_add(1, Ordering::Relaxed);
-    }
-}
+pub use steps::Fetcher;
 
 /// As whom files are fetched.
 fn user(container: &ContainerConfig) -> Option<String> {
@@ -56,41 +34,18 @@ fn user(container: &ContainerConfig) -> Option<String> {
 /// How large the files are that the cache does not have, by their URIs; or why that is not known.
 pub type Sizes = HashMap<String, Result<u64, String>>;
 
-/// Asks for the sizes of what the container wants through the cache from other hosts.
-pub async fn ask_sizes(config: &Config, cache: &Cache, container: &ContainerConfig) -> Sizes {
-    let (user, environment) = (user(container), surroundings(config));
-    let stall_seconds = config.fetcher_stall_timeout.as_nanos() / 1_000_000_000;
-    let mut sizes = Sizes::new();
-    if uri::validate(&container.command_info).is_err() {
-        return sizes;
-    }
-    for uri in container.command_info.uris.iter().filter(|uri| uri.cache()).map(|uri| &uri.value) {
-        if uri.contains("://") && !uri.starts_with("file://") && !sizes.contains_key(uri) && !cache.knows(user.as_deref(), uri) {
-            let _turn = turn(container).await;
-            sizes.insert(uri.clone(), size::remote(uri, &environment, stall_seconds).await);
-        }
-    }
-    sizes
-}
-
-/// Claims what the container wants through the cache. Blocks; the error refuses the whole fetch.
-pub fn claim(config: &Config, cache: &Arc<Cache>, container: &ContainerConfig, sizes: &Sizes) -> Result<Vec<Claim>, String> {
-    uri::validate(&container.command_info).map_err(|error| format!("Could not fetch: {error}"))?;
+/// Claims what the container wants through the cache. Blocks.
+pub fn claim(config: &Config, cache: &Arc<Cache>, container: &ContainerConfig, sizes: &Sizes) -> Vec<Claim> {
     let uris: Vec<Option<&str>> =
         container.command_info.uris.iter().map(|uri| uri.cache().then_some(uri.value.as_str())).collect();
     // A cleaner may have removed the directory, and another user made it again.
-    if uris.iter().any(Option::is_some)
-        && let Err(error) = store_dir::make(&config.fetcher_cache_dir, &config.work_dir)
-    {
+    if let Err(error) = store_dir::make(&config.fetcher_cache_dir, &config.work_dir) {
         tracing::warn!("Fetching past the cache '{}': {error}", config.fetcher_cache_dir.display());
-        return Ok(uris.iter().map(|_| Claim::Bypass).collect());
+        return uris.iter().map(|_| Claim::Bypass).collect();
     }
-    let size = |uri: &str| match uri::local_size(uri, &config.frameworks_home)? {
-        Some(size) => Ok(size),
-        // Thrown out since it was looked for.
-        None => sizes.get(uri).cloned().unwrap_or_else(|| Err("The cache has just lost it".to_owned())),
-    };
-    Ok(cache.claim(user(container).as_deref(), &uris, size))
+    // A file without a size has been evicted since it was looked for.
+    let size = |uri: &str| sizes.get(uri).cloned().unwrap_or_else(|| Err("The cache has just lost it".to_owned()));
+    cache.claim(user(container).as_deref(), &uris, size)
 }
 
 /// Waits until what others download is there. What failed is fetched past the cache.
@@ -111,7 +66,7 @@ pub async fn await_downloads(claims: &mut [Claim]) {
     }
 }
 
-/// Tells the cache how the downloads went.
+/// Tells the cache how the downloads went. Blocks.
 pub fn finish(claims: &[Claim], succeeded: bool) {
     for claim in claims {
         match claim {
@@ -204,9 +159,8 @@ pub fn fetch_nothing(container: &ContainerConfig) -> Result<(), String> {
 }
 
 /// Starts a fetch. Blocks.
-pub fn start(config: &Config, cache: &Cache, container: &ContainerConfig, claims: &[Claim]) -> Result<Fetch, String> {
-    let info = order(config, cache, container, claims);
-    let output = sandbox::open(Path::new(&container.directory), info.user.as_deref())?;
+pub fn start(config: &Config, info: FetcherInfo) -> Result<Fetch, String> {
+    let output = sandbox::open(Path::new(&info.sandbox_directory), info.user.as_deref())?;
     let path = config.launcher_dir.join("mesos-fetcher");
     let path: PathBuf = path.canonicalize().map_err(|_| "Could not fetch URIs: failed to find mesos-fetcher".to_owned())?;
     let null = std::fs::File::open("/dev/null").map_err(|error| stout::strerror(&error))?;
@@ -225,22 +179,17 @@ pub fn start(config: &Config, cache: &Cache, container: &ContainerConfig, claims
 
 impl Fetch {
     /// Waits for the end. The error is what the task's status says.
-    pub async fn wait(&self, container: &str) -> Result<(), String> {
+    pub async fn wait(self, container: &str) -> Result<(), String> {
         self.handle.ended().await;
         match self.handle.reap() {
             Some(0) => Ok(()),
-            Some(status) => Err(format!(
-                "Failed to fetch all URIs for container '{container}': {}{}",
-                launch::wait_status::describe(status),
-                cause::read(&self.log, &self.uris).map(|cause| format!(": {cause}")).unwrap_or_default()
-            )),
+            Some(status) => {
+                let cause = blocking::run(Dependency::Local, move || cause::read(&self.log, &self.uris)).await;
+                let cause = cause.ok().flatten().map(|cause| format!(": {cause}")).unwrap_or_default();
+                Err(format!("Failed to fetch all URIs for container '{container}': {}{cause}", launch::wait_status::describe(status)))
+            }
             None => Err("No status available from mesos-fetcher".to_owned()),
         }
-    }
-
-    /// The fetcher's process.
-    pub fn pid(&self) -> i32 {
-        self.handle.pid()
     }
 }
 

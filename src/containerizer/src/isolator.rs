@@ -7,20 +7,25 @@
 //!
 //! Isolators are asked in the order of [`Isolators`], and cleaned up in the opposite one. `cleanup` comes also after a
 //! `prepare` that failed or never was. Every method but `watch`, `exceeded` and `status` may block.
+//! A call that can hang names its [`Isolator::dependency`], and holds no lock meanwhile that other containers need.
 //! Errors have a [kind](crate::ErrorKind).
 //!
 //! Upstream: `include/mesos/slave/isolator.hpp`, `src/slave/containerizer/mesos/isolator.hpp`.
 
-use std::collections::{BTreeMap, HashMap};
+mod sequence;
+
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use prost::Message;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerLimitation};
 use proto::mesos::{ContainerInfo, ContainerStatus, Resource, ResourceStatistics, value};
 
+use self::sequence::{Busy, Request};
+pub use crate::dependency::{Dependency, Service};
 use crate::error::Error;
 use crate::process::{self, Stat};
 pub use crate::recovery::launched_with;
@@ -49,6 +54,38 @@ pub struct Update<'a> {
     pub resources: &'a [Resource],
     /// Hard limits by name, where they differ from `resources`.
     pub limits: &'a BTreeMap<String, value::Scalar>,
+}
+
+/// An [`Update`] that can move to another thread.
+#[derive(Debug, Clone)]
+pub struct OwnedUpdate {
+    /// See [`Update::directory`].
+    pub directory: PathBuf,
+    /// See [`Update::before`].
+    pub before: Vec<Resource>,
+    /// See [`Update::resources`].
+    pub resources: Vec<Resource>,
+    /// See [`Update::limits`].
+    pub limits: BTreeMap<String, value::Scalar>,
+}
+
+impl OwnedUpdate {
+    fn borrowed(&self) -> Update<'_> {
+        Update { directory: &self.directory, before: &self.before, resources: &self.resources, limits: &self.limits }
+    }
+}
+
+/// The call that an isolator is about to get.
+#[derive(Debug, Clone, Copy)]
+pub enum Operation<'a> {
+    /// [`Isolator::prepare`]
+    Prepare(&'a ContainerConfig),
+    /// [`Isolator::isolate`]
+    Isolate,
+    /// [`Isolator::update`]
+    Update(Update<'a>),
+    /// [`Isolator::cleanup`]
+    Cleanup,
 }
 
 /// All processes, read when somebody asks.
@@ -80,6 +117,11 @@ pub trait Isolator: Debug + Send + Sync {
     /// Whether `prepare` gets the values of secret references. Other isolators get the references.
     fn reads_secrets(&self) -> bool {
         false
+    }
+
+    /// What `operation` will wait for, for this container. May read the agent's own files, and nothing else.
+    fn dependency(&self, _id: &ContainerId, _operation: Operation<'_>) -> Dependency {
+        Dependency::Local
     }
 
     /// Takes containers over after a restart. Orphans are cleaned up later, as if they had been running.
@@ -154,8 +196,7 @@ pub trait Isolator: Debug + Send + Sync {
 pub struct Isolators {
     all: Vec<Arc<dyn Isolator>>,
     runtime_dir: PathBuf,
-    /// The isolator that is preparing, isolating or cleaning up each container.
-    busy: Mutex<HashMap<ContainerId, String>>,
+    busy: Busy,
 }
 
 /// Adds what `other` says to `message`: fields that are set replace, lists are appended.
@@ -167,7 +208,7 @@ fn merge<M: Message + Default>(message: &mut M, other: &M) {
 impl Isolators {
     /// In the order in which they are asked. `runtime_dir` tells which containers belong to no executor.
     pub fn new(all: Vec<Box<dyn Isolator>>, runtime_dir: PathBuf) -> Isolators {
-        Isolators { all: all.into_iter().map(Arc::from).collect(), runtime_dir, busy: Mutex::default() }
+        Isolators { all: all.into_iter().map(Arc::from).collect(), runtime_dir, busy: Busy::default() }
     }
 
     /// Appends isolators that are modules.
@@ -181,17 +222,13 @@ impl Isolators {
         self.all.iter().filter(move |isolator| (!nested || isolator.nests()) && (!standalone || isolator.stands_alone()))
     }
 
-    fn while_busy<T>(&self, id: &ContainerId, isolator: &Arc<dyn Isolator>, call: impl FnOnce() -> T) -> T {
-        let busy = || self.busy.lock().unwrap_or_else(PoisonError::into_inner);
-        busy().insert(id.clone(), isolator.name().to_owned());
-        let result = call();
-        busy().remove(id);
-        result
+    fn list(&self, id: &ContainerId) -> std::collections::VecDeque<Arc<dyn Isolator>> {
+        self.of(id).cloned().collect()
     }
 
     /// The name of the isolator that the container's launch or cleanup is waiting for.
     pub fn blocked_in(&self, id: &ContainerId) -> Option<String> {
-        self.busy.lock().unwrap_or_else(PoisonError::into_inner).get(id).cloned()
+        self.busy.lock().get(id).map(|isolator| isolator.name().to_owned())
     }
 
     fn is_standalone(&self, id: &ContainerId) -> bool {
@@ -210,12 +247,9 @@ impl Isolators {
     }
 
     /// What all isolators say about the launch. `resolved` is `config` with the values of its secrets.
-    pub fn prepare(&self, id: &ContainerId, config: &ContainerConfig, resolved: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
-        let mut info = ContainerLaunchInfo::default();
-        for isolator in self.of(id) {
-            let config = if isolator.reads_secrets() { resolved } else { config };
-            merge(&mut info, &self.while_busy(id, isolator, || isolator.prepare(id, config))?);
-        }
+    pub async fn prepare(&self, id: &ContainerId, config: &Arc<ContainerConfig>, resolved: &Arc<ContainerConfig>) -> Result<ContainerLaunchInfo, Error> {
+        let request = Request::Prepare { config: Arc::clone(config), resolved: Arc::clone(resolved) };
+        let mut info = sequence::run(id, request, self.list(id), self.busy.clone()).await.into_result()?;
         for namespaces in [&mut info.clone_namespaces, &mut info.enter_namespaces] {
             namespaces.sort_unstable();
             namespaces.dedup();
@@ -224,8 +258,8 @@ impl Isolators {
     }
 
     /// See [`Isolator::isolate`]. The error is worded as frameworks know it.
-    pub fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), Error> {
-        let isolated = self.of(id).try_for_each(|isolator| self.while_busy(id, isolator, || isolator.isolate(id, pid)));
+    pub async fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), Error> {
+        let isolated = sequence::run(id, Request::Isolate(pid), self.list(id), self.busy.clone()).await.into_result().map(drop);
         isolated.map_err(|error| Error::wrap("Collect failed", error))
     }
 
@@ -249,8 +283,8 @@ impl Isolators {
     }
 
     /// Asks all, and gives the errors together.
-    pub fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), Error> {
-        Error::join("", self.of(id).map(|isolator| isolator.update(id, update)))
+    pub async fn update(&self, id: &ContainerId, update: OwnedUpdate) -> Result<(), Error> {
+        sequence::run(id, Request::Update(update), self.list(id), Busy::default()).await.into_result().map(drop)
     }
 
     /// See [`Isolator::usage_concurrency`].
@@ -288,9 +322,14 @@ impl Isolators {
     }
 
     /// Asks all. Returns those that failed, with their errors.
-    pub fn cleanup(&self, id: &ContainerId) -> Vec<(Arc<dyn Isolator>, Error)> {
-        let failed = |isolator| Some((Arc::clone(isolator), self.while_busy(id, isolator, || isolator.cleanup(id)).err()?));
-        self.of(id).rev().filter_map(failed).collect()
+    pub async fn cleanup(&self, id: &ContainerId) -> Vec<(Arc<dyn Isolator>, Error)> {
+        let reversed = self.of(id).rev().cloned().collect();
+        sequence::run(id, Request::Cleanup, reversed, self.busy.clone()).await.failures
+    }
+
+    /// Repeats the cleanup of one isolator.
+    pub async fn cleanup_one(&self, id: &ContainerId, isolator: Arc<dyn Isolator>) -> Result<(), Error> {
+        sequence::run(id, Request::Cleanup, [isolator].into(), self.busy.clone()).await.into_result().map(drop)
     }
 }
 

@@ -23,12 +23,19 @@ impl Lanes {
 
     /// Waits, without a thread, for a turn that lasts until the result is dropped.
     pub async fn turn(&self, key: &str) -> Option<OwnedSemaphorePermit> {
+        self.turn_among(self.width, key).await
+    }
+
+    /// The same for a key that always has this `width` instead.
+    pub async fn turn_among(&self, width: usize, key: &str) -> Option<OwnedSemaphorePermit> {
         let lane = {
             let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
             lanes.retain(|_, lane| Arc::strong_count(lane) > 1);
-            Arc::clone(lanes.entry(key.to_owned()).or_insert_with(|| {
-                Arc::new(Semaphore::new(self.width.min(Semaphore::MAX_PERMITS)))
-            }))
+            Arc::clone(
+                lanes
+                    .entry(key.to_owned())
+                    .or_insert_with(|| Arc::new(Semaphore::new(width.min(Semaphore::MAX_PERMITS)))),
+            )
         };
         lane.acquire_owned().await.ok()
     }

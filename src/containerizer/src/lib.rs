@@ -17,12 +17,14 @@
 //! `src/slave/containerizer/mesos/{containerizer,launcher}.cpp`.
 
 pub mod attach;
+pub mod blocking;
 pub mod cgroups;
 pub mod checkpoint;
 mod config;
 mod config_error;
 mod confinement;
 mod containerizer;
+mod dependency;
 pub mod detect;
 pub mod docker;
 mod error;
@@ -46,6 +48,7 @@ mod logger;
 mod machine;
 mod module_parameters;
 mod modules;
+mod mount_points;
 mod nested;
 mod parallel;
 pub mod paths;

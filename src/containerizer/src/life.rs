@@ -26,11 +26,12 @@ use crate::containerizer::{Container, LaunchRequest, Owner, Shared, State};
 use crate::isolator::Isolator;
 use crate::launch_info::Around;
 use crate::process::{self, Handle};
+use crate::queues::Job;
 use crate::release::{Refusal, Release};
 use crate::secrets::launch_record::ResolvedVariables;
 use crate::spawn::Command;
 use crate::switchboard::{self, ContainerIo, Switchboard};
-use crate::{checkpoint, fetcher, hooks, launch_info, paths};
+use crate::{checkpoint, hooks, launch_info, paths};
 
 /// Containers whose processes are killed at a time; each takes a thread, of which launches need some, too.
 static ENDING: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(128);
@@ -54,8 +55,14 @@ pub(crate) async fn launch(shared: Arc<Shared>, container: Arc<Container>, mut r
     shared.config.logger.consult(&container, &request.config).await;
     container.facts().state = State::Preparing;
     let config = request.config.clone();
-    let prepare = move |shared: &Shared, container: &Container| prepare(shared, container, &request, resolved.as_deref());
-    let forked = match blocking(&shared, &container, prepare).await {
+    let prepared = async {
+        let plain = Arc::new((*config).clone());
+        let (resolved, recorded) = (resolved.map_or_else(|| Arc::clone(&plain), Arc::from), Arc::clone(&plain));
+        blocking(&shared, &container, move |shared, container| record(shared, container, &recorded)).await?;
+        let isolated = shared.isolators.prepare(container.name(), &plain, &resolved).await?;
+        blocking(&shared, &container, move |shared, container| start(shared, container, &request, &resolved, isolated)).await
+    };
+    let forked = match prepared.await {
         Ok(forked) => forked,
         Err(error) => {
             give_up(&shared, &container, None, error).await;
@@ -124,7 +131,7 @@ async fn isolate(shared: &Arc<Shared>, container: &Arc<Container>, pid: i32) -> 
         return Err("Container is being destroyed during preparing".to_owned());
     }
     container.facts().state = State::Isolating;
-    blocking(shared, container, move |shared, container| Ok(shared.isolators.isolate(container.name(), pid)?)).await
+    Ok(shared.isolators.isolate(container.name(), pid).await?)
 }
 
 /// A launch that failed: ends what there is and tells the agent, also of the end if that was asked for.
@@ -148,8 +155,8 @@ async fn give_up(shared: &Arc<Shared>, container: &Arc<Container>, handle: Optio
     }
 }
 
-/// Writes the runtime directory and starts the helper process, which waits.
-fn prepare(shared: &Shared, container: &Container, request: &LaunchRequest, resolved: Option<&ContainerConfig>) -> Result<Forked, String> {
+/// Writes the runtime directory.
+fn record(shared: &Shared, container: &Container, config: &ContainerConfig) -> Result<(), String> {
     if container.is_doomed() {
         return Err("Container is being destroyed during preparing".to_owned());
     }
@@ -162,17 +169,21 @@ fn prepare(shared: &Shared, container: &Container, request: &LaunchRequest, reso
         )
     })?;
     let path = runtime.join(paths::CONFIG);
-    checkpoint::write_message(&path, &*request.config).map_err(|error| {
+    checkpoint::write_message(&path, config).map_err(|error| {
         format!("Failed to checkpoint the container config to '{}': {}", path.display(), stout::strerror(&error))
     })?;
-    for (name, wanted) in markers(container, &request.config) {
+    for (name, wanted) in markers(container, config) {
         if wanted {
             let failed = |error| format!("Failed to checkpoint file '{name}': {}", stout::strerror(&error));
             checkpoint::write(&runtime.join(name), b"").map_err(failed)?;
         }
     }
-    let resolved = resolved.unwrap_or(&request.config);
-    let isolated = shared.isolators.prepare(container.name(), &request.config, resolved)?;
+    Ok(())
+}
+
+/// Starts the helper process, which waits.
+fn start(shared: &Shared, container: &Container, request: &LaunchRequest, resolved: &ContainerConfig, isolated: ContainerLaunchInfo) -> Result<Forked, String> {
+    let runtime = paths::container(&shared.config.runtime_dir, &container.id);
     let mut around = container.name().parent.as_ref().and_then(|parent| {
         let directory = paths::container(&shared.config.runtime_dir, &parent.to_string());
         let info = checkpoint::read_message(&directory.join(paths::LAUNCH_INFO)).ok().flatten()?;
@@ -316,61 +327,7 @@ fn helper_environment(runtime: &Path, info: &ContainerLaunchInfo, read: i32, wri
 
 pub(crate) async fn fetch(shared: &Arc<Shared>, container: &Arc<Container>, config: ContainerConfig) -> Result<(), String> {
     container.facts().state = State::Fetching;
-    let result = if !config.command_info.uris.is_empty() {
-        run_fetcher(shared, container, config).await
-    } else if fetcher::has_other_user(&config) {
-        blocking(shared, container, move |_, _| fetcher::fetch_nothing(&config)).await
-    } else {
-        Ok(())
-    };
-    shared.counters.fetcher.count(&result);
-    result
-}
-
-async fn run_fetcher(shared: &Arc<Shared>, container: &Arc<Container>, config: ContainerConfig) -> Result<(), String> {
-    let _span = crate::timeline::during(crate::Phase::Fetch);
-    let config = Arc::new(config);
-    let sizes = tokio::select! {
-        sizes = fetcher::ask_sizes(&shared.config, &shared.cache, &config) => sizes,
-        () = container.doomed() => return Err(fetcher::interrupted(&config)),
-    };
-    let asked = Arc::clone(&config);
-    let claim = move |shared: &Shared, _: &Container| fetcher::claim(&shared.config, &shared.cache, &asked, &sizes);
-    let mut claims = blocking(shared, container, claim).await?;
-    // In this order: who has a turn waits for nobody.
-    let turn = async {
-        fetcher::await_downloads(&mut claims).await;
-        fetcher::turn(&config).await
-    };
-    let _turn = tokio::select! {
-        turn = turn => turn,
-        () = container.doomed() => {
-            fetcher::finish(&claims, false);
-            return Err(fetcher::interrupted(&config));
-        }
-    };
-    let claims = Arc::new(claims);
-    let (ordered, asked) = (Arc::clone(&claims), Arc::clone(&config));
-    let started = blocking(shared, container, move |shared, _| {
-        fetcher::start(&shared.config, &shared.cache, &asked, &ordered)
-    });
-    let result = match started.await {
-        Ok(fetch) => finish_fetch(container, &fetch, &config).await,
-        Err(error) => Err(error),
-    };
-    fetcher::finish(&claims, result.is_ok());
-    result
-}
-
-async fn finish_fetch(container: &Arc<Container>, fetch: &fetcher::Fetch, config: &ContainerConfig) -> Result<(), String> {
-    tokio::select! {
-        result = fetch.wait(&container.id) => result,
-        () = container.doomed() => {
-            let pid = fetch.pid();
-            let _ = tokio::task::spawn_blocking(move || fetcher::kill(pid)).await;
-            fetch.wait(&container.id).await.map_err(|_| fetcher::interrupted(config))
-        }
-    }
+    shared.fetcher.fetch(&container.id, Arc::new(config)).await
 }
 
 /// From the release, or the recovery, to the end.
@@ -468,9 +425,9 @@ pub(crate) async fn clean_up(shared: &Arc<Shared>, container: &Arc<Container>, t
         switchboard.end(&paths::container(&shared.config.runtime_dir, &container.id)).await;
     }
     let termination = container.with_logger_failure(termination.clone());
-    let owned = Arc::clone(shared);
-    let removed = blocking(shared, container, move |_, container| {
-        remove(&owned, &container.id, &termination);
+    clean_up_isolators(shared, &container.id).await;
+    let removed = blocking(shared, container, move |shared, container| {
+        remove_files(shared, &container.id, &termination);
         Ok(())
     });
     let _ = removed.await;
@@ -484,14 +441,23 @@ pub(crate) async fn clean_up(shared: &Arc<Shared>, container: &Arc<Container>, t
 /// What is left of a container without processes. How a nested one ended is kept as long as its root container lives.
 /// Blocks.
 pub(crate) fn remove(shared: &Arc<Shared>, id: &str, termination: &ContainerTermination) {
+    tokio::runtime::Handle::current().block_on(clean_up_isolators(shared, id));
+    remove_files(shared, id, termination);
+}
+
+async fn clean_up_isolators(shared: &Arc<Shared>, id: &str) {
     let name = ContainerId::parse(id);
-    for (isolator, error) in shared.isolators.cleanup(&name) {
+    for (isolator, error) in Job::new(&shared.queues).run(shared.isolators.cleanup(&name)).await {
         if isolator.retries_cleanup() {
             retry_cleanup(shared, isolator, id);
         }
         shared.counters.destroy_errors.fetch_add(1, Ordering::Relaxed);
         tracing::error!("Failed to clean up an isolator when destroying container {id}: {error}");
     }
+}
+
+fn remove_files(shared: &Shared, id: &str, termination: &ContainerTermination) {
+    let name = ContainerId::parse(id);
     if let Err(error) = shared.provisioner.destroy(&name) {
         shared.counters.destroy_errors.fetch_add(1, Ordering::Relaxed);
         tracing::error!("Failed to destroy the provisioned filesystem when destroying container {id}: {error}");
@@ -511,14 +477,13 @@ fn retry_cleanup(shared: &Arc<Shared>, isolator: Arc<dyn Isolator>, id: &str) {
     let (shared, id) = (Arc::clone(shared), id.to_owned());
     crate::retries::in_background(what, move || {
         let (shared, isolator, id) = (Arc::clone(&shared), Arc::clone(&isolator), id.clone());
-        let attempt = tokio::task::spawn_blocking(move || {
+        Job::new(&shared.queues).run(async move {
             // A caller of the API may have launched another container with this ID.
             if shared.containers().contains_key(&id) {
                 return Err("the ID is in use".to_owned());
             }
-            isolator.cleanup(&ContainerId::parse(&id)).map_err(String::from)
-        });
-        async { attempt.await.map_err(|error| error.to_string())? }
+            shared.isolators.cleanup_one(&ContainerId::parse(&id), isolator).await.map_err(String::from)
+        })
     });
 }
 

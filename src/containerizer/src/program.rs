@@ -16,9 +16,9 @@ use crate::lanes::Lanes;
 use crate::queues;
 
 /// Calls of one operation that are younger than [`SLOW`].
-const MAX_RECENT: usize = 32;
+pub(crate) const MAX_RECENT: usize = 32;
 /// All calls of one operation.
-const MAX_TOTAL: usize = 256;
+pub(crate) const MAX_TOTAL: usize = 256;
 /// A call that takes longer is probably waiting for something, and may hang.
 const SLOW: Duration = Duration::from_secs(1);
 /// How often a call is checked if the runtime cannot watch its descriptors.
@@ -83,9 +83,19 @@ pub struct Limiter {
 }
 
 /// The permission for one call, until it is dropped.
-pub(crate) struct Slot {
+struct Slot {
     _total: Option<OwnedSemaphorePermit>,
     _recent: oneshot::Sender<()>,
+}
+
+/// Holds `permit` until the result is dropped, but no longer than [`SLOW`].
+pub(crate) fn hold_until_slow(permit: Option<OwnedSemaphorePermit>) -> oneshot::Sender<()> {
+    let (sender, released) = oneshot::channel();
+    tokio::spawn(async move {
+        let _ = tokio::time::timeout(SLOW, released).await;
+        drop(permit);
+    });
+    sender
 }
 
 impl Default for Limiter {
@@ -111,23 +121,10 @@ impl Limiter {
             )
         };
         let (total, recent) = queues::wait(permits).await;
-        let (sender, released) = oneshot::channel();
-        tokio::spawn(async move {
-            let _ = tokio::time::timeout(SLOW, released).await;
-            drop(recent);
-        });
         Slot {
             _total: total,
-            _recent: sender,
+            _recent: hold_until_slow(recent),
         }
-    }
-
-    /// Waits for a slot on a blocking thread. Outside of a runtime no other calls compete.
-    pub(crate) fn enter_blocking(&self, operation: &str) -> Option<Slot> {
-        let runtime = tokio::runtime::Handle::try_current().ok()?;
-        Some(tokio::task::block_in_place(|| {
-            runtime.block_on(self.enter(operation))
-        }))
     }
 
     /// [`run`]s `call` when there is a slot. Its timeout starts only then.

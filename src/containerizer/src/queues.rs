@@ -3,12 +3,16 @@
 //! The agent pauses an executor's registration timeout while its launch is queued, or waits for shared work that is. A launch
 //! runs within its [`Job`], which is task-local, so that code at any depth can call [`enter`]. Spawned tasks need [`Job::run`].
 
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, watch};
 
+use crate::dependency::Dependency;
 use crate::lanes::Lanes;
+use crate::mount_points::MountPoints;
 use crate::timeline::{self, Phase, Timeline};
 
 /// How much work of each kind runs at a time: the agent's `--max_concurrent_*` flags.
@@ -52,6 +56,9 @@ pub struct Queues {
     fetches: Lanes,
     pulls: Lanes,
     unpacks: Lanes,
+    /// Blocking calls. Each dependency has its own width.
+    calls: Lanes,
+    mount_points: MountPoints,
     layer_downloads: usize,
 }
 
@@ -63,17 +70,22 @@ impl Queues {
             fetches,
             pulls,
             unpacks,
+            calls: Lanes::new(1),
+            mount_points: MountPoints::default(),
             layer_downloads: limits.layer_downloads,
         })
     }
 }
 
-/// A launch, or a pull that several launches share.
+/// A launch, an update, a cleanup, or a pull that several launches share.
 #[derive(Debug, Clone)]
 pub struct Job {
     queues: Arc<Queues>,
     /// How many of its parts are queued.
     queued: watch::Sender<usize>,
+    cancelled: watch::Sender<bool>,
+    /// Of its blocking calls, the oldest first.
+    dependencies: watch::Sender<Vec<Dependency>>,
     pub(crate) timeline: Timeline,
 }
 
@@ -98,11 +110,26 @@ impl Drop for Queued {
     }
 }
 
+/// Lists a dependency for [`Job::waiting_for`] until it is dropped.
+pub(crate) struct Waiting(watch::Sender<Vec<Dependency>>, Dependency);
+
+impl Drop for Waiting {
+    fn drop(&mut self) {
+        self.0.send_modify(|all| {
+            if let Some(index) = all.iter().rposition(|one| *one == self.1) {
+                all.remove(index);
+            }
+        });
+    }
+}
+
 impl Job {
     pub fn new(queues: &Arc<Queues>) -> Job {
         Job {
             queues: Arc::clone(queues),
             queued: watch::Sender::new(0),
+            cancelled: watch::Sender::new(false),
+            dependencies: watch::Sender::default(),
             timeline: Timeline::begin(),
         }
     }
@@ -116,6 +143,26 @@ impl Job {
     /// A job for work that other launches may [`Job::join`].
     pub fn shared() -> Job {
         Job::new(&Job::current().queues)
+    }
+
+    /// Asks the job to stop. It starts no further blocking call; one that is running continues.
+    pub fn cancel(&self) {
+        self.cancelled.send_replace(true);
+    }
+
+    /// What the job is blocked in or queued for.
+    pub fn waiting_for(&self) -> Option<Dependency> {
+        self.dependencies.borrow().last().cloned()
+    }
+
+    pub(crate) fn wait_for(&self, dependency: Dependency) -> Waiting {
+        self.dependencies
+            .send_modify(|all| all.push(dependency.clone()));
+        Waiting(self.dependencies.clone(), dependency)
+    }
+
+    pub(crate) fn calls(&self) -> &Lanes {
+        &self.queues.calls
     }
 
     /// Runs `work` as a part of this job.
@@ -158,6 +205,24 @@ impl Job {
     }
 }
 
+/// Completes when the caller's job is cancelled.
+pub async fn cancelled() {
+    let cancelled = Job::current().cancelled;
+    if !*cancelled.borrow() {
+        let _ = cancelled.subscribe().wait_for(|cancelled| *cancelled).await;
+    }
+}
+
+/// Whether the caller's job is cancelled.
+pub fn is_cancelled() -> bool {
+    JOB.try_with(|job| *job.cancelled.borrow()).unwrap_or(false)
+}
+
+/// A key for a queue that is equal for paths on the same file systems.
+pub async fn file_systems(paths: &BTreeSet<PathBuf>) -> String {
+    Job::current().queues.mount_points.key(paths).await
+}
+
 /// Awaits a free slot. The caller's job is queued unless there is one at once.
 pub async fn wait<T>(slot: impl Future<Output = T>) -> T {
     let queued = async {
@@ -166,7 +231,8 @@ pub async fn wait<T>(slot: impl Future<Output = T>) -> T {
     };
     tokio::select! {
         biased;
-        slot = slot => slot,
+        // A task that merely yields to others is not queued.
+        slot = tokio::task::unconstrained(slot) => slot,
         never = queued => never,
     }
 }

@@ -178,7 +178,7 @@ async fn a_command_runs_in_its_sandbox_and_its_status_is_told() {
     assert_eq!(place.sandbox("c1", "stdout"), "fetched\nhello\n");
     assert!(!place.runtime("c1").exists());
     assert!(containerizer.ids().is_empty());
-    assert_eq!(containerizer.counters().fetches(), (1, 0));
+    assert_eq!(containerizer.fetches(), (1, 0));
 }
 
 // upstream: MesosContainerizerTest.Destroy

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use containerizer::ContainerId;
 use containerizer::Error;
-use containerizer::isolator::{Isolator, Limited, Processes, Recovered, launched_with};
+use containerizer::isolator::{
+    Dependency, Isolator, Limited, Operation, Processes, Recovered, Service, launched_with,
+};
 use daemon::modules::Parameters;
 use proto::json::{Sorted, object};
 use proto::mesos::ResourceStatistics;
@@ -90,6 +92,22 @@ impl Isolator for CommandIsolator {
 
     fn stands_alone(&self) -> bool {
         false
+    }
+
+    fn dependency(&self, id: &ContainerId, operation: Operation<'_>) -> Dependency {
+        let runs_script = match operation {
+            Operation::Prepare(_) => self.prepare.is_some(),
+            Operation::Isolate => self.isolate.is_some(),
+            Operation::Update(_) => false,
+            Operation::Cleanup => self.cleanup.is_some() && self.configs().contains_key(id),
+        };
+        if !runs_script {
+            return Dependency::Local;
+        }
+        Dependency::Isolator(Service {
+            object: Some("scripts".to_owned()),
+            ..Service::of(&self.name)
+        })
     }
 
     fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {

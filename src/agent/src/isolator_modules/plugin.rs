@@ -9,7 +9,9 @@ use std::time::{Duration, Instant};
 
 use containerizer::Error;
 use containerizer::hooks::reveal_secrets;
-use containerizer::isolator::{Isolator, Limited, Processes, Recovered, Update, launched_with};
+use containerizer::isolator::{
+    Dependency, Isolator, Limited, Operation, Processes, Recovered, Service, Update, launched_with,
+};
 use containerizer::{ContainerId, checkpoint, paths};
 use plugins::v1::{self, isolator};
 use plugins::{ErrorKind, Plugin};
@@ -104,6 +106,18 @@ impl Isolator for PluginIsolator {
 
     fn stands_alone(&self) -> bool {
         self.standalone
+    }
+
+    fn dependency(&self, id: &ContainerId, operation: Operation<'_>) -> Dependency {
+        let is_called = match operation {
+            Operation::Prepare(config) => !is_debug(config),
+            _ => self.session.with(id, |_| ()).is_some(),
+        };
+        if is_called {
+            Dependency::Isolator(Service::of(self.name()))
+        } else {
+            Dependency::Local
+        }
     }
 
     fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! The size of a file is reserved before it is fetched. What it really is, is accounted for afterwards: what does not
-//! fit is not kept.
+//! fit is not kept. No file is accessed under the lock, which runtime threads take too.
 //!
 //! Upstream: `FetcherProcess::Cache` in `src/slave/containerizer/fetcher.cpp`.
 
@@ -36,13 +36,6 @@ struct Entry {
     done: watch::Sender<Done>,
 }
 
-impl Entry {
-    /// Whether somebody removed the file.
-    fn is_gone(&self) -> bool {
-        *self.done.borrow() == Some(true) && !self.path.exists()
-    }
-}
-
 /// Users share no files.
 fn key(user: Option<&str>, uri: &str) -> String {
     user.map_or_else(|| uri.to_owned(), |user| format!("{user}@{uri}"))
@@ -54,6 +47,8 @@ struct State {
     serial: u64,
     clock: u64,
     size: u64,
+    /// Files to delete once the lock is released.
+    forgotten: Vec<PathBuf>,
 }
 
 /// The cache of one agent.
@@ -96,9 +91,10 @@ impl Lease {
         self.job.join(async { self.done.wait_for(Option::is_some).await.is_ok_and(|done| *done == Some(true)) }).await
     }
 
-    /// The download that this lease is for has ended.
+    /// The download that this lease is for has ended. Blocks.
     pub fn finish(&self, downloaded: bool) {
-        self.cache.finish(&self.key, downloaded);
+        let actual = self.path.metadata().ok().filter(|_| downloaded).map(|metadata| metadata.len());
+        self.cache.change(|state| self.cache.finish(state, &self.key, actual));
     }
 }
 
@@ -127,14 +123,36 @@ impl Cache {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Changes the state, and then deletes the files of forgotten entries. Blocks.
+    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        let mut state = self.lock();
+        let (result, forgotten) = (change(&mut state), std::mem::take(&mut state.forgotten));
+        drop(state);
+        for path in forgotten {
+            let _ = std::fs::remove_file(path);
+        }
+        result
+    }
+
     /// Bytes in use.
     pub fn size(&self) -> u64 {
         self.lock().size
     }
 
-    /// Whether a file is there, or being downloaded.
+    /// Whether a file is there, or being downloaded. Forgets one that somebody has removed. Blocks.
     pub fn knows(&self, user: Option<&str>, uri: &str) -> bool {
-        self.lock().entries.get(&key(user, uri)).is_some_and(|entry| !entry.is_gone())
+        let key = key(user, uri);
+        let found = self.lock().entries.get(&key).map(|entry| (entry.path.clone(), *entry.done.borrow()));
+        let Some((path, done)) = found else { return false };
+        if done.is_none() || path.exists() {
+            return true;
+        }
+        self.change(|state| {
+            if state.entries.get(&key).is_some_and(|entry| entry.path == path) {
+                state.forget(&key);
+            }
+        });
+        false
     }
 
     /// Where the files of a user are.
@@ -143,26 +161,29 @@ impl Cache {
     }
 
     /// Claims the URIs of one container at once, so that two containers never wait for each other. URIs that are not
-    /// to be cached are `None`. `size` gives the size of a file. Blocks for as long as that does.
+    /// to be cached are `None`. `size` gives the size of a file from memory. Blocks.
     pub fn claim(
         self: &Arc<Self>,
         user: Option<&str>,
         uris: &[Option<&str>],
         size: impl Fn(&str) -> Result<u64, String>,
     ) -> Vec<Claim> {
-        let mut state = self.lock();
-        uris.iter()
-            .map(|uri| match uri {
+        for uri in uris.iter().flatten() {
+            self.knows(user, uri);
+        }
+        self.change(|state| {
+            let claims = uris.iter().map(|uri| match uri {
                 None => Claim::Bypass,
-                Some(uri) => self.claim_one(&mut state, user, uri, &size).unwrap_or_else(|error| {
+                Some(uri) => self.claim_one(state, user, uri, &size).unwrap_or_else(|error| {
                     tracing::warn!(
                         "Reverting to fetching directly into the sandbox for '{uri}', due to failure to fetch \
                          through the cache, with error: {error}"
                     );
                     Claim::Bypass
                 }),
-            })
-            .collect()
+            });
+            claims.collect()
+        })
     }
 
     fn claim_one(
@@ -175,9 +196,6 @@ impl Cache {
         let key = key(user, uri);
         state.clock += 1;
         let clock = state.clock;
-        if state.entries.get(&key).is_some_and(Entry::is_gone) {
-            state.forget(&key);
-        }
         if let Some(entry) = state.entries.get_mut(&key) {
             entry.references += 1;
             entry.used = clock;
@@ -210,25 +228,24 @@ impl Cache {
         Ok(())
     }
 
-    fn finish(&self, key: &str, downloaded: bool) {
-        let mut state = self.lock();
+    /// `actual` is the size of the file, if it was downloaded.
+    fn finish(&self, state: &mut State, key: &str, actual: Option<u64>) {
         let Some(entry) = state.entries.get(key) else { return };
-        let actual = std::fs::metadata(&entry.path).map(|metadata| metadata.len());
         let (reserved, done) = (entry.size, entry.done.clone());
         let kept = match actual {
-            Ok(actual) if downloaded => {
+            Some(actual) => {
                 state.size = state.size.saturating_sub(reserved);
                 if let Some(entry) = state.entries.get_mut(key) {
                     entry.size = 0;
                 }
-                let fits = self.make_room(&mut state, actual).is_ok();
+                let fits = self.make_room(state, actual).is_ok();
                 if let (true, Some(entry)) = (fits, state.entries.get_mut(key)) {
                     entry.size = actual;
                     state.size += actual;
                 }
                 fits
             }
-            Ok(_) | Err(_) => false,
+            None => false,
         };
         if !kept {
             state.forget(key);
@@ -241,7 +258,7 @@ impl State {
     fn forget(&mut self, key: &str) {
         if let Some(entry) = self.entries.remove(key) {
             self.size = self.size.saturating_sub(entry.size);
-            let _ = std::fs::remove_file(&entry.path);
+            self.forgotten.push(entry.path);
             entry.done.send_replace(Some(false));
         }
     }

@@ -3,8 +3,17 @@
 //! Upstream: `fetchSize` in `src/slave/containerizer/fetcher.cpp`, `HDFS::du`.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use crate::program;
+
+/// Of a file on this host. Blocks.
+pub fn local(path: &Path) -> Result<u64, String> {
+    path.metadata().map(|file| file.len()).map_err(|error| {
+        let (path, error) = (path.display(), stout::strerror(&error));
+        format!("Could not determine file size for: '{path}', error: {error}")
+    })
+}
 
 /// Asks the server, or Hadoop. What is not known is an error, as is an empty file.
 pub async fn remote(

@@ -3,6 +3,8 @@
 //! Upstream: `Fetcher::basename`, `Fetcher::validateOutputFile`, `Fetcher::uriToLocalPath` in
 //! `src/slave/containerizer/fetcher.cpp`.
 
+use std::path::PathBuf;
+
 use proto::mesos::CommandInfo;
 
 /// The file name that a URI gets; the error says why it cannot be fetched.
@@ -37,18 +39,15 @@ pub fn validate(command: &CommandInfo) -> Result<(), String> {
     Ok(())
 }
 
-/// The size of a file on this host; `None` for a URI that is elsewhere.
-pub fn local_size(uri: &str, frameworks_home: &str) -> Result<Option<u64>, String> {
+/// The path of a file on this host; `None` for a URI that is elsewhere.
+pub fn local_path(uri: &str, frameworks_home: &str) -> Option<PathBuf> {
     let path = match uri.strip_prefix("file://") {
         Some(path) => path.strip_prefix("localhost").unwrap_or(path),
-        None if uri.contains("://") => return Ok(None),
+        None if uri.contains("://") => return None,
         None => uri,
     };
     let path = if path.starts_with('/') { path.to_owned() } else { format!("{frameworks_home}/{path}") };
-    let metadata = std::fs::metadata(&path).map_err(|error| {
-        format!("Could not determine file size for: '{path}', error: {}", stout::strerror(&error))
-    })?;
-    Ok(Some(metadata.len()))
+    Some(path.into())
 }
 
 #[cfg(test)]
@@ -75,11 +74,10 @@ mod tests {
     }
 
     #[test]
-    fn only_files_of_this_host_have_a_size() {
-        assert_eq!(local_size("http://host/a", ""), Ok(None));
-        assert!(local_size("/proc/self/cmdline", "").unwrap().is_some());
-        assert!(local_size("file:///proc/self/cmdline", "").unwrap().is_some());
-        assert!(local_size("self/cmdline", "/proc").unwrap().is_some());
-        assert!(local_size("/nonexistent", "").is_err());
+    fn only_files_of_this_host_have_a_path() {
+        assert_eq!(local_path("http://host/a", ""), None);
+        for uri in ["/home/a", "file:///home/a", "file://localhost/home/a", "a"] {
+            assert_eq!(local_path(uri, "/home"), Some("/home/a".into()));
+        }
     }
 }

@@ -10,7 +10,7 @@ use proto::mesos::volume::source::{self, Type};
 
 use super::driver_volumes::{Driver, DriverVolumes, Key};
 use crate::error::Error;
-use crate::program::{self, Limiter};
+use crate::program;
 use crate::{Config, ContainerId};
 
 /// `dvdcli`
@@ -18,7 +18,6 @@ use crate::{Config, ContainerId};
 pub struct Dvdcli {
     /// `--docker_volume_chown`
     chown: bool,
-    calls: Limiter,
 }
 
 /// Whether a volume is for this isolator.
@@ -36,8 +35,8 @@ pub fn program() -> Option<std::path::PathBuf> {
 }
 
 /// Mounts a driver's volume on the host, and returns the mount point.
-pub fn mount(by: &Dvdcli, volume: (&str, &str), arguments: &[String]) -> Result<String, Error> {
-    dvdcli(&by.calls, "mount", 120, volume, arguments)
+pub fn mount(volume: (&str, &str), arguments: &[String]) -> Result<String, Error> {
+    dvdcli("mount", 120, volume, arguments)
 }
 
 /// Fails if the `PATH` has no `dvdcli` for `isolator`.
@@ -48,14 +47,13 @@ pub fn check_dvdcli(isolator: &str) -> Result<(), String> {
 /// `docker/volume`. Fails where there is no `dvdcli`.
 pub fn new(config: &Config) -> Result<Volumes, String> {
     check_dvdcli(Dvdcli::NAME)?;
-    let driver = Dvdcli { chown: config.chown_docker_volumes, calls: Limiter::default() };
+    let driver = Dvdcli { chown: config.chown_docker_volumes };
     DriverVolumes::new(driver, config.docker_volumes.clone(), &config.sandbox_directory)
 }
 
 /// Calls the driver; a call that takes longer than `seconds` is killed.
-fn dvdcli(calls: &Limiter, call: &str, seconds: u64, (driver, name): (&str, &str), options: &[String]) -> Result<String, Error> {
+fn dvdcli(call: &str, seconds: u64, (driver, name): (&str, &str), options: &[String]) -> Result<String, Error> {
     let arguments = [call, &format!("--volumedriver={driver}"), &format!("--volumename={name}")];
-    let _slot = calls.enter_blocking(&format!("{call} {driver}"));
     match program::call("dvdcli").args(arguments).args(options).timeout(Duration::from_secs(seconds)).run() {
         Ok(output) if output.status.success() => Ok(output.text().trim().to_owned()),
         Ok(output) if output.status.code().is_none() => Err(Error::program(format!("'dvdcli' {}", output.ending()))),
@@ -74,6 +72,7 @@ impl Driver for Dvdcli {
     const NAME: &'static str = "docker/volume";
     const KIND: &'static str = "docker";
     const KEY: [&'static str; 2] = ["driver", "name"];
+    const STARTS_PROGRAMS: bool = true;
 
     fn key(&self, id: &ContainerId, volume: &Volume) -> Result<Option<Key>, Error> {
         if !is_docker_volume(volume) {
@@ -90,7 +89,7 @@ impl Driver for Dvdcli {
         let options = asked.driver_options.iter().flat_map(|options| &options.parameter);
         let options: std::collections::BTreeMap<&str, &str> = options.map(|one| (one.key.as_str(), one.value.as_str())).collect();
         let options: Vec<String> = options.iter().map(|(key, value)| format!("--volumeopts={key}={value}")).collect();
-        let path = mount(self, (asked.driver(), &asked.name), &options)?;
+        let path = mount((asked.driver(), &asked.name), &options)?;
         if let Err(error) = std::fs::metadata(&path) {
             let start: String = path.chars().take(200).collect();
             return Err(Error::io(format_args!("'dvdcli' printed {start:?} as the mount point of volume '{}'", asked.name), &error));
@@ -99,7 +98,7 @@ impl Driver for Dvdcli {
     }
 
     fn unmount(&self, (driver, name): &Key) -> Result<(), Error> {
-        dvdcli(&self.calls, "unmount", 600, (driver, name), &[]).map(drop)
+        dvdcli("unmount", 600, (driver, name), &[]).map(drop)
     }
 
     fn gives_away(&self, _shared: bool) -> bool {

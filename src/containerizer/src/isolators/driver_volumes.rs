@@ -14,7 +14,7 @@ use proto::mesos::volume::Mode;
 
 use super::volume_secret;
 use crate::error::Error;
-use crate::isolator::{Isolator, Recovered};
+use crate::isolator::{Dependency, Isolator, Operation, Recovered, Service};
 use crate::{ContainerId, checkpoint, sandbox};
 
 /// A driver and the name of its volume.
@@ -28,6 +28,8 @@ pub trait Driver: Debug + Send + Sync + 'static {
     const KIND: &'static str;
     /// What texts call the two parts of a key.
     const KEY: [&'static str; 2];
+    /// See [`Service::starts_programs`].
+    const STARTS_PROGRAMS: bool = false;
 
     /// Which volume is asked for; `None` if it is another isolator's.
     fn key(&self, id: &ContainerId, volume: &Volume) -> Result<Option<Key>, Error>;
@@ -100,9 +102,12 @@ impl<D: Driver> DriverVolumes<D> {
         Ok(Self { driver: Arc::new(driver), directory, sandbox_directory, containers: Arc::default(), calls: Arc::default(), mounted: Arc::default() })
     }
 
-    /// For an isolator that calls the driver with arguments of its own.
-    pub fn driver(&self) -> &D {
-        &self.driver
+    /// What a call for these volumes waits for.
+    pub fn dependency_of(&self, keys: &[Key]) -> Dependency {
+        let drivers = Service::named(D::NAME, D::KEY[0], keys.iter().map(|(driver, _)| driver.as_str()));
+        drivers.map_or(Dependency::Local, |drivers| {
+            Dependency::Isolator(Service { object: Some(format!("{keys:?}")), starts_programs: D::STARTS_PROGRAMS, ..drivers })
+        })
     }
 
     fn of(&self, id: &ContainerId) -> PathBuf {
@@ -125,8 +130,8 @@ impl<D: Driver> DriverVolumes<D> {
     /// Calls `mount` unless an earlier call has mounted the volume. Drivers that count calls need one mount for each unmount.
     pub fn mount_once(&self, key: &Key, mount: impl FnOnce() -> Result<String, Error>) -> Result<String, Error> {
         self.exclusively(key, || {
-            let known = lock(&self.mounted).get(key).cloned().filter(|source| Path::new(source).exists());
-            let source = known.map_or_else(mount, Ok)?;
+            let known = lock(&self.mounted).get(key).cloned();
+            let source = known.filter(|source| Path::new(source).exists()).map_or_else(mount, Ok)?;
             lock(&self.mounted).insert(key.clone(), source.clone());
             Ok(source)
         })
@@ -216,6 +221,21 @@ impl<D: Driver> Isolator for DriverVolumes<D> {
 
     fn reads_secrets(&self) -> bool {
         true
+    }
+
+    fn dependency(&self, id: &ContainerId, operation: Operation<'_>) -> Dependency {
+        let keys = match operation {
+            Operation::Prepare(config) => {
+                let volumes = config.container_info.iter().flat_map(|info| &info.volumes);
+                volumes.filter_map(|volume| self.driver.key(id, volume).ok()?).collect()
+            }
+            Operation::Cleanup => {
+                let known = lock(&self.containers).get(id).cloned();
+                known.or_else(|| self.driver.decode(std::fs::read(self.of(id).join("volumes")).ok()?).ok()).unwrap_or_default()
+            }
+            Operation::Isolate | Operation::Update(_) => Vec::new(),
+        };
+        self.dependency_of(&keys)
     }
 
     fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {

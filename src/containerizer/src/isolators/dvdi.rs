@@ -13,7 +13,7 @@ use super::docker_volume::{self, Volumes};
 use super::driver_volumes::Key;
 use super::host_volumes;
 use crate::error::Error;
-use crate::isolator::{Isolator, Recovered};
+use crate::isolator::{Dependency, Isolator, Operation, Recovered};
 use crate::{Config, ContainerId, LauncherKind, confinement, recovery};
 
 const PREFIX: &str = "DVDI_VOLUME_";
@@ -224,6 +224,17 @@ impl Isolator for Dvdi {
         false
     }
 
+    fn dependency(&self, id: &ContainerId, operation: Operation<'_>) -> Dependency {
+        match operation {
+            Operation::Prepare(config) => {
+                let keys = requests(config).into_iter().flatten().map(|one| one.key);
+                self.volumes.dependency_of(&Vec::from_iter(keys))
+            }
+            _ if self.shared => Dependency::Local,
+            _ => self.volumes.dependency(id, operation),
+        }
+    }
+
     fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
         // The C++ module kept records of its own. The variables of its containers say the same.
         let claim = |id: &ContainerId| {
@@ -270,7 +281,7 @@ impl Isolator for Dvdi {
                 )));
             }
             let source = self.volumes.mount_once(&request.key, || {
-                docker_volume::mount(self.volumes.driver(), (driver, name), &request.arguments)
+                docker_volume::mount((driver, name), &request.arguments)
             });
             let source = source
                 .map_err(|error| Error::wrap(format!("Failed to mount volume '{name}'"), error))?;

@@ -30,8 +30,8 @@ use resources::Ranges;
 use crate::error::Error;
 use crate::ContainerId;
 use crate::config::{Config, NetworkSettings};
-use crate::isolator::{Isolator, Processes, Recovered};
-use crate::program::{self, Call, Limiter};
+use crate::isolator::{Dependency, Isolator, Operation, Processes, Recovered, Service};
+use crate::program::{self, Call};
 use attachment::Attachment;
 use networks::Networks;
 
@@ -83,7 +83,6 @@ pub struct NetworkCni {
     host_ports: Ranges,
     metrics: bool,
     helper: PathBuf,
-    set_ups: Limiter,
     /// Those that have anything that is not the host's.
     containers: Mutex<HashMap<ContainerId, Container>>,
 }
@@ -145,7 +144,6 @@ impl NetworkCni {
             host_ports: config.networks.host_ports.clone(),
             metrics: config.networks.metrics,
             helper: config.launcher_dir.join("mesos-containerizer"),
-            set_ups: Limiter::default(),
             containers: Mutex::default(),
         })
     }
@@ -239,7 +237,6 @@ impl NetworkCni {
             }
             command.arg(format!("--{flag}={}", path.display()));
         }
-        let _slot = self.set_ups.enter_blocking("network-cni-setup");
         let output = Call::from(command).run();
         let output = output.map_err(|error| Error::wrap("Failed to execute the setup helper subprocess", error))?;
         if output.status.success() {
@@ -288,6 +285,19 @@ impl Isolator for NetworkCni {
 
     fn stands_alone(&self) -> bool {
         false
+    }
+
+    fn dependency(&self, id: &ContainerId, operation: Operation<'_>) -> Dependency {
+        let containers = self.containers();
+        let Some(container) = containers.get(id) else { return Dependency::Local };
+        let own = container.networks.iter().filter(|_| !container.shares).map(|network| network.name.as_str());
+        let service = match (operation, Service::named(self.name(), "network", own)) {
+            (Operation::Isolate | Operation::Cleanup, Some(plugins)) => plugins,
+            // Only the helper that sets up `/etc`.
+            (Operation::Isolate, None) => Service::of(self.name()),
+            _ => return Dependency::Local,
+        };
+        Dependency::Isolator(Service { starts_programs: true, ..service })
     }
 
     fn recover(&self, known: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {

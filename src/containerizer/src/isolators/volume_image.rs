@@ -11,7 +11,7 @@ use proto::mesos::volume::Mode;
 use super::{host_volumes, rootfs};
 use crate::error::Error;
 use crate::ContainerId;
-use crate::isolator::Isolator;
+use crate::isolator::{Dependency, Isolator, Operation, Service};
 use crate::provisioner::Provisioner;
 
 /// `volume/image`.
@@ -30,6 +30,13 @@ impl Isolator for VolumeImage {
 
     fn reads_secrets(&self) -> bool {
         true
+    }
+
+    fn dependency(&self, _: &ContainerId, operation: Operation<'_>) -> Dependency {
+        let Operation::Prepare(config) = operation else { return Dependency::Local };
+        let volumes = config.container_info.iter().flat_map(|info| &info.volumes);
+        let images = volumes.filter_map(|volume| Some(volume.image.as_ref()?.docker.as_ref()?.name.as_str()));
+        Service::named(self.name(), "image", images).map_or(Dependency::Local, Dependency::Isolator)
     }
 
     fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {

@@ -19,7 +19,6 @@ pub type Configuration = BTreeMap<String, Value>;
 pub struct Networks {
     /// `--network_cni_plugins_dir`
     pub plugins: String,
-    calls: crate::program::Limiter,
     directory: PathBuf,
     files: Mutex<BTreeMap<String, PathBuf>>,
 }
@@ -28,12 +27,11 @@ impl Networks {
     /// Fails if the directory cannot be read. A file that is of no use is logged.
     pub fn new(plugins: String, directory: PathBuf) -> Result<Networks, String> {
         let files = Mutex::new(load(&directory, &plugins)?);
-        Ok(Networks { plugins, calls: Default::default(), directory, files })
+        Ok(Networks { plugins, directory, files })
     }
 
-    /// Runs a plugin when it has a free slot for this action. Blocks.
+    /// Runs a plugin. Blocks.
     pub fn run(&self, plugin: &Path, call: &cni::Call<'_>, input: &str) -> Result<crate::program::Output, crate::program::Error> {
-        let _slot = self.calls.enter_blocking(&format!("{:?} {}", call.action, plugin.display()));
         cni::run(plugin, call, input)
     }
 

@@ -1,0 +1,198 @@
+//! The steps of one fetch: ask for sizes, claim cache entries, wait for a slot, run the helper, report to the cache.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use proto::mesos::slave::ContainerConfig;
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::cache::{Cache, Claim};
+use super::{Sizes, interrupted, size, uri};
+use crate::blocking::{self, Dependency};
+use crate::queues::{self, Job, Queue};
+use crate::timeline::{self, Phase};
+use crate::{Config, Error, ErrorKind};
+
+/// The fetcher of one agent.
+#[derive(Debug)]
+pub struct Fetcher {
+    config: Arc<Config>,
+    cache: Arc<Cache>,
+    succeeded: AtomicU64,
+    failed: AtomicU64,
+}
+
+/// Only for `work` that changes nothing, because a blocking call in it keeps running.
+async fn unless_cancelled<T>(work: impl Future<Output = T>) -> Result<T, Error> {
+    tokio::select! {
+        done = work => Ok(done),
+        () = queues::cancelled() => Err(cancelled()),
+    }
+}
+
+fn cancelled() -> Error {
+    Error::of_kind(ErrorKind::Cancelled, "The fetch was cancelled")
+}
+
+impl Fetcher {
+    /// Empties the cache directory. Blocks.
+    pub fn new(config: &Config) -> Fetcher {
+        Fetcher {
+            config: Arc::new(config.clone()),
+            cache: Cache::new(&config.fetcher_cache_dir, config.fetcher_cache_size.bytes()),
+            succeeded: AtomicU64::new(0),
+            failed: AtomicU64::new(0),
+        }
+    }
+
+    /// How many fetches have succeeded, and how many have failed.
+    pub fn fetches(&self) -> (u64, u64) {
+        (
+            self.succeeded.load(Ordering::Relaxed),
+            self.failed.load(Ordering::Relaxed),
+        )
+    }
+
+    /// Bytes in the cache.
+    pub fn cache_size(&self) -> u64 {
+        self.cache.size()
+    }
+
+    /// Fetches a container's URIs into its sandbox. To stop it, cancel its job and keep awaiting it.
+    pub async fn fetch(&self, container: &str, config: Arc<ContainerConfig>) -> Result<(), String> {
+        let result = if !config.command_info.uris.is_empty() {
+            self.fetch_uris(container, &config)
+                .await
+                .map_err(|error| match error.kind() {
+                    ErrorKind::Cancelled => interrupted(&config),
+                    _ => error.into(),
+                })
+        } else if super::has_other_user(&config) {
+            blocking::run(Dependency::Local, move || super::fetch_nothing(&config)).await?
+        } else {
+            Ok(())
+        };
+        let counter = if result.is_ok() {
+            &self.succeeded
+        } else {
+            &self.failed
+        };
+        counter.fetch_add(1, Ordering::Relaxed);
+        result
+    }
+
+    async fn fetch_uris(
+        &self,
+        container: &str,
+        config: &Arc<ContainerConfig>,
+    ) -> Result<(), Error> {
+        let _span = timeline::during(Phase::Fetch);
+        uri::validate(&config.command_info).map_err(|error| format!("Could not fetch: {error}"))?;
+        let mut claims = self.claim(config).await?;
+        let result = self.run_helper(container, config, &mut claims).await;
+        if claims
+            .iter()
+            .any(|claim| matches!(claim, Claim::Download(_)))
+        {
+            // In a new job: other launches wait for this, even if ours is cancelled.
+            let succeeded = result.is_ok();
+            Job::shared()
+                .run(self.in_cache(move |_| super::finish(&claims, succeeded)))
+                .await?;
+        }
+        result
+    }
+
+    async fn in_cache<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Arc<Cache>) -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        let (cache, dependency) = (
+            Arc::clone(&self.cache),
+            Dependency::file_system(&self.config.fetcher_cache_dir),
+        );
+        blocking::run_as("cache", dependency, move || work(&cache)).await
+    }
+
+    async fn claim(&self, config: &Arc<ContainerConfig>) -> Result<Vec<Claim>, Error> {
+        let uris = &config.command_info.uris;
+        if !uris.iter().any(|uri| uri.cache()) {
+            return Ok(uris.iter().map(|_| Claim::Bypass).collect());
+        }
+        let sizes = unless_cancelled(self.sizes(config)).await??;
+        let (agent, config) = (Arc::clone(&self.config), Arc::clone(config));
+        self.in_cache(move |cache| super::claim(&agent, cache, &config, &sizes))
+            .await
+    }
+
+    /// The sizes of the files that the cache will have to download.
+    async fn sizes(&self, config: &ContainerConfig) -> Result<Sizes, Error> {
+        let cached = config.command_info.uris.iter().filter(|uri| uri.cache());
+        let (user, mut uris) = (
+            super::user(config),
+            BTreeSet::from_iter(cached.map(|uri| uri.value.clone())),
+        );
+        let missing = self.in_cache(move |cache| {
+            uris.retain(|uri| !cache.knows(user.as_deref(), uri));
+            uris
+        });
+        let stall_seconds = self.config.fetcher_stall_timeout.as_nanos() / 1_000_000_000;
+        let mut sizes = Sizes::new();
+        for uri in missing.await? {
+            let size = match uri::local_path(&uri, &self.config.frameworks_home) {
+                Some(path) => {
+                    blocking::run(Dependency::file_system(&path), move || size::local(&path))
+                        .await?
+                }
+                None => {
+                    let _slot = self.slot(config).await;
+                    size::remote(&uri, &super::surroundings(&self.config), stall_seconds).await
+                }
+            };
+            sizes.insert(uri, size);
+        }
+        Ok(sizes)
+    }
+
+    /// Waits until the container may use its servers and file systems.
+    async fn slot(&self, config: &ContainerConfig) -> Option<OwnedSemaphorePermit> {
+        let uris = || {
+            config
+                .command_info
+                .uris
+                .iter()
+                .map(|uri| uri.value.as_str())
+        };
+        let servers: BTreeSet<&str> = uris()
+            .filter_map(|uri| uri.split_once("://")?.1.split('/').next())
+            .collect();
+        let paths = uris()
+            .filter_map(|uri| uri::local_path(uri, &self.config.frameworks_home))
+            .collect();
+        let file_systems = queues::file_systems(&paths).await;
+        queues::enter(Queue::Fetch(&format!("{servers:?} {file_systems}"))).await
+    }
+
+    async fn run_helper(
+        &self,
+        container: &str,
+        config: &ContainerConfig,
+        claims: &mut [Claim],
+    ) -> Result<(), Error> {
+        // In this order, so that a fetch with a slot waits for no other.
+        unless_cancelled(super::await_downloads(claims)).await?;
+        let _slot = unless_cancelled(self.slot(config)).await?;
+        let (agent, info) = (
+            Arc::clone(&self.config),
+            super::order(&self.config, &self.cache, config, claims),
+        );
+        let fetch = blocking::run(Dependency::Local, move || super::start(&agent, info)).await??;
+        if unless_cancelled(fetch.handle.ended()).await.is_ok() {
+            return Ok(fetch.wait(container).await?);
+        }
+        let pid = fetch.handle.pid();
+        blocking::run(Dependency::Kill, move || super::kill(pid)).await?;
+        fetch.wait(container).await.map_err(|_| cancelled())
+    }
+}
