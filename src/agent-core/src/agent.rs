@@ -402,7 +402,7 @@ impl Agent {
     /// event, so that this always ends.
     fn timeout(&mut self) {
         for _ in 0..self.timers.len() {
-            let Some(timer) = self.timers.pop(self.now) else { break };
+            let Some(timer) = self.timers.pop(self.now, |timer| timer.is_obsolete(&self.frameworks)) else { break };
             match timer {
                 Timer::Register { backoff } => self.do_reliable_registration(backoff),
                 Timer::Authenticate { failed } => self.authenticate_again(failed),

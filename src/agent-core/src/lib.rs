@@ -18,6 +18,7 @@
 mod agent;
 mod compatibility;
 pub mod config;
+mod countdown;
 pub mod effect;
 pub mod event;
 mod gc;

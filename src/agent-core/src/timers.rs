@@ -1,11 +1,15 @@
 //! What the agent waits to do.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use imbl::OrdMap;
 use stout::Duration;
 
 use crate::agent::deliver::DeliveryId;
+use crate::countdown::Countdown;
 use crate::ids::{ContainerId, ExecutorId, FrameworkId};
+use crate::state::{ExecutorState, Framework};
 use crate::time::Time;
 
 /// A deadline's meaning. Stale ones are recognised by what they name, as upstream does.
@@ -39,23 +43,47 @@ pub(crate) enum Timer {
     CheckDiskUsage,
 }
 
+impl Timer {
+    /// Whether its executor has done what it waits for.
+    pub(crate) fn is_obsolete(&self, frameworks: &OrdMap<FrameworkId, Arc<Framework>>) -> bool {
+        let (framework, executor, container, state) = match self {
+            Timer::ExecutorRegistration { framework, executor, container } => (framework, executor, container, ExecutorState::Registering),
+            Timer::ExecutorShutdown { framework, executor, container } => (framework, executor, container, ExecutorState::Terminating),
+            _ => return false,
+        };
+        let executor = frameworks.get(framework).and_then(|framework| framework.executors.get(executor));
+        executor.is_none_or(|executor| executor.container != *container || executor.state != state)
+    }
+}
+
 /// Names one waiting timer, to cancel it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TimerId(Time, u64);
 
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
-    waiting: BTreeMap<TimerId, Timer>,
-    /// Registration timers of queued launches, with their remaining time.
-    paused: BTreeMap<ContainerId, (Duration, Timer)>,
+    waiting: BTreeMap<TimerId, (Timer, Option<Countdown>)>,
+    /// Registration timers of queued launches, with the rest of their current step.
+    paused: BTreeMap<ContainerId, (Duration, Timer, Option<Countdown>)>,
     count: u64,
 }
 
 impl Timers {
     pub(crate) fn set(&mut self, at: Time, timer: Timer) -> TimerId {
+        self.insert(at, timer, None)
+    }
+
+    /// Sets a deadline against an executor, which the agent's own delays extend.
+    pub(crate) fn count_down(&mut self, now: Time, timeout: Duration, timer: Timer) {
+        let mut countdown = Countdown::new(timeout);
+        let step = countdown.next_step(Duration::ZERO).unwrap_or(Duration::ZERO);
+        self.insert(now + step, timer, Some(countdown));
+    }
+
+    fn insert(&mut self, at: Time, timer: Timer, countdown: Option<Countdown>) -> TimerId {
         self.count += 1;
         let id = TimerId(at, self.count);
-        self.waiting.insert(id, timer);
+        self.waiting.insert(id, (timer, countdown));
         id
     }
 
@@ -65,18 +93,22 @@ impl Timers {
         }
     }
 
+    /// Cancels a countdown, whose ID changes with each step.
+    pub(crate) fn cancel_countdown(&mut self, timer: &Timer) {
+        self.waiting.retain(|_, (other, _)| other != timer);
+    }
+
     pub(crate) fn pause_registration(&mut self, now: Time, queued: &ContainerId) {
         let is_its = |timer: &Timer| matches!(timer, Timer::ExecutorRegistration { container, .. } if container == queued);
-        // It is among the latest.
-        let id = self.waiting.iter().rfind(|(_, timer)| is_its(timer)).map(|(id, _)| *id);
-        if let Some((TimerId(at, _), timer)) = id.and_then(|id| self.waiting.remove_entry(&id)) {
-            self.paused.insert(queued.clone(), (at.since(now), timer));
+        let id = self.waiting.iter().rfind(|(_, (timer, _))| is_its(timer)).map(|(id, _)| *id);
+        if let Some((TimerId(at, _), (timer, countdown))) = id.and_then(|id| self.waiting.remove_entry(&id)) {
+            self.paused.insert(queued.clone(), (at.since(now), timer, countdown));
         }
     }
 
     pub(crate) fn resume_registration(&mut self, now: Time, container: &ContainerId) {
-        if let Some((remaining, timer)) = self.paused.remove(container) {
-            self.set(now + remaining, timer);
+        if let Some((remaining, timer, countdown)) = self.paused.remove(container) {
+            self.insert(now + remaining, timer, countdown);
         }
     }
 
@@ -89,9 +121,15 @@ impl Timers {
         self.waiting.first_key_value().map(|(id, _)| id.0)
     }
 
-    /// Takes the first timer that is due.
-    pub(crate) fn pop(&mut self, now: Time) -> Option<Timer> {
-        let entry = self.waiting.first_entry()?;
-        (entry.key().0 <= now).then(|| entry.remove())
+    /// Takes the first timer that has expired. Countdowns before it take their next step, unless they are obsolete.
+    pub(crate) fn pop(&mut self, now: Time, is_obsolete: impl Fn(&Timer) -> bool) -> Option<Timer> {
+        loop {
+            let entry = self.waiting.first_entry().filter(|entry| entry.key().0 <= now)?;
+            let (TimerId(at, number), (timer, mut countdown)) = entry.remove_entry();
+            let Some(step) = countdown.as_mut().and_then(|countdown| countdown.next_step(now.since(at))) else { return Some(timer) };
+            if !is_obsolete(&timer) {
+                self.waiting.insert(TimerId(now + step, number), (timer, countdown));
+            }
+        }
     }
 }

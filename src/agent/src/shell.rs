@@ -139,6 +139,9 @@ pub struct Shell {
     executor_key: Option<Vec<u8>>,
     hooks: HookCalls,
     inbox: mpsc::Receiver<Input>,
+    /// For timeouts. It does not keep the inbox open.
+    own_inputs: mpsc::WeakSender<Input>,
+    timeout_queued: bool,
     /// What the outside world answers to effects. Never full: there are no more answers than effects.
     answers: mpsc::UnboundedReceiver<Event>,
     answered: mpsc::UnboundedSender<Event>,
@@ -155,6 +158,7 @@ impl Shell {
         let (inputs, inbox) = mpsc::channel(CAPACITY);
         let (answered, answers) = mpsc::unbounded_channel();
         let (published, state) = watch::channel(Arc::new(parts.agent.snapshot()));
+        let own_inputs = inputs.downgrade();
         let handle = Handle { inputs, state, ids: Arc::new(AtomicU64::new(1)) };
         // The channel was made just now.
         let _ = answered.send(parts.first);
@@ -172,6 +176,8 @@ impl Shell {
             executor_key: parts.executor_key,
             hooks: HookCalls::new(parts.hooks),
             inbox,
+            own_inputs,
+            timeout_queued: false,
             answers,
             answered,
             published,
@@ -186,7 +192,8 @@ impl Shell {
     /// Runs until the core ends it.
     pub async fn run(mut self) -> Ended {
         loop {
-            let deadline = self.agent.next_timeout().map(|at| self.clock.instant(at));
+            self.queue_timeout_if_due();
+            let deadline = self.agent.next_timeout().filter(|_| !self.timeout_queued).map(|at| self.clock.instant(at));
             let timeout = async {
                 match deadline {
                     Some(at) => tokio::time::sleep_until(at.into()).await,
@@ -201,7 +208,7 @@ impl Shell {
                     None => return Ended { code: 0, text: "the agent was stopped".to_owned() },
                 },
                 reason = self.detection.failed() => return Ended { code: 1, text: reason },
-                () = timeout => Input::Event(Event::Timeout),
+                () = timeout => continue,
             };
             self.batch(first);
             if let Some(ended) = self.ended.take() {
@@ -216,7 +223,20 @@ impl Shell {
         }
     }
 
+    /// A timeout takes the same path as an executor's response: the network thread, then the inbox. The core measures the
+    /// agent's own delay by how late it arrives.
+    fn queue_timeout_if_due(&mut self) {
+        if self.timeout_queued || self.agent.next_timeout().is_none_or(|at| at > self.clock.now()) {
+            return;
+        }
+        self.timeout_queued = true;
+        if let Some(inputs) = self.own_inputs.upgrade() {
+            self.node.network_thread().spawn(async move { inputs.send(Input::Event(Event::Timeout)).await.is_ok() });
+        }
+    }
+
     fn handle(&mut self, event: Event) -> Vec<agent_core::effect::Effect> {
+        self.timeout_queued &= !matches!(event, Event::Timeout);
         if let Event::Message { from, message } = &event
             && daemon::hardening::refuses_sender(from, self.agent.impersonated(from, message))
         {
@@ -254,11 +274,6 @@ impl Shell {
                     effects.extend(self.clock.handle(&mut self.agent, event));
                 }
             }
-        }
-        // A long queue must not hold timers up.
-        let now = self.clock.now();
-        if self.agent.next_timeout().is_some_and(|at| at <= now) {
-            effects.extend(self.handle(Event::Timeout));
         }
         self.published.send_replace(Arc::new(self.agent.snapshot()));
         for effect in effects {

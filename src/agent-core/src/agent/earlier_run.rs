@@ -64,8 +64,9 @@ impl Agent {
             framework.pending.insert(place, launch);
         }
         let grace = self.shutdown_grace_period(earlier).max(Duration::ZERO);
-        self.timers.set(
-            self.now + grace + self.config.executor_registration_timeout,
+        self.timers.count_down(
+            self.now,
+            grace + self.config.executor_registration_timeout,
             Timer::EarlierRun {
                 framework,
                 container,

@@ -16,7 +16,7 @@ use crate::ids::{ContainerId, ExecutorId, FrameworkId, Pid, TaskId};
 use crate::state::{AgentState, Executor, ExecutorState, FrameworkState};
 use crate::task::is_terminal;
 use crate::time::Time;
-use crate::timers::{Timer, TimerId};
+use crate::timers::Timer;
 
 /// How long a built-in executor may be silent once the `max_grace_period` of a drain is over.
 const SILENCE: Duration = Duration::from_secs(30);
@@ -26,8 +26,6 @@ const SILENCE: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub(super) struct DrainDeadline {
     max_grace_period: Duration,
-    /// `None` once no built-in executor is left to wait for.
-    timer: Option<TimerId>,
     /// When each executor last sent a status.
     heard: BTreeMap<ContainerId, Time>,
 }
@@ -138,23 +136,19 @@ impl Agent {
         {
             return;
         }
-        self.timers.cancel(
-            self.drain_deadline
-                .take()
-                .and_then(|deadline| deadline.timer),
-        );
+        self.timers.cancel_countdown(&Timer::DrainDeadline);
+        if let Some(period) = period {
+            self.timers
+                .count_down(self.now, period + SILENCE, Timer::DrainDeadline);
+        }
         self.drain_deadline = period.map(|max_grace_period| DrainDeadline {
             max_grace_period,
-            timer: Some(
-                self.timers
-                    .set(self.now + max_grace_period + SILENCE, Timer::DrainDeadline),
-            ),
             heard: BTreeMap::new(),
         });
     }
 
     pub(super) fn drain_deadline_passed(&mut self) {
-        let Some(mut deadline) = self.drain_deadline.take() else {
+        let Some(deadline) = self.drain_deadline.take() else {
             return;
         };
         let mut next: Option<Time> = None;
@@ -178,7 +172,10 @@ impl Agent {
             );
             self.destroy_by_force(&executor, cause);
         }
-        deadline.timer = next.map(|time| self.timers.set(time, Timer::DrainDeadline));
+        if let Some(time) = next {
+            self.timers
+                .count_down(self.now, time.since(self.now), Timer::DrainDeadline);
+        }
         self.drain_deadline = self.drain_config.is_some().then_some(deadline);
     }
 

@@ -97,6 +97,9 @@ impl Agent {
                 }
             }
             ExecutorState::Running => {
+                if let Some(executor) = self.executor_mut(&framework, &executor.id).filter(|e| e.launched_tasks.contains_key(task)) {
+                    executor.kills.insert(task.clone(), policy);
+                }
                 self.send_to_executor(executor, ToExecutor::Kill { task: task.clone(), policy });
             }
             ExecutorState::Terminating | ExecutorState::Terminated => {

@@ -108,7 +108,7 @@ impl Agent {
             executor: id.clone(),
             container: container.clone(),
         };
-        self.timers.set(self.now + self.config.executor_registration_timeout, timer);
+        self.timers.count_down(self.now, self.config.executor_registration_timeout, timer);
     }
 
     /// The sandbox or the checkpoints could not be made, so the executor never was.

@@ -228,6 +228,7 @@ impl Agent {
             pending_termination: None,
             recovered: false,
             pending_statuses: OrdMap::new(),
+            kills: OrdMap::new(),
         };
         info!(
             self,

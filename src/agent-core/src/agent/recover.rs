@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use record::info;
 use resources::{Resources, apply_checkpointed_resources};
-use stout::Duration;
 
 use super::{Agent, Continuation};
 use crate::compatibility;
@@ -158,8 +157,7 @@ impl Agent {
             }
         }
         if self.config.recover == Recover::Reconnect && !self.frameworks.is_empty() {
-            let at = self.now + self.config.executor_reregistration_timeout.max(Duration::ZERO);
-            self.timers.set(at, Timer::ExecutorReregistration);
+            self.timers.count_down(self.now, self.config.executor_reregistration_timeout, Timer::ExecutorReregistration);
         } else {
             self.finish_recovery();
         }

@@ -105,6 +105,7 @@ impl Agent {
             pending_termination: None,
             recovered: true,
             pending_statuses: OrdMap::new(),
+            kills: OrdMap::new(),
             info: Arc::new(info),
         };
         for mut task in run.tasks {

@@ -74,7 +74,9 @@ impl Agent {
         let aware = self.frameworks.get(framework).is_some_and(|f| f.partition_aware());
         let state = if aware { TaskState::TaskDropped } else { TaskState::TaskLost };
         for (task, launched) in &executor.launched_tasks {
-            if launched.state == TaskState::TaskStaging as i32 && !known.contains(task) {
+            // An executor need not list a task that has ended, but it has just repeated its updates.
+            let is_known = known.contains(task) || executor.pending_statuses.contains_key(task);
+            if launched.state == TaskState::TaskStaging as i32 && !is_known {
                 info!(self, [task, id], "Transitioning STAGED task {task} because it is unknown to the executor {id}");
                 let message = "Task launched during agent restart";
                 self.agent_update(framework, task, Some(id), state, Reason::SlaveRestarted, message);

@@ -82,7 +82,7 @@ impl Agent {
             executor: id.clone(),
             container: executor.container.clone(),
         };
-        self.timers.set(self.now + grace, timer);
+        self.timers.count_down(self.now, grace, timer);
     }
 
     pub(super) fn executor_shutdown_timed_out(

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use proto::mesos::executor::call::Subscribe;
 use record::{info, warning};
 
+use super::send::ToExecutor;
 use super::{Agent, UpdateSource};
 use crate::effect::{Effect, Write};
 use crate::ids::{RequestId, TaskId};
@@ -62,6 +63,9 @@ impl Agent {
         let event = self.subscribed_event(framework, executor);
         self.effects.insert(first_event, Effect::StreamEvent { stream: request, event });
         if let Some(executor) = self.executor(&framework.id, &executor.id) {
+            for (task, policy) in executor.kills.clone() {
+                self.send_to_executor(&executor, ToExecutor::Kill { task, policy });
+            }
             self.deliver_queued(&executor, writes);
         }
     }

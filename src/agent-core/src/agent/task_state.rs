@@ -44,6 +44,7 @@ pub(super) fn apply(executor: &mut Executor, status: &mesos::TaskStatus) -> Resu
         if terminal {
             first_terminal(executor, &id, status)?;
             executor.launched_tasks.remove(&id);
+            executor.kills.remove(&id);
         }
         task
     } else if let Some(task) = executor.terminated_tasks.get(&id) {

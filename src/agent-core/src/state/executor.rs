@@ -108,6 +108,8 @@ pub struct Executor {
     pub recovered: bool,
     /// Updates of its tasks that have arrived and are not durable, oldest first.
     pub pending_statuses: OrdMap<TaskId, Vector<PendingStatus>>,
+    /// Kills of launched tasks. They are repeated when it subscribes again, because its old stream may have lost them.
+    pub(crate) kills: OrdMap<TaskId, Option<mesos::KillPolicy>>,
 }
 
 fn without_secrets(task: Arc<mesos::Task>, secrets: Secrets) -> Arc<mesos::Task> {

@@ -105,6 +105,13 @@ impl Script {
                 let span = Duration::parse(line.word(1)?).map_err(|error| error.to_string())?;
                 world.advance(span);
             }
+            // The agent stands still, and then handles its timeout before anything that has arrived.
+            "pause" => {
+                world.now = world.now + Duration::parse(line.word(1)?).map_err(|error| error.to_string())?;
+                world.event(Event::Timeout);
+            }
+            "omit-trace" => world.trace.clear(),
+            "hold-updates" => world.hold_updates = true,
             "exit" => {
                 let container = world.container_of(line.word(1)?, line.word(2)?).ok_or("no such container")?;
                 world.containers.remove(&container);

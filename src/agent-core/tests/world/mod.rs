@@ -49,6 +49,8 @@ pub struct World {
     pub hold_removals: bool,
     /// A destroyed container stays until the script lets it exit.
     pub hold_destroys: bool,
+    /// Changes of containers' resources never return.
+    pub hold_updates: bool,
     pub held_removals: Vec<String>,
     /// Answers of hooks that the agent has not got yet, oldest first.
     pub hook_answers: Vec<Event>,
@@ -96,6 +98,7 @@ impl World {
             authentication_attempt: 0,
             hold_removals: false,
             hold_destroys: false,
+            hold_updates: false,
             held_removals: Vec::new(),
             hook_answers: Vec::new(),
             disk_used: 0.0,
@@ -288,6 +291,7 @@ impl World {
                     known.then(|| Box::new(Termination { status: Some(9), ..Termination::default() }));
                 vec![Event::ContainerExited { container, termination }]
             }
+            Effect::UpdateResources { .. } if self.hold_updates => Vec::new(),
             Effect::UpdateResources { ticket, .. } => {
                 let result = self.fail_updates.clone().map_or(Ok(()), Err);
                 vec![Event::ResourcesUpdated { ticket, result }]
