@@ -8,7 +8,7 @@
 //! launching --agent answered for the whole group--> running --WAIT_NESTED_CONTAINER answered--> gone
 //!                                                      | KILL, SHUTDOWN, unhealthy, too long, another failed
 //!                                                      v
-//!                                  SIGTERM by KILL_NESTED_CONTAINER; SIGKILL after the grace period
+//!                                  SIGTERM by KILL_NESTED_CONTAINER; SIGKILL after the grace period, repeatedly
 //! ```
 //!
 //! [`core`] decides, [`shell`] acts.
@@ -16,5 +16,6 @@
 //! Upstream: `src/launcher/default_executor.cpp`.
 
 pub mod core;
+mod disowned;
 mod flags;
 pub mod shell;

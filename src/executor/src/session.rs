@@ -28,6 +28,7 @@ pub struct Session {
     executor_id: ExecutorId,
     uuids: UuidSource,
     connection: Connection,
+    shutting_down: bool,
     unacknowledged: Vec<TaskStatus>,
 }
 
@@ -39,6 +40,7 @@ impl Session {
             executor_id: ExecutorId { value: executor_id.to_owned() },
             uuids,
             connection: Connection::Disconnected,
+            shutting_down: false,
             unacknowledged: Vec::new(),
         }
     }
@@ -64,6 +66,20 @@ impl Session {
     /// The agent is gone.
     pub fn disconnected(&mut self) {
         self.connection = Connection::Disconnected;
+    }
+
+    /// The executor was told to shut down, or the agent has stayed away for the recovery timeout.
+    pub(crate) fn shut_down(&mut self) {
+        self.shutting_down = true;
+    }
+
+    pub(crate) fn is_shutting_down(&self) -> bool {
+        self.shutting_down
+    }
+
+    /// Whether the agent is away and may return. An executor that exited now would lose its last statuses.
+    pub(crate) fn expects_agent(&self) -> bool {
+        !self.is_subscribed() && !self.shutting_down
     }
 
     /// SUBSCRIBE, with what the agent may not know: `unacknowledged_tasks` and all statuses without acknowledgement.

@@ -7,7 +7,7 @@
 //!     +--- again after a random while, if checkpointing -----------+
 //! ```
 //!
-//! Without checkpointing, or when the agent stays away for the recovery timeout, a SHUTDOWN event is made up.
+//! Without checkpointing, or when the agent stays away or does not know this executor for the recovery timeout, a SHUTDOWN event is made up.
 //! After a SHUTDOWN the executor has its grace period, then the process group is killed.
 //!
 //! Upstream: `src/executor/executor.cpp`.
@@ -58,6 +58,8 @@ struct Links {
     /// Calls whose responses are still to come, in order.
     pending: VecDeque<call::Type>,
     call_response: Response,
+    /// Updates that came too late for the SUBSCRIBE in progress. They are sent when it succeeds.
+    held: Vec<Call>,
 }
 
 /// A client of the executor API.
@@ -68,6 +70,8 @@ pub struct Connection {
     links: Option<Links>,
     retry: Option<Instant>,
     recovery: Option<(Instant, String)>,
+    /// Since when every response to SUBSCRIBE has said that this executor is unknown.
+    unknown_since: Option<Instant>,
     heartbeat: Instant,
     kill: Option<Instant>,
     notices: VecDeque<Notice>,
@@ -90,6 +94,7 @@ impl Connection {
             links: None,
             retry: None,
             recovery: None,
+            unknown_since: None,
             heartbeat: now + HEARTBEAT_INTERVAL.to_std(),
             kill: None,
             notices: VecDeque::new(),
@@ -116,6 +121,7 @@ impl Connection {
                     calls,
                     pending: VecDeque::new(),
                     call_response: Response::default(),
+                    held: Vec::new(),
                 });
                 self.state = State::Connected;
                 self.retry = None;
@@ -213,6 +219,9 @@ impl Connection {
         if let Some(failure) = failure.or(closed) {
             self.disconnected(now, &failure);
         }
+        if let (State::Subscribed, Some(links)) = (self.state, &mut self.links) {
+            std::mem::take(&mut links.held).iter().for_each(|call| self.send(now, call));
+        }
     }
 
     /// A piece of the response to SUBSCRIBE. An error ends the connection.
@@ -223,6 +232,7 @@ impl Connection {
                 links.event_response.start(&head);
                 if links.event_response.code == 200 {
                     self.state = State::Subscribed;
+                    self.unknown_since = None;
                 }
             }
             Part::Body(bytes) if links.event_response.code == 200 => {
@@ -243,11 +253,29 @@ impl Connection {
             }
             Part::End => {
                 let response = std::mem::take(&mut links.event_response);
+                links.held.clear();
                 self.state = State::Connected;
                 self.refused(call::Type::Subscribe, &response);
+                self.track_rejections(now, &response);
             }
         }
         Ok(())
+    }
+
+    /// Another agent may have this address only briefly, so it is treated like an absent one.
+    fn track_rejections(&mut self, now: Instant, response: &Response) {
+        self.unknown_since = response.calls_executor_unknown().then(|| self.unknown_since.unwrap_or(now));
+        if let (Some(since), Some(timeout)) = (self.unknown_since, self.environment.recovery_timeout)
+            && now - since >= timeout.to_std()
+        {
+            info!("The agent has not known this executor for the recovery timeout of {timeout}; Shutting down");
+            self.shut_down(now);
+        }
+    }
+
+    /// Whether the executor is shutting down, and the agent will not clean up after it.
+    pub(crate) fn is_disowned(&self) -> bool {
+        self.kill.is_some() && self.unknown_since.is_some()
     }
 
     fn call_part(&mut self, part: Part) {
@@ -300,6 +328,12 @@ impl Connection {
 }
 
 impl Response {
+    /// By the texts of 1.11.0. The last means that another executor has this one's ID.
+    fn calls_executor_unknown(&self) -> bool {
+        let texts = [(400, "Framework cannot be found"), (400, "Executor cannot be found"), (403, "the correct active ContainerID")];
+        texts.iter().any(|(code, text)| self.code == *code && self.body.ends_with(text.as_bytes()))
+    }
+
     fn start(&mut self, head: &Head) {
         if let Start::Response { code, reason } = &head.start {
             *self = Response { code: *code, reason: reason.clone(), body: Vec::new() };
@@ -348,6 +382,9 @@ impl Transport for Connection {
     }
 
     fn send(&mut self, now: Instant, call: &Call) {
+        if let (State::Subscribing, call::Type::Update, Some(links)) = (self.state, call.r#type(), &mut self.links) {
+            return links.held.push(call.clone());
+        }
         let subscribe = call.r#type() == call::Type::Subscribe;
         let allowed = if subscribe { State::Connected } else { State::Subscribed };
         if self.state != allowed {

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use executor::net::{Head, Parser, Part, Side, Start};
-use executor::{Environment, Notice, client, v0, v1};
+use executor::{Environment, Notice, Transport, client, v0, v1};
 use prost::{Message, Name};
 use proto::mesos::executor::{Call, Event, call, event};
 use proto::mesos::internal as msg;
@@ -299,4 +299,39 @@ fn a_v1_executor_that_checkpoints_connects_again_and_gives_up_in_the_end() {
     drop(peers);
     assert_eq!(notice(&notices), Notice::Disconnected);
     assert_eq!(heard(&notices).r#type(), event::Type::Shutdown);
+}
+
+/// Lets a transport read one response at a time of the test's choice. Returns whether it then shuts down.
+fn shuts_down(connection: &mut v1::Connection, now: Instant) -> bool {
+    let mut interests = Vec::new();
+    connection.interests(&mut interests);
+    connection.progress(now, &executor::net::wait(&interests, Some(PATIENCE)));
+    std::iter::from_fn(|| connection.next_notice()).any(|notice| matches!(notice, Notice::Event(e) if e.r#type() == event::Type::Shutdown))
+}
+
+#[test]
+fn a_v1_executor_shuts_down_when_it_has_been_unknown_for_the_whole_recovery_timeout() {
+    let (agent, start) = (TcpListener::bind("127.0.0.1:0").unwrap(), Instant::now());
+    let mut connection = v1::Connection::start(environment(&agent, "1", "1mins"), start).unwrap();
+    let mut events = Peer::accept(&agent);
+    let unknown = "HTTP/1.1 400 Bad Request\r\nContent-Length: 25\r\n\r\nFramework cannot be found";
+    let recovering = "HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n";
+    for (seconds, response) in [(0, unknown), (1, recovering), (100, recovering), (101, unknown), (160, unknown), (161, unknown)] {
+        let now = start + Duration::from_secs(seconds);
+        connection.send(now, &subscribe());
+        events.call(response);
+        assert_eq!(shuts_down(&mut connection, now), seconds == 161, "after {seconds} s");
+    }
+}
+
+#[test]
+fn a_v1_update_during_a_subscription_is_sent_after_it() {
+    let (agent, now) = (TcpListener::bind("127.0.0.1:0").unwrap(), Instant::now());
+    let mut connection = v1::Connection::start(environment(&agent, "1", "1mins"), now).unwrap();
+    let (mut events, mut calls) = (Peer::accept(&agent), Peer::accept(&agent));
+    connection.send(now, &subscribe());
+    connection.send(now, &update(TaskState::TaskKilled, &[5; 16]));
+    events.call(STREAM);
+    assert!(!shuts_down(&mut connection, now));
+    assert_eq!(calls.call(ACCEPTED).update.unwrap().status.state(), TaskState::TaskKilled);
 }

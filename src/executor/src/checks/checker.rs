@@ -82,11 +82,10 @@ impl Checker {
         self.leave(State::Paused);
     }
 
-    /// Probes again, at once. A restart of the Docker daemon does not shorten the initial delay.
+    /// Probes again, at once. A restart of the agent or the Docker daemon does not shorten the initial delay.
     pub fn resume(&mut self, now: Instant) {
         if matches!(self.state, State::Paused) {
-            let in_docker = matches!(self.place, Place::Docker { .. });
-            self.state = State::Waiting(if in_docker { now.max(self.first_probe) } else { now });
+            self.state = State::Waiting(now.max(self.first_probe));
         }
     }
 
@@ -103,13 +102,13 @@ impl Checker {
             },
             State::Waiting(_) | State::Paused => None,
             State::Probing { probe, deadline } => {
-                let awaits_secrets = |probe: &Probe| matches!(probe, Probe::Session(session) if session.awaits_secrets());
-                let awaited = awaits_secrets(probe);
+                let is_starting = |probe: &Probe| matches!(probe, Probe::Session(session) if session.is_starting());
+                let was_starting = is_starting(probe);
                 if let Some(ending) = probe.progress(ready) {
                     return self.done(now, ending);
                 }
-                // The time that a secret resolver took does not count against the task.
-                if awaited && !awaits_secrets(probe) {
+                // The time that the agent took to start the command does not count against the task.
+                if was_starting && !is_starting(probe) {
                     *deadline = self.spec.timeout.map(|timeout| now + timeout.to_std());
                 }
                 if deadline.is_none_or(|deadline| deadline > now) {

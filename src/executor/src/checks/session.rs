@@ -6,7 +6,7 @@
 //! Upstream: `CheckerProcess::nestedCommandCheck` and what follows it.
 
 use launch::info;
-use proto::mesos::agent::{Call, ProcessIo, Response, process_io};
+use proto::mesos::agent::{ProcessIo, Response, process_io};
 use proto::mesos::{CommandInfo, ContainerId};
 
 use super::probe::{Ending, command_outcome};
@@ -18,6 +18,8 @@ use crate::uuid::{UuidSource, show};
 enum Verdict {
     /// What it exits with.
     ExitStatus,
+    /// This timeout, unless the command had exited and the agent was late to say so.
+    TimedOut(String),
     /// This, whatever it exits with.
     Known(Ending),
 }
@@ -73,9 +75,13 @@ impl Session {
         self.leftover
     }
 
-    /// Whether the agent may still be resolving secrets of the check's command.
-    pub fn awaits_secrets(&self) -> bool {
-        matches!(&self.step, Step::Running(exchange) if !exchange.has_begun()) && has_secret_references(&self.command)
+    /// Whether the agent has yet to start the command.
+    pub fn is_starting(&self) -> bool {
+        match &self.step {
+            Step::Removing(_) => true,
+            Step::Running(exchange) => !exchange.has_begun(),
+            Step::Waiting(..) => false,
+        }
     }
 
     /// The end of the check.
@@ -85,7 +91,7 @@ impl Session {
         };
         let answer = match answer {
             Ok(answer) => answer,
-            Err(why) => return Some(self.unanswered(&why)),
+            Err(why) => return Some(unavailable(why)),
         };
         match &mut self.step {
             Step::Removing(_) if answer.code == 200 => {
@@ -103,6 +109,7 @@ impl Session {
             Step::Waiting(_, verdict) => Some(match std::mem::replace(verdict, Verdict::ExitStatus) {
                 Verdict::Known(ending) => ending,
                 Verdict::ExitStatus => exit_status(&answer),
+                Verdict::TimedOut(why) => after_timeout(&answer, why),
             }),
         }
     }
@@ -112,36 +119,19 @@ impl Session {
         match self.step {
             Step::Removing(_) => Some(unavailable(why)),
             // A slow secret resolver says nothing about the task.
-            Step::Running(_) if self.awaits_secrets() => {
+            Step::Running(_) if self.is_starting() && has_secret_references(&self.command) => {
                 self.wait(Verdict::Known(unavailable(format!("{why} before its secrets were resolved"))))
             }
-            Step::Running(_) => self.wait(Verdict::Known(Ending::Result(Err(why)))),
+            // The command gets its whole timeout once it has started.
+            Step::Running(_) if self.is_starting() => None,
+            Step::Running(_) => self.wait(Verdict::TimedOut(why)),
             Step::Waiting(..) => None,
         }
     }
 
-    fn unanswered(&mut self, why: &Unanswered) -> Ending {
-        match &mut self.step {
-            Step::Removing(_) | Step::Running(_) => unavailable(why),
-            Step::Waiting(_, verdict) => match std::mem::replace(verdict, Verdict::ExitStatus) {
-                Verdict::Known(ending) => ending,
-                Verdict::ExitStatus => Ending::Result(Err(format!("Unable to get the exit code: {why}"))),
-            },
-        }
-    }
-
     fn wait(&mut self, verdict: Verdict) -> Option<Ending> {
-        let call: Call = calls::wait(&self.container);
-        match self.agent.ask(&call) {
-            Ok(exchange) => self.step = Step::Waiting(exchange, verdict),
-            Err(why) => {
-                return Some(match verdict {
-                    Verdict::Known(ending) => ending,
-                    Verdict::ExitStatus => Ending::Result(Err(format!("Unable to get the exit code: {why}"))),
-                });
-            }
-        }
-        None
+        let asked = self.agent.ask(&calls::wait(&self.container));
+        self.go_on(asked.map(|exchange| Step::Waiting(exchange, verdict)))
     }
 
     fn go_on(&mut self, next: Result<Step, Unanswered>) -> Option<Ending> {
@@ -164,6 +154,16 @@ fn refusal(what: &str, answer: &Answer) -> String {
     format!("Received '{} {}' ({}) while {what}", answer.code, answer.reason, answer.text())
 }
 
+fn wait_status(answer: &Answer) -> Option<i32> {
+    proto::decode::<Response>(answer.body.clone()).ok()?.wait_nested_container?.exit_status
+}
+
+/// The agent kills a command that was still running, so one with an exit code has ended by itself.
+fn after_timeout(answer: &Answer, why: String) -> Ending {
+    let exited = |status| libc::WIFEXITED(status) && libc::WEXITSTATUS(status) != 128 + libc::SIGKILL;
+    if answer.code == 503 || wait_status(answer).is_some_and(exited) { exit_status(answer) } else { Ending::Result(Err(why)) }
+}
+
 fn exit_status(answer: &Answer) -> Ending {
     // The agent is recovering, or cannot reach a plug-in. That says nothing about the task.
     if answer.code == 503 {
@@ -173,8 +173,7 @@ fn exit_status(answer: &Answer) -> Ending {
         let why = refusal("waiting for the check", answer);
         return Ending::Result(Err(format!("Unable to get the exit code: {why}")));
     }
-    let response = proto::decode::<Response>(answer.body.clone()).ok();
-    match response.and_then(|response| response.wait_nested_container?.exit_status) {
+    match wait_status(answer) {
         None => Ending::Result(Err("Unable to get the exit code".to_owned())),
         // Most likely because the task ended meanwhile.
         Some(status) if libc::WIFSIGNALED(status) && libc::WTERMSIG(status) == libc::SIGKILL => {

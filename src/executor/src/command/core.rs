@@ -112,7 +112,6 @@ pub struct CommandExecutor {
     exited: Option<orphans::Exited>,
     completion: Option<(Instant, Duration)>,
     last_status: Option<TaskStatus>,
-    shutting_down: bool,
     give_up: Option<Instant>,
     effects: Vec<Effect>,
 }
@@ -131,7 +130,6 @@ impl CommandExecutor {
             exited: None,
             completion: None,
             last_status: None,
-            shutting_down: false,
             give_up: None,
             effects: Vec::new(),
         }
@@ -314,11 +312,13 @@ impl CommandExecutor {
             ));
             self.effects.push(Effect::Kill(pid));
         }
-        if over(self.give_up) {
+        if over(self.give_up) && self.session.expects_agent() {
+            self.give_up = Some(now.instant + ending::ACKNOWLEDGEMENT_TIMEOUT.to_std());
+        } else if over(self.give_up) {
             self.give_up = None;
             let text = "Did not receive ACK for the terminal status update from the agent";
             self.log(Severity::Error, text);
-            self.effects.push(Effect::Exit(i32::from(self.config.http && !self.shutting_down)));
+            self.effects.push(Effect::Exit(i32::from(self.config.http && !self.session.is_shutting_down())));
         }
     }
 

@@ -1,9 +1,10 @@
 //! The decisions of the default executor: inputs in, effects out, in order; no I/O, no clock.
 //!
-//! Difference from upstream: a kill that comes while the agent still starts the task's container is carried out as
-//! soon as it has; upstream forgets it.
+//! Differences from upstream: a kill also ends a launch, and is repeated until the task has ended; a launch that the agent's
+//! restart interrupts affects only its own group.
 
 mod ending;
+mod interrupted;
 mod killing;
 mod launching;
 
@@ -98,15 +99,24 @@ pub enum Effect {
 enum Question {
     Launch(TaskId),
     Wait(TaskId),
-    /// SIGTERM.
-    Terminate(TaskId),
-    /// SIGKILL.
-    Kill(TaskId),
+    /// Shows that the agent is serving calls while the WAIT with this ticket stays open.
+    Ping(TaskId, Ticket),
+    Signal(TaskId),
+}
+
+impl Question {
+    fn task(&self) -> &TaskId {
+        match self {
+            Question::Launch(task) | Question::Wait(task) | Question::Ping(task, _) | Question::Signal(task) => task,
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Launch {
     Asked,
+    /// The response is lost; see [`interrupted`].
+    Interrupted,
     /// The agent answered; others of the group are still awaited.
     Answered(Result<(), String>),
     Launched,
@@ -116,7 +126,8 @@ enum Launch {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Waiting {
     No,
-    Asked(Ticket),
+    /// With the time at which an interrupted launch counts as successful.
+    Asked(Ticket, Option<Instant>),
     /// Ask then.
     Again(Instant),
 }
@@ -131,8 +142,10 @@ enum Cause {
 struct Kill {
     cause: Cause,
     grace: Duration,
-    /// When to send SIGKILL, or to send it again.
-    escalation: Option<Instant>,
+    /// SIGTERM until the agent has accepted it, then SIGKILL.
+    signal: i32,
+    /// When to send it. `None` while a call is in progress.
+    due: Option<Instant>,
 }
 
 /// A task and its container.
@@ -145,8 +158,6 @@ struct Child {
     launch: Launch,
     waiting: Waiting,
     kill: Option<Kill>,
-    /// A kill that came before the agent had launched the container, with its grace period.
-    kill_early: Option<Duration>,
     completion: Option<(Instant, Duration)>,
     /// Whether any status of the task was acknowledged.
     acknowledged: bool,
@@ -168,7 +179,6 @@ pub struct DefaultExecutor {
     groups: u64,
     tickets: u64,
     questions: BTreeMap<Ticket, Question>,
-    shutting_down: bool,
     /// Whether any task ever was killed for bad health.
     unhealthy: bool,
     give_up: Option<Instant>,
@@ -187,7 +197,6 @@ impl DefaultExecutor {
             groups: 0,
             tickets: 0,
             questions: BTreeMap::new(),
-            shutting_down: false,
             unhealthy: false,
             give_up: None,
             effects: Vec::new(),
@@ -197,11 +206,13 @@ impl DefaultExecutor {
     /// When [`Input::Timeout`] is due.
     pub fn next_timeout(&self) -> Option<Instant> {
         let children = self.children.iter().flat_map(|child| {
-            let again = match child.waiting {
+            let wait = match child.waiting {
                 Waiting::Again(at) => Some(at),
-                Waiting::No | Waiting::Asked(_) => None,
+                Waiting::Asked(_, confirmation) => confirmation,
+                Waiting::No => None,
             };
-            [again, child.kill.and_then(|kill| kill.escalation), child.completion.map(|(at, _)| at)]
+            let calls = [wait, child.kill.and_then(|kill| kill.due)].into_iter().filter(|_| self.session.is_subscribed());
+            calls.chain([child.completion.map(|(at, _)| at)])
         });
         children.chain([self.session.next_timeout(), self.give_up]).flatten().min()
     }
@@ -232,6 +243,25 @@ impl DefaultExecutor {
         self.children.iter_mut().find(|child| child.task.task_id == *task)
     }
 
+    fn tasks(&self, which: impl Fn(&Child) -> bool) -> Vec<TaskId> {
+        self.children.iter().filter(|child| which(child)).map(|child| child.task.task_id.clone()).collect()
+    }
+
+    /// The containers of the tasks that have not ended.
+    pub(super) fn containers(&self) -> impl Iterator<Item = &ContainerId> {
+        self.children.iter().map(|child| &child.container)
+    }
+
+    /// Cancels the calls whose responses no longer matter.
+    fn forget(&mut self, which: impl Fn(&Question) -> bool) {
+        let tickets: Vec<Ticket> =
+            self.questions.iter().filter(|(_, question)| which(question)).map(|(ticket, _)| *ticket).collect();
+        for ticket in tickets {
+            self.questions.remove(&ticket);
+            self.effects.push(Effect::Forget(ticket));
+        }
+    }
+
     fn ask(&mut self, question: Question, call: agent::Call) -> Ticket {
         self.tickets += 1;
         let ticket = Ticket(self.tickets);
@@ -241,8 +271,8 @@ impl DefaultExecutor {
     }
 
     fn subscribe(&mut self, now: Now) {
-        // The agent hears of a task whose container is not launched yet when it is.
-        let unknown = self.children.iter().filter(|child| child.launch == Launch::Launched && !child.acknowledged);
+        // Including tasks that are still launching: the agent drops a staging task that its executor does not list.
+        let unknown = self.children.iter().filter(|child| !child.acknowledged);
         let unacknowledged_tasks = unknown.map(|child| child.task.clone()).collect();
         let call = self.session.subscribe(now, unacknowledged_tasks);
         self.effects.push(Effect::Send(Box::new(call)));
@@ -252,7 +282,7 @@ impl DefaultExecutor {
         self.info("Disconnected from agent");
         self.session.disconnected();
         for child in &mut self.children {
-            if let Waiting::Asked(ticket) = std::mem::replace(&mut child.waiting, Waiting::No) {
+            if let Waiting::Asked(ticket, _) = std::mem::replace(&mut child.waiting, Waiting::No) {
                 self.questions.remove(&ticket);
                 self.effects.push(Effect::Forget(ticket));
             }
@@ -306,8 +336,7 @@ impl DefaultExecutor {
         }
         self.container = subscribed.container_id.or(self.container.take());
         self.session.subscribed();
-        // Those that were waited for before the agent was away.
-        self.wait_for(|child| matches!(child.launch, Launch::Launched | Launch::Refused(_)));
+        self.wait_for(|child| child.launch != Launch::Asked);
         self.effects.push(Effect::ResumeChecks);
     }
 
@@ -329,8 +358,8 @@ impl DefaultExecutor {
         match self.questions.remove(&ticket) {
             Some(Question::Launch(task)) => self.launch_answered(now, &task, answer),
             Some(Question::Wait(task)) => self.waited(now, &task, answer),
-            Some(Question::Terminate(task)) => self.terminate_answered(now, &task, answer),
-            Some(Question::Kill(task)) => self.kill_answered(now, &task, answer),
+            Some(Question::Ping(task, wait)) => self.ping_answered(now, &task, wait, answer),
+            Some(Question::Signal(task)) => self.signal_answered(now, &task, answer),
             None => {}
         }
     }
@@ -369,16 +398,19 @@ impl DefaultExecutor {
         }
         if self.session.is_subscribed() {
             self.wait_for(|child| matches!(child.waiting, Waiting::Again(at) if at <= now.instant));
+            for task in self.tasks(|child| matches!(child.waiting, Waiting::Asked(_, confirmation) if over(confirmation))) {
+                self.launch_confirmed(now, &task);
+            }
+            for task in self.tasks(|child| over(child.kill.and_then(|kill| kill.due))) {
+                self.send_signal(&task);
+            }
         }
-        let due = |child: &&Child| over(child.completion.map(|(at, _)| at));
-        let late: Vec<TaskId> = self.children.iter().filter(due).map(|child| child.task.task_id.clone()).collect();
-        late.iter().for_each(|task| self.took_too_long(now, task));
-        let due = |child: &&Child| over(child.kill.and_then(|kill| kill.escalation));
-        let stubborn: Vec<TaskId> = self.children.iter().filter(due).map(|child| child.task.task_id.clone()).collect();
-        stubborn.iter().for_each(|task| self.escalate(task));
+        for task in self.tasks(|child| over(child.completion.map(|(at, _)| at))) {
+            self.took_too_long(now, &task);
+        }
         if over(self.give_up) {
-            self.give_up = None;
-            self.effects.push(Effect::Exit);
+            self.give_up = self.session.expects_agent().then(|| now.instant + ACKNOWLEDGEMENT_TIMEOUT.to_std());
+            self.effects.extend(self.give_up.is_none().then_some(Effect::Exit));
         }
     }
 

@@ -28,6 +28,7 @@ fn run(variables: &BTreeMap<String, String>) -> Result<i32, Failed> {
     let executor = DefaultExecutor::new(container_ip(&environment), program::session(&environment)?);
     let children = ChildSignals::new()?;
     let agent = AgentApi::new(environment.clone());
+    let grace = environment.shutdown_grace_period.to_std();
     let transport = v1::Connection::start(environment, Instant::now())?;
     let mut shell = Shell {
         sandbox,
@@ -39,6 +40,9 @@ fn run(variables: &BTreeMap<String, String>) -> Result<i32, Failed> {
         over: false,
     };
     shell.run(&children);
+    if shell.transport.is_disowned() {
+        super::disowned::end(&shell.executor.containers().collect::<Vec<_>>(), grace);
+    }
     Ok(0)
 }
 
@@ -68,7 +72,7 @@ impl Shell {
         let mut interests = Vec::new();
         loop {
             self.hear(Instant::now());
-            if self.over {
+            if self.over || self.transport.is_disowned() {
                 return;
             }
             interests.clear();

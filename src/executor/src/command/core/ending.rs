@@ -12,7 +12,7 @@ use crate::command::kill::Kill;
 use crate::command::status;
 
 /// How long the last status may stay without acknowledgement.
-const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The same after a shutdown, when the agent may not care any more.
 const ACKNOWLEDGEMENT_TIMEOUT_IN_SHUTDOWN: Duration = Duration::from_secs(1);
 
@@ -40,7 +40,7 @@ impl CommandExecutor {
 
     pub(super) fn shut_down(&mut self, now: Now) {
         self.info("Shutting down");
-        self.shutting_down = true;
+        self.session.shut_down();
         self.give_up = self.give_up.map(|at| at.min(now.instant + ACKNOWLEDGEMENT_TIMEOUT_IN_SHUTDOWN.to_std()));
         if self.phase == Phase::Idle {
             self.effects.push(Effect::Exit(0));
@@ -111,7 +111,7 @@ impl CommandExecutor {
             status.healthy = Some(false);
         }
         self.update(now, status);
-        let patience = if self.shutting_down { ACKNOWLEDGEMENT_TIMEOUT_IN_SHUTDOWN } else { ACKNOWLEDGEMENT_TIMEOUT };
+        let patience = if self.session.is_shutting_down() { ACKNOWLEDGEMENT_TIMEOUT_IN_SHUTDOWN } else { ACKNOWLEDGEMENT_TIMEOUT };
         self.give_up = Some(now.instant + patience.to_std());
     }
 }

@@ -13,7 +13,7 @@ use crate::clock::Now;
 use crate::agent_api::calls;
 
 /// How a task ended.
-struct End {
+pub(super) struct End {
     state: TaskState,
     reason: Option<i32>,
     message: Option<String>,
@@ -21,7 +21,7 @@ struct End {
 }
 
 impl End {
-    fn new(state: TaskState, message: Option<String>) -> End {
+    pub(super) fn new(state: TaskState, message: Option<String>) -> End {
         End { state, reason: None, message, limitation: None }
     }
 }
@@ -32,14 +32,14 @@ impl DefaultExecutor {
         if !self.session.is_subscribed() {
             return;
         }
-        let chosen = self.children.iter().filter(|child| !matches!(child.waiting, Waiting::Asked(_)) && which(child));
-        let chosen: Vec<TaskId> = chosen.map(|child| child.task.task_id.clone()).collect();
-        for id in chosen {
+        for id in self.tasks(|child| !matches!(child.waiting, Waiting::Asked(..)) && which(child)) {
             let Some(container) = self.child(&id).map(|child| child.container.clone()) else { continue };
             self.info(format!("Waiting for child container {} of task '{}'", container.value, id.value));
             let ticket = self.ask(Question::Wait(id.clone()), calls::wait(&container));
-            if let Some(child) = self.child(&id) {
-                child.waiting = Waiting::Asked(ticket);
+            let Some(child) = self.child(&id) else { continue };
+            child.waiting = Waiting::Asked(ticket, None);
+            if child.launch == Launch::Interrupted {
+                self.ping(&id, ticket);
             }
         }
     }
@@ -58,7 +58,7 @@ impl DefaultExecutor {
                         return self.leave(now);
                     }
                 },
-                404 => unknown(child),
+                404 => without_status(child, "Unable to retrieve command's termination information"),
                 // The agent is still recovering.
                 503 => {
                     let text = format!("Received '503 {}' ({}) {what}", answer.reason, answer.text());
@@ -71,12 +71,19 @@ impl DefaultExecutor {
                 }
             },
         };
+        // It may have run, although it was never reported as running.
+        if matches!(child.launch, Launch::Interrupted | Launch::Answered(Ok(()))) {
+            let container = child.container.clone();
+            self.effects.push(Effect::LinkSandbox { task: id.clone(), container });
+        }
         self.terminated(now, id, end);
     }
 
-    fn terminated(&mut self, now: Now, id: &TaskId, end: End) {
+    pub(super) fn terminated(&mut self, now: Now, id: &TaskId, end: End) {
         let Some(index) = self.children.iter().position(|child| child.task.task_id == *id) else { return };
         let child = self.children.remove(index);
+        // A later task may have the same ID.
+        self.forget(|question| question.task() == id);
         self.effects.push(Effect::StopChecks(id.clone()));
         let status = self.status(&child.task, &child.container, end.state);
         let said = end.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
@@ -89,10 +96,11 @@ impl DefaultExecutor {
         });
         let (container, state) = (&child.container.value, end.state.as_str_name());
         self.info(format!("Child container {container} of task '{}' completed in state {state}{said}", id.value));
-        let ends_group = matches!(end.state, TaskState::TaskFailed | TaskState::TaskKilled);
-        if ends_group && !child.group_ends && !self.shutting_down {
+        let ends_group = end.state != TaskState::TaskFinished;
+        if ends_group && !child.group_ends && !self.session.is_shutting_down() {
             self.end_group(now, child.group);
         }
+        self.group_answered(now, child.group);
         if self.children.is_empty() {
             self.leave(now);
         }
@@ -116,27 +124,32 @@ impl DefaultExecutor {
     }
 }
 
-/// The agent does not know the container: it never started, or everything is over.
-fn unknown(child: &Child) -> End {
-    match (&child.kill, &child.launch) {
-        (Some(_), _) => End::new(TaskState::TaskKilled, None),
-        (None, Launch::Refused(text)) => End::new(TaskState::TaskFailed, Some(text.clone())),
-        (None, _) => {
-            End::new(TaskState::TaskFailed, Some("Unable to retrieve command's termination information".to_owned()))
+/// The end of a container that has no exit status. `otherwise` is the message if the executor knows no cause.
+fn without_status(child: &Child, otherwise: &str) -> End {
+    let failed = |reason: Option<Reason>, message: &str| End {
+        reason: reason.map(|reason| reason as i32),
+        ..End::new(TaskState::TaskFailed, Some(message.to_owned()))
+    };
+    match (child.kill.map(|kill| kill.cause), &child.launch) {
+        (Some(Cause::Asked), _) => End::new(TaskState::TaskKilled, None),
+        (Some(Cause::TooLong), _) => failed(Some(Reason::MaxCompletionTimeReached), otherwise),
+        (None, Launch::Refused(text) | Launch::Answered(Err(text))) => failed(None, text),
+        (None, Launch::Interrupted) => {
+            failed(Some(Reason::ContainerLaunchFailed), "The connection to the agent was lost while it was launching the container")
         }
+        (None, Launch::Asked | Launch::Answered(Ok(())) | Launch::Launched) => failed(None, otherwise),
     }
 }
 
 /// What the agent says about the cause counts more than what follows from the wait status.
 fn ended(child: &Child, termination: WaitNestedContainer) -> End {
+    // The agent may describe this as a failed launch.
+    if child.kill.is_some() && child.launch != Launch::Launched {
+        let end = End::new(TaskState::TaskKilled, Some("Killed while its task group was launching".to_owned()));
+        return End { reason: Some(Reason::TaskKilledDuringLaunch as i32), ..end };
+    }
     let mut end = match termination.exit_status {
-        None => {
-            let known = match &child.launch {
-                Launch::Refused(text) => text.clone(),
-                Launch::Asked | Launch::Answered(_) | Launch::Launched => "Command terminated with unknown status".to_owned(),
-            };
-            End::new(TaskState::TaskFailed, Some(known))
-        }
+        None => without_status(child, "Command terminated with unknown status"),
         Some(status) => {
             let message = Some(format!("Command {}", wait_status::describe(status)));
             match child.kill.map(|kill| kill.cause) {

@@ -4,7 +4,7 @@ use launch::log::Severity;
 use proto::mesos::{KillPolicy, TaskId, TaskState};
 use stout::Duration;
 
-use super::{Cause, DefaultExecutor, Effect, Kill, Launch, Question, RETRY_INTERVAL};
+use super::{Cause, DefaultExecutor, Effect, Kill, Launch, Question, RETRY_INTERVAL, Waiting};
 use crate::agent_api::{Answer, Unanswered};
 use crate::agent_api::calls;
 use crate::clock::Now;
@@ -12,19 +12,13 @@ use crate::command::knows_killing;
 
 /// How long a task may take to end after SIGTERM, unless a policy says otherwise.
 const GRACE_PERIOD: Duration = Duration::from_secs(3);
-
-fn refusal(answer: &Result<Answer, Unanswered>) -> Option<String> {
-    match answer {
-        Ok(answer) if answer.code == 200 => None,
-        Ok(answer) => Some(answer.text()),
-        Err(why) => Some(why.to_string()),
-    }
-}
+/// How often an accepted SIGKILL is repeated. An agent that restarts may forget it.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(5);
 
 impl DefaultExecutor {
     pub(super) fn kill_asked(&mut self, now: Now, task: &TaskId, policy: Option<&KillPolicy>) {
         let name = &task.value;
-        if self.shutting_down {
+        if self.session.is_shutting_down() {
             let text = format!("Ignoring kill for task '{name}' since the executor is shutting down");
             return self.log(Severity::Warning, text);
         }
@@ -44,20 +38,14 @@ impl DefaultExecutor {
 
     pub(super) fn kill(&mut self, now: Now, task: &TaskId, grace: Duration, cause: Cause) {
         let Some(child) = self.child(task) else { return };
-        match child.launch {
-            Launch::Launched => {}
-            Launch::Asked | Launch::Answered(_) => {
-                child.kill_early = Some(grace);
-                return;
-            }
+        if let Launch::Refused(_) | Launch::Answered(Err(_)) = child.launch {
             // It is gone as soon as the agent says so.
-            Launch::Refused(_) => return,
+            return self.wait_for(|child| child.task.task_id == *task);
         }
         if child.kill.is_some() {
             return;
         }
-        // The task's time begins when the agent has sent the signal.
-        child.kill = Some(Kill { cause, grace, escalation: None });
+        child.kill = Some(Kill { cause, grace, signal: libc::SIGTERM, due: Some(now.instant) });
         child.completion = None;
         let (info, container) = (child.task.clone(), child.container.clone());
         self.effects.push(Effect::StopChecks(task.clone()));
@@ -67,18 +55,46 @@ impl DefaultExecutor {
             let killing = self.status(&info, &container, TaskState::TaskKilling);
             self.forward(now, killing);
         }
-        self.ask(Question::Terminate(task.clone()), calls::kill(&container, libc::SIGTERM));
+        if self.session.is_subscribed() {
+            self.send_signal(task);
+        }
     }
 
-    pub(super) fn terminate_answered(&mut self, now: Now, task: &TaskId, answer: Result<Answer, Unanswered>) {
-        if let Some(kill) = self.child(task).and_then(|child| child.kill.as_mut()) {
-            kill.escalation = Some(now.instant + kill.grace.to_std());
-            let grace = kill.grace;
-            self.info(format!("Scheduling escalation to SIGKILL in {grace} from now"));
+    /// Any signal ends the launch of a container that has no process yet.
+    pub(super) fn send_signal(&mut self, task: &TaskId) {
+        let Some(child) = self.child(task) else { return };
+        let Some(kill) = &mut child.kill else { return };
+        kill.due = None;
+        let (grace, call) = (kill.grace, calls::kill(&child.container, kill.signal));
+        if kill.signal == libc::SIGKILL {
+            self.info(format!("Task '{}' did not terminate after {grace}, sending SIGKILL to the container", task.value));
         }
-        let Some(why) = refusal(&answer) else { return };
-        self.log(Severity::Warning, format!("Failed to kill the task '{}': {why}", task.value));
-        if self.shutting_down && self.child(task).is_some() {
+        self.ask(Question::Signal(task.clone()), call);
+    }
+
+    /// Schedules the next signal. Only the task's end stops them.
+    pub(super) fn signal_answered(&mut self, now: Now, task: &TaskId, answer: Result<Answer, Unanswered>) {
+        let Some(kill) = self.child(task).and_then(|child| child.kill.as_mut()) else { return };
+        let code = answer.as_ref().ok().map(|answer| answer.code);
+        let (signal, pause) = match (kill.signal, code) {
+            // The agent is down, is recovering, or has not seen the launch yet. That does not use up the grace period.
+            (signal, None | Some(404 | 503)) => (signal, RETRY_INTERVAL),
+            (libc::SIGTERM, _) => (libc::SIGKILL, kill.grace),
+            (signal, Some(200)) => (signal, REPEAT_INTERVAL),
+            (signal, _) => (signal, RETRY_INTERVAL),
+        };
+        kill.due = Some(now.instant + pause.to_std());
+        if std::mem::replace(&mut kill.signal, signal) != signal {
+            self.info(format!("Scheduling escalation to SIGKILL in {pause} from now"));
+        }
+        // Before the agent has seen the launch, a WAIT would report the end of a container that is yet to start.
+        self.wait_for(|child| child.task.task_id == *task && child.waiting == Waiting::No && (code == Some(200) || child.launch != Launch::Asked));
+        if code == Some(200) {
+            return;
+        }
+        let why = answer.map_or_else(|why| why.to_string(), |answer| answer.text());
+        self.log(Severity::Warning, format!("Failed to kill the task '{}': {why}; retrying in {pause}", task.value));
+        if self.session.is_shutting_down() && code != Some(404) {
             self.leave(now);
         }
     }
@@ -89,31 +105,12 @@ impl DefaultExecutor {
         self.kill(now, task, Duration::ZERO, Cause::TooLong);
     }
 
-    pub(super) fn escalate(&mut self, task: &TaskId) {
-        let Some(child) = self.child(task) else { return };
-        let Some(kill) = &mut child.kill else { return };
-        kill.escalation = None;
-        let (grace, container) = (kill.grace, child.container.clone());
-        let text = format!("Task '{}' did not terminate after {grace}, sending SIGKILL to the container", task.value);
-        self.info(text);
-        self.ask(Question::Kill(task.clone()), calls::kill(&container, libc::SIGKILL));
-    }
-
-    pub(super) fn kill_answered(&mut self, now: Now, task: &TaskId, answer: Result<Answer, Unanswered>) {
-        let Some(why) = refusal(&answer) else { return };
-        let text = format!("Escalation to SIGKILL the task '{}' failed: {why}; Retrying in {RETRY_INTERVAL}", task.value);
-        if let Some(kill) = self.child(task).and_then(|child| child.kill.as_mut()) {
-            kill.escalation = Some(now.instant + RETRY_INTERVAL.to_std());
-            self.log(Severity::Warning, text);
-        }
-    }
-
     pub(super) fn shut_down(&mut self, now: Now) {
-        if self.shutting_down {
+        if self.session.is_shutting_down() {
             return self.log(Severity::Warning, "Ignoring shutdown since it is in progress");
         }
         self.info("Shutting down");
-        self.shutting_down = true;
+        self.session.shut_down();
         // Without the agent no container can be killed; it will clean up when it is back, or did already.
         if self.children.is_empty() || !self.session.is_subscribed() {
             return self.leave(now);

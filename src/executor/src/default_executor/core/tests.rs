@@ -1,5 +1,7 @@
 //! The executor on a clock of the test's own, with an agent that the test plays: inputs, and what came of them.
 
+mod restarts;
+
 use super::*;
 use launch::wait_status;
 use std::time::Duration as Std;
@@ -91,6 +93,7 @@ impl Harness {
             return format!("launch {task}");
         }
         let (verb, container) = match (&call.wait_nested_container, &call.kill_nested_container) {
+            (Some(wait), _) if wait.container_id.value == "ping" => return "ping".to_owned(),
             (Some(wait), _) => ("wait", &wait.container_id),
             (None, Some(kill)) if kill.signal() == libc::SIGTERM => ("SIGTERM", &kill.container_id),
             (None, Some(kill)) => ("SIGKILL", &kill.container_id),
@@ -218,7 +221,7 @@ fn a_task_that_fails_ends_its_group_and_no_other() {
     assert_eq!(h.last_status("one").message(), "Command exited with status 3");
     assert_eq!(h.trace(), ["stop checks one", "TASK_FAILED one", "stop checks two", "SIGTERM two"]);
     h.exited("two", libc::SIGTERM);
-    assert_eq!(h.trace(), ["stop checks two", "TASK_KILLED two"]);
+    assert_eq!(h.trace(), ["forget", "stop checks two", "TASK_KILLED two"]);
 }
 
 // upstream: DefaultExecutorTest.KillTask, DefaultExecutorTest.KillMultipleTasks
@@ -232,11 +235,11 @@ fn a_kill_ends_the_group_and_a_second_one_changes_nothing() {
     h.kill("two", "");
     h.trace();
     h.exited("one", libc::SIGTERM);
-    assert_eq!(h.trace(), ["stop checks one", "TASK_KILLED one"]);
+    assert_eq!(h.trace(), ["forget", "stop checks one", "TASK_KILLED one"]);
 }
 
 #[test]
-fn a_task_that_survives_its_grace_period_is_killed_hard_until_the_agent_obeys() {
+fn a_task_that_survives_its_grace_period_is_killed_hard_until_it_ends() {
     let mut h = Harness::running("", &[r#"one,"kill_policy":{"grace_period":{"nanoseconds":2000000000}}"#]);
     h.kill("one", "");
     h.trace();
@@ -252,18 +255,8 @@ fn a_task_that_survives_its_grace_period_is_killed_hard_until_the_agent_obeys() 
     h.advance(1);
     assert_eq!(h.trace(), ["SIGKILL one"]);
     h.answer("SIGKILL one", 200, "");
-    h.advance(10);
-    assert_eq!(h.trace(), [""; 0]);
-}
-
-#[test]
-fn a_kill_while_the_container_is_launched_is_not_forgotten() {
-    let mut h = Harness::new("");
-    h.launch(&["one"]);
-    h.kill("one", "");
-    h.trace();
-    h.answer("launch one", 200, "");
-    assert_eq!(h.trace(), ["link one", "TASK_RUNNING one", "wait one", "stop checks one", "SIGTERM one"]);
+    h.advance(5);
+    assert_eq!(h.trace(), ["SIGKILL one"]);
 }
 
 // upstream: DefaultExecutorTest.ROOT_LaunchGroupFailure
@@ -365,6 +358,6 @@ fn a_group_that_never_reached_the_agent_is_lost() {
         h.launch(&["one"]);
         h.trace();
         h.input(Input::Answered(h.tickets["launch one"], Err(Unanswered::Unreachable("no".to_owned()))));
-        assert_eq!(h.trace(), [state]);
+        assert_eq!(h.trace(), ["stop checks one", state]);
     }
 }

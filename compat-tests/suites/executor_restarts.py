@@ -1,0 +1,151 @@
+"""Our executors while their agent restarts or stands still. Target upstream: a genuine agent runs them."""
+
+import contextlib
+import os
+import signal
+import socket
+import time
+
+import pytest
+
+from harness import cluster as clusters
+from harness import http, hung, messages
+from harness.batch import Batch
+from harness.living_agent import ENDED
+from harness.tasks import command_task
+from harness.waiting import eventually
+
+
+class Pods:
+    """An agent, and a framework whose task groups share one executor."""
+
+    def __init__(self, agent):
+        self.agent, self.batch = agent, Batch(agent.master, "pods")
+
+    def launch(self, name, command, **more):
+        executor = {
+            "type": "DEFAULT",
+            "executor_id": {"value": "pod"},
+            "framework_id": {"value": self.batch.scheduler.framework_id},
+            "resources": messages.resources(0.1, 32, 32, role="dev"),
+        }
+
+        def operations(offer):
+            group = {"tasks": [command_task(name, offer, command) | more]}
+            return [{"type": "LAUNCH_GROUP", "launch_group": {"executor": executor, "task_group": group}}]
+
+        self.batch.accept(operations)
+
+    def service(self, name, first=":", **more):
+        """Returns the task's process ID."""
+        self.launch(name, f"{first}; echo $$ >{self.agent.directory / name}; exec sleep 1000", **more)
+        self.reaches(name, "TASK_RUNNING")
+        return hung.pid_in(self.agent.directory / name)
+
+    @contextlib.contextmanager
+    def downloading(self, name):
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            server.settimeout(60)
+            self.launch(name, {"value": "true", "uris": [{"value": f"http://127.0.0.1:{server.getsockname()[1]}/file"}]})
+            with server.accept()[0]:
+                self.reaches(name, "TASK_STARTING")
+                yield
+
+    def reaches(self, name, state):
+        (status,) = self.batch.wait([name], [state, *ENDED])
+        assert status["state"] == state, status
+        return status
+
+    def kill(self, name):
+        self.batch.scheduler.kill(name)
+
+
+@pytest.fixture
+def start(daemons, target):
+    with contextlib.ExitStack() as stack:
+
+        def started(**flags):
+            master = daemons(clusters.OurMaster({"allocation_interval": "50ms"})).start()
+            kind = clusters.OracleAgent if target == "upstream" else clusters.OurAgent
+            pods = Pods(daemons(kind(master.address, {"registration_backoff_factor": "10ms"} | flags)).start())
+            stack.callback(pods.batch.scheduler.close)
+            return pods
+
+        yield started
+
+
+def health_check(command, **more):
+    usual = {"delay_seconds": 0, "interval_seconds": 0.1, "timeout_seconds": 2, "grace_period_seconds": 0, "consecutive_failures": 1}
+    return {"type": "COMMAND", "command": {"value": command}} | usual | more
+
+
+def test_a_kill_ends_a_task_whose_download_hangs(start):
+    pods = start()
+    with pods.downloading("stuck"):
+        pods.kill("stuck")
+        pods.reaches("stuck", "TASK_KILLED")
+    assert "TASK_RUNNING" not in pods.batch.states("stuck")
+
+
+def test_a_restart_completes_a_kill_fails_a_launch_and_harms_no_other_group(start):
+    pods = start(executor_reregistration_timeout="4secs")
+    bystander = pods.service("bystander", health_check=health_check("false", delay_seconds=1000))
+    stubborn = pods.service("stubborn", "trap '' TERM")
+    with pods.downloading("interrupted"):
+        pods.kill("stubborn")
+        pods.reaches("stubborn", "TASK_KILLING")
+        pods.agent.kill()
+        pods.agent.start()
+        pods.reaches("interrupted", "TASK_FAILED")
+    pods.reaches("stubborn", "TASK_KILLED")
+    pods.service("later")
+    assert pods.batch.states("bystander") == ["TASK_STARTING", "TASK_RUNNING"]
+    assert hung.is_gone(stubborn) and not hung.is_gone(bystander)
+
+
+def test_a_check_times_out_for_its_own_delay_but_not_for_the_agents(start):
+    pods = start()
+    probes, gate = pods.agent.directory / "probes", pods.agent.directory / "gate"
+    pods.service("web", health_check=health_check(f"echo >>{probes}; until [ -e {gate} ]; do sleep 0.05; done"))
+    eventually(probes.exists, 30, "a check has started")
+    pods.agent.signal(signal.SIGSTOP)
+    gate.touch()
+    time.sleep(2.2)  # The pause is longer than the check's timeout.
+    pods.agent.signal(signal.SIGCONT)
+    eventually(lambda: probes.stat().st_size > 1, 30, "the task is checked again")
+    gate.unlink()
+    assert pods.reaches("web", "TASK_KILLED")["healthy"] is False
+
+
+@pytest.mark.ours_only("1.11.0 kills executors whose responses it has not read")
+def test_a_pause_of_a_restarted_agent_kills_no_executor(start):
+    pods = start()
+    pods.batch.start("web", "exec sleep 1000")
+    (executor,) = hung.freeze(pods.agent, "web")
+    pods.agent.kill()
+    pods.agent.start(wait=False)
+    eventually(lambda: "Sending reconnect request" in pods.agent.log(), 30, "the agent calls the executor")
+    pods.agent.signal(signal.SIGSTOP)
+    time.sleep(2.2)  # The pause is longer than --executor_reregistration_timeout.
+    pods.agent.signal(signal.SIGCONT)
+    # Even an executor that responds only after the pause is in time.
+    eventually(lambda: http.get_json(pods.agent.address, "/version"), 30, "the agent runs again")
+    os.kill(executor, signal.SIGCONT)
+    pods.agent.wait_registered()
+    pods.kill("web")
+    assert pods.reaches("web", "TASK_KILLED")["source"] == "SOURCE_EXECUTOR"
+
+
+@pytest.mark.ours_only("an in-process agent cannot be given other directories")
+def test_an_executor_that_the_agent_does_not_know_ends_its_tasks(start):
+    pods = start(recovery_timeout="3secs", executor_shutdown_grace_period="200ms", executor_reregistration_timeout="200ms")
+    stubborn = pods.service("stubborn", "trap '' TERM")
+    (log,) = pods.agent.work_dir.glob("slaves/*/frameworks/*/executors/pod/runs/latest/stderr")
+    (executor,) = hung.freeze(pods.agent, "pod")
+    pods.agent.kill()
+    # With another runtime directory too, the new agent cannot find the containers.
+    pods.agent.flags.update(work_dir=pods.agent.directory / "work2", runtime_dir=pods.agent.directory / "run2")
+    pods.agent.start()
+    os.kill(executor, signal.SIGCONT)
+    eventually(lambda: hung.is_gone(stubborn) and hung.is_gone(executor), 30, "the task and its executor have ended")
+    assert "has not known this executor for the recovery timeout" in log.read_text()
