@@ -14,7 +14,7 @@
 
 mod sequence;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Debug;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
@@ -124,9 +124,16 @@ pub trait Isolator: Debug + Send + Sync {
         Dependency::Local
     }
 
-    /// Takes containers over after a restart. Orphans are cleaned up later, as if they had been running.
+    /// Takes containers over after a restart. Orphans are cleaned up later, as if they had been running. The agent
+    /// reregisters only after this, so it must not clean up or call another program.
     fn recover(&self, _containers: &[Recovered<'_>], _orphans: &[ContainerId]) -> Result<(), Error> {
         Ok(())
+    }
+
+    /// After `recover`: takes over and returns containers of which this isolator has something left. Those that are neither
+    /// recovered nor orphans are cleaned up like orphans.
+    fn leftovers(&self) -> Result<Vec<ContainerId>, Error> {
+        Ok(Vec::new())
     }
 
     /// Makes what the container needs, and says how it is to be launched.
@@ -222,7 +229,7 @@ impl Isolators {
         self.all.iter().filter(move |isolator| (!nested || isolator.nests()) && (!standalone || isolator.stands_alone()))
     }
 
-    fn list(&self, id: &ContainerId) -> std::collections::VecDeque<Arc<dyn Isolator>> {
+    fn list(&self, id: &ContainerId) -> VecDeque<Arc<dyn Isolator>> {
         self.of(id).cloned().collect()
     }
 
@@ -235,15 +242,19 @@ impl Isolators {
         paths::container(&self.runtime_dir, &id.root().value).join(paths::STANDALONE).exists()
     }
 
-    /// See [`Isolator::recover`].
-    pub fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
-        self.all.iter().try_for_each(|isolator| {
+    /// See [`Isolator::recover`]. Returns the [`Isolator::leftovers`].
+    pub fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<BTreeSet<ContainerId>, Error> {
+        let mut leftovers = BTreeSet::new();
+        for isolator in &self.all {
             let alone = |id: &ContainerId| !isolator.stands_alone() && self.is_standalone(id);
             let ours = |id: &ContainerId| (id.parent.is_none() || isolator.nests()) && !alone(id);
             let containers: Vec<Recovered<'_>> = containers.iter().filter(|one| ours(one.id)).copied().collect();
             let orphans: Vec<ContainerId> = orphans.iter().filter(|id| ours(id)).cloned().collect();
-            isolator.recover(&containers, &orphans)
-        })
+            isolator.recover(&containers, &orphans)?;
+            leftovers.extend(isolator.leftovers()?);
+        }
+        leftovers.retain(|id| !orphans.contains(id) && containers.iter().all(|known| known.id != id));
+        Ok(leftovers)
     }
 
     /// What all isolators say about the launch. `resolved` is `config` with the values of its secrets.

@@ -20,6 +20,7 @@ pub mod launch_only;
 pub mod linux_capabilities;
 pub mod linux_devices;
 pub mod linux_seccomp;
+mod mount_lock;
 pub mod namespaces_ipc;
 pub mod namespaces_pid;
 pub mod network_cni;
@@ -30,6 +31,7 @@ pub mod row;
 pub mod volume_csi;
 pub mod volume_groups;
 pub mod volume_image;
+mod volume_paths;
 pub mod volume_sandbox_path;
 pub mod volume_secret;
 

@@ -40,6 +40,7 @@ mod id_range;
 mod isolation;
 pub mod isolator;
 mod isolators;
+mod keyed_lock;
 mod lanes;
 mod launch_info;
 pub mod launcher;

@@ -25,6 +25,8 @@ use proto::mesos::slave::ContainerLayers;
 use proto::mesos::{Image, image};
 use tokio::sync::RwLock;
 
+use crate::blocking::{self, Dependency};
+use crate::keyed_lock::KeyedLock;
 use crate::{ContainerId, checkpoint, paths};
 use backend::Backend;
 
@@ -77,7 +79,9 @@ pub struct Provisioner {
     backend: Backend,
     docker: Option<Arc<docker::Store>>,
     /// Held for writing while images are removed, so that none loses a layer between its pull and its use.
-    images: RwLock<()>,
+    images: Arc<RwLock<()>>,
+    /// The directories of the containers whose root file systems are being mounted or removed.
+    changing: Arc<KeyedLock<PathBuf>>,
     /// `containerizer/mesos/provisioner/remove_container_errors`
     pub remove_errors: AtomicU64,
 }
@@ -105,7 +109,7 @@ impl Provisioner {
         tracing::info!("Using default backend '{}'", backend.name());
         let docker = settings.docker.clone().map(|docker| docker::Store::new(docker, work_dir).map(Arc::new)).transpose();
         let docker = docker.map_err(|error| format!("Failed to create image stores: {error}"))?;
-        Ok(Provisioner { root, backend, docker, images: RwLock::new(()), remove_errors: AtomicU64::new(0) })
+        Ok(Provisioner { root, backend, docker, images: Arc::default(), changing: Arc::new(KeyedLock::new()), remove_errors: AtomicU64::new(0) })
     }
 
     fn directory(&self, id: &ContainerId) -> PathBuf {
@@ -122,27 +126,28 @@ impl Provisioner {
         let store = store.ok_or_else(|| format!("Unsupported container image type: {}{remedy}", image.r#type().as_str_name()))?;
         let layers = store.get(image, self.backend).await?;
 
-        let directory = self.directory(id);
-        let text = |path: &PathBuf| path.to_string_lossy().into_owned();
-        let mut used = ContainerLayers { paths: layers.paths.iter().map(text).collect(), config: layers.config.as_ref().map(text) };
-        let path = directory.join("layers");
-        // A container with image volumes has several images, and pruning must spare them all.
-        if let Ok(Some(earlier)) = checkpoint::read_message::<ContainerLayers>(&path) {
-            used.paths.extend(earlier.paths);
-        }
-        checkpoint::write_message(&path, &used)
-            .map_err(|error| format!("Failed to checkpoint layers to '{}': {}", path.display(), stout::strerror(&error)))?;
-
-        let directory = directory.join("backends").join(self.backend.name());
+        let (container, backend) = (self.directory(id), self.backend);
+        let directory = container.join("backends").join(backend.name());
         let rootfs = directory.join("rootfses").join(uuid::Uuid::new_v4().to_string());
-        tracing::info!("Provisioning image rootfs '{}' for container {id} using {} backend", rootfs.display(), self.backend.name());
-        let ephemeral_volumes = self.backend.provision(&layers.paths, &rootfs, &directory).await?;
-        Ok(Provisioned { rootfs, ephemeral_volumes, manifest: layers.manifest })
+        tracing::info!("Provisioning image rootfs '{}' for container {id} using {} backend", rootfs.display(), backend.name());
+        let layers = Arc::new(layers);
+        let (wanted, changing, target) = (Arc::downgrade(&layers), Arc::clone(&self.changing), rootfs.clone());
+        let made = blocking::run(Dependency::Local, move || {
+            // If the future is dropped, `destroy` either waits for this lock, or nothing is made.
+            let _changing = changing.lock(container.clone());
+            let layers = wanted.upgrade().ok_or("The launch was cancelled")?;
+            record_layers(&container, &layers)?;
+            backend.create(&layers.paths, &target, &directory)
+        });
+        let ephemeral_volumes = made.await??;
+        backend.fill(&layers.paths, &rootfs).await?;
+        Ok(Provisioned { rootfs, ephemeral_volumes, manifest: layers.manifest.clone() })
     }
 
     /// Removes the root file systems of a container, and of those in it. One that has none is no error. Blocks.
     pub fn destroy(&self, id: &ContainerId) -> Result<(), String> {
         let directory = self.directory(id);
+        let _changing = self.changing.lock(directory.clone());
         if !directory.exists() {
             return Ok(());
         }
@@ -178,27 +183,49 @@ impl Provisioner {
     pub async fn prune(&self, kept: &[Image]) -> Result<(), String> {
         // Waiting in the lock's queue would put every later launch behind the slowest pull.
         let images = loop {
-            if let Ok(images) = self.images.try_write() {
+            if let Ok(images) = Arc::clone(&self.images).try_write_owned() {
                 break images;
             }
             tokio::time::sleep(PRUNE_POLL).await;
         };
-        let Some(store) = &self.docker else { return Ok(()) };
-        let mut used = BTreeSet::new();
-        for id in paths::list(&self.root) {
-            let path = paths::container(&self.root, &id).join("layers");
-            let layers: Option<ContainerLayers> = checkpoint::read_message(&path)
-                .map_err(|error| format!("Failed to recover layers for container '{id}': {error}"))?;
-            // Agents before 1.5 did not record which layers a container uses.
-            if layers.is_none() && path.with_file_name("backends").exists() {
-                return Err(format!("Container {id} does not have ContainerConfig checkpointed. Image pruning is disabled"));
-            }
-            let layers = layers.unwrap_or_default();
-            used.extend(layers.paths.into_iter().chain(layers.config).map(PathBuf::from));
-        }
-        store.prune(kept, &used)?;
-        drop(images);
-        let store = Arc::clone(store);
-        tokio::task::spawn_blocking(move || store.remove_pruned()).await.map_err(|error| format!("internal failure: {error}"))
+        let Some(store) = self.docker.clone() else { return Ok(()) };
+        let (root, kept) = (self.root.clone(), kept.to_vec());
+        let pruned = blocking::run(Dependency::Local, move || {
+            store.prune(&kept, &used_layers(&root)?)?;
+            drop(images);
+            store.remove_pruned();
+            Ok(())
+        });
+        pruned.await?
     }
+}
+
+/// Adds an image to the `layers` file of a container. Blocks.
+fn record_layers(container: &Path, layers: &Layers) -> Result<(), String> {
+    let text = |path: &PathBuf| path.to_string_lossy().into_owned();
+    let mut used = ContainerLayers { paths: layers.paths.iter().map(text).collect(), config: layers.config.as_ref().map(text) };
+    let path = container.join("layers");
+    // A container with image volumes has several images, and pruning must spare them all.
+    if let Ok(Some(earlier)) = checkpoint::read_message::<ContainerLayers>(&path) {
+        used.paths.extend(earlier.paths);
+    }
+    checkpoint::write_message(&path, &used)
+        .map_err(|error| format!("Failed to checkpoint layers to '{}': {}", path.display(), stout::strerror(&error)))
+}
+
+/// What the `layers` files of all containers list. Blocks.
+fn used_layers(root: &Path) -> Result<BTreeSet<PathBuf>, String> {
+    let mut used = BTreeSet::new();
+    for id in paths::list(root) {
+        let path = paths::container(root, &id).join("layers");
+        let layers: Option<ContainerLayers> = checkpoint::read_message(&path)
+            .map_err(|error| format!("Failed to recover layers for container '{id}': {error}"))?;
+        // Agents before 1.5 did not record which layers a container uses.
+        if layers.is_none() && path.with_file_name("backends").exists() {
+            return Err(format!("Container {id} does not have ContainerConfig checkpointed. Image pruning is disabled"));
+        }
+        let layers = layers.unwrap_or_default();
+        used.extend(layers.paths.into_iter().chain(layers.config).map(PathBuf::from));
+    }
+    Ok(used)
 }

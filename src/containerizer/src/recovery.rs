@@ -171,7 +171,7 @@ impl Containerizer {
             let infos: Vec<Option<ContainerInfo>> = infos.collect();
             let containers = ids.iter().zip(&infos).map(|(id, info)| Recovered { id, info: info.as_ref() });
             let containers: Vec<Recovered<'_>> = containers.collect();
-            shared.isolators.recover(&containers, &orphans)?;
+            survey.orphans.extend(shared.isolators.recover(&containers, &orphans)?.iter().map(ToString::to_string));
             shared.provisioner.recover(&ids.iter().chain(&orphans).cloned().collect());
             Ok(survey)
         };

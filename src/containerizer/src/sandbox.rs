@@ -9,6 +9,7 @@ use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::Path;
 
 use guards::{Guard, Held};
+use nix::mount::{MntFlags, umount2};
 use nix::unistd::User;
 
 /// Gives a path, not what is below it, to a user and the user's group. The error is upstream's text after
@@ -54,14 +55,20 @@ pub fn remove(directory: &Path) -> io::Result<()> {
     removed.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
+/// Unmounts `path` below `base`. Follows no link, and does not access the mounted file system, which may hang.
+pub fn detach_at(base: &Held, path: &Path) -> io::Result<()> {
+    let (parent, name) = path.parent().zip(path.file_name()).ok_or(io::ErrorKind::InvalidInput)?;
+    let parent = base.find(parent)?;
+    Ok(umount2(&parent.path().join(name), MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW)?)
+}
+
 /// Takes away the mounts at the places that are `wanted`.
 pub fn detach(wanted: impl Fn(&Path) -> bool) -> io::Result<()> {
     let root = Held::trusted("/")?;
     let table = linux::mounts::table()?;
     let each = table.iter().rev().filter(|mount| wanted(&mount.target)).map(|mount| {
         // The table has no links, but a directory above a mount may have been exchanged for one since.
-        let target = root.find(mount.target.strip_prefix("/").unwrap_or(&mount.target))?;
-        linux::mounts::detach(&target.path())
+        detach_at(&root, mount.target.strip_prefix("/").unwrap_or(&mount.target))
     });
     // One that stays does not keep the others.
     let results: Vec<io::Result<()>> = each.collect();

@@ -7,6 +7,7 @@
 //! Upstream: `Slave::checkpointResourceState`, `Slave::syncCheckpointedResources`, the first part of
 //! `Slave::recover`.
 
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 use agent_core::write_queue::WriteError;
@@ -73,7 +74,7 @@ fn wipe_reused(work_dir: &Path, files: &Files, known: &[Resource], now: &[Resour
     let paths = |resources| volumes(work_dir, resources).map(|(path, _)| path).collect::<Vec<_>>();
     let (live, wanted) = (paths(&target), paths(now));
     let mut reused = volumes(work_dir, known).filter(|(path, _)| !live.contains(path) && wanted.contains(path));
-    reused.try_for_each(|(path, volume)| wipe(&path, volume))
+    reused.try_for_each(|(path, volume)| wipe(&path, volume).and_then(|()| create(work_dir, &path)))
 }
 
 /// Makes files and volumes what `state` says. May be repeated after a failure at any step.
@@ -127,11 +128,10 @@ fn is_mount(volume: &Resource) -> bool {
 
 /// Returns the volumes that could not be deleted.
 fn sync_volumes(work_dir: &Path, before: &[Resource], now: &[Resource]) -> Result<Vec<Resource>, WriteError> {
-    for (path, _) in volumes(work_dir, now).filter(|(path, _)| !path.is_dir()) {
-        std::fs::create_dir_all(&path)
-            .map_err(|error| failed(&format!("create the persistent volume at '{}'", path.display()), &error))?;
-        sync_names(&path, work_dir)?;
-    }
+    // Unchanged volumes on other disks are not accessed: one that hangs would block every operation.
+    let has_disk = |volume: &Resource| volume.disk.as_ref().is_some_and(|disk| disk.source.is_some());
+    let unchanged: HashSet<PathBuf> = volumes(work_dir, before).filter_map(|(path, volume)| has_disk(volume).then_some(path)).collect();
+    volumes(work_dir, now).filter(|(path, _)| !unchanged.contains(path)).try_for_each(|(path, _)| create(work_dir, &path))?;
     let kept: Vec<PathBuf> = volumes(work_dir, now).map(|(path, _)| path).collect();
     let mut undeleted = Vec::new();
     // A MOUNT disk may have become a PATH disk with volumes since its deletion failed.
@@ -142,6 +142,14 @@ fn sync_volumes(work_dir: &Path, before: &[Resource], now: &[Resource]) -> Resul
         }
     }
     Ok(undeleted)
+}
+
+fn create(work_dir: &Path, path: &Path) -> Result<(), WriteError> {
+    if path.is_dir() {
+        return Ok(());
+    }
+    std::fs::create_dir_all(path).map_err(|error| failed(&format!("create the persistent volume at '{}'", path.display()), &error))?;
+    sync_names(path, work_dir)
 }
 
 fn wipe(path: &Path, volume: &Resource) -> Result<(), WriteError> {

@@ -31,7 +31,7 @@ use resources::Resources;
 use self::subsystem::Subsystem;
 use crate::error::Error;
 use crate::cgroups::{self, Settings};
-use crate::isolator::{Isolator, Limited, Processes, Recovered, Update};
+use crate::isolator::{Dependency, Isolator, Limited, Operation, Processes, Recovered, Service, Update};
 use crate::{Config, ContainerId, Isolation, checkpoint, paths, sandbox};
 
 /// One hierarchy and the controllers in it that are used.
@@ -250,14 +250,23 @@ impl Isolator for Cgroups {
             self.reweigh_standalone(id).unwrap_or_else(|error| tracing::warn!("Container {id} keeps its CPU weight: {error}"));
         }
         let errors: Vec<Error> = orphans.iter().filter_map(|id| self.recover_one(id).err()).collect();
-        together("Failed to recover orphan containers", ";", errors)?;
-        for path in self.unknown()? {
-            let Some(id) = cgroups::container(&path) else { continue };
-            tracing::info!("Cleaning up unknown orphaned container {}", id);
-            let cleaned = self.recover_one(&id).and_then(|()| self.cleanup(&id));
-            cleaned.unwrap_or_else(|error| tracing::error!("Failed to clean up container {}: {error}", id));
+        together("Failed to recover orphan containers", ";", errors)
+    }
+
+    fn leftovers(&self) -> Result<Vec<ContainerId>, Error> {
+        let ids: Vec<ContainerId> = self.unknown()?.iter().filter_map(|path| cgroups::container(path)).collect();
+        for id in &ids {
+            tracing::info!("Cleaning up unknown orphaned container {id}");
+            self.recover_one(id).unwrap_or_else(|error| tracing::warn!("Failed to recover container {id}: {error}"));
         }
-        Ok(())
+        Ok(ids)
+    }
+
+    fn dependency(&self, id: &ContainerId, operation: Operation<'_>) -> Dependency {
+        let (Operation::Cleanup, Some(first)) = (operation, self.mounted.first()) else { return Dependency::Local };
+        // Processes that have survived the launcher, on a hung share for example, keep the cleanup waiting until its timeout.
+        let survivors = first.hierarchy.cgroup(self.path(id)).home().processes().unwrap_or_default();
+        if survivors.is_empty() { Dependency::Local } else { Dependency::Isolator(Service::of(self.name())) }
     }
 
     fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {

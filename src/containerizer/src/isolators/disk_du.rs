@@ -2,13 +2,15 @@
 //! they asked for if the operator wants that.
 //!
 //! One path is measured at a time, with a pause after each: on an agent with many containers a number may be old.
+//! PATH and MOUNT disks can hang, so the next measurement on other disks does not wait for one of theirs.
 //!
 //! Upstream: `src/slave/containerizer/mesos/isolators/posix/disk.cpp`.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
-use std::time::Duration;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
 
 use proto::mesos::resource::disk_info::source;
 use proto::mesos::slave::ContainerLimitation;
@@ -23,10 +25,12 @@ use crate::{ContainerId, provisioner};
 use crate::isolator::{Isolator, Limited, Processes, Update};
 
 /// A directory with a quota.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Quota {
     resources: Vec<Resource>,
     used: Option<Bytes>,
+    /// Since when it has waited for its next measurement.
+    queued: Instant,
 }
 
 impl Quota {
@@ -47,6 +51,22 @@ struct Container {
     sandbox: PathBuf,
     paths: BTreeMap<PathBuf, Quota>,
     exceeded: watch::Sender<Option<ContainerLimitation>>,
+}
+
+/// The roots and IDs of PATH and MOUNT disks.
+type Disks = BTreeSet<(String, String)>;
+
+impl Container {
+    /// The disks that `du` accesses for a path. In a sandbox, it examines the mount points of volumes before it skips them.
+    fn disks(&self, path: &Path) -> Disks {
+        let quotas = self.paths.iter().filter(|(other, _)| *other == path || path == self.sandbox);
+        let sources = quotas.flat_map(|(_, quota)| &quota.resources).filter_map(|resource| resource.disk.as_ref()?.source.as_ref());
+        let named = sources.filter_map(|source| {
+            let root = source.path.as_ref().map(source::Path::root).or(source.mount.as_ref().map(source::Mount::root))?;
+            Some((root.to_owned(), source.id().to_owned()))
+        });
+        named.collect()
+    }
 }
 
 #[derive(Debug, Default)]
@@ -84,21 +104,31 @@ impl Drop for DiskDu {
     }
 }
 
+/// Of the paths whose disks are free, takes the one that has waited longest.
+fn next(shared: &Shared, is_free: impl Fn(&Disks) -> bool) -> Option<(ContainerId, PathBuf, Disks)> {
+    let mut containers = shared.containers();
+    let all = containers.iter().flat_map(|(id, one)| one.paths.iter().map(move |(path, quota)| (quota.queued, path, id, one.disks(path))));
+    let (_, path, id, disks) = all.filter(|(.., disks)| is_free(disks)).min()?;
+    let (id, path) = (id.clone(), path.clone());
+    containers.get_mut(&id)?.paths.get_mut(&path)?.queued = Instant::now();
+    Some((id, path, disks))
+}
+
 /// Until the isolator is gone.
 fn measure_all(shared: &Weak<Shared>, interval: Duration, enforce: bool) {
-    let mut last = None;
+    let mut running: HashMap<Disks, JoinHandle<()>> = HashMap::new();
     while let Some(shared) = shared.upgrade() {
-        let next = {
-            let containers = shared.containers();
-            let paths = containers.iter().flat_map(|(id, one)| one.paths.keys().map(move |path| (path, id)));
-            let mut paths: Vec<(PathBuf, ContainerId)> = paths.map(|(path, id)| (path.clone(), id.clone())).collect();
-            paths.sort_by(|a, b| a.0.cmp(&b.0));
-            let after = paths.iter().position(|(path, _)| last.as_ref().is_some_and(|last| path > last));
-            paths.into_iter().nth(after.unwrap_or(0))
-        };
-        if let Some((path, id)) = next {
-            measure(&shared, &id, &path, enforce);
-            last = Some(path);
+        running.retain(|_, thread| !thread.is_finished());
+        match next(&shared, |disks| !running.contains_key(disks)) {
+            Some((id, path, disks)) if disks.is_empty() => measure(&shared, &id, &path, enforce),
+            Some((id, path, disks)) => {
+                let shared = Arc::clone(&shared);
+                match std::thread::Builder::new().spawn(move || measure(&shared, &id, &path, enforce)) {
+                    Ok(thread) => drop(running.insert(disks, thread)),
+                    Err(error) => tracing::error!("Failed to start a thread for checking disk usage: {error}"),
+                }
+            }
+            None => {}
         }
         let containers = shared.containers();
         let waited = shared.ended.wait_timeout(containers, interval);
@@ -188,8 +218,8 @@ impl Isolator for DiskDu {
         container.sandbox = update.directory.to_owned();
         let mut before = std::mem::take(&mut container.paths);
         let now = quotas(update.directory, update.resources).into_iter().map(|(path, resources)| {
-            let used = before.remove(&path).and_then(|quota| quota.used);
-            (path, Quota { resources, used })
+            let (used, queued) = before.remove(&path).map_or((None, Instant::now()), |quota| (quota.used, quota.queued));
+            (path, Quota { resources, used, queued })
         });
         container.paths = now.collect();
         Ok(())

@@ -6,6 +6,7 @@
 //! Upstream: `src/slave/containerizer/mesos/isolators/xfs/disk.cpp`.
 
 mod kernel;
+mod mount_disk;
 mod projects;
 mod quota;
 mod settings;
@@ -20,7 +21,7 @@ use tokio::sync::watch;
 
 use super::filesystem_posix::{one_at_a_time, volume_path};
 use crate::error::Error;
-use crate::isolator::{Isolator, Limited, Processes, Recovered, Update};
+use crate::isolator::{Dependency, Isolator, Limited, Operation, Processes, Recovered, Update};
 use crate::{ContainerId, periodic};
 use projects::{Project, Projects};
 use quota::{Quotas, Volume};
@@ -206,6 +207,10 @@ impl Isolator for DiskXfs {
             self.adopt(&volume);
         }
         Ok(())
+    }
+
+    fn dependency(&self, _: &ContainerId, operation: Operation<'_>) -> Dependency {
+        super::volume_paths::dependency(&self.work_dir, operation)
     }
 
     fn prepare(

@@ -2,6 +2,7 @@
 //!
 //! Upstream: `src/slave/containerizer/mesos/isolators/docker/volume/{isolator,driver}.cpp`.
 
+use std::process::Stdio;
 use std::time::Duration;
 
 use proto::mesos::internal::slave::{DockerVolume as Named, DockerVolumes};
@@ -9,6 +10,7 @@ use proto::mesos::Volume;
 use proto::mesos::volume::source::{self, Type};
 
 use super::driver_volumes::{Driver, DriverVolumes, Key};
+use super::mount_lock::{self, MountLock};
 use crate::error::Error;
 use crate::program;
 use crate::{Config, ContainerId};
@@ -35,8 +37,8 @@ pub fn program() -> Option<std::path::PathBuf> {
 }
 
 /// Mounts a driver's volume on the host, and returns the mount point.
-pub fn mount(volume: (&str, &str), arguments: &[String]) -> Result<String, Error> {
-    dvdcli("mount", 120, volume, arguments)
+pub fn mount(volume: (&str, &str), arguments: &[String], lock: &MountLock) -> Result<String, Error> {
+    dvdcli("mount", mount_lock::TIMEOUT.as_secs(), volume, arguments, lock.stdin())
 }
 
 /// Fails if the `PATH` has no `dvdcli` for `isolator`.
@@ -52,9 +54,9 @@ pub fn new(config: &Config) -> Result<Volumes, String> {
 }
 
 /// Calls the driver; a call that takes longer than `seconds` is killed.
-fn dvdcli(call: &str, seconds: u64, (driver, name): (&str, &str), options: &[String]) -> Result<String, Error> {
+fn dvdcli(call: &str, seconds: u64, (driver, name): (&str, &str), options: &[String], stdin: Stdio) -> Result<String, Error> {
     let arguments = [call, &format!("--volumedriver={driver}"), &format!("--volumename={name}")];
-    match program::call("dvdcli").args(arguments).args(options).timeout(Duration::from_secs(seconds)).run() {
+    match program::call("dvdcli").args(arguments).args(options).stdin(stdin).timeout(Duration::from_secs(seconds)).run() {
         Ok(output) if output.status.success() => Ok(output.text().trim().to_owned()),
         Ok(output) if output.status.code().is_none() => Err(Error::program(format!("'dvdcli' {}", output.ending()))),
         Ok(output) => Err(Error::program(format!("Unexpected termination of the subprocess: {}", output.stderr))),
@@ -84,12 +86,12 @@ impl Driver for Dvdcli {
         Ok(Some((asked.driver.clone().ok_or_else(unnamed)?, name)))
     }
 
-    fn mount(&self, volume: &Volume) -> Result<String, Error> {
+    fn mount(&self, volume: &Volume, lock: &MountLock) -> Result<String, Error> {
         let asked = asked(volume)?;
         let options = asked.driver_options.iter().flat_map(|options| &options.parameter);
         let options: std::collections::BTreeMap<&str, &str> = options.map(|one| (one.key.as_str(), one.value.as_str())).collect();
         let options: Vec<String> = options.iter().map(|(key, value)| format!("--volumeopts={key}={value}")).collect();
-        let path = mount((asked.driver(), &asked.name), &options)?;
+        let path = mount((asked.driver(), &asked.name), &options, lock)?;
         if let Err(error) = std::fs::metadata(&path) {
             let start: String = path.chars().take(200).collect();
             return Err(Error::io(format_args!("'dvdcli' printed {start:?} as the mount point of volume '{}'", asked.name), &error));
@@ -98,7 +100,7 @@ impl Driver for Dvdcli {
     }
 
     fn unmount(&self, (driver, name): &Key) -> Result<(), Error> {
-        dvdcli("unmount", 600, (driver, name), &[]).map(drop)
+        dvdcli("unmount", 600, (driver, name), &[], Stdio::null()).map(drop)
     }
 
     fn gives_away(&self, _shared: bool) -> bool {

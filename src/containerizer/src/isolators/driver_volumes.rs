@@ -12,9 +12,11 @@ use proto::mesos::Volume;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerMountInfo};
 use proto::mesos::volume::Mode;
 
+use super::mount_lock::{self, MountLock};
 use super::volume_secret;
 use crate::error::Error;
 use crate::isolator::{Dependency, Isolator, Operation, Recovered, Service};
+use crate::keyed_lock::KeyedLock;
 use crate::{ContainerId, checkpoint, sandbox};
 
 /// A driver and the name of its volume.
@@ -34,8 +36,8 @@ pub trait Driver: Debug + Send + Sync + 'static {
     /// Which volume is asked for; `None` if it is another isolator's.
     fn key(&self, id: &ContainerId, volume: &Volume) -> Result<Option<Key>, Error>;
 
-    /// Mounts it, if it is not; returns where.
-    fn mount(&self, volume: &Volume) -> Result<String, Error>;
+    /// Mounts it, if it is not; returns where. A program that does this must inherit `lock`.
+    fn mount(&self, volume: &Volume, lock: &MountLock) -> Result<String, Error>;
 
     /// Nobody has it any more.
     fn unmount(&self, key: &Key) -> Result<(), Error>;
@@ -62,7 +64,7 @@ pub struct DriverVolumes<D> {
     sandbox_directory: PathBuf,
     containers: Arc<Mutex<HashMap<ContainerId, Vec<Key>>>>,
     /// One call of a driver at a time for each volume.
-    calls: Arc<Mutex<HashMap<Key, Arc<Mutex<()>>>>>,
+    calls: Arc<KeyedLock<Key>>,
     /// Where [`DriverVolumes::mount_once`] has mounted volumes since the agent started.
     mounted: Arc<Mutex<HashMap<Key, String>>>,
 }
@@ -99,7 +101,7 @@ impl<D: Driver> DriverVolumes<D> {
             format!("Failed to create {} volume information root directory at '{shown}': {}", D::KIND, stout::strerror(&error))
         })?;
         let sandbox_directory = sandbox_directory.to_owned();
-        Ok(Self { driver: Arc::new(driver), directory, sandbox_directory, containers: Arc::default(), calls: Arc::default(), mounted: Arc::default() })
+        Ok(Self { driver: Arc::new(driver), directory, sandbox_directory, containers: Arc::default(), calls: Arc::new(KeyedLock::new()), mounted: Arc::default() })
     }
 
     /// What a call for these volumes waits for.
@@ -114,24 +116,17 @@ impl<D: Driver> DriverVolumes<D> {
         self.directory.join(self.driver.directory_name(id))
     }
 
-    fn call(&self, key: &Key) -> Arc<Mutex<()>> {
-        let mut calls = lock(&self.calls);
-        calls.retain(|_, call| Arc::strong_count(call) > 1);
-        Arc::clone(calls.entry(key.clone()).or_default())
-    }
-
-    /// Runs a call of the driver while no other call for this volume runs.
-    pub fn exclusively<T>(&self, key: &Key, work: impl FnOnce() -> T) -> T {
-        let call = self.call(key);
-        let _one = lock(&call);
-        work()
+    /// Runs a mount for a container while no other call for this volume runs.
+    fn mounting<T>(&self, id: &ContainerId, key: &Key, work: impl FnOnce(&MountLock) -> T) -> T {
+        let _one = self.calls.lock(key.clone());
+        work(&MountLock::acquire(&self.of(id).join("volumes")))
     }
 
     /// Calls `mount` unless an earlier call has mounted the volume. Drivers that count calls need one mount for each unmount.
-    pub fn mount_once(&self, key: &Key, mount: impl FnOnce() -> Result<String, Error>) -> Result<String, Error> {
-        self.exclusively(key, || {
+    pub fn mount_once(&self, id: &ContainerId, key: &Key, mount: impl FnOnce(&MountLock) -> Result<String, Error>) -> Result<String, Error> {
+        self.mounting(id, key, |held| {
             let known = lock(&self.mounted).get(key).cloned();
-            let source = known.filter(|source| Path::new(source).exists()).map_or_else(mount, Ok)?;
+            let source = known.filter(|source| Path::new(source).exists()).map_or_else(|| mount(held), Ok)?;
             lock(&self.mounted).insert(key.clone(), source.clone());
             Ok(source)
         })
@@ -166,7 +161,7 @@ impl<D: Driver> DriverVolumes<D> {
     }
 
     fn mount(&self, id: &ContainerId, config: &ContainerConfig, wanted: &Wanted<'_>) -> Result<ContainerMountInfo, Error> {
-        let source = self.exclusively(&wanted.key, || self.driver.mount(wanted.volume))?;
+        let source = self.mounting(id, &wanted.key, |held| self.driver.mount(wanted.volume, held))?;
         let shared = lock(&self.containers).iter().any(|(other, keys)| other != id && keys.contains(&wanted.key));
         if let Some(user) = config.user.as_deref().filter(|user| *user != "root" && self.driver.gives_away(shared)) {
             sandbox::chown_to_user(Path::new(&source), user)
@@ -183,10 +178,14 @@ impl<D: Driver> DriverVolumes<D> {
 
     /// Unless another container has it, too.
     fn unmount(&self, key: &Key) -> Result<(), Error> {
-        let call = self.call(key);
-        let _one = lock(&call);
-        // Only now: who wants the volume says so before it waits for its turn.
-        if lock(&self.containers).values().flatten().any(|other| other == key) {
+        let is_used = || lock(&self.containers).values().flatten().any(|other| other == key);
+        // The other container's mount may hang.
+        if is_used() {
+            return Ok(());
+        }
+        let _one = self.calls.lock(key.clone());
+        // Again: a container claims a volume before it waits for the lock.
+        if is_used() {
             return Ok(());
         }
         lock(&self.mounted).remove(key);
@@ -239,7 +238,11 @@ impl<D: Driver> Isolator for DriverVolumes<D> {
     }
 
     fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
-        containers.iter().map(|one| one.id).chain(orphans).try_for_each(|id| self.read(id))?;
+        containers.iter().map(|one| one.id).chain(orphans).try_for_each(|id| self.read(id))
+    }
+
+    fn leftovers(&self) -> Result<Vec<ContainerId>, Error> {
+        let mut found = Vec::new();
         let entries = std::fs::read_dir(&self.directory).map_err(|error| {
             let shown = self.directory.display();
             Error::io(format!("Unable to list {} volume checkpoint directory '{shown}'", D::KIND), &error)
@@ -251,15 +254,9 @@ impl<D: Driver> Isolator for DriverVolumes<D> {
             let id = ContainerId::parse(&name);
             tracing::info!("Cleanup volumes for unknown orphaned container {id}");
             self.read(&id)?;
-            let this = self.clone();
-            // The agent does not wait for drivers.
-            let started = std::thread::Builder::new().spawn(move || {
-                let cleaned = this.cleanup(&id);
-                cleaned.unwrap_or_else(|error| tracing::error!("Failed to clean up {} volumes of container {id}: {error}", D::KIND));
-            });
-            started.map_err(|error| Error::io("Failed to start a thread", &error))?;
+            found.push(id);
         }
-        Ok(())
+        Ok(found)
     }
 
     fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
@@ -287,6 +284,7 @@ impl<D: Driver> Isolator for DriverVolumes<D> {
     }
 
     fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
+        mount_lock::wait(&self.of(id).join("volumes"));
         // After a failure, only the checkpoint has the volumes that are left.
         if !lock(&self.containers).contains_key(id) {
             self.read(id)?;

@@ -260,6 +260,10 @@ impl Isolator for Dvdi {
         Ok(())
     }
 
+    fn leftovers(&self) -> Result<Vec<ContainerId>, Error> {
+        self.volumes.leftovers()
+    }
+
     fn prepare(
         &self,
         id: &ContainerId,
@@ -280,8 +284,8 @@ impl Isolator for Dvdi {
                     "Volume '{name}' is in use by another container, so it cannot have a container path"
                 )));
             }
-            let source = self.volumes.mount_once(&request.key, || {
-                docker_volume::mount((driver, name), &request.arguments)
+            let source = self.volumes.mount_once(id, &request.key, |lock| {
+                docker_volume::mount((driver, name), &request.arguments, lock)
             });
             let source = source
                 .map_err(|error| Error::wrap(format!("Failed to mount volume '{name}'"), error))?;

@@ -19,7 +19,7 @@ use super::{host_volumes, rootfs, volume_groups};
 use crate::error::Error;
 use crate::{Config, ContainerId, checkpoint, confinement, paths, sandbox};
 use crate::host_paths::Creatable;
-use crate::isolator::{Isolator, Update};
+use crate::isolator::{Dependency, Isolator, Operation, Update};
 
 /// `filesystem/linux`.
 #[derive(Debug, Default)]
@@ -105,7 +105,12 @@ impl FilesystemLinux {
         };
         let is_source = |path: &Path| Held::trusted(path).and_then(|held| held.is(&Held::trusted(&source)?)).unwrap_or(false);
         if !(self.volume_groups && volume_groups::manages(volume)) {
-            own(directory, volume, &source, || table.iter().any(|mount| container_of(&mount.target).is_some() && is_source(&mount.target)))?;
+            own(directory, volume, &source, || {
+                // Volumes on other file systems are not accessed, because they may hang.
+                let around = source.canonicalize().ok().and_then(|real| mounts::around(&table, &real));
+                let is_alike = |mount: &&mounts::Mount| around.is_none_or(|ours| ours.filesystem == mount.filesystem && ours.options == mount.options);
+                table.iter().filter(is_alike).any(|mount| container_of(&mount.target).is_some() && is_source(&mount.target))
+            })?;
         }
         let made = sandbox::hold(directory).and_then(|sandbox| Ok((sandbox.make_directories(name)?, sandbox)));
         let (point, sandbox) = made.map_err(|error| {
@@ -132,8 +137,8 @@ impl FilesystemLinux {
             let target = directory.join(name);
             // Only an empty directory is removed: never what is in a volume.
             let removed = sandbox::hold(directory).and_then(|sandbox| {
-                if !target.is_symlink() {
-                    mounts::detach(&sandbox.find(name)?.path())?;
+                if target.read_link().is_err() {
+                    sandbox::detach_at(&sandbox, name.as_ref())?;
                 }
                 sandbox.remove(name)
             });
@@ -162,6 +167,10 @@ fn is_of(path: &Path, id: &ContainerId) -> bool {
 impl Isolator for FilesystemLinux {
     fn name(&self) -> &'static str {
         "filesystem/linux"
+    }
+
+    fn dependency(&self, _: &ContainerId, operation: Operation<'_>) -> Dependency {
+        super::volume_paths::dependency(&self.work_dir, operation)
     }
 
     fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {

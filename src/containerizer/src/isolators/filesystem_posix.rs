@@ -5,7 +5,6 @@
 
 use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use proto::mesos::resource::disk_info::source;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
@@ -14,7 +13,8 @@ use proto::mesos::Resource;
 use super::volume_groups;
 use crate::error::Error;
 use crate::{Config, ContainerId, checkpoint, paths, sandbox};
-use crate::isolator::{Isolator, Update};
+use crate::isolator::{Dependency, Isolator, Operation, Update};
+use crate::keyed_lock::{KeyGuard, KeyedLock};
 
 /// `filesystem/posix`.
 #[derive(Debug)]
@@ -57,6 +57,10 @@ impl Isolator for FilesystemPosix {
 
     fn stands_alone(&self) -> bool {
         false
+    }
+
+    fn dependency(&self, _: &ContainerId, operation: Operation<'_>) -> Dependency {
+        super::volume_paths::dependency(&self.work_dir, operation)
     }
 
     fn prepare(&self, _: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
@@ -147,9 +151,9 @@ pub fn csi_target(mounts: &Path, volume: &str) -> PathBuf {
 }
 
 /// Held from the question whether a shared volume is in use until it is.
-pub(super) fn one_at_a_time(volume: &Resource) -> Option<MutexGuard<'static, ()>> {
-    static SHARING: Mutex<()> = Mutex::new(());
-    volume.shared.is_some().then(|| SHARING.lock().unwrap_or_else(PoisonError::into_inner))
+pub(super) fn one_at_a_time(volume: &Resource) -> Option<KeyGuard<'static, Option<PathBuf>>> {
+    static SHARING: KeyedLock<Option<PathBuf>> = KeyedLock::new();
+    volume.shared.is_some().then(|| SHARING.lock(volume_path(Path::new(""), volume)))
 }
 
 /// A container that does not run as root gets the volume for its own, unless others use it.

@@ -14,7 +14,7 @@ use proto::mesos::volume::Mode;
 use super::filesystem_posix::FilesystemPosix;
 use super::rootfs;
 use crate::error::Error;
-use crate::isolator::{Isolator, Update};
+use crate::isolator::{Dependency, Isolator, Operation, Update};
 use crate::{ContainerId, sandbox};
 
 /// `filesystem/shared`, around the isolator that links persistent volumes.
@@ -101,6 +101,10 @@ impl Isolator for FilesystemShared {
 
     fn stands_alone(&self) -> bool {
         false
+    }
+
+    fn dependency(&self, id: &ContainerId, operation: Operation<'_>) -> Dependency {
+        self.0.dependency(id, operation)
     }
 
     fn prepare(

@@ -68,7 +68,7 @@ impl Driver for Plugins {
         Ok(Some((asked.plugin_name.clone(), there.volume_id.clone())))
     }
 
-    fn mount(&self, volume: &Volume) -> Result<String, Error> {
+    fn mount(&self, volume: &Volume, _: &super::mount_lock::MountLock) -> Result<String, Error> {
         self.0.publish(volume).map(|path| path.to_string_lossy().into_owned()).map_err(Error::program)
     }
 

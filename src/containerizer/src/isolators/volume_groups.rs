@@ -25,7 +25,7 @@ use super::filesystem_linux::container_of;
 use super::filesystem_posix::{volume_path, volumes};
 use crate::error::Error;
 use crate::id_range::IdRange;
-use crate::isolator::{Isolator, Recovered, Update};
+use crate::isolator::{Dependency, Isolator, Operation, Recovered, Update};
 use crate::{ContainerId, file_tree, paths, periodic, sandbox};
 use allocations::Allocations;
 
@@ -280,21 +280,25 @@ impl Isolator for VolumeGroups {
         "volume_gid_manager"
     }
 
-    fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
-        let ids = containers
-            .iter()
-            .map(|container| container.id)
-            .chain(orphans);
-        let known: BTreeSet<&str> = ids.map(|id| id.root().value.as_str()).collect();
-        // After a reboot, no container is left to be cleaned up.
-        self.release(|path| {
-            !self
-                .outermost_sandbox(path)
-                .and_then(|sandbox| sandbox.file_name()?.to_str())
-                .is_some_and(|id| known.contains(id))
-        });
-        self.allocations.reclaim();
+    fn recover(&self, _: &[Recovered<'_>], _: &[ContainerId]) -> Result<(), Error> {
+        // These belong to no container, so no file is changed.
+        self.release(|path| self.outermost_sandbox(path).is_none());
+        // A volume may hang. If no thread can start, the periodic pass does the same.
+        let allocations = Arc::clone(&self.allocations);
+        let _ = std::thread::Builder::new().spawn(move || allocations.reclaim());
         Ok(())
+    }
+
+    fn leftovers(&self) -> Result<Vec<ContainerId>, Error> {
+        let paths = self.allocations.paths(Type::SandboxPath);
+        let owners = paths
+            .iter()
+            .filter_map(|path| self.outermost_sandbox(path)?.file_name()?.to_str());
+        Ok(owners.map(ContainerId::parse).collect())
+    }
+
+    fn dependency(&self, _: &ContainerId, operation: Operation<'_>) -> Dependency {
+        super::volume_paths::dependency(&self.work_dir, operation)
     }
 
     fn prepare(

@@ -48,7 +48,12 @@ impl Isolator for VolumeImage {
             }
             let target = host_volumes::mount_point(config, &self.sandbox_directory, &volume.container_path, true)?;
             // A container that is being prepared may wait for this: it is on a thread for that.
-            let provisioned = tokio::runtime::Handle::current().block_on(self.provisioner.provision(id, image))?;
+            let provisioned = tokio::runtime::Handle::current().block_on(async {
+                tokio::select! {
+                    provisioned = self.provisioner.provision(id, image) => provisioned,
+                    () = crate::queues::cancelled() => Err("Container is being destroyed during provisioning of an image volume".to_owned()),
+                }
+            })?;
             let read_only = if volume.mode() == Mode::Ro { libc::MS_RDONLY } else { 0 };
             mounts.push(rootfs::bind(&provisioned.rootfs, &target, libc::MS_REC | read_only));
         }

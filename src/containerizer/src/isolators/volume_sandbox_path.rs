@@ -15,7 +15,7 @@ use proto::mesos::volume::source::{self, SandboxPath, sandbox_path};
 use super::filesystem_posix::{volume_path, volumes};
 use crate::error::Error;
 use crate::{ContainerId, sandbox};
-use crate::isolator::{Isolator, Update};
+use crate::isolator::{Dependency, Isolator, Operation, Update};
 
 /// `volume/sandbox_path`.
 #[derive(Debug)]
@@ -51,6 +51,10 @@ impl VolumeSandboxPath {
 impl Isolator for VolumeSandboxPath {
     fn name(&self) -> &'static str {
         "volume/sandbox_path"
+    }
+
+    fn dependency(&self, _: &ContainerId, operation: Operation<'_>) -> Dependency {
+        super::volume_paths::dependency(&self.work_dir, operation)
     }
 
     fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {

@@ -17,7 +17,7 @@ use proto::mesos::volume::{Mode, source::Type};
 
 use super::{environment_secret, host_volumes};
 use crate::error::Error;
-use crate::isolator::Isolator;
+use crate::isolator::{self, Dependency, Isolator};
 use crate::{Config, ContainerId, paths, sandbox};
 
 /// `volume/secret`.
@@ -117,6 +117,12 @@ impl Isolator for VolumeSecret {
 
     fn stands_alone(&self) -> bool {
         false
+    }
+
+    fn dependency(&self, _: &ContainerId, operation: isolator::Operation<'_>) -> Dependency {
+        let isolator::Operation::Prepare(config) = operation else { return Dependency::Local };
+        let secrets = config.container_info.iter().flat_map(|info| &info.volumes).filter(|volume| is_secret(volume));
+        Dependency::file_systems(secrets.filter_map(|volume| super::volume_paths::mount_point_on_host(config, volume)))
     }
 
     fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {

@@ -74,13 +74,13 @@ impl Backend {
     }
 
     /// Makes `rootfs` from `layers`, the lowest first. `directory` is this backend's for the container. Gives the
-    /// directories that hold what the container changes, if they are elsewhere.
-    pub async fn provision(self, layers: &[PathBuf], rootfs: &Path, directory: &Path) -> Result<Vec<PathBuf>, String> {
+    /// directories that hold what the container changes, if they are elsewhere. [`Backend::fill`] must follow. Blocks.
+    pub fn create(self, layers: &[PathBuf], rootfs: &Path, directory: &Path) -> Result<Vec<PathBuf>, String> {
         let failed = |what: &str, error: std::io::Error| format!("{what} '{}': {}", rootfs.display(), stout::strerror(&error));
         std::fs::create_dir_all(rootfs).map_err(|error| failed("Failed to create container rootfs at", error))?;
         match (self, layers) {
             (_, []) => Err("No filesystem layer provided".to_owned()),
-            (Backend::Copy, _) => copy::copy(layers, rootfs).await.map(|()| Vec::new()),
+            (Backend::Copy, _) => Ok(Vec::new()),
             (Backend::Bind, [layer]) => {
                 let mounted = mounts::bind(layer, rootfs, true).and_then(|()| mounts::follow_and_share(rootfs));
                 mounted.map_err(|error| failed("Failed to bind mount rootfs", error)).map(|()| Vec::new())
@@ -92,6 +92,11 @@ impl Backend {
                 mounted.map_err(|error| failed("Failed to mount rootfs with overlayfs at", error))
             }
         }
+    }
+
+    /// Copies the layers into `rootfs`, unless they are mounted there.
+    pub async fn fill(self, layers: &[PathBuf], rootfs: &Path) -> Result<(), String> {
+        if self == Backend::Copy { copy::copy(layers, rootfs).await } else { Ok(()) }
     }
 }
 

@@ -90,8 +90,7 @@ impl Drop for Pull {
 pub struct Store {
     settings: Arc<Settings>,
     work_dir: PathBuf,
-    /// By name.
-    images: Arc<Mutex<BTreeMap<String, Image>>>,
+    images: Arc<Index>,
     pulls: Mutex<HashMap<(String, &'static str), Weak<Pull>>>,
 }
 
@@ -99,11 +98,26 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Writes the index down.
-fn persist(directory: &Path, images: &BTreeMap<String, Image>) -> Result<(), String> {
-    let all = Images { images: images.values().cloned().collect() };
-    checkpoint::write_message(&directory.join("storedImages"), &all)
-        .map_err(|error| format!("Failed to save state of Docker images: {}", stout::strerror(&error)))
+/// The contents of `storedImages`.
+#[derive(Debug)]
+struct Index {
+    /// Runtime threads take this lock, so the file is written under the other one.
+    by_name: Mutex<BTreeMap<String, Image>>,
+    writing: Mutex<()>,
+}
+
+impl Index {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Image>> {
+        lock(&self.by_name)
+    }
+
+    /// Blocks.
+    fn persist(&self, directory: &Path) -> Result<(), String> {
+        let _writing = lock(&self.writing);
+        let all = Images { images: self.lock().values().cloned().collect() };
+        checkpoint::write_message(&directory.join("storedImages"), &all)
+            .map_err(|error| format!("Failed to save state of Docker images: {}", stout::strerror(&error)))
+    }
 }
 
 /// Makes the store's directories: at the start, and again after a cleaner has removed them.
@@ -135,7 +149,8 @@ impl Store {
         let images: BTreeMap<String, Image> =
             stored.unwrap_or_default().images.into_iter().map(|image| (reference::text(&image.reference), image)).collect();
         tracing::info!("Successfully loaded {} Docker images", images.len());
-        Ok(Store { settings: Arc::new(settings), work_dir: work_dir.to_owned(), images: Arc::new(Mutex::new(images)), pulls: Mutex::default() })
+        let images = Arc::new(Index { by_name: Mutex::new(images), writing: Mutex::default() });
+        Ok(Store { settings: Arc::new(settings), work_dir: work_dir.to_owned(), images, pulls: Mutex::default() })
     }
 
     /// The layers of an image, which is fetched if it is not there or its user wants it anew.
@@ -146,12 +161,13 @@ impl Store {
         let name = reference::text(&reference);
         let secret = docker.config.as_ref().and_then(|secret| launch::secrets::value(secret).ok()).filter(|_| Guard::ImageSecrets.is_on());
         let own = secret.map_or_else(|| reference.clone(), |secret| reference::for_secret(&reference, secret));
-        make_directories(&self.settings.store_dir, &self.work_dir)?;
-        let stored = [&reference::text(&own), &name].into_iter().find_map(|name| lock(&self.images).get(name).cloned());
-        let of_any_secret = || lock(&self.images).values().find(|image| reference::without_secret(&image.reference) == reference).cloned();
+        let work_dir = self.work_dir.clone();
+        program::access(&self.settings.store_dir, move |directory| make_directories(directory, &work_dir)).await??;
+        let stored = [&reference::text(&own), &name].into_iter().find_map(|name| self.images.lock().get(name).cloned());
+        let of_any_secret = || self.images.lock().values().find(|image| reference::without_secret(&image.reference) == reference).cloned();
         let stored = if Guard::ImageSecrets.is_on() { stored } else { stored.or_else(of_any_secret) };
         let was_cached = stored.is_some();
-        let stored = match self.if_whole(stored.filter(|_| image.cached()), backend).await {
+        let stored = match self.if_whole(stored.filter(|_| image.cached()), backend).await? {
             Some(stored) => {
                 tracing::info!("Using cached image '{name}'");
                 stored
@@ -165,25 +181,23 @@ impl Store {
                 pulled.map_err(|error| if image.cached() { self.explain_pull(error, &reference, was_cached) } else { error })?
             }
         };
-        let directory = self.settings.store_dir.clone();
-        let read = tokio::task::spawn_blocking(move || layers(&directory, &stored, backend)).await;
-        read.map_err(|error| format!("internal failure: {error}"))?
+        program::access(&self.settings.store_dir, move |directory| layers(directory, &stored, backend)).await?
     }
 
     /// Adds to the error of a pull why a cached copy was not used.
     fn explain_pull(&self, error: String, asked: &ImageReference, damaged: bool) -> String {
         if damaged {
             format!("{error}; the copy in --docker_store_dir has lost files")
-        } else if Guard::ImageSecrets.is_on() && lock(&self.images).values().any(|image| reference::without_secret(&image.reference) == *asked) {
+        } else if Guard::ImageSecrets.is_on() && self.images.lock().values().any(|image| reference::without_secret(&image.reference) == *asked) {
             Guard::ImageSecrets.refusal(format!("{error}; the cached copy was pulled with a secret that this task does not have"))
         } else {
             error
         }
     }
 
-    async fn if_whole(&self, image: Option<Image>, backend: Backend) -> Option<Image> {
-        let (image, layers) = (image?, self.settings.store_dir.join("layers"));
-        let check = move || {
+    async fn if_whole(&self, image: Option<Image>, backend: Backend) -> Result<Option<Image>, String> {
+        let Some(image) = image else { return Ok(None) };
+        let check = move |layers: &Path| {
             let config = image.config_digest.as_ref().filter(|digest| !layer::has_content(&layers.join(digest)));
             let hole = config.or_else(|| image.layer_ids.iter().find(|id| layer::check(&layers.join(id), backend) == Condition::Damaged));
             let Some(hole) = hole else { return Some(image) };
@@ -193,7 +207,7 @@ impl Store {
             );
             None
         };
-        tokio::task::spawn_blocking(check).await.ok()?
+        program::access(&self.settings.store_dir.join("layers"), check).await
     }
 
     async fn pull(
@@ -244,12 +258,12 @@ impl Store {
         make_directories(directory, &self.work_dir)?;
         let mut retained: BTreeSet<String> = BTreeSet::new();
         {
-            let mut images = lock(&self.images);
+            let mut images = self.images.lock();
             images.retain(|_, image| names.contains(&reference::text(&reference::without_secret(&image.reference))));
-            // A full disk is a reason to go on: an image that is listed without its layers is pulled again.
-            persist(directory, &images).unwrap_or_else(|error| tracing::warn!("{error}"));
             retained.extend(images.values().flat_map(|image| image.layer_ids.iter().chain(&image.config_digest)).cloned());
         }
+        // A full disk is a reason to go on: an image that is listed without its layers is pulled again.
+        self.images.persist(directory).unwrap_or_else(|error| tracing::warn!("{error}"));
         let failed = |error: std::io::Error| format!("Failed to remove layers: {}", stout::strerror(&error));
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
         for entry in std::fs::read_dir(directory.join("layers")).map_err(failed)? {
@@ -301,16 +315,16 @@ impl Drop for Staging {
 
 async fn fetch(
     settings: &Arc<Settings>,
-    images: &Mutex<BTreeMap<String, Image>>,
+    images: &Arc<Index>,
     name: String,
     reference: ImageReference,
     credentials: Credentials,
     backend: Backend,
 ) -> Result<Image, String> {
     let staging = settings.store_dir.join("staging").join("XXXXXX");
-    let staging = nix::unistd::mkdtemp(&staging).map_err(|errno| format!("Failed to create a staging directory: {}", errno.desc()))?;
-    let staging = Staging(staging);
-    let granted = Arc::new(granted_layers(&lock(images), &reference));
+    let staging = program::access(&staging, |pattern| nix::unistd::mkdtemp(pattern).map(Staging)).await?;
+    let staging = staging.map_err(|errno| format!("Failed to create a staging directory: {}", errno.desc()))?;
+    let granted = Arc::new(granted_layers(&images.lock(), &reference));
     let place = Place { settings: Arc::clone(settings), staging: staging.0.clone(), backend, granted };
     let asked = reference::without_secret(&reference);
     let image = if settings.registry.starts_with('/') || settings.registry.starts_with(hdfs::SCHEME) {
@@ -319,15 +333,14 @@ async fn fetch(
         registry::fetch(&place, &asked, &credentials).await?
     };
     let image = Image { reference, ..image };
-    let kept = tokio::task::spawn_blocking(move || {
+    let kept = program::access(&settings.store_dir, move |_| {
         // It must not be emptied meanwhile, even if nobody waits any more.
         let _staging = staging;
         place.keep(&image).map(|()| image)
     });
-    let image = kept.await.map_err(|error| format!("internal failure: {error}"))??;
-    let mut images = lock(images);
-    images.insert(reference::text(&image.reference), image.clone());
-    persist(&settings.store_dir, &images)?;
+    let (image, images) = (kept.await??, Arc::clone(images));
+    images.lock().insert(reference::text(&image.reference), image.clone());
+    program::access(&settings.store_dir, move |directory| images.persist(directory)).await??;
     Ok(image)
 }
 
@@ -358,7 +371,7 @@ impl Place {
     /// Whether the store has a layer already.
     async fn has(&self, id: &str) -> bool {
         let (path, backend) = (self.settings.store_dir.join("layers").join(id), self.backend);
-        tokio::task::spawn_blocking(move || layer::check(&path, backend) == Condition::Whole).await.unwrap_or(false)
+        program::access(&path, move |path| layer::check(path, backend) == Condition::Whole).await.unwrap_or(false)
     }
 
     /// Unpacks the files of a layer. `id` must be [`is_plain`].
@@ -368,8 +381,7 @@ impl Place {
         std::fs::create_dir_all(&rootfs).map_err(failed)?;
         untar(archive, &rootfs).await?;
         let overlay = self.backend == Backend::Overlay;
-        let tidied = tokio::task::spawn_blocking(move || whiteout::tidy(&rootfs, overlay)).await;
-        tidied.map_err(|error| format!("internal failure: {error}"))?.map_err(failed)
+        program::access(&rootfs, move |rootfs| whiteout::tidy(rootfs, overlay)).await?.map_err(failed)
     }
 
     /// Moves what was fetched into the store.
@@ -396,7 +408,7 @@ async fn untar(archive: &Path, directory: &Path) -> Result<(), String> {
     let text = |path: &Path| path.to_string_lossy().into_owned();
     // Not `trusted.*`: those steer overlay file systems.
     let options = ["--numeric-owner", "--xattrs", "--xattrs-include=security.capability", "--xattrs-include=user.*"];
-    let piped = zstd::is_compressed(archive);
+    let piped = program::access(archive, zstd::is_compressed).await?;
     let files = ["-C", &text(directory), "-x", "-f", &text(if piped { Path::new("-") } else { archive })].map(str::to_owned);
     let arguments: Vec<String> = options.map(str::to_owned).into_iter().chain(files).collect();
     let _turn = queues::enter(Queue::Unpack).await;

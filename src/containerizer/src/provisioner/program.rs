@@ -1,11 +1,19 @@
-//! Other programs that do a part of the work: they end when nobody waits for them any more.
+//! Other programs that do a part of the work: they end when nobody waits for them any more. Also blocking calls.
 
+use std::path::Path;
 use std::process::Stdio;
 
+use crate::blocking::{self, Dependency};
 use crate::program::{self, Call};
 
 /// How much memory one of them may use, in KiB: what it reads comes from strangers.
 const MEMORY: u32 = 4 << 20;
+
+/// Runs `work`, which accesses the file system of `path`, on another thread. It continues if the future is dropped.
+pub async fn access<T: Send + 'static>(path: &Path, work: impl FnOnce(&Path) -> T + Send + 'static) -> Result<T, String> {
+    let path = path.to_owned();
+    Ok(blocking::run_as("images", Dependency::file_system(&path), move || work(&path)).await?)
+}
 
 /// A call of a program with that limit.
 pub fn confined(name: &str, arguments: &[impl AsRef<std::ffi::OsStr>]) -> Call {

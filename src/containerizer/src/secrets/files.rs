@@ -10,6 +10,7 @@ use bytes::Bytes;
 use proto::mesos::secret::Reference;
 
 use super::{Error, MAX_SIZE, Requester, components};
+use crate::blocking::{self, Dependency};
 use crate::module_parameters::{load, required};
 
 /// For a network file system that hangs.
@@ -69,10 +70,12 @@ impl FileResolver {
             PathBuf::from_iter(role),
             PathBuf::from_iter(name),
         );
-        let reading = tokio::task::spawn_blocking(move || read_below(&directory, &role, &name));
+        let reading = blocking::run(Dependency::file_system(&directory), move || {
+            read_below(&directory, &role, &name)
+        });
         match tokio::time::timeout(DEADLINE, reading).await {
             Ok(Ok(read)) => read,
-            Ok(Err(error)) => Err(Error::Store(format!("internal failure: {error}"))),
+            Ok(Err(error)) => Err(Error::Store(error.into())),
             Err(_) => Err(Error::Store(format!(
                 "the file could not be read within {} seconds",
                 DEADLINE.as_secs()

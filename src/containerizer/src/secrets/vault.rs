@@ -12,6 +12,7 @@ use stout::Duration;
 use stout::flags::FilePath;
 
 use super::{Error, MAX_SIZE, Requester, components};
+use crate::blocking::{self, Dependency};
 use crate::module_parameters::{load, required};
 use crate::program::{self, Limiter, Output};
 use crate::provisioner::program::confined;
@@ -201,8 +202,10 @@ impl VaultResolver {
                 self.token_file
             ))
         };
-        let bytes = tokio::fs::read(&self.token_file)
+        let path = std::path::PathBuf::from(&self.token_file);
+        let bytes = blocking::run(Dependency::file_system(&path), move || std::fs::read(path))
             .await
+            .map_err(|error| failed(&error.to_string()))?
             .map_err(|error| failed(&stout::strerror(&error)))?;
         let token = stout::text::decode(&bytes).trim().to_owned();
         if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {

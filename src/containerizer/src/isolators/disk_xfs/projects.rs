@@ -3,7 +3,6 @@
 //! An ID stays in use until its directory is deleted, because the files of a finished task still count against it.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -50,20 +49,6 @@ struct Table {
 }
 
 impl Table {
-    fn filesystem(&mut self, directory: &Path) -> Result<Filesystem, Error> {
-        let device = directory
-            .metadata()
-            .map_err(|error| unreadable(directory, &error))?
-            .dev();
-        let filesystem = match self.filesystems.entry(device) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(
-                Filesystem::of(directory).map_err(|error| Error::new(error.to_string(), &error))?,
-            ),
-        };
-        Ok(filesystem.clone())
-    }
-
     fn add(&mut self, id: u32, directory: &Path, filesystem: Filesystem) -> Arc<Project> {
         let projects = self.used.entry(id).or_default();
         if let Some(known) = projects
@@ -81,32 +66,12 @@ impl Table {
         project
     }
 
-    /// Forgets a project unless a container holds it.
-    fn release(&mut self, project: &Arc<Project>) {
+    /// The projects with the ID of `project`, unless a container holds it.
+    fn idle(&mut self, project: &Arc<Project>) -> Option<&mut Vec<Arc<Project>>> {
         // One reference is the table's, and one the caller's.
-        let Some(sharing) = self
-            .used
+        self.used
             .get_mut(&project.id)
             .filter(|_| Arc::strong_count(project) == 2)
-        else {
-            return;
-        };
-        sharing.retain(|other| !Arc::ptr_eq(other, project));
-        if sharing
-            .iter()
-            .all(|other| other.filesystem != project.filesystem)
-            && let Err(error) = project.filesystem.clear_limits(project.id)
-        {
-            tracing::warn!(
-                "Failed to clear quota for project ID {}: {}",
-                project.id,
-                stout::strerror(&error)
-            );
-        }
-        if sharing.is_empty() {
-            self.used.remove(&project.id);
-            tracing::info!("Reclaimed project ID {}", project.id);
-        }
     }
 }
 
@@ -121,6 +86,7 @@ fn unreadable(directory: &Path, error: &io::Error) -> Error {
 #[derive(Debug)]
 pub struct Projects {
     range: IdRange,
+    /// No disk is accessed under this lock, which metrics take on a runtime thread.
     table: Mutex<Table>,
     /// The references of one pass would make the projects look busy to another.
     reclaiming: Mutex<()>,
@@ -139,6 +105,51 @@ impl Projects {
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn filesystem(&self, directory: &Path) -> Result<Filesystem, Error> {
+        let device = directory
+            .metadata()
+            .map_err(|error| unreadable(directory, &error))?
+            .dev();
+        if let Some(known) = self.table().filesystems.get(&device) {
+            return Ok(known.clone());
+        }
+        let found =
+            Filesystem::of(directory).map_err(|error| Error::new(error.to_string(), &error))?;
+        Ok(self
+            .table()
+            .filesystems
+            .entry(device)
+            .or_insert(found)
+            .clone())
+    }
+
+    /// Forgets a project unless a container holds it. Its limits are cleared before its ID is free.
+    fn release(&self, project: &Arc<Project>) {
+        let shares_limits = |other: &Arc<Project>| {
+            !Arc::ptr_eq(other, project) && other.filesystem == project.filesystem
+        };
+        let is_last = self
+            .table()
+            .idle(project)
+            .is_some_and(|sharing| !sharing.iter().any(shares_limits));
+        if is_last && let Err(error) = project.filesystem.clear_limits(project.id) {
+            tracing::warn!(
+                "Failed to clear quota for project ID {}: {}",
+                project.id,
+                stout::strerror(&error)
+            );
+        }
+        let mut table = self.table();
+        let Some(sharing) = table.idle(project) else {
+            return;
+        };
+        sharing.retain(|other| !Arc::ptr_eq(other, project));
+        if sharing.is_empty() {
+            table.used.remove(&project.id);
+            tracing::info!("Reclaimed project ID {}", project.id);
+        }
+    }
+
     /// The size of the range, and how much of it is free.
     pub fn total_and_free(&self) -> (u64, u64) {
         (
@@ -149,7 +160,7 @@ impl Projects {
 
     /// The project that a directory already has, even if its ID is outside the range.
     pub fn adopt(&self, directory: &Path) -> Result<Option<Arc<Project>>, Error> {
-        let filesystem = self.table().filesystem(directory)?;
+        let filesystem = self.filesystem(directory)?;
         let id = kernel::project_of(directory).map_err(|error| unreadable(directory, &error))?;
         Ok(id.map(|id| self.table().add(id, directory, filesystem)))
     }
@@ -183,12 +194,18 @@ impl Projects {
 
     /// Prefers an ID that has no files, such as those of another agent on the same file system.
     fn reserve(&self, directory: &Path) -> Result<Option<Arc<Project>>, Error> {
-        let mut table = self.table();
-        let filesystem = table.filesystem(directory)?;
-        let free = || self.range.iter().filter(|id| !table.used.contains_key(id));
+        let filesystem = self.filesystem(directory)?;
+        let free = || {
+            self.range
+                .iter()
+                .filter(|id| !self.table().used.contains_key(id))
+        };
         let has_files = |id: u32| filesystem.usage(id).is_ok_and(|usage| usage.inodes > 0);
-        let id = free().find(|id| !has_files(*id)).or_else(|| free().next());
-        Ok(id.map(|id| table.add(id, directory, filesystem)))
+        let mut candidates = free().filter(|id| !has_files(*id)).chain(free());
+        Ok(candidates.find_map(|id| {
+            let mut table = self.table();
+            (!table.used.contains_key(&id)).then(|| table.add(id, directory, filesystem.clone()))
+        }))
     }
 
     /// Frees the IDs of deleted directories.
@@ -207,7 +224,7 @@ impl Projects {
             .cloned()
             .collect();
         for project in idle.into_iter().filter(|project| project.is_gone()) {
-            self.table().release(&project);
+            self.release(&project);
         }
     }
 }

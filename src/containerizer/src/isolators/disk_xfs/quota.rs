@@ -12,6 +12,7 @@ use proto::mesos::{DiskStatistics, Resource, ResourceStatistics, value};
 use stout::Bytes;
 
 use super::XfsEnforcement;
+use super::mount_disk::MountDisk;
 use super::projects::Project;
 use crate::error::Error;
 
@@ -30,7 +31,7 @@ pub struct Volume {
 enum Space {
     Project(Arc<Project>, Bytes),
     /// A MOUNT disk is its own limit, and need not be XFS.
-    Mount(PathBuf),
+    Mount(Arc<MountDisk>),
 }
 
 pub fn is_mount_disk(resource: &Resource) -> bool {
@@ -71,7 +72,7 @@ impl Volume {
     }
 
     pub fn mount_disk(resource: &Resource, directory: PathBuf) -> Volume {
-        Volume::new(resource, Space::Mount(directory))
+        Volume::new(resource, Space::Mount(Arc::new(MountDisk::new(directory))))
     }
 
     /// Sets the project's limit to the volume's size.
@@ -86,18 +87,12 @@ impl Volume {
     }
 
     fn statistics(&self) -> io::Result<DiskStatistics> {
-        let (used, limit_bytes) = match &self.space {
+        let (used_bytes, limit_bytes) = match &self.space {
             Space::Project(project, limit) => (
-                project.filesystem.usage(project.id)?.used.bytes(),
+                Some(project.filesystem.usage(project.id)?.used.bytes()),
                 Some(limit.bytes()),
             ),
-            Space::Mount(directory) => {
-                let space = nix::sys::statvfs::statvfs(directory)?;
-                (
-                    space.blocks().saturating_sub(space.blocks_free()) * space.fragment_size(),
-                    None,
-                )
-            }
+            Space::Mount(disk) => (disk.used_bytes()?, None),
         };
         let DiskInfo {
             source,
@@ -108,7 +103,7 @@ impl Volume {
             source,
             persistence,
             limit_bytes,
-            used_bytes: Some(used),
+            used_bytes,
         })
     }
 }

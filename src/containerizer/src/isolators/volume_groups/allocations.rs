@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use proto::mesos::internal::slave::volume_gid_info::Type;
@@ -19,6 +20,8 @@ const CHECKPOINT: &str = "meta/volume_gid_manager/volume_gids";
 pub struct Allocation {
     pub gid: u32,
     kind: Type,
+    /// How often it has been handed out again.
+    uses: AtomicU64,
     changing: Mutex<()>,
 }
 
@@ -27,6 +30,7 @@ impl Allocation {
         Arc::new(Allocation {
             gid,
             kind,
+            uses: AtomicU64::new(0),
             changing: Mutex::default(),
         })
     }
@@ -135,11 +139,12 @@ impl Allocations {
         kind: Type,
         current: u32,
     ) -> Result<Arc<Allocation>, Error> {
-        if self.total_and_free().1 == 0 {
+        if self.total_and_free().1 == 0 && !self.table().contains_key(path) {
             self.reclaim();
         }
         let mut table = self.table();
         if let Some(allocation) = table.get(path) {
+            allocation.uses.fetch_add(1, Ordering::Relaxed);
             return Ok(Arc::clone(allocation));
         }
         let used = used(&table);
@@ -172,25 +177,31 @@ impl Allocations {
 
     /// Frees the groups of persistent volumes that were destroyed.
     pub fn reclaim(&self) {
-        let gone: Vec<PathBuf> = self
-            .paths(Type::Persistent)
-            .into_iter()
-            .filter(|path| is_gone(path))
-            .collect();
-        // A volume may have been created again and given to a task since.
-        self.release_if(&gone, is_gone);
+        let uses = |allocation: &Allocation| allocation.uses.load(Ordering::Relaxed);
+        for path in self.paths(Type::Persistent) {
+            let Some(found) = self.table().get(&path).cloned() else {
+                continue;
+            };
+            let before = uses(&found);
+            // Not under the lock, because the volume may hang. It may be created again and given to a task meanwhile.
+            if is_gone(&path) {
+                self.release_if(&[path], |now| {
+                    Arc::ptr_eq(now, &found) && uses(now) == before
+                });
+            }
+        }
     }
 
-    fn release_if(&self, paths: &[PathBuf], condition: fn(&Path) -> bool) {
+    fn release_if(&self, paths: &[PathBuf], condition: impl Fn(&Arc<Allocation>) -> bool) {
         if paths.is_empty() {
             return;
         }
         let mut table = self.table();
-        for (path, allocation) in paths
-            .iter()
-            .filter(|path| condition(path))
-            .filter_map(|path| table.remove_entry(path))
-        {
+        for path in paths {
+            let Some(allocation) = table.get(path).cloned().filter(&condition) else {
+                continue;
+            };
+            table.remove(path);
             tracing::info!(
                 "Deallocated gid {} for the volume path '{}'",
                 allocation.gid,

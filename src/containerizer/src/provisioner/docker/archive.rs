@@ -14,7 +14,7 @@ use proto::json::Value;
 use proto::mesos::internal::slave::docker::Image;
 
 use super::request::read_short;
-use super::{Place, digest, hdfs, is_plain, layer, untar};
+use super::{Place, digest, hdfs, is_plain, layer, program, untar};
 
 /// The local file with the archive of an image.
 async fn locate(place: &Place, name: &str) -> Result<PathBuf, String> {
@@ -23,7 +23,7 @@ async fn locate(place: &Place, name: &str) -> Result<PathBuf, String> {
         return hdfs::download(&place.settings, name, &copy).await.map(|()| copy);
     }
     let archive = PathBuf::from(format!("{}/{name}.tar", place.settings.registry.trim_end_matches('/')));
-    if !archive.exists() {
+    if !program::access(&archive, std::path::Path::exists).await? {
         return Err(format!("Failed to find archive for image '{name}' at '{}'", archive.display()));
     }
     Ok(archive)
@@ -151,9 +151,8 @@ async fn by_manifest(place: &Place, contents: &Contents, reference: &ImageRefere
         let (path, id) = digest_of(Some(layer))?;
         if !layer_ids.contains(&id) && !place.has(&id).await {
             let file = contents.find(&path)?;
-            let (checked, expected) = (file.clone(), id.clone());
-            let verified = tokio::task::spawn_blocking(move || digest::verify(&checked, &expected)).await;
-            verified.map_err(|error| format!("internal failure: {error}"))??;
+            let expected = id.clone();
+            program::access(&file, move |file| digest::verify(file, &expected)).await??;
             place.unpack(&file, &id).await?;
         }
         layer_ids.push(id);

@@ -39,11 +39,15 @@ fn decompress(mut input: impl BufRead, mut output: impl Write) -> io::Result<()>
 /// Runs `tar` with the decompressed archive as its standard input. Dropping the future ends both.
 pub async fn pipe_to_tar(archive: &Path, arguments: &[String]) -> Result<(), String> {
     let failed = |error: io::Error| format!("Failed to decompress a zstd archive: {error}");
-    let input = BufReader::new(File::open(archive).map_err(failed)?);
     let (reader, writer) = io::pipe().map_err(failed)?;
-    let decoder = tokio::task::spawn_blocking(move || decompress(input, writer));
-    let unpacked = program::succeed_reading("tar", arguments, reader.into()).await;
-    match decoder.await.unwrap_or_else(|error| Err(error.into())) {
+    let decoder = program::access(archive, |path| {
+        decompress(BufReader::new(File::open(path)?), writer)
+    });
+    let (decoded, unpacked) = tokio::join!(
+        decoder,
+        program::succeed_reading("tar", arguments, reader.into())
+    );
+    match decoded? {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(failed(error)),
         _ => unpacked,
     }
