@@ -288,6 +288,7 @@ impl Agent {
         }
         self.now = self.now.max(now);
         self.dispatch(event);
+        self.end_reregistration_if_complete();
         self.cover_revocable_use();
         self.grant_turns();
         self.update_drain_status();
@@ -416,7 +417,7 @@ impl Agent {
                 Timer::ExecutorShutdown { framework, executor, container } => {
                     self.executor_shutdown_timed_out(&framework, &executor, &container);
                 }
-                Timer::ExecutorReregistration => self.executor_reregistration_timed_out(),
+                Timer::ExecutorReregistration => self.end_reregistration(),
                 Timer::Reconnect { framework, executor } => self.reconnect_again(&framework, &executor),
                 Timer::OperationStatus { operation, next } => self.report_operation(operation, next),
                 Timer::DrainDeadline => self.drain_deadline_passed(),

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! Recovered -> checkpoints applied -> RecoverContainers -> ContainersRecovered -> executors reconnect
-//!           -> re-registration timeout -> Disconnected, the master is looked for
+//!           -> all are back, or the re-registration timeout -> Disconnected, the master is looked for
 //! ```
 
 use std::sync::Arc;

@@ -121,8 +121,20 @@ impl Agent {
         }
     }
 
+    /// Does not wait for the timeout once every executor is back or gone, and the states of their tasks are up to date.
+    pub(super) fn end_reregistration_if_complete(&mut self) {
+        if self.state != AgentState::Recovering || !self.containers_recovered {
+            return;
+        }
+        let mut executors = self.frameworks.values().flat_map(|f| f.executors.values());
+        if executors.all(|e| e.state != ExecutorState::Registering && e.pending_statuses.is_empty()) {
+            self.timers.cancel_countdown(&Timer::ExecutorReregistration);
+            self.end_reregistration();
+        }
+    }
+
     /// Executors that did not come back in time are destroyed; then the agent looks for a master.
-    pub(super) fn executor_reregistration_timed_out(&mut self) {
+    pub(super) fn end_reregistration(&mut self) {
         self.note("Cleaning up un-reregistered executors");
         let within = self.config.executor_reregistration_timeout;
         let missing: Vec<_> = self
