@@ -1,13 +1,15 @@
 """The Docker daemon is restarted, with live restore, under running tasks."""
 
 import contextlib
+import signal
 import subprocess
 
 import pytest
 
 from formats.machine import own_network
-from harness import cgroups, dockerd
+from harness import cgroups, dockerd, hung
 from harness.linux_agent import linux_agent
+from harness.long import long
 from harness.waiting import eventually
 from suites.docker import container
 
@@ -42,6 +44,16 @@ def outage(daemon):
         yield
     finally:
         daemon.resume()
+
+
+@contextlib.contextmanager
+def hang(daemon):
+    """The socket accepts connections, as it does while systemd holds it during a restart."""
+    daemon.process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        daemon.process.send_signal(signal.SIGCONT)
 
 
 def sandbox(site, task):
@@ -127,3 +139,51 @@ def test_the_exit_codes_of_a_lost_daemon_still_end_a_task_while_the_daemon_answe
         assert site.reaches(site.launch("exit 1", with_parameter(*parameter)), "TASK_FAILED")["message"].startswith("Container exited with status 1")
     site.until_idle()
     assert "always" not in [dockerd.docker("inspect", "--format={{.HostConfig.RestartPolicy.Name}}", name, check=False) for name in dockerd.names()]
+
+
+def test_a_timeout_ends_the_check_and_counts_only_if_the_daemon_responds(daemon, site):
+    # With the host's process IDs. The first check hangs with the daemon, and the second by itself.
+    command = {"value": "sleep 1000 & echo $! >>$MESOS_SANDBOX/check; wait"}
+    check = {"type": "COMMAND", "command": command, "delay_seconds": 0, "interval_seconds": 0.1, "timeout_seconds": 2}
+    task = site.launch(after("up"), with_parameter("pid", "host"), check=check | {"grace_period_seconds": 1000})
+    site.reaches(task, "TASK_RUNNING")
+    pids, log = sandbox(site, task) / "check", sandbox(site, task) / "stderr"
+    first = hung.pid_in(pids)
+    with hang(daemon):
+        failures = log.read_text().count("Command timed out")
+        wait_for_text(site, task, "stderr", "the Docker daemon does not respond")
+        assert log.read_text().count("Command timed out") == failures and hung.is_gone(first)
+    second = int(eventually(lambda: pids.read_text().split()[1:], 30, "the next check")[0])
+    eventually(lambda: log.read_text().count("Command timed out") > failures and hung.is_gone(second), 30, "it counts and ends")
+    (sandbox(site, task) / "up").touch()
+    site.reaches(task, "TASK_FINISHED")
+
+
+@long
+def test_a_kill_sends_the_stop_signal_although_the_daemon_hangs(daemon, site):
+    task = site.launch(f":); trap 'echo saved >$MESOS_SANDBOX/out; exit' TERM; echo @ready >&2; {after('never')}; (:", container())
+    site.reaches(task, "TASK_RUNNING")
+    wait_for_text(site, task, "stderr", "@ready")
+    with hang(daemon):
+        site.kill(task)
+        assert site.output(task) == "saved\n"
+
+
+def test_a_process_that_the_daemon_forgot_during_its_start_ends_with_its_task(daemon, tmp_path):
+    """The wrapper imitates a daemon that restarted between starting the process and recording that."""
+    wrapper = tmp_path / "docker"
+    wrapper.write_text(f"""#!/bin/bash
+set -o pipefail
+case $3 in
+  run) docker $1 $2 inspect --format '{{{{.State.Pid}}}}' $(docker $1 $2 run --detach "${{@:4}}") >{tmp_path}/pid; exit 125 ;;
+  inspect) docker "$@" | sed 's/"Pid": [0-9]*/"Pid": 0/; s/"StartedAt": "[^"]*"/"StartedAt": "0001-01-01T00:00:00Z"/' ;;
+  stop | kill | rm) ;;
+  *) exec docker "$@" ;;
+esac
+""")
+    wrapper.chmod(0o755)
+    with linux_agent(None, containerizers="docker", docker=wrapper, docker_socket=dockerd.SOCKET) as site:
+        site.reaches(site.launch(":); exec env -i /bin/sleep 1000; (:", container()), "TASK_FAILED")
+        pid = hung.pid_in(tmp_path / "pid")
+        assert pid > 0
+        eventually(lambda: hung.is_gone(pid), 10, "the process has ended")

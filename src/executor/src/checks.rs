@@ -8,7 +8,7 @@
 //! Upstream: `src/checks/{checker,checker_process,health_checker}.cpp`.
 
 mod checker;
-mod docker_daemon;
+mod docker_exec;
 mod health;
 mod probe;
 mod session;

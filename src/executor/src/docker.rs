@@ -18,6 +18,7 @@ mod client;
 mod complaint;
 pub mod core;
 mod flags;
+mod identity;
 mod inspection;
 mod kernel_log;
 mod reconnection;

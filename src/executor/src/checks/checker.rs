@@ -7,7 +7,8 @@ use proto::mesos::{CheckStatusInfo, ContainerId};
 
 use super::probe::{Ending, Probe};
 use super::spec::{Spec, Target};
-use super::{Place, docker_daemon};
+use super::Place;
+use crate::docker_ping::Ping;
 use crate::net::{Interest, Ready};
 
 /// A result, or why there is none.
@@ -39,7 +40,7 @@ impl Checker {
         let first_probe = now + spec.delay.to_std();
         let state = State::Waiting(first_probe);
         let docker_socket = match (place, &spec.target) {
-            (Place::Docker { docker, .. }, Target::Command(_)) if !docker_daemon::is_down(&docker.socket) => Some(docker.socket.clone()),
+            (Place::Docker { docker, .. }, Target::Command(_)) if Ping::start(&docker.socket).is_ok() => Some(docker.socket.clone()),
             _ => None,
         };
         Checker { spec, task_id: task_id.to_owned(), place: place.clone(), state, leftover: None, docker_socket, first_probe }
@@ -72,6 +73,7 @@ impl Checker {
     pub fn deadline(&self) -> Option<Instant> {
         match &self.state {
             State::Waiting(at) => Some(*at),
+            State::Probing { probe: Probe::Exec(exec), deadline } => exec.deadline().or(*deadline),
             State::Probing { deadline, .. } => *deadline,
             State::Paused => None,
         }
@@ -92,7 +94,7 @@ impl Checker {
     /// Begins or ends a probe.
     pub fn progress(&mut self, now: Instant, ready: &Ready) -> Option<Outcome> {
         match &mut self.state {
-            State::Waiting(at) if *at <= now => match Probe::start(&self.spec.target, &self.place, self.leftover.clone()) {
+            State::Waiting(at) if *at <= now => match Probe::start(&self.spec.target, &self.place, self.leftover.clone(), self.docker_socket.as_deref()) {
                 Ok(probe) => {
                     let deadline = self.spec.timeout.map(|timeout| now + timeout.to_std());
                     self.state = State::Probing { probe, deadline };
@@ -102,13 +104,12 @@ impl Checker {
             },
             State::Waiting(_) | State::Paused => None,
             State::Probing { probe, deadline } => {
-                let is_starting = |probe: &Probe| matches!(probe, Probe::Session(session) if session.is_starting());
-                let was_starting = is_starting(probe);
-                if let Some(ending) = probe.progress(ready) {
+                let was_starting = probe.is_starting();
+                if let Some(ending) = probe.progress(now, ready) {
                     return self.done(now, ending);
                 }
-                // The time that the agent took to start the command does not count against the task.
-                if was_starting && !is_starting(probe) {
+                // The time that the agent or Docker took to start the command does not count against the task.
+                if was_starting && !probe.is_starting() {
                     *deadline = self.spec.timeout.map(|timeout| now + timeout.to_std());
                 }
                 if deadline.is_none_or(|deadline| deadline > now) {
@@ -117,7 +118,7 @@ impl Checker {
                 *deadline = None;
                 let timeout = self.spec.timeout.unwrap_or(stout::Duration::MAX);
                 let why = format!("{} timed out after {timeout}", probe.what());
-                let ending = probe.expire(why)?;
+                let ending = probe.expire(now, why)?;
                 self.done(now, ending)
             }
         }
@@ -126,11 +127,8 @@ impl Checker {
     /// A child ended, perhaps the probe's.
     pub fn reaped(&mut self, now: Instant, pid: i32, status: i32) -> Option<Outcome> {
         let State::Probing { probe, .. } = &mut self.state else { return None };
-        let outcome = probe.reaped(pid, status)?;
-        if status != 0 && self.docker_socket.as_deref().is_some_and(docker_daemon::is_down) {
-            return self.done(now, Ending::Unavailable("the Docker daemon is down".to_owned()));
-        }
-        self.done(now, Ending::Result(outcome))
+        let ending = probe.reaped(now, pid, status)?;
+        self.done(now, ending)
     }
 
     fn leave(&mut self, next: State) {

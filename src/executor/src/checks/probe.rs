@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
+use std::time::Instant;
 
 use launch::program::{self, Call, Running};
 use launch::{wait_status, warning};
@@ -15,6 +16,7 @@ use proto::mesos::{CheckStatusInfo, CommandInfo, ContainerId, check_info, check_
 
 use super::Place;
 use super::checker::Outcome;
+use super::docker_exec::{self, Exec};
 use super::session::Session;
 use super::spec::Target;
 use crate::net::{Interest, Ready};
@@ -33,6 +35,8 @@ pub enum Probe {
     Command(Running),
     /// A command in a container of its own.
     Session(Box<Session>),
+    /// A command in a Docker container.
+    Exec(Box<Exec>),
     /// A `curl` that prints the status code.
     Http(Running),
     /// A connection that is being made.
@@ -41,7 +45,7 @@ pub enum Probe {
 
 impl Probe {
     /// Starts a probe. `leftover` is the container of an earlier one, which has to be removed.
-    pub fn start(target: &Target, place: &Place, leftover: Option<ContainerId>) -> Result<Probe, Ending> {
+    pub fn start(target: &Target, place: &Place, leftover: Option<ContainerId>, docker_socket: Option<&str>) -> Result<Probe, Ending> {
         let failed = |why| Ending::Result(Err(why));
         match target {
             Target::Command(command) => match place {
@@ -51,12 +55,11 @@ impl Probe {
                     Session::start(agent, container, command, leftover).map(|session| Probe::Session(Box::new(session)))
                 }
                 Place::Docker { docker, container, environment, .. } => {
-                    let arguments = docker.exec(container, command);
-                    let value = arguments.first().cloned();
-                    // They would be the variables of docker's program, which runs as root.
-                    let own = command.environment.clone().filter(|_| !guards::Guard::ExecutorEnvironment.is_on());
-                    let command = CommandInfo { shell: Some(false), value, arguments, environment: own, ..command.clone() };
-                    start_command(&command, environment).map(Probe::Command)
+                    let client = docker_exec::client(docker, container, command);
+                    match docker_socket {
+                        Some(socket) => Exec::start(socket, client, environment).map(|exec| Probe::Exec(Box::new(exec))),
+                        None => start_command(&client, environment).map(Probe::Command),
+                    }
                 }
             },
             Target::Http { url } => start_curl(url, place).map(Probe::Http).map_err(failed),
@@ -67,7 +70,7 @@ impl Probe {
     /// What timed out, if it does.
     pub fn what(&self) -> &'static str {
         match self {
-            Probe::Command(_) | Probe::Session(_) => "Command",
+            Probe::Command(_) | Probe::Session(_) | Probe::Exec(_) => "Command",
             Probe::Http(_) => "curl",
             Probe::Tcp(_) => "mesos-tcp-connect",
         }
@@ -78,15 +81,26 @@ impl Probe {
         match self {
             Probe::Command(_) | Probe::Http(_) => None,
             Probe::Session(session) => Some(session.interest()),
+            Probe::Exec(exec) => exec.interest(),
             Probe::Tcp(connection) => Some(Interest { fd: connection.socket.as_raw_fd(), write: true }),
         }
     }
 
+    /// Whether the agent or the Docker daemon has yet to start the command.
+    pub fn is_starting(&self) -> bool {
+        match self {
+            Probe::Command(_) | Probe::Http(_) | Probe::Tcp(_) => false,
+            Probe::Session(session) => session.is_starting(),
+            Probe::Exec(exec) => exec.is_starting(),
+        }
+    }
+
     /// What became of a connection or a session.
-    pub fn progress(&mut self, ready: &Ready) -> Option<Ending> {
+    pub fn progress(&mut self, now: Instant, ready: &Ready) -> Option<Ending> {
         let connection = match self {
             Probe::Command(_) | Probe::Http(_) => return None,
             Probe::Session(session) => return session.progress(ready),
+            Probe::Exec(exec) => return exec.progress(now, ready),
             Probe::Tcp(connection) => connection,
         };
         let tcp = check_status_info::Tcp { succeeded: Some(connection.progress(ready)?) };
@@ -95,32 +109,34 @@ impl Probe {
     }
 
     /// It takes too long. A probe that does not end at once tells so by [`Probe::progress`].
-    pub fn expire(&mut self, why: String) -> Option<Ending> {
+    pub fn expire(&mut self, now: Instant, why: String) -> Option<Ending> {
         match self {
             Probe::Command(_) | Probe::Http(_) | Probe::Tcp(_) => Some(Ending::Result(Err(why))),
             Probe::Session(session) => session.expire(why),
+            Probe::Exec(exec) => exec.expire(now, why),
         }
     }
 
     /// What the next probe has to remove.
     pub fn leftover(self) -> Option<ContainerId> {
         match self {
-            Probe::Command(_) | Probe::Http(_) | Probe::Tcp(_) => None,
+            Probe::Command(_) | Probe::Exec(_) | Probe::Http(_) | Probe::Tcp(_) => None,
             Probe::Session(session) => session.leftover(),
         }
     }
 
     /// The result, if the child that ended is this probe's.
-    pub fn reaped(&mut self, pid: i32, status: i32) -> Option<Outcome> {
+    pub fn reaped(&mut self, now: Instant, pid: i32, status: i32) -> Option<Ending> {
         match self {
-            Probe::Command(process) => process.has_exited(pid).then(|| command_outcome(status)),
-            Probe::Http(process) => process.has_exited(pid).then(|| curl_outcome(process, status)),
+            Probe::Command(process) => process.has_exited(pid).then(|| Ending::Result(command_outcome(status))),
+            Probe::Http(process) => process.has_exited(pid).then(|| Ending::Result(curl_outcome(process, status))),
+            Probe::Exec(exec) => exec.reaped(now, pid, status),
             Probe::Session(_) | Probe::Tcp(_) => None,
         }
     }
 }
 
-fn start_command(
+pub fn start_command(
     info: &CommandInfo,
     environment: &BTreeMap<String, String>,
 ) -> Result<Running, Ending> {

@@ -79,7 +79,7 @@ pub enum Effect {
     Exit(i32),
 }
 
-/// What to do because the Docker daemon is down or back. [`Effect`] is a released API and cannot gain variants.
+/// What to do because the Docker daemon is down, hangs or is back. [`Effect`] is a released API and cannot gain variants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum OutageEffect {
     /// Suspend the checks that need `docker exec`.
@@ -120,6 +120,8 @@ struct Kill {
     end: Option<Instant>,
     /// Whether docker was told.
     begun: bool,
+    /// Whether the daemon hangs, so that the executor sends the signals itself.
+    direct: bool,
     /// When to tell it again.
     again: Option<Instant>,
 }
@@ -215,6 +217,7 @@ impl DockerExecutor {
                 let Some(subscribed) = event.subscribed else { return };
                 self.info(format!("Registered docker executor on {}", subscribed.slave_info.hostname));
                 self.framework = Some(subscribed.framework_info);
+                self.session.subscribed();
             }
             event::Type::Launch => {
                 if let Some(launch) = event.launch {
@@ -295,6 +298,11 @@ impl DockerExecutor {
         }
     }
 
+    /// The agent is gone, and may return.
+    pub(super) fn disconnected(&mut self) {
+        self.session.disconnected();
+    }
+
     /// The connection to the Docker daemon is lost. The container may still run.
     pub(super) fn detach(&mut self) -> Vec<Effect> {
         self.log(Severity::Warning, "Lost the connection to the Docker daemon; leaving the container running and reconnecting");
@@ -312,7 +320,7 @@ impl DockerExecutor {
         std::mem::take(&mut self.effects)
     }
 
-    /// These follow the effects of the last input. There are none before [`DockerExecutor::detach`].
+    /// These follow the effects of the last input.
     pub(super) fn take_outage_effects(&mut self) -> Vec<OutageEffect> {
         std::mem::take(&mut self.outage_effects)
     }

@@ -4,12 +4,13 @@
 
 use std::time::Instant;
 
-use docker::{Container, Docker};
+use docker::{Container, Docker, End};
 use launch::program::{Output, Running};
 use launch::{error, warning};
 use stout::Duration;
 
 use super::client;
+use super::identity::Identity;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 const OUTAGE_INTERVAL: Duration = Duration::from_secs(2);
@@ -84,13 +85,14 @@ impl Inspection {
         Ok(State::Asking { process, until: now + PATIENCE.to_std(), last: self.over })
     }
 
-    /// A child has been waited for: perhaps it has the answer.
-    pub fn reaped(&mut self, now: Instant, pid: i32, status: i32) -> Option<Found> {
+    /// A child has been waited for: perhaps it has the answer. `identity` learns the ID even if the container has not started.
+    pub fn reaped(&mut self, now: Instant, pid: i32, status: i32, identity: &mut Identity) -> Option<Found> {
         let State::Asking { process, last, .. } = &mut self.state else { return None };
         if !process.has_exited(pid) {
             return None;
         }
         let output = process.output(status).ok();
+        identity.id = identity.id.take().or_else(|| End::parse(&output.as_ref()?.text())?.id);
         // A daemon that is down or answers nonsense says nothing about the container.
         let answered = match output.as_ref().filter(|output| output.status.success()).map(Output::text) {
             Some(text) => match Container::parse(&text) {

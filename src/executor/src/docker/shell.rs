@@ -20,15 +20,20 @@ use super::client::{self, command};
 use super::complaint::Complaints;
 use super::core::{DockerExecutor, Effect, Input, OutageEffect};
 use super::flags::{ContainerFlags, DockerExecutorFlags};
+use super::identity::Identity;
 use super::inspection::Inspection;
 use super::reconnection::{Change, Reconnection};
 use crate::checks::{Checks, Place, Report};
-use crate::net::{self, Interest};
+use crate::docker_ping::Ping;
+use crate::net::{self, Interest, Ready};
 use crate::program::{self, ChildSignals};
-use crate::{Environment, Failed, Notice, Transport, v0};
+use crate::{Environment, Failed, Notice, Transport, processes, v0};
 
 /// How often the container's process is checked if the kernel has no pidfd.
 const POLL_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
+
+/// How long the daemon may take to respond before a kill goes on without it.
+const PING_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
 
 /// The exit codes of a `docker run` that has lost the daemon. A container can have them too.
 const CLIENT_FAILURES: [i32; 2] = [1, 125];
@@ -102,6 +107,7 @@ fn run(flags: &ContainerFlags, mut variables: BTreeMap<String, String>) -> Resul
     let transport = v0::Driver::start(environment, Instant::now())?;
     let mut shell = Shell {
         flags,
+        identity: Identity::new(&settings.name),
         settings,
         variables,
         transport,
@@ -117,6 +123,7 @@ fn run(flags: &ContainerFlags, mut variables: BTreeMap<String, String>) -> Resul
         container: None,
         memory: None,
         stop: None,
+        ping: None,
         complaints: None,
         out_of_memory: false,
         explanation: None,
@@ -127,6 +134,7 @@ fn run(flags: &ContainerFlags, mut variables: BTreeMap<String, String>) -> Resul
 
 struct Shell<'a> {
     flags: &'a ContainerFlags,
+    identity: Identity,
     settings: Settings,
     variables: BTreeMap<String, String>,
     transport: v0::Driver,
@@ -150,6 +158,8 @@ struct Shell<'a> {
     memory: Option<Cgroup>,
     /// `docker stop`, and its complaints.
     stop: Option<Running>,
+    /// Sent along with `docker stop`, with its deadline.
+    ping: Option<(Ping, Instant)>,
     /// What `docker run` may say.
     complaints: Option<Complaints>,
     /// Whether the kernel killed something in the container for lack of memory: docker sometimes does not notice.
@@ -172,6 +182,7 @@ impl Shell<'_> {
             self.transport.interests(&mut interests);
             self.checks.interests(&mut interests);
             interests.extend(self.calls().flat_map(|call| call.pipes()).map(|(fd, write)| Interest { fd: fd.as_raw_fd(), write }));
+            interests.extend(self.ping.as_ref().map(|(ping, _)| ping.interest()));
             let pidfd = self.container.as_ref().and_then(Watch::descriptor);
             interests.extend(pidfd.map(|fd| Interest { fd, write: false }));
             let polled = self.container.as_ref().filter(|_| pidfd.is_none());
@@ -179,7 +190,8 @@ impl Shell<'_> {
             let inspection = self.inspection.as_ref().map(Inspection::deadline);
             let others = [self.executor.next_timeout(), self.transport.deadline(), self.checks.deadline()];
             let reconnection = self.reconnection.as_ref().and_then(Reconnection::deadline);
-            let deadline = others.into_iter().chain([inspection, reconnection, poll]).flatten().min();
+            let ping = self.ping.as_ref().map(|(_, until)| *until);
+            let deadline = others.into_iter().chain([inspection, reconnection, poll, ping]).flatten().min();
             let ready = net::wait(&interests, deadline.map(|at| at.saturating_duration_since(Instant::now())));
             let now = Instant::now();
             let exited = pidfd.is_some_and(|fd| ready.readable(fd)) || polled.is_some_and(Watch::has_exited);
@@ -188,6 +200,7 @@ impl Shell<'_> {
                 self.out_of_memory = self.memory.as_ref().is_some_and(cgroup::ran_out_of_memory);
             }
             self.calls().for_each(Running::transfer);
+            self.check_ping(now, &ready);
             self.transport.progress(now, &ready);
             self.hear(now);
             if ready.readable(children.interest().fd) {
@@ -226,7 +239,8 @@ impl Shell<'_> {
             match notice {
                 Notice::Event(event) => self.decide(now, Input::Event(event)),
                 // The driver registers again and repeats what was not acknowledged.
-                Notice::Connected | Notice::Disconnected => {}
+                Notice::Connected => {}
+                Notice::Disconnected => self.executor.disconnected(),
             }
         }
     }
@@ -246,7 +260,7 @@ impl Shell<'_> {
                 }
             }
             self.decide(now, Input::Ended(status));
-        } else if let Some(found) = self.inspection.as_mut().and_then(|one| one.reaped(now, pid, status)) {
+        } else if let Some(found) = self.inspection.as_mut().and_then(|one| one.reaped(now, pid, status, &mut self.identity)) {
             self.inspection = None;
             let started = found.is_some();
             let pid = found.as_ref().and_then(|(container, _)| container.pid);
@@ -258,6 +272,10 @@ impl Shell<'_> {
                 self.reconnect(now, ended);
             }
             if let Some(status) = self.unconfirmed_end.take().filter(|_| self.reconnection.is_none()) {
+                // A daemon that restarts during the start can lose track of the process, and will never stop it.
+                if !started {
+                    processes::kill(|pid| self.identity.contains(pid));
+                }
                 self.decide(now, Input::Ended(status));
             }
             let found = found.map(|(container, output)| (container, self.settings.without_secrets(output)));
@@ -311,8 +329,22 @@ impl Shell<'_> {
         self.execute(now, effects);
     }
 
+    fn check_ping(&mut self, now: Instant, ready: &Ready) {
+        // If the connection closes, `docker stop` fails too.
+        self.ping.take_if(|(ping, _)| ping.progress(ready).is_some());
+        if self.ping.take_if(|(_, until)| *until <= now).is_some() {
+            let effects = self.executor.daemon_hangs(program::now(now));
+            self.execute(now, effects);
+        }
+    }
+
     /// An executor that is not root may lack the permission.
-    fn signal(&self, signal: i32) -> Option<Input> {
+    fn signal(&mut self, signal: i32) -> Option<Input> {
+        // Docker may not have named the process yet, or may be in another PID namespace.
+        let known = self.container.as_ref().is_some_and(|container| self.identity.contains(container.pid()));
+        if !known {
+            self.container = Some(processes::find(|pid| self.identity.contains(pid)).into_iter().next()?);
+        }
         let container = self.container.as_ref()?;
         let error = container.signal(signal).err()?;
         Some(Input::NotStopped(format!("Failed to signal process {}: {}", container.pid(), stout::strerror(&error))))
@@ -363,7 +395,7 @@ impl Shell<'_> {
                     return Some(Input::Explained(None));
                 }
             },
-            Effect::Stop(patience) => return self.stop(patience).err().map(Input::NotStopped),
+            Effect::Stop(patience) => return self.stop(now, patience).err().map(Input::NotStopped),
             Effect::Exit(status) => {
                 // After a failure the agent stops the container, whose end Docker has not confirmed and which it might restart.
                 let unconfirmed = self.never_inspected || self.reconnection.is_some() || self.run.is_some();
@@ -423,7 +455,10 @@ impl Shell<'_> {
         }
     }
 
-    fn stop(&mut self, patience: Duration) -> Result<(), String> {
+    fn stop(&mut self, now: Instant, patience: Duration) -> Result<(), String> {
+        if self.ping.is_none() {
+            self.ping = Ping::start(&self.settings.docker.socket).ok().map(|ping| (ping, now + PING_TIMEOUT));
+        }
         // One that hangs ends here.
         self.stop = None;
         let command = command(&self.settings.docker.stop(&self.settings.name, patience));

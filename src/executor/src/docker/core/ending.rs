@@ -49,6 +49,7 @@ impl DockerExecutor {
 
     pub(super) fn shut_down(&mut self, now: Now) {
         self.info("Shutting down");
+        self.session.shut_down();
         if self.phase == Phase::Idle {
             self.effects.push(Effect::Exit(0));
             return;
@@ -57,15 +58,15 @@ impl DockerExecutor {
         self.kill(now, Duration::from_nanos(grace.max(0)), Cause::Asked);
     }
 
-    /// A repeated kill counts: docker is told the new grace period.
+    /// A repeated kill can only shorten the grace period.
     pub(super) fn kill(&mut self, now: Now, grace: Duration, cause: Cause) {
         if !matches!(self.phase, Phase::Starting | Phase::Running) {
             return;
         }
         self.completion = None;
-        let before = self.kill.take();
-        let cause = before.map_or(cause, |kill| kill.cause);
-        self.kill = Some(Kill { cause, grace, end: None, begun: before.is_some_and(|kill| kill.begun), again: None });
+        let kill = self.kill.get_or_insert(Kill { cause, grace, end: None, begun: false, direct: false, again: None });
+        kill.grace = kill.grace.min(grace);
+        kill.end = kill.end.map(|end| end.min(now.instant + grace.to_std()));
         if self.phase == Phase::Running {
             self.begin_kill(now);
         } else {
@@ -90,15 +91,32 @@ impl DockerExecutor {
         let end = *kill.end.get_or_insert(now.instant + kill.grace.to_std());
         let rest = end.saturating_duration_since(now.instant);
         kill.again = Some(now.instant + rest + KILL_RETRY_INTERVAL.to_std());
-        if !self.detached {
+        // A daemon can hang for one container and still respond to pings.
+        kill.direct |= now.instant >= end + KILL_RETRY_INTERVAL.to_std();
+        // The executor may be unable to signal the process, so Docker is asked again after the grace period.
+        if !self.detached && (!kill.direct || rest.is_zero()) {
             self.effects.push(Effect::Stop(Duration::from_nanos(i64::try_from(rest.as_nanos()).unwrap_or(i64::MAX))));
-        } else if rest.is_zero() {
-            self.outage_effects.push(OutageEffect::SendKillSignal);
-        } else {
-            kill.again = Some(end);
-            self.outage_effects.push(OutageEffect::SendStopSignal);
+        }
+        if self.detached || kill.direct {
+            self.notice_by = self.notice_by.map(|at| at.min(now.instant + INSPECT_PATIENCE.to_std()));
+            if rest.is_zero() {
+                self.outage_effects.push(OutageEffect::SendKillSignal);
+            } else {
+                kill.again = Some(end);
+                self.outage_effects.push(OutageEffect::SendStopSignal);
+            }
         }
         self.kill = Some(kill);
+    }
+
+    /// The daemon has not responded since `docker stop` began, so the task has had no signal and no grace period yet.
+    pub(in crate::docker) fn daemon_hangs(&mut self, now: Now) -> Vec<Effect> {
+        if let Some(kill) = self.kill.as_mut().filter(|kill| kill.begun && !kill.direct) {
+            (kill.direct, kill.end) = (true, None);
+            self.log(Severity::Warning, "The Docker daemon does not respond; signaling the container's process directly");
+            self.begin_kill(now);
+        }
+        std::mem::take(&mut self.effects)
     }
 
     pub(super) fn not_stopped(&mut self, now: Now, why: &str) {
@@ -121,7 +139,11 @@ impl DockerExecutor {
     pub(super) fn process_ended(&mut self, now: Now) {
         if self.phase == Phase::Running {
             // The state of a killed task does not depend on its exit status.
-            let patience = if self.detached && self.kill.is_some() { Duration::ZERO } else { NOTICE_PATIENCE };
+            let patience = match self.kill {
+                Some(_) if self.detached => Duration::ZERO,
+                Some(kill) if kill.direct => INSPECT_PATIENCE,
+                Some(_) | None => NOTICE_PATIENCE,
+            };
             self.notice_by = Some(now.instant + patience.to_std());
         }
     }
@@ -201,7 +223,9 @@ impl DockerExecutor {
             let (state, reason) = self.final_state(false);
             self.terminated(now, state, reason, "Failed to get exit status of container".to_owned());
         }
-        if over(self.give_up) {
+        if over(self.give_up) && self.session.expects_agent() {
+            self.give_up = Some(now.instant + ACKNOWLEDGEMENT_TIMEOUT.to_std());
+        } else if over(self.give_up) {
             self.give_up = None;
             self.log(Severity::Error, "Did not receive ACK for the terminal status update from the agent");
             self.effects.push(Effect::Exit(0));

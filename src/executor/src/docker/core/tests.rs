@@ -216,7 +216,7 @@ fn a_stop_that_fails_or_hangs_is_repeated_without_a_new_grace_period() {
     h.advance(5);
     assert_eq!(h.trace(), ["docker stop -t 3secs"]);
     h.advance(8);
-    assert_eq!(h.trace(), ["docker stop -t 0ns"]);
+    assert_eq!(h.trace(), ["docker stop -t 0ns", "SendKillSignal"]);
 }
 
 // upstream: DockerContainerizerTest.ROOT_DOCKER_OverrideKillPolicy
@@ -340,4 +340,44 @@ fn an_oom_kill_that_the_task_survived_is_not_the_reason_for_its_exit() {
     h.input(Input::Explained(Some(End { started: true, out_of_memory: true, ..End::default() })));
     let failed = h.last_update();
     assert_eq!((failed.message(), failed.reason), ("Container exited with status 3", None));
+}
+
+#[test]
+fn with_a_daemon_that_hangs_a_kill_uses_signals_and_keeps_the_grace_period() {
+    let mut h = Harness::running("");
+    h.kill("");
+    h.advance(3);
+    h.trace();
+    let now = Now { instant: h.start + h.elapsed, unix: 1000.0 };
+    h.apply(|executor| executor.daemon_hangs(now));
+    h.advance(4);
+    assert_eq!(h.trace(), ["SendStopSignal"]);
+    h.advance(1);
+    assert_eq!(h.trace(), ["docker stop -t 0ns", "SendKillSignal"]);
+    h.input(Input::ProcessEnded);
+    h.advance(5);
+    assert_eq!(h.last_update().state(), TaskState::TaskKilled);
+}
+
+#[test]
+fn repeated_kills_do_not_postpone_sigkill() {
+    let mut h = Harness::running("");
+    h.apply(DockerExecutor::detach);
+    for _ in 0..5 {
+        h.kill("");
+        h.advance(1);
+    }
+    assert_eq!(h.trace().last().unwrap(), "SendKillSignal");
+}
+
+#[test]
+fn the_last_status_waits_for_an_agent_that_is_down() {
+    let mut h = Harness::running("");
+    h.executor.disconnected();
+    h.input(Input::Ended(EXITED));
+    h.advance(600);
+    assert_eq!(h.trace(), ["stop checks", "TASK_FINISHED"]);
+    h.event(r#"{"type":"SHUTDOWN"}"#);
+    h.advance(60);
+    assert_eq!(h.trace(), ["exit 0"]);
 }
