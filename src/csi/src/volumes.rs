@@ -293,7 +293,7 @@ fn is_usable(volume: &str) -> bool {
 
 async fn empty(directory: &Path) -> Result<()> {
     // That of a block device is a file.
-    let emptied = blocking::with(directory, |path| if path.is_dir() { containerizer::empty_directory(&path) } else { Ok(()) }).await;
+    let emptied = blocking::on_volume(directory, |path| if path.is_dir() { containerizer::empty_directory(path) } else { Ok(()) }).await;
     emptied.map_err(|error| VolumeError::Other(format!("Failed to clean up '{}': {}", directory.display(), stout::strerror(&error))))
 }
 

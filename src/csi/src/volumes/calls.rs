@@ -87,10 +87,10 @@ impl Shared {
 }
 
 async fn exists(path: &Path) -> bool {
-    blocking::with(path, |path| path.exists()).await
+    blocking::on_volume(path, Path::try_exists).await.unwrap_or(false)
 }
 
 async fn make(directory: &Path) -> Result<()> {
-    let made = blocking::with(directory, std::fs::create_dir_all).await;
+    let made = blocking::on_volume(directory, |path| std::fs::create_dir_all(path)).await;
     made.map_err(|error| VolumeError::Other(format!("Failed to create '{}': {}", directory.display(), stout::strerror(&error))))
 }
