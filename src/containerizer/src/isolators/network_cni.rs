@@ -10,6 +10,8 @@ mod chain;
 mod names;
 mod networks;
 mod orphans;
+mod record;
+mod survivors;
 mod version;
 
 use std::collections::{BTreeSet, HashMap};
@@ -30,11 +32,12 @@ use resources::Ranges;
 use crate::error::Error;
 use crate::ContainerId;
 use crate::config::{Config, NetworkSettings};
-use crate::isolator::{Dependency, Isolator, Operation, Processes, Recovered, Service};
+use crate::isolator::{Dependency, Isolator, Operation, Processes, Recovered, Service, launched_with};
 use crate::program::{self, Call};
 use attachment::Attachment;
 use networks::Networks;
 
+const NAME: &str = "network/cni";
 /// Below the runtime directory, or the work directory with `--network_cni_root_dir_persist`.
 const ROOT: &str = "isolators/network/cni";
 
@@ -65,12 +68,28 @@ struct Container {
 struct Attachable {
     networks: Networks,
     root: PathBuf,
-    orphans: orphans::Pending,
+    records: PathBuf,
+    backlog: orphans::Backlog,
 }
 
 impl Attachable {
     fn attachment<'a>(&'a self, id: &'a ContainerId) -> Attachment<'a> {
-        Attachment { networks: &self.networks, id, directory: self.root.join(id.to_string()) }
+        Attachment { networks: &self.networks, id, directory: self.root.join(id.to_string()), record: self.records.join(id.to_string()) }
+    }
+
+    /// Restores the directories that a reboot has removed. A record that cannot be used now is kept for the next start.
+    fn restore(&self) {
+        for entry in std::fs::read_dir(&self.records).into_iter().flatten().flatten() {
+            if let Err(error) = self.attachment(&ContainerId::parse(&entry.file_name().to_string_lossy())).restore() {
+                tracing::error!("Failed to restore CNI state from '{}': {}", entry.path().display(), stout::strerror(&error));
+            }
+        }
+    }
+
+    fn release(&self, id: &ContainerId, networks: &[Network]) -> Result<(), Error> {
+        let released = self.attachment(id).release(networks);
+        self.backlog.remove(id);
+        released
     }
 }
 
@@ -83,6 +102,7 @@ pub struct NetworkCni {
     host_ports: Ranges,
     metrics: bool,
     helper: PathBuf,
+    runtime_dir: PathBuf,
     /// Those that have anything that is not the host's.
     containers: Mutex<HashMap<ContainerId, Container>>,
 }
@@ -124,7 +144,13 @@ fn attachable(config: &Config) -> Result<Option<Arc<Attachable>>, String> {
         let root = root.display();
         format!("Failed to create CNI network information root directory at '{root}': {}", stout::strerror(&error))
     })?;
-    Ok(Some(Arc::new(Attachable { networks, root, orphans: Default::default() })))
+    Ok(Some(Arc::new(Attachable { networks, root, records: config.work_dir.join(record::DIRECTORY), backlog: Default::default() })))
+}
+
+/// Whether a container joins the networks of its parent.
+fn shares_networks(id: &ContainerId, config: &ContainerConfig) -> bool {
+    let names_none = config.container_info.as_ref().is_none_or(|info| info.network_infos.is_empty());
+    id.parent.is_some() && (names_none || config.container_class() == ContainerClass::Debug)
 }
 
 /// The container whose networks `id` is in.
@@ -144,6 +170,7 @@ impl NetworkCni {
             host_ports: config.networks.host_ports.clone(),
             metrics: config.networks.metrics,
             helper: config.launcher_dir.join("mesos-containerizer"),
+            runtime_dir: config.runtime_dir.clone(),
             containers: Mutex::default(),
         })
     }
@@ -194,6 +221,7 @@ impl NetworkCni {
         attachment.hold_namespace(pid)?;
         let mut errors = Vec::new();
         for network in &mut container.networks {
+            self.attachable.iter().for_each(|attachable| attachable.backlog.wait(id, &network.name));
             match attachment.attach(network) {
                 Ok(result) => network.result = Some(result),
                 Err(error) => errors.push(error),
@@ -280,7 +308,7 @@ fn traffic(all: &[DeviceStatus], interfaces: &BTreeSet<&str>) -> ResourceStatist
 
 impl Isolator for NetworkCni {
     fn name(&self) -> &'static str {
-        "network/cni"
+        NAME
     }
 
     fn stands_alone(&self) -> bool {
@@ -302,6 +330,7 @@ impl Isolator for NetworkCni {
 
     fn recover(&self, known: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
         let Some(attachable) = &self.attachable else { return Ok(()) };
+        attachable.restore();
         let (root, mut unknown) = (&attachable.root, Vec::new());
         let entries = std::fs::read_dir(root).map_err(|error| {
             let root = root.display();
@@ -313,20 +342,34 @@ impl Isolator for NetworkCni {
             let found = known.iter().find(|container| *container.id == id);
             let asked = found.and_then(|container| container.info).map_or(&[][..], |info| &info.network_infos);
             let networks = attachment::recover(&entry.path(), asked);
-            if found.is_none() && !orphans.contains(&id) {
+            let is_attached = attachment::holds_namespace(&entry.path());
+            if !is_attached {
+                attachable.backlog.add(&id, &networks);
+            }
+            // An older agent has reused the ID of a stale record, for a container without networks of its own.
+            let is_stale = !is_attached && launched_with(&self.runtime_dir, &id).is_some_and(|config| shares_networks(&id, &config));
+            if is_stale || found.is_none() && !orphans.contains(&id) {
+                tracing::info!("Removing unknown orphaned container {id}");
                 unknown.push((id, networks));
             } else {
+                if found.is_some() {
+                    attachable.attachment(&id).adopt();
+                }
                 self.containers().insert(id, Container { networks, ..Container::default() });
             }
         }
-        orphans::remove(attachable, unknown)
+        orphans::release(attachable, unknown);
+        Ok(())
     }
 
     fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
-        self.attachable.iter().try_for_each(|attachable| attachable.orphans.check_free(id))?;
+        // A caller of the API may reuse an ID, and the pending DEL would detach its new container.
+        if self.attachment(id).is_ok_and(|earlier| earlier.directory.exists()) {
+            return Err(Error::refused(format!("An earlier container {id} is still being detached from its CNI networks")));
+        }
         let info = config.container_info.as_ref();
         let session = config.container_class() == ContainerClass::Debug;
-        let shares = id.parent.is_some() && (session || info.is_none_or(|info| info.network_infos.is_empty()));
+        let shares = shares_networks(id, config);
         let container = if shares {
             let containers = self.containers();
             let around = containers.get(owner(&containers, id));
@@ -372,8 +415,7 @@ impl Isolator for NetworkCni {
     }
 
     fn usage(&self, id: &ContainerId, pid: i32, _: &Processes) -> Result<ResourceStatistics, Error> {
-        let containers = self.containers();
-        let container = containers.get(id).filter(|container| self.metrics && !container.shares && !container.networks.is_empty());
+        let container = self.containers().get(id).filter(|container| self.metrics && !container.shares && !container.networks.is_empty()).cloned();
         let Some(container) = container else { return Ok(ResourceStatistics::default()) };
         let interfaces = container.networks.iter().map(|network| network.interface.as_str()).collect();
         let table = linux::network::interfaces(pid).map_err(Error::from)?;
@@ -393,8 +435,11 @@ impl Isolator for NetworkCni {
 
     fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
         let Some(container) = self.containers().get(id).cloned() else { return Ok(()) };
-        if self.attachable.is_some() && !container.shares {
-            self.attachment(id)?.release(&container.networks)?;
+        if let Some(attachable) = self.attachable.as_ref().filter(|_| !container.shares) {
+            match attachable.attachment(id).surviving_plugin(&container.networks) {
+                Some(_) => orphans::release(attachable, vec![(id.clone(), container.networks)]),
+                None => attachable.release(id, &container.networks)?,
+            }
         }
         self.containers().remove(id);
         Ok(())

@@ -10,6 +10,7 @@
 //!
 //! Upstream: `attach`, `detach` in `src/slave/containerizer/mesos/isolators/network/cni/cni.cpp`, `paths.cpp`.
 
+use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -20,9 +21,9 @@ use proto::mesos::NetworkInfo;
 use proto::mesos::internal::slave::cni::spec;
 
 use super::networks::{self, Configuration, Networks};
-use super::{Network, chain, version};
+use super::{Network, chain, survivors, version};
 use crate::error::Error;
-use crate::{ContainerId, checkpoint};
+use crate::{ContainerId, checkpoint, program};
 
 const CONFIGURATION: &str = "network.conf";
 const LIST: &str = "network.conflist";
@@ -34,6 +35,8 @@ pub struct Attachment<'a> {
     pub networks: &'a Networks,
     pub id: &'a ContainerId,
     pub directory: PathBuf,
+    /// The file of its [record](super::record).
+    pub record: PathBuf,
 }
 
 fn with(what: String) -> impl FnOnce(std::io::Error) -> Error {
@@ -58,11 +61,24 @@ impl Attachment<'_> {
         )))
     }
 
-    /// Whether it is still held: after a restart of the machine it is not.
-    fn holds_namespace(&self) -> bool {
-        let device = |path: &Path| std::fs::metadata(path).map(|found| found.dev()).ok();
-        let held = device(&self.namespace());
-        held.is_some() && held == device(Path::new("/proc/self/ns/net"))
+    /// Exists from just before the network's ADD.
+    pub fn configuration_file(&self, name: &str) -> PathBuf {
+        self.directory.join(name).join(CONFIGURATION)
+    }
+
+    /// Stores what the plugins of a network are given. An agent of Apache Mesos would call the first plugin alone.
+    pub fn write_plugins(&self, name: &str, plugins: &[Configuration]) -> std::io::Result<()> {
+        let list = (plugins.len() > 1).then(|| chain::list(name, plugins));
+        for (file, configuration) in [(LIST, list.as_ref()), (CONFIGURATION, plugins.first())] {
+            let Some(configuration) = configuration else { continue };
+            checkpoint::write(&self.directory.join(name).join(file), chain::input(configuration, "").as_bytes())?;
+        }
+        Ok(())
+    }
+
+    /// The process ID of a plugin that still runs for this container.
+    pub fn surviving_plugin(&self, networks: &[Network]) -> Option<i32> {
+        networks.iter().find_map(|network| survivors::find(&self.configuration_file(&network.name)))
     }
 
     /// The configurations of the network's plugins, as its file is now.
@@ -102,13 +118,15 @@ impl Attachment<'_> {
         let call = Call {
             action,
             container: &self.id.to_string(),
-            namespace: self.holds_namespace().then_some(&namespace),
+            namespace: holds_namespace(&self.directory).then_some(&namespace),
             interface: &network.interface,
             directories: &self.networks.plugins,
             arguments: None,
         };
         let shown = plugin.display();
-        let ended = self.networks.run(plugin, &call, configuration);
+        let mut command = cni::command(plugin, &call);
+        survivors::mark(&mut command, &self.configuration_file(&network.name));
+        let ended = program::Call::from(command).input(configuration).run();
         let ended = ended.map_err(|error| Error::wrap(format!("Failed to execute the CNI plugin '{shown}'"), error))?;
         if ended.status.success() {
             return Ok(ended.text());
@@ -134,13 +152,9 @@ impl Attachment<'_> {
         )))?;
         let plugins = configurations.iter().map(|one| self.plugin(one, name, &format!("attach {} to", self.id)));
         let plugins = plugins.collect::<Result<Vec<_>, _>>()?;
-        // From here on the container must be detached again. An agent of Apache Mesos would call the first plugin alone.
-        let list = (configurations.len() > 1).then(|| chain::list(name, &configurations));
-        for (file, configuration) in [(LIST, list.as_ref()), (CONFIGURATION, configurations.first())] {
-            let Some(configuration) = configuration else { continue };
-            checkpoint::write(&directory.join(file), chain::input(configuration, "").as_bytes())
-                .map_err(with(format!("Failed to checkpoint the CNI network configuration '{name}'")))?;
-        }
+        // From here on the container must be detached again.
+        self.write_plugins(name, &configurations).map_err(with(format!("Failed to checkpoint the CNI network configuration '{name}'")))?;
+        self.save_record()?;
         let (mut output, mut result) = (String::new(), spec::NetworkInfo::default());
         for (plugin, configuration) in plugins.iter().zip(&configurations) {
             tracing::info!("Invoking CNI plugin '{}' to attach container {} to network '{name}'", plugin.display(), self.id);
@@ -171,9 +185,8 @@ impl Attachment<'_> {
         if !path.exists() || !interface.exists() {
             return Ok(());
         }
-        let path = Some(directory.join(LIST)).filter(|list| list.exists()).unwrap_or(path);
-        let configurations = networks::read(&path, name).and_then(|given| chain::plugins(&given)).or_else(|error| {
-            checkpoint::report_damage(&path, &error, "the container is detached by the network's present configuration");
+        let configurations = read_plugins(&self.directory, name).or_else(|error| {
+            checkpoint::report_damage(&plugins_file(&directory), &error, "the container is detached by the network's present configuration");
             self.configurations(network)
         })?;
         let result = std::fs::read_to_string(interface.join(RESULT)).unwrap_or_default();
@@ -204,11 +217,12 @@ impl Attachment<'_> {
 
     /// Lets go of the namespace and forgets the container, which must be detached from all networks.
     fn remove(&self) -> Result<(), Error> {
-        if self.holds_namespace() {
+        if holds_namespace(&self.directory) {
             let namespace = self.namespace();
             let what = || format!("Failed to unmount the network namespace handle '{}'", namespace.display());
             mounts::detach(&namespace).map_err(|error| with(what())(error))?;
         }
+        self.remove_record();
         match std::fs::remove_dir_all(&self.directory) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                 Err(with(format!("Failed to remove the container directory '{}'", self.directory.display()))(error))
@@ -218,24 +232,48 @@ impl Attachment<'_> {
     }
 }
 
+/// Whether a container's directory still holds its network namespace. After a reboot it does not.
+pub fn holds_namespace(directory: &Path) -> bool {
+    let device = |path: &Path| std::fs::metadata(path).map(|found| found.dev()).ok();
+    let held = device(&directory.join("ns"));
+    held.is_some() && held == device(Path::new("/proc/self/ns/net"))
+}
+
+fn plugins_file(network: &Path) -> PathBuf {
+    Some(network.join(LIST)).filter(|list| list.exists()).unwrap_or_else(|| network.join(CONFIGURATION))
+}
+
+/// What the plugins of a network were given, from a container's directory.
+pub fn read_plugins(directory: &Path, name: &str) -> Result<Vec<Configuration>, String> {
+    chain::plugins(&networks::read(&plugins_file(&directory.join(name)), name)?)
+}
+
 fn directories(path: &Path) -> Vec<String> {
     let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
     let names = entries.filter(|entry| entry.path().is_dir()).filter_map(|entry| entry.file_name().into_string().ok());
     names.collect()
 }
 
-/// The networks that a container is still attached to, by its directory; `asked` are those that it was launched with.
-pub fn recover(directory: &Path, asked: &[NetworkInfo]) -> Vec<Network> {
+/// Each network and interface in a container's directory.
+pub fn interfaces(directory: &Path) -> BTreeSet<(String, String)> {
     let networks = directories(directory).into_iter().flat_map(|name| {
         let interfaces = directories(&directory.join(&name));
         interfaces.into_iter().map(move |interface| (name.clone(), interface))
     });
-    let mut networks: Vec<Network> = networks
+    networks.collect()
+}
+
+/// The networks that a container is still attached to, by its directory; `asked` are those that it was launched with.
+pub fn recover(directory: &Path, asked: &[NetworkInfo]) -> Vec<Network> {
+    let mut networks: Vec<Network> = interfaces(directory)
+        .into_iter()
         .map(|(name, interface)| {
             let path = directory.join(&name).join(&interface).join(RESULT);
             let result = std::fs::read_to_string(&path).map_err(|error| stout::strerror(&error));
             let result = result.and_then(|text| cni::parse_result(&text));
-            if let Err(error) = &result {
+            if let Err(error) = &result
+                && (path.exists() || holds_namespace(directory))
+            {
                 tracing::warn!("The checkpointed CNI plugin output '{}' cannot be used: {error}", path.display());
             }
             let asked = asked.iter().find(|info| info.name.as_deref() == Some(&name)).cloned();

@@ -30,26 +30,23 @@ impl Networks {
         Ok(Networks { plugins, directory, files })
     }
 
-    /// Runs a plugin. Blocks.
-    pub fn run(&self, plugin: &Path, call: &cni::Call<'_>, input: &str) -> Result<crate::program::Output, crate::program::Error> {
-        cni::run(plugin, call, input)
-    }
-
     /// As it is in the network's file now.
     pub fn configuration(&self, name: &str) -> Result<Configuration, String> {
-        let mut files = self.files.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(path) = files.get(name) {
-            match read(path, name) {
+        let files = || self.files.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = files().get(name).cloned();
+        if let Some(path) = known {
+            match read(&path, name) {
                 Ok(configuration) => return Ok(configuration),
                 Err(error) => tracing::warn!(
                     "Removing the network '{name}' from cache due to failure to validate the configuration: {error}"
                 ),
             }
         }
-        *files = load(&self.directory, &self.plugins).map_err(|error| {
+        let loaded = load(&self.directory, &self.plugins).map_err(|error| {
             format!("Encountered error while loading CNI config during a cache-miss for CNI network '{name}': {error}")
         })?;
-        let path = files.get(name).ok_or_else(|| unknown(name))?;
+        files().clone_from(&loaded);
+        let path = loaded.get(name).ok_or_else(|| unknown(name))?;
         read(path, name)
     }
 }

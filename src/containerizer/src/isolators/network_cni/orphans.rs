@@ -1,73 +1,135 @@
-//! Detaches containers of which only the networks are left when the agent starts. Running executors wait for the agent, so a plugin
-//! that hangs must not block its recovery.
+//! Detaches containers of which only the networks are left, each independently and in the background.
 
-use std::collections::HashSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
-use std::time::Duration;
+use std::collections::HashMap;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
-use super::{Attachable, Network};
-use crate::ContainerId;
+use super::{Attachable, NAME, Network};
+use crate::blocking::{self, Dependency, Service};
 use crate::error::Error;
+use crate::queues::Job;
+use crate::{ContainerId, retries};
 
-/// How long the recovery waits for one container. New containers may need its address.
-const TIMEOUT: Duration = Duration::from_secs(5);
+/// How long launches wait for the pending DELs of one network, from the first launch that does.
+const GRACE_PERIOD: Duration = Duration::from_secs(5);
+/// How often a plugin of an earlier agent is checked. It is not this process's child.
+const POLL: Duration = Duration::from_millis(250);
 
-/// The containers that are still to be detached.
+/// The DELs that a reboot has left to do, by network. A launch that overtook them might find no free address.
 #[derive(Debug, Default)]
-pub struct Pending(Mutex<HashSet<ContainerId>>);
+pub struct Backlog {
+    networks: Mutex<HashMap<String, Pending>>,
+    changed: Condvar,
+}
 
-impl Pending {
-    fn lock(&self) -> MutexGuard<'_, HashSet<ContainerId>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+#[derive(Debug, Default)]
+struct Pending {
+    containers: Vec<ContainerId>,
+    deadline: Option<Instant>,
+}
+
+impl Backlog {
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, Pending>> {
+        self.networks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A caller of the API may reuse an ID, and the pending DEL would detach its new container.
-    pub fn check_free(&self, id: &ContainerId) -> Result<(), Error> {
-        match self.lock().contains(id) {
-            true => Err(Error::refused(format!(
-                "An earlier container {id} is still being detached from its CNI networks"
-            ))),
-            false => Ok(()),
+    pub fn add(&self, id: &ContainerId, networks: &[Network]) {
+        for network in networks {
+            self.lock()
+                .entry(network.name.clone())
+                .or_default()
+                .containers
+                .push(id.clone());
+        }
+    }
+
+    /// The container's DELs have returned, with any result.
+    pub fn remove(&self, id: &ContainerId) {
+        self.lock().retain(|_, pending| {
+            pending.containers.retain(|other| other != id);
+            !pending.containers.is_empty()
+        });
+        self.changed.notify_all();
+    }
+
+    /// Blocks until the network has no pending DEL, or its grace period is over.
+    pub fn wait(&self, id: &ContainerId, network: &str) {
+        let (mut networks, now) = (self.lock(), Instant::now());
+        let deadline = networks
+            .get_mut(network)
+            .map(|pending| *pending.deadline.get_or_insert(now + GRACE_PERIOD));
+        if let Some(left) = deadline.and_then(|deadline| deadline.checked_duration_since(now)) {
+            tracing::info!(
+                "Container {id} waits for the addresses of ended containers in CNI network '{network}'"
+            );
+            drop(
+                self.changed
+                    .wait_timeout_while(networks, left, |all| all.contains_key(network)),
+            );
         }
     }
 }
 
-/// Blocks while there is progress. After that, the work continues in the background.
-pub fn remove(
-    attachable: &Arc<Attachable>,
-    orphans: Vec<(ContainerId, Vec<Network>)>,
-) -> Result<(), Error> {
-    if orphans.is_empty() {
-        return Ok(());
+struct Orphan {
+    attachable: Arc<Attachable>,
+    id: ContainerId,
+    networks: Vec<Network>,
+}
+
+impl Orphan {
+    async fn surviving_plugin(self: &Arc<Self>) -> Option<i32> {
+        let this = Arc::clone(self);
+        let find = move || {
+            this.attachable
+                .attachment(&this.id)
+                .surviving_plugin(&this.networks)
+        };
+        blocking::run(Dependency::Local, find).await.ok()?
     }
-    attachable
-        .orphans
-        .lock()
-        .extend(orphans.iter().map(|(id, _)| id.clone()));
-    let (attachable, (sender, progress)) = (Arc::clone(attachable), mpsc::channel());
-    let work = move || {
-        for (id, networks) in orphans {
-            tracing::info!("Removing unknown orphaned container {id}");
-            if let Err(error) = attachable.attachment(&id).release(&networks) {
-                tracing::error!("Failed to cleanup unknown orphaned container {id}: {error}");
-            }
-            attachable.orphans.lock().remove(&id);
-            let _ = sender.send(());
-        }
-    };
-    std::thread::Builder::new()
-        .spawn(work)
-        .map_err(|error| Error::io("Failed to start a thread", &error))?;
-    loop {
-        match progress.recv_timeout(TIMEOUT) {
-            Ok(()) => {}
-            Err(mpsc::RecvTimeoutError::Disconnected) => return Ok(()),
-            Err(mpsc::RecvTimeoutError::Timeout) => {
-                tracing::warn!(
-                    "A CNI plugin is still detaching an orphaned container; the recovery continues"
-                );
-                return Ok(());
+
+    async fn release(self: Arc<Self>) -> Result<(), Error> {
+        if let Some(pid) = self.surviving_plugin().await {
+            tracing::warn!(
+                "Container {} stays attached until CNI plugin process {pid} exits, which an earlier agent started",
+                self.id
+            );
+            while self.surviving_plugin().await.is_some() {
+                tokio::time::sleep(POLL).await;
             }
         }
+        let names = self.networks.iter().map(|network| network.name.as_str());
+        let dependency =
+            Service::named(NAME, "network", names).map_or(Dependency::Local, |plugins| {
+                Dependency::Isolator(Service {
+                    starts_programs: true,
+                    ..plugins
+                })
+            });
+        let release = move || self.attachable.release(&self.id, &self.networks);
+        blocking::run_as("orphan", dependency, release).await?
+    }
+}
+
+/// Returns at once. A container's directory reserves its ID until it is detached.
+pub fn release(attachable: &Arc<Attachable>, orphans: Vec<(ContainerId, Vec<Network>)>) {
+    let job = Job::shared();
+    for (id, networks) in orphans {
+        let what = format!("detach container {id} from its CNI networks");
+        let (job, attachable) = (job.clone(), Arc::clone(attachable));
+        let orphan = Arc::new(Orphan {
+            attachable,
+            id,
+            networks,
+        });
+        let attempt = move || {
+            let released = job.clone().run(Arc::clone(&orphan).release());
+            async { released.await.map_err(String::from) }
+        };
+        tokio::spawn(async move {
+            if let Err(error) = attempt().await {
+                tracing::error!("Failed to {what}: {error}");
+                retries::in_background(what, attempt);
+            }
+        });
     }
 }

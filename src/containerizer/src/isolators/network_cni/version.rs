@@ -40,9 +40,7 @@ fn versions_of(program: &str, networks: &Networks) -> Option<Vec<Value>> {
         arguments: None,
     };
     let input = format!(r#"{{"cniVersion":"{}"}}"#, SUPPORTED[0]);
-    let ended = networks
-        .run(&cni::find(program, directories)?, &call, &input)
-        .ok()?;
+    let ended = cni::run(&cni::find(program, directories)?, &call, &input).ok()?;
     let Ok(Value::Object(mut response)) = proto::json::parse_value(&ended.stdout) else {
         return None;
     };
