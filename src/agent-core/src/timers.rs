@@ -106,6 +106,10 @@ impl Timers {
         }
     }
 
+    pub(crate) fn is_registration_paused(&self, container: &ContainerId) -> bool {
+        self.paused.contains_key(container)
+    }
+
     pub(crate) fn resume_registration(&mut self, now: Time, container: &ContainerId) {
         if let Some((remaining, timer, countdown)) = self.paused.remove(container) {
             self.insert(now + remaining, timer, countdown);

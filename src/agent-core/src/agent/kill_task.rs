@@ -79,6 +79,7 @@ impl Agent {
                 self.kill_undelivered(&framework, &executor.id, &tasks, message);
                 if let Some(idle) = self.executor(&framework, &executor.id).filter(|e| e.queued_tasks.is_empty()) {
                     self.withdraw_launch(&idle);
+                    self.destroy_if_queued_without_tasks(&idle.container);
                 }
             }
             ExecutorState::Running if executor.queued(task).is_some() => {

@@ -17,7 +17,7 @@ use super::launch_executor::task_writes;
 use super::{Agent, Continuation};
 use crate::effect::{Launch, Write};
 use crate::ids::ContainerId;
-use crate::state::Executor;
+use crate::state::{Executor, ExecutorState};
 
 /// An executor that is slow to register, or never does, holds up the next one no longer than this.
 pub(super) const LONGEST_TURN: Duration = Duration::from_secs(1);
@@ -59,12 +59,33 @@ impl Agent {
             info!(
                 self,
                 [container],
-                "Container {container} is queued for a download or unpack; its registration timeout is paused (see --max_concurrent_*)"
+                "Container {container} is queued; its registration timeout is paused"
             );
             self.timers.pause_registration(self.now, container);
+            self.destroy_if_queued_without_tasks(container);
         } else {
             self.timers.resume_registration(self.now, container);
         }
+    }
+
+    /// No timeout would end such a container, and its queue may be stuck.
+    pub(super) fn destroy_if_queued_without_tasks(&mut self, container: &ContainerId) {
+        let idle = self.executor_of_container(container).filter(|executor| {
+            executor.state == ExecutorState::Registering
+                && executor.queued_tasks.is_empty()
+                && self.timers.is_registration_paused(container)
+        });
+        let Some(executor) = idle else { return };
+        info!(
+            self,
+            [executor],
+            "Destroying the queued container of executor {executor} because its tasks were killed"
+        );
+        if let Some(executor) = self.executor_mut(&executor.framework, &executor.id) {
+            executor.state = ExecutorState::Terminating;
+        }
+        self.timers.resume_registration(self.now, container);
+        self.destroy_executor_container(container);
     }
 
     pub(super) fn end_turn(&mut self, container: &ContainerId) {

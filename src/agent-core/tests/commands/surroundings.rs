@@ -110,6 +110,10 @@ impl Script {
                 world.now = world.now + Duration::parse(line.word(1)?).map_err(|error| error.to_string())?;
                 world.event(Event::Timeout);
             }
+            "container-queued" => {
+                let container = world.container_of(line.word(1)?, line.word(2)?).ok_or("no such container")?;
+                world.event(Event::ContainerQueued { container, queued: true });
+            }
             "omit-trace" => world.trace.clear(),
             "hold-updates" => world.hold_updates = true,
             "exit" => {
