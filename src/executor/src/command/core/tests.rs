@@ -282,6 +282,19 @@ fn a_last_status_that_nobody_acknowledges_is_given_up_after_a_minute() {
     assert_eq!(h.trace(), ["exit 1"]);
 }
 
+#[test]
+fn the_last_status_waits_for_an_agent_that_is_down() {
+    let mut h = Harness::running("");
+    h.input(Input::Disconnected);
+    h.input(Input::Reaped(EXITED));
+    h.trace();
+    h.advance(600);
+    assert_eq!(h.trace(), [""; 0]);
+    h.event(r#"{"type":"SHUTDOWN"}"#);
+    h.advance(1);
+    assert_eq!(h.trace(), ["exit 0"]);
+}
+
 // upstream: CommandExecutorTest.MaxCompletionTime
 #[test]
 fn a_task_that_takes_too_long_fails_for_that_reason() {
