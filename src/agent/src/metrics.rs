@@ -2,7 +2,6 @@
 //!
 //! Upstream: src/slave/metrics.cpp, src/slave/gc.cpp, src/slave/containerizer/fetcher.cpp and others.
 
-use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use agent_core::Snapshot;
@@ -166,9 +165,8 @@ fn resource_gauges(values: &mut Values, snapshot: &Snapshot) {
 }
 
 fn containers(values: &mut Values, containerizer: &Containerizer, cache_size: stout::Bytes) {
-    let counters = containerizer.counters();
     let (succeeded, failed) = containerizer.fetches();
-    values.count("containerizer/mesos/container_destroy_errors", counters.destroy_errors.load(Ordering::Relaxed));
+    values.count("containerizer/mesos/container_destroy_errors", containerizer.destroy_errors());
     values.count("containerizer/fetcher/task_fetches_succeeded", succeeded);
     values.count("containerizer/fetcher/task_fetches_failed", failed);
     values.count("containerizer/fetcher/cache_size_total_bytes", cache_size.bytes());

@@ -52,6 +52,16 @@ pub enum Cause {
     Orphaned,
 }
 
+impl Cause {
+    /// Whether the container was already over when this agent found it.
+    pub fn is_from_recovery(self) -> bool {
+        matches!(
+            self,
+            Cause::FoundExited | Cause::NeverForked | Cause::Orphaned
+        )
+    }
+}
+
 /// What has been reported about a container.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Reported {

@@ -12,7 +12,7 @@ pub enum Runtime {
 /// A sequence of actions that decides nothing about the life cycle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Step {
-    /// Creates the sandbox of a nested container.
+    /// Creates the sandbox of a nested container, and removes the records of an earlier use of its ID.
     Sandbox,
     /// Calls hooks and resolves secrets. For Mesos, also creates the root file system.
     Provision,

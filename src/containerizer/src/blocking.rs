@@ -18,7 +18,7 @@ const PER_OBJECT: usize = 16;
 /// How many calls run at a time.
 fn bound(dependency: &Dependency) -> usize {
     match dependency {
-        Dependency::Kill => 128,
+        Dependency::Kill | Dependency::SlowKill => 128,
         Dependency::Local | Dependency::Logger => 256,
         Dependency::FileSystems(_) => 64,
         Dependency::Isolator(service) if service.starts_programs => program::MAX_TOTAL,
@@ -47,7 +47,7 @@ pub async fn run_as<T: Send + 'static>(
     let _waiting = job.wait_for(dependency.clone());
     let slot = tokio::select! {
         biased;
-        () = queues::cancelled(), if dependency != Dependency::Kill => {
+        () = queues::cancelled(), if !matches!(dependency, Dependency::Kill | Dependency::SlowKill) => {
             let message = format!("Container is being destroyed while waiting for {dependency}");
             return Err(Error::of_kind(ErrorKind::Cancelled, message));
         }
@@ -72,7 +72,7 @@ pub async fn run_as<T: Send + 'static>(
 async fn enter(job: &Job, operation: &str, dependency: &Dependency) -> impl Send + use<> {
     let (lane, service) = match dependency {
         Dependency::Local | Dependency::Kill => (dependency.to_string(), None),
-        Dependency::Logger => (format!("{operation} {dependency}"), None),
+        Dependency::Logger | Dependency::SlowKill => (format!("{operation} {dependency}"), None),
         Dependency::Isolator(service) => (format!("{operation} {dependency}"), Some(service)),
         Dependency::FileSystems(paths) => (
             format!("{operation} {}", queues::file_systems(paths).await),

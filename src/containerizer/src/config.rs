@@ -68,6 +68,8 @@ pub struct PortSettings {
 pub struct Config {
     /// `mesos`, `docker` or both, with commas between.
     pub containerizers: String,
+    /// The agent's `IP:PORT`, as executors get it. Set once the agent listens.
+    pub agent_address: String,
     /// If docker is among them.
     pub docker: Option<docker::Settings>,
     /// Which launcher.

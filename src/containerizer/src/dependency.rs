@@ -11,6 +11,8 @@ pub enum Dependency {
     Local,
     /// Killing processes. Such a call runs even if its job is cancelled.
     Kill,
+    /// The same for processes that may take long to exit or to find.
+    SlowKill,
     /// The container logger.
     Logger,
     /// A service or program behind an isolator.
@@ -82,7 +84,7 @@ impl fmt::Display for Dependency {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Dependency::Local => f.write_str("the agent's own files or a fork"),
-            Dependency::Kill => f.write_str("killed processes to exit"),
+            Dependency::Kill | Dependency::SlowKill => f.write_str("killed processes to exit"),
             Dependency::Logger => f.write_str("the container logger"),
             Dependency::Isolator(Service {
                 isolator, detail, ..

@@ -2,7 +2,7 @@
 //!
 //! For a task without an executor of its own the agent starts `mesos-docker-executor`, which runs the container and
 //! tells how it is. An executor of the framework runs in a container itself, which the agent starts (`executor`). Both
-//! are in the agent's table of containers and live in one task each (`life`). Docker's program does all work (`cli`);
+//! have the life cycle of all containers, with the steps in `launch` and `end`. Docker's program does all work (`cli`);
 //! whatever it does not do in time is done without it or given up, so that a daemon that hangs holds nobody else.
 //!
 //! Docker knows containers by names with Mesos's ids, by which `recovery` finds them after a restart of the agent.
@@ -10,28 +10,26 @@
 //! Upstream: `src/slave/containerizer/docker.cpp`.
 
 pub(crate) mod cli;
-mod executor;
+pub(crate) mod end;
+pub(crate) mod executor;
 pub(crate) mod gpus;
-mod home;
+pub(crate) mod home;
 mod image;
-pub(crate) mod life;
-pub(crate) mod recovery;
+pub(crate) mod launch;
 pub(crate) mod resources;
 mod scope;
-pub(crate) mod session;
+mod stop;
 mod unprivileged;
-mod user;
+pub(crate) mod user;
 
 use std::path::PathBuf;
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 pub use docker::Docker;
 use proto::mesos::Parameter;
 use proto::mesos::internal::ContainerDnsInfo;
 use stout::Duration;
 use tokio::sync::broadcast;
-
-pub use self::session::{SessionError, SessionUser};
 
 /// From the agent's flags that begin with `--docker`, and their kin.
 #[derive(Debug, Clone)]
@@ -93,6 +91,14 @@ impl Settings {
     }
 }
 
+/// A Docker container, and how to reach its daemon.
+#[derive(Debug, Clone)]
+pub(crate) struct Target {
+    pub id: crate::ContainerId,
+    pub facts: Arc<Facts>,
+    pub settings: Arc<Settings>,
+}
+
 /// What is special about a container of docker.
 #[derive(Debug)]
 pub(crate) struct Facts {
@@ -100,6 +106,8 @@ pub(crate) struct Facts {
     pub name: String,
     /// Whether `mesos-docker-executor` runs it for a task.
     pub command_task: bool,
+    /// The name of the container with an orphan's executor, if that has one of its own.
+    pub orphaned_executor: Option<String>,
     /// Parameters of `docker run` that the agent adds to those of the framework.
     pub added_parameters: OnceLock<Vec<Parameter>>,
     /// Variables that hooks give the task, as a JSON object.
@@ -113,7 +121,7 @@ pub(crate) struct Facts {
 impl Facts {
     /// Of a container that may not be there yet.
     pub fn new(name: String, command_task: bool) -> Facts {
-        Facts { name, command_task, added_parameters: OnceLock::new(), task_environment: OnceLock::new(), drop_in: OnceLock::new(), pid: Mutex::new(None) }
+        Facts { name, command_task, orphaned_executor: None, added_parameters: OnceLock::new(), task_environment: OnceLock::new(), drop_in: OnceLock::new(), pid: Mutex::new(None) }
     }
 
     pub fn pid(&self) -> Option<i32> {

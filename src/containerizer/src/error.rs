@@ -230,6 +230,19 @@ pub fn with_retries<T>(mut attempt: impl FnMut() -> Result<T, Error>) -> Result<
     attempt()
 }
 
+/// As [`with_retries`], without blocking.
+pub(crate) async fn with_async_retries<F: Future<Output = Result<(), Error>>>(
+    attempt: impl Fn() -> F,
+) -> Result<(), Error> {
+    for _ in 0..ATTEMPTS {
+        match attempt().await {
+            Err(error) if error.kind == ErrorKind::NoDescriptors => tokio::time::sleep(PAUSE).await,
+            done => return done,
+        }
+    }
+    attempt().await
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -28,7 +28,7 @@ use self::sequence::{Busy, Request};
 pub use crate::dependency::{Dependency, Service};
 use crate::error::Error;
 use crate::process::{self, Stat};
-pub use crate::recovery::launched_with;
+pub use crate::runtime_dir::launched_with;
 use crate::{ContainerId, paths};
 
 /// Completes when a container has gone beyond a limit.

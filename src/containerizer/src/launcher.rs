@@ -78,14 +78,15 @@ impl Launcher {
     }
 
     /// Kills every process of a container; `pid` is its first one, if that is known. Comes back when nothing is alive.
-    pub fn destroy(&self, id: &ContainerId, pid: Option<i32>) -> Result<(), Error> {
+    /// `timeout` replaces the launcher's own.
+    pub fn destroy(&self, id: &ContainerId, pid: Option<i32>, timeout: Option<Duration>) -> Result<(), Error> {
         if let Launcher::Linux(launcher) = self
-            && launcher.destroy(id)?
+            && launcher.destroy(id, timeout)?
         {
             return Ok(());
         }
         // A container without a cgroup may be from a time when the agent had the other launcher.
-        pid.map_or(Ok(()), |pid| process::kill_all(pid, KILL_PATIENCE))
+        pid.map_or(Ok(()), |pid| process::kill_all(pid, timeout.unwrap_or(KILL_PATIENCE)))
     }
 
     /// After a restart of the agent: containers that left traces and are not `known`. They are to be destroyed.

@@ -9,9 +9,8 @@
 //! happens inside the helper processes (crate `launch`), the files of cgroups (crate `linux`).
 //!
 //! Containers can be in containers, by calls of the agent's operators and executors ([`Containerizer::launch_for_call`]).
-//! A container lives in one task (`life`): prepare, fork, fetch, release, wait, kill what is left, clean up. Those that
-//! [`docker`] runs are in the same table and have a life of their own kind. Nothing
-//! blocks the caller; blocking calls are made on blocking threads.
+//! The crate `container-core` decides on their life cycle. `driver` runs that core, and `steps` and [`docker`] carry out its
+//! steps. Only the modules that implement [`Containerizer`] know the driver; `scripts/tidy` checks this.
 //!
 //! Upstream: `src/slave/containerizer/{composing,docker,fetcher}.cpp`,
 //! `src/slave/containerizer/mesos/{containerizer,launcher}.cpp`.
@@ -23,10 +22,13 @@ pub mod checkpoint;
 mod config;
 mod config_error;
 mod confinement;
+mod container;
 mod containerizer;
 mod dependency;
 pub mod detect;
 pub mod docker;
+mod docker_session;
+mod driver;
 mod error;
 mod fetcher;
 mod file_tree;
@@ -37,6 +39,7 @@ pub mod hooks;
 mod host_paths;
 mod id;
 mod id_range;
+mod inspection;
 mod isolation;
 pub mod isolator;
 mod isolators;
@@ -44,40 +47,44 @@ mod keyed_lock;
 mod lanes;
 mod launch_info;
 pub mod launcher;
-mod life;
 mod logger;
 mod machine;
 mod module_parameters;
 mod modules;
 mod mount_points;
 mod nested;
+mod notice;
+mod origin;
 mod parallel;
 pub mod paths;
 mod periodic;
 mod private;
 pub mod process;
 pub mod program;
+mod progress;
 pub mod provisioner;
 mod queues;
 mod recovery;
 mod release;
 mod removal;
 mod retries;
+mod runtime_dir;
 mod sandbox;
 mod secrets;
 pub mod spawn;
 mod statistics;
+mod steps;
 mod store_dir;
-mod stuck;
 mod switchboard;
 mod systemd;
 mod timeline;
 pub mod umask;
-mod update_order;
 
 pub use config::{Config, LauncherKind, NetworkSettings, PortSettings, Privileges};
 pub use config_error::{ConfigError, ConfigErrorKind};
-pub use containerizer::{Containerizer, Counters, LaunchRequest, Notice, Pending};
+pub use container::LaunchRequest;
+pub use containerizer::Containerizer;
+pub use docker_session::{SessionError, SessionUser};
 pub use error::{Error, ErrorKind, with_retries};
 pub use id::ContainerId;
 pub use id_range::{IdRange, IdRangeError};
@@ -85,7 +92,9 @@ pub use logger::{ExternalLogger, JournaldFlags, Logger, ask_logger};
 pub use machine::Machine;
 pub use modules::{IsolatorModule, Modules};
 pub use nested::Launched;
+pub use notice::Notice;
 pub use private::close_disks;
+pub use progress::{Pending, Stuck};
 pub use launch::secrets::value as secret_value;
 pub use secrets::{FileResolver, SecretResolver, VaultResolver};
 pub use timeline::{Phase, Stage};

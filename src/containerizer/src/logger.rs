@@ -11,11 +11,12 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use proto::mesos::slave::{ContainerClass, ContainerConfig};
+use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerTermination};
 use stout::Bytes;
 use validation::secrets::Redact;
 
-use crate::containerizer::Container;
+use crate::ContainerId;
+use crate::blocking::Dependency;
 use crate::module_parameters::load;
 use crate::sandbox::{self, Output};
 pub use external::ExternalLogger;
@@ -45,8 +46,23 @@ pub enum Logger {
 /// How the first of a container's loggers has failed, if one has.
 pub type Failure = Arc<OnceLock<String>>;
 
-/// What the plug-in answered for a container, between [`Logger::consult`] and [`Logger::open`].
-pub type Answer = Mutex<Option<Box<Result<plugin::Plans, plugins::Error>>>>;
+/// What is known about the logging of one container.
+#[derive(Debug, Default)]
+pub(crate) struct Logging {
+    failure: Failure,
+    /// What the plug-in answered, between [`Logger::consult`] and [`Logger::open`].
+    answer: Mutex<Option<Box<Result<plugin::Plans, plugins::Error>>>>,
+}
+
+impl Logging {
+    /// Names a failed logger in the message.
+    pub(crate) fn explain(&self, mut termination: ContainerTermination) -> ContainerTermination {
+        if let Some(failure) = self.failure.get() {
+            termination.message = Some(termination.message.map_or_else(|| failure.clone(), |message| format!("{message}: {failure}")));
+        }
+        termination
+    }
+}
 
 fn large_enough(size: &Bytes) -> Result<(), String> {
     let text = || format!("Expected --max_stdout_size and --max_stderr_size of at least {LEAST} bytes");
@@ -114,45 +130,50 @@ impl Logger {
     }
 
     /// Asks the plug-in, if there is one. Sessions, such as health checks, never wait for it.
-    pub(crate) async fn consult(&self, container: &Container, config: &ContainerConfig) {
+    pub(crate) async fn consult(&self, id: &ContainerId, logging: &Logging, config: &ContainerConfig) {
         let Self::Plugin(program) = self else { return };
         if config.container_class() == ContainerClass::Debug {
             return;
         }
         tokio::select! {
-            answer = Box::pin(plugin::ask(program, container.name(), config)) => {
-                *container.logger_answer.lock().unwrap_or_else(PoisonError::into_inner) = Some(Box::new(answer));
+            answer = Box::pin(plugin::ask(program, id, config)) => {
+                *logging.answer.lock().unwrap_or_else(PoisonError::into_inner) = Some(Box::new(answer));
             }
-            () = container.doomed() => {}
+            () = crate::queues::cancelled() => {}
         }
     }
 
+    /// What [`Logger::open`] may wait for.
+    pub(crate) fn dependency(&self) -> Dependency {
+        if matches!(self, Self::Sandbox) { Dependency::Local } else { Dependency::Logger }
+    }
+
     /// What the container's standard output and error are to be. Blocks, on a thread of the runtime.
-    pub(crate) fn open(&self, agent: &crate::Config, config: &ContainerConfig, container: &Container) -> Result<Output, String> {
+    pub(crate) fn open(&self, agent: &crate::Config, config: &ContainerConfig, id: &ContainerId, logging: &Logging) -> Result<Output, String> {
         // Made here in any case: they are there from the beginning, and belong to the user.
         let files = sandbox::open(Path::new(&config.directory), config.user.as_deref())?;
-        let reader = Reader { agent, config, failure: &container.logger_failure };
+        let reader = Reader { agent, config, failure: &logging.failure };
         match self {
             Self::Sandbox => Ok(files),
             Self::Logrotate(flags) => flags.open(&reader),
             Self::External(logger) => logger.open(&reader),
             Self::Journald(_) if config.container_class() == ContainerClass::Debug => Ok(files),
-            Self::Journald(flags) => flags.open(&container.id, &reader),
-            Self::Plugin(_) => follow_answer(container, &reader, files),
+            Self::Journald(flags) => flags.open(&id.to_string(), &reader),
+            Self::Plugin(_) => follow_answer(id, logging, &reader, files),
         }
     }
 }
 
 /// Without a usable answer of the plug-in, the container writes to `files`.
-fn follow_answer(container: &Container, reader: &Reader<'_>, mut files: Output) -> Result<Output, String> {
-    let answer = container.logger_answer.lock().unwrap_or_else(PoisonError::into_inner).take();
+fn follow_answer(id: &ContainerId, logging: &Logging, reader: &Reader<'_>, mut files: Output) -> Result<Output, String> {
+    let answer = logging.answer.lock().unwrap_or_else(PoisonError::into_inner).take();
     match answer.map(|answer| *answer) {
         Some(Ok([mut stdout, mut stderr])) => Stream::both(|stream| match stream.pick(&mut stdout, &mut stderr).take() {
             Some(plan) => reader.relay(stream, plan),
             None => stream.pick(&files.stdout, &files.stderr).try_clone(),
         }),
         Some(Err(error)) => {
-            tracing::warn!(container = %container.id, "Container {} logs only to its sandbox: {error}", container.id);
+            tracing::warn!(container = %id, "Container {} logs only to its sandbox: {error}", id);
             let _ = writeln!(files.stderr, "Mesos: This container logs only to its sandbox: {error}");
             Ok(files)
         }

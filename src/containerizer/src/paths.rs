@@ -52,7 +52,9 @@ pub const STATUS: &str = "status";
 pub const TERMINATION: &str = "termination";
 /// The container belongs to no executor.
 pub const STANDALONE: &str = "standalone.marker";
-/// The container does not outlive the agent.
+/// Address and network namespace of the agent that launched a top-level container.
+pub const ORIGIN: &str = "agent";
+/// The container does not outlive the agent: it is a session, or has been killed.
 pub const DESTROY_ON_RECOVERY: &str = "force_destroy_on_recovery";
 /// The devices of a container with a root file system of its own.
 pub const DEVICES: &str = "devices";

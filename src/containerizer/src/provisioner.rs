@@ -97,6 +97,12 @@ pub(crate) fn changes(work_dir: &Path, id: &ContainerId) -> Vec<PathBuf> {
     found
 }
 
+/// Unmounts a container's root file systems in a work directory that the agent no longer uses. Blocks.
+pub(crate) fn detach_in(work_dir: &Path, id: &ContainerId) -> Result<(), String> {
+    let directory = paths::container(&work_dir.join("provisioner"), &id.to_string());
+    mounts::detach_below(&directory, false).map_err(|error| format!("Failed to unmount '{}': {}", directory.display(), stout::strerror(&error)))
+}
+
 impl Provisioner {
     /// Chooses a backend that works in `work_dir`. Blocks.
     pub fn new(work_dir: &Path, settings: &Settings) -> Result<Provisioner, String> {
@@ -166,17 +172,9 @@ impl Provisioner {
         })
     }
 
-    /// Removes the root file systems of all containers but `known`, in which those of containers around them are. Blocks.
-    pub fn recover(&self, known: &BTreeSet<ContainerId>) {
-        for id in paths::list(&self.root) {
-            let id = ContainerId::parse(&id);
-            if !known.contains(&id) {
-                tracing::info!("Cleaning up unknown container {id}");
-                if let Err(error) = self.destroy(&id) {
-                    tracing::error!("{error}");
-                }
-            }
-        }
+    /// The IDs of all containers with a root file system, and of their ancestors. Blocks.
+    pub fn containers(&self) -> Vec<String> {
+        paths::list(&self.root)
     }
 
     /// Removes all images but `kept` and those that containers use.

@@ -213,11 +213,6 @@ pub async fn cancelled() {
     }
 }
 
-/// Whether the caller's job is cancelled.
-pub fn is_cancelled() -> bool {
-    JOB.try_with(|job| *job.cancelled.borrow()).unwrap_or(false)
-}
-
 /// A key for a queue that is equal for paths on the same file systems.
 pub async fn file_systems(paths: &BTreeSet<PathBuf>) -> String {
     Job::current().queues.mount_points.key(paths).await

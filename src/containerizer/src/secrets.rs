@@ -20,8 +20,7 @@ use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{Image, Secret};
 use resources::Resources;
 
-use crate::ContainerId;
-use crate::containerizer::{Container, LaunchRequest, Shared};
+use crate::{Config, ContainerId, queues};
 pub use files::FileResolver;
 pub use vault::VaultResolver;
 
@@ -155,9 +154,9 @@ fn secrets_of(config: &mut ContainerConfig, docker: bool) -> Vec<(&mut Secret, U
 }
 
 /// The role that the master allocated the executor's resources to. What a caller of the agent API claims does not count.
-fn role(shared: &Shared, id: &ContainerId, config: &ContainerConfig) -> Option<String> {
+fn role(agent: &Config, id: &ContainerId, config: &ContainerConfig) -> Option<String> {
     let root = match id.parent {
-        Some(_) => &crate::recovery::launched_with(&shared.config.runtime_dir, id.root())?,
+        Some(_) => &crate::runtime_dir::launched_with(&agent.runtime_dir, id.root())?,
         None => config,
     };
     root.executor_info.as_ref()?;
@@ -171,25 +170,26 @@ fn role(shared: &Shared, id: &ContainerId, config: &ContainerConfig) -> Option<S
 
 /// A copy of `config` with values in place of its references; `None` if the agent has no resolver.
 pub(crate) async fn resolve(
-    shared: &Shared,
-    container: &Container,
+    agent: &Config,
+    id: &ContainerId,
     config: &ContainerConfig,
+    in_docker: bool,
 ) -> Result<Option<Box<ContainerConfig>>, String> {
-    let Some(resolver) = &shared.config.secret_resolver else {
+    let Some(resolver) = &agent.secret_resolver else {
         return Ok(None);
     };
     let mut resolved = Box::new(config.clone());
-    let mut references = secrets_of(&mut resolved, container.docker.is_some());
+    let mut references = secrets_of(&mut resolved, in_docker);
     references.retain(|(secret, _)| secret.reference.is_some());
     if !references.is_empty() {
         let requester = Requester {
-            id: container.name(),
+            id,
             config,
-            role: role(shared, container.name(), config),
+            role: role(agent, id, config),
         };
         tokio::select! {
             filled = resolver.fill(references, &requester) => filled?,
-            () = container.doomed() => return Err("Container is being destroyed while its secrets are resolved".to_owned()),
+            () = queues::cancelled() => return Err("Container is being destroyed while its secrets are resolved".to_owned()),
         }
     }
     Ok(Some(resolved))
@@ -197,11 +197,12 @@ pub(crate) async fn resolve(
 
 /// Adds the secret variables of a Docker container to the environment of its executor. Does nothing without a resolver.
 pub(crate) async fn resolve_for_docker(
-    shared: &Shared,
-    container: &Container,
-    request: &mut LaunchRequest,
+    agent: &Config,
+    id: &ContainerId,
+    config: &ContainerConfig,
+    environment: &mut BTreeMap<String, String>,
 ) -> Result<(), String> {
-    let Some(resolved) = resolve(shared, container, &request.config).await? else {
+    let Some(resolved) = resolve(agent, id, config, true).await? else {
         return Ok(());
     };
     let variables = launch::secrets::variables(&resolved.command_info);
@@ -214,10 +215,10 @@ pub(crate) async fn resolve_for_docker(
              --env-file, or is a proxy setting without credentials. Give it a name that ends in _SECRET"
         ));
     }
-    if request.config.task_info.is_none() {
-        request.environment.extend(variables);
+    if config.task_info.is_none() {
+        environment.extend(variables);
     } else if !variables.is_empty() {
-        request.environment.insert(
+        environment.insert(
             launch::secrets::TASK_SECRETS.to_owned(),
             launch::secrets::encode(variables),
         );

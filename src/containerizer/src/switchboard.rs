@@ -53,7 +53,7 @@ pub struct Switchboard {
     process: Weak<Watch>,
     /// `Some` once it has ended, with its wait status if that is known.
     ended: watch::Receiver<Option<Option<i32>>>,
-    /// Known if this agent started it.
+    /// Unknown if its checkpoint is damaged.
     socket: Option<PathBuf>,
 }
 
@@ -107,26 +107,30 @@ impl Switchboard {
         std::fs::create_dir_all(&directory).map_err(|error| {
             format!("Error creating 'IOSwitchboard' checkpoint directory: {}", stout::strerror(&error))
         })?;
-        let (switchboard, io) = Switchboard::start_unrecorded(settings, config, output)?;
-        let socket = switchboard.socket.as_deref().map(Path::to_string_lossy).unwrap_or_default().into_owned();
-        for (name, text) in [(paths::SOCKET, socket), (paths::PID, switchboard.pid.to_string())] {
-            checkpoint::write(&directory.join(name), text.as_bytes()).map_err(|error| {
-                switchboard.signal(Signal::SIGKILL);
-                format!("Failed to checkpoint container's io switchboard {name}: {}", stout::strerror(&error))
-            })?;
-        }
+        let record = |name: &str, text: &str| {
+            checkpoint::write(&directory.join(name), text.as_bytes())
+                .map_err(|error| format!("Failed to checkpoint container's io switchboard {name}: {}", stout::strerror(&error)))
+        };
+        // First the socket, by which a later agent finds a process whose ID was not written.
+        let socket = new_socket();
+        record(paths::SOCKET, &socket)?;
+        let (switchboard, io) = Switchboard::spawn(settings, config, output, socket)?;
+        record(paths::PID, &switchboard.pid.to_string()).inspect_err(|_| switchboard.signal(Signal::SIGKILL))?;
         Ok((switchboard, io))
     }
 
     /// As [`Switchboard::start`], but a later agent cannot take it over.
     pub fn start_unrecorded(settings: &Config, config: &ContainerConfig, output: &Output) -> Result<(Switchboard, ContainerIo), String> {
+        Switchboard::spawn(settings, config, output, new_socket())
+    }
+
+    fn spawn(settings: &Config, config: &ContainerConfig, output: &Output, socket: String) -> Result<(Switchboard, ContainerIo), String> {
         let tty = config.container_info.as_ref().is_some_and(|info| info.tty_info.is_some());
         let wires = if tty {
             terminal(config.user.as_deref())?
         } else {
             pipes().map_err(|error| format!("Failed to create pipes: {}", stout::strerror(&error)))?
         };
-        let socket = format!("/tmp/mesos-io-switchboard-{}", uuid::Uuid::new_v4());
         let number = |index: usize| wires.switchboard.get(index).or(wires.switchboard.first()).map_or(-1, |fd| fd.as_raw_fd());
         let program = settings.launcher_dir.join("mesos-io-switchboard");
         let arguments = [
@@ -163,12 +167,14 @@ impl Switchboard {
 
     /// Takes one over that an earlier agent started; `None` if there is none, or it has ended.
     pub fn recover(runtime: &Path) -> Option<Switchboard> {
-        let pid = checkpoint::read_number(&runtime.join(paths::SWITCHBOARD).join(paths::PID)).ok()??;
+        let pid = checkpoint::read_number(&runtime.join(paths::SWITCHBOARD).join(paths::PID)).ok().flatten();
+        let socket = socket(runtime);
+        let pid = pid.or_else(|| started_for(socket.as_ref()?))?;
         // Another session leader may have its ID by now, and would be signalled when the container ends.
         if Leader::of(pid) != Leader::Running || !bears_name(pid, "mesos-io-switchboard") {
             return None;
         }
-        Some(Switchboard::watched(Handle::open(pid).ok()?))
+        Some(Switchboard { socket, ..Switchboard::watched(Handle::open(pid).ok()?) })
     }
 
     fn watched(handle: Handle) -> Switchboard {
@@ -205,17 +211,18 @@ impl Switchboard {
         }
     }
 
+    /// Tells it that no client will connect.
+    pub fn stop_waiting(&self) {
+        self.signal(Signal::SIGTERM);
+    }
+
+    /// Removes the socket of one that has ended, perhaps while no agent ran. Blocks.
+    pub fn remove_socket(runtime: &Path) {
+        socket(runtime).iter().for_each(|socket| remove(socket));
+    }
+
     /// Lets it end after its container, and removes its socket.
-    pub async fn end(&self, runtime: &Path) {
-        self.end_at(socket(runtime)).await;
-    }
-
-    /// As [`Switchboard::end`], after [`Switchboard::start_unrecorded`].
-    pub async fn end_unrecorded(&self) {
-        self.end_at(self.socket.clone()).await;
-    }
-
-    async fn end_at(&self, socket: Option<PathBuf>) {
+    pub async fn end(&self) {
         for (patience, signal) in [(GRACE_PERIOD, Signal::SIGTERM), (PATIENCE, Signal::SIGKILL)] {
             if tokio::time::timeout(patience, self.ended()).await.is_ok() {
                 break;
@@ -224,23 +231,12 @@ impl Switchboard {
             self.signal(signal);
         }
         self.ended().await;
-        if let Some(socket) = socket {
-            let _ = std::fs::remove_file(socket);
-        }
+        self.socket.iter().for_each(|socket| remove(socket));
     }
 
     /// Connects to it, once it listens.
-    pub async fn connect(&self, runtime: &Path) -> Result<tokio::net::UnixStream, String> {
-        self.connect_to(socket(runtime)).await
-    }
-
-    /// As [`Switchboard::connect`], after [`Switchboard::start_unrecorded`].
-    pub async fn connect_unrecorded(&self) -> Result<tokio::net::UnixStream, String> {
-        self.connect_to(self.socket.clone()).await
-    }
-
-    async fn connect_to(&self, socket: Option<PathBuf>) -> Result<tokio::net::UnixStream, String> {
-        let socket = socket.ok_or("Failed to get the io switchboard address: Not found")?;
+    pub async fn connect(&self) -> Result<tokio::net::UnixStream, String> {
+        let socket = self.socket.as_ref().ok_or("Failed to get the io switchboard address: Not found")?;
         let deadline = tokio::time::Instant::now() + PATIENCE;
         while !socket.exists() {
             if self.ended.borrow().is_some() {
@@ -258,6 +254,26 @@ impl Switchboard {
         }
         Ok(stream)
     }
+}
+
+fn new_socket() -> String {
+    format!("/tmp/mesos-io-switchboard-{}", uuid::Uuid::new_v4())
+}
+
+/// A switchboard binds to the longer name, and then renames it.
+fn remove(socket: &Path) {
+    for suffix in ["", "_provisional"] {
+        let _ = std::fs::remove_file(format!("{}{suffix}", socket.display()));
+    }
+}
+
+/// The process that was told to listen on `socket`. Blocks.
+fn started_for(socket: &Path) -> Option<i32> {
+    let argument = format!("--socket_address={}", socket.display());
+    let read = |pid: &i32, file| std::fs::read_to_string(format!("/proc/{pid}/{file}")).unwrap_or_default();
+    // The name comes first, because reading the arguments of a task's process can block.
+    let mut switchboards = linux::process::pids().ok()?.into_iter().filter(|pid| read(pid, "comm").starts_with("mesos-io-switch"));
+    switchboards.find(|pid| read(pid, "cmdline").split('\0').any(|one| one == argument))
 }
 
 fn socket(runtime: &Path) -> Option<PathBuf> {

@@ -5,11 +5,10 @@
 use std::collections::{HashMap, VecDeque};
 use std::pin::pin;
 use std::sync::{Mutex, PoisonError};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use tokio::sync::watch;
 
-use crate::containerizer::State;
 use crate::queues::Job;
 
 /// How many launches are remembered. A task of a group needs two: its executor's and its own.
@@ -96,6 +95,16 @@ impl Timeline {
         }))
     }
 
+    /// The present phase, and how long it has lasted.
+    pub(crate) fn current(&self) -> (Phase, Duration) {
+        let record = self.0.borrow();
+        let lasted = record
+            .changes
+            .last()
+            .and_then(|(since, _)| since.elapsed().ok());
+        (record.phase(), lasted.unwrap_or_default())
+    }
+
     fn count(&self, phase: Phase, change: isize) {
         self.0.send_modify(|record| {
             let before = record.phase();
@@ -137,35 +146,10 @@ impl History {
             timelines.remove(&oldest);
         }
     }
-}
 
-impl crate::Containerizer {
-    /// `None` if there is no such container, or not yet.
-    pub fn launch_stage(&self, container: &str) -> Option<Stage> {
-        let found = self.shared.containers().get(container).cloned()?;
-        let state = found.facts().state;
-        let phase = self.launch_phases(container).pop().map(|(_, phase)| phase);
-        Some(match (state, phase) {
-            (State::Running, _) => Stage::Running,
-            (State::Destroying, _) => Stage::Ending,
-            (_, Some(Phase::Queue)) => Stage::Queued,
-            (_, Some(Phase::Pull)) => Stage::Image,
-            (_, Some(Phase::Fetch)) | (State::Fetching, None) => Stage::Fetching,
-            (State::Provisioning, _) => Stage::Preparing,
-            (State::Preparing | State::Isolating, _) => Stage::Isolators,
-            (State::Fetching, _) => Stage::Hooks,
-            (State::Pulling, _) => Stage::Docker,
-        })
-    }
-
-    /// When each phase of a container's launch began. Empty if the launch has not begun, or is forgotten.
-    pub fn launch_phases(&self, container: &str) -> Vec<(SystemTime, Phase)> {
-        let (timelines, _) = &*self
-            .shared
-            .timelines
-            .0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+    /// When each phase of a container's launch began.
+    pub(crate) fn phases(&self, container: &str) -> Vec<(SystemTime, Phase)> {
+        let (timelines, _) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner);
         timelines
             .get(container)
             .map(|timeline| timeline.0.borrow().changes.clone())

@@ -52,6 +52,7 @@ impl Place {
     fn containerizer(&self) -> (Containerizer, UnboundedReceiver<Notice>) {
         let config = Config {
             containerizers: "mesos".to_owned(),
+            agent_address: "127.0.0.1:5051".to_owned(),
             docker: None,
             launcher: LauncherKind::Posix,
             systemd: false,
@@ -104,7 +105,7 @@ impl Place {
         };
         LaunchRequest {
             container: id.to_owned(),
-            config: Box::new(ContainerConfig {
+            config: std::sync::Arc::new(ContainerConfig {
                 command_info,
                 directory: directory.to_string_lossy().into_owned(),
                 resources: resources::Resources::parse("cpus:1;mem:32", "*").unwrap(),

@@ -167,7 +167,7 @@ fn elsewhere(endpoint: &CsiPluginEndpoint, counts: Arc<Counts>) -> Running {
 /// Ends a container and waits until it is gone.
 pub async fn end(containerizer: &Containerizer, id: &ContainerId) -> Result<(), String> {
     const SIGKILL: i32 = 9;
-    if containerizer.kill(id, SIGKILL)? {
+    if containerizer.kill(id, SIGKILL).await? {
         containerizer.wait(id).await?;
     }
     Ok(())

@@ -2,7 +2,7 @@
 
 use authorizer::Action;
 use containerizer::Launched;
-use containerizer::docker::SessionError;
+use containerizer::SessionError;
 use libprocess::http::{Request, Response, StatusCode};
 use logging::Log;
 use proto::mesos::slave::ContainerConfig;

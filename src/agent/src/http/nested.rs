@@ -160,12 +160,12 @@ fn answer(termination: ContainerTermination, nested: bool) -> Answer {
 }
 
 /// Sends a signal to the container's first process.
-pub fn kill(context: &Context, request: &Request, container: &ContainerId, signal: Option<i32>) -> Response {
+pub async fn kill(context: &Context, request: &Request, container: &ContainerId, signal: Option<i32>) -> Response {
     const SIGKILL: i32 = 9;
     if !context.may_touch(request, container, Action::KillNestedContainer, Action::KillStandaloneContainer) {
         return Response::forbidden();
     }
-    match context.containerizer.kill(container, signal.unwrap_or(SIGKILL)) {
+    match context.containerizer.kill(container, signal.unwrap_or(SIGKILL)).await {
         Ok(true) => Response::ok(),
         Ok(false) => {
             let text = format!("Container '{container}' cannot be found (or is already killed)");

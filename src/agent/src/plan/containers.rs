@@ -76,6 +76,7 @@ pub(super) fn plan(
         always_pid_namespace: flags.linux.disallow_sharing_agent_pid_namespace,
         always_ipc_namespace: flags.linux.disallow_sharing_agent_ipc_namespace,
         shared_memory: flags.linux.default_container_shm_size,
+        agent_address: String::new(),
         creatable_volumes: flags.containerizer.creatable_volumes(),
         docker_volumes: PathBuf::from(&flags.docker.docker_volume_checkpoint_dir),
         chown_docker_volumes: flags.docker.docker_volume_chown,

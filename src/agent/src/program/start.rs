@@ -259,6 +259,7 @@ fn create_containerizer(
         .transpose();
     let csi = csi.map_err(StartError::PluginVolumes)?.map(Arc::new);
     containers.plugin_volumes = csi.clone().map(|server| server as Arc<dyn PluginVolumes>);
+    containers.agent_address = config.pid.address().to_owned();
     containerizer::close_disks(&containers, &config.info.resources);
     let (containerizer, notices) =
         Containerizer::new(containers).map_err(StartError::Containerizer)?;

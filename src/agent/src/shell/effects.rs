@@ -47,8 +47,9 @@ impl Shell {
             Effect::Launch(launch) => self.containerizer.launch(launch_request(*launch, self.executor_key.as_deref())),
             Effect::Destroy { container } => self.containerizer.destroy(container.as_str()),
             Effect::UpdateResources { ticket, container, resources, limits } => {
-                let update = self.containerizer.update_job(container.as_str(), resources, limits);
-                self.elsewhere(move || Event::ResourcesUpdated { ticket, result: update().map_err(String::from) });
+                let update = self.containerizer.update(container.as_str(), resources, limits);
+                let answered = self.answered.clone();
+                tokio::spawn(async move { answered.send(Event::ResourcesUpdated { ticket, result: update.await }).is_ok() });
             }
             Effect::QueryContainerStatus { ticket, container } => {
                 if let Some(limitation) = self.containerizer.exceeded(container.as_str()) {
@@ -226,7 +227,7 @@ fn launch_request(mut launch: Launch, key: Option<&[u8]>) -> LaunchRequest {
     }
     LaunchRequest {
         container: launch.container.as_str().to_owned(),
-        config: launch.config,
+        config: launch.config.into(),
         environment: launch.environment,
         forked_pid_path: launch.forked_pid_path.map(PathBuf::from),
     }

@@ -33,10 +33,7 @@ impl Container {
     /// A task's terminal status waits for the answer, so that its resources are free when the master offers them.
     /// An ending container therefore still applies updates, or answers them after its cleanup.
     pub(super) fn advance_updates(&mut self, out: &mut Output) {
-        let ended_before_recovery = matches!(
-            self.cause(),
-            Some(Cause::FoundExited | Cause::NeverForked | Cause::Orphaned)
-        );
+        let ended_before_recovery = self.cause().is_some_and(Cause::is_from_recovery);
         if ended_before_recovery || self.ending.is_overdue || self.state == State::Gone {
             let all = self
                 .updates

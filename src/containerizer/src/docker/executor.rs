@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use docker::{Container as Inspected, Invocation, Run};
 use guards::Guard;
@@ -14,26 +15,36 @@ use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{CommandInfo, ContainerInfo, Parameter, Volume, volume};
 use stout::Duration;
 
-use super::{Facts, Settings, cli, gpus, resources, unprivileged};
-use crate::containerizer::{Container, LaunchRequest, Shared};
+use super::{Facts, Settings, Target, cli, gpus, resources, unprivileged};
+use crate::blocking::{self, Dependency};
+use crate::container::LaunchRequest;
+use crate::logger::Logging;
 use crate::process::Handle;
 use crate::spawn::Command;
-use crate::{checkpoint, detect, process};
+use crate::{Config, checkpoint, detect, process, queues};
 
 const PROGRAM: &str = "mesos-docker-executor";
 /// What the name of the container with the executor of a task ends in.
-pub(super) const EXECUTOR: &str = ".executor";
+pub(crate) const EXECUTOR: &str = ".executor";
 /// For executors whose environment has none.
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /// Between two looks at a container that is about to start.
 const INSPECT_INTERVAL: Duration = Duration::from_millis(100);
 
+/// What is needed to start an executor.
+pub struct Start {
+    pub agent: Arc<Config>,
+    pub target: Target,
+    pub request: LaunchRequest,
+    pub logging: Arc<Logging>,
+}
+
 /// The sandbox as docker can be told: colons would end its path, so that one with them gets a link.
-fn mountable(shared: &Shared, id: &str, directory: &str) -> Result<PathBuf, String> {
+fn mountable(agent: &Config, id: &str, directory: &str) -> Result<PathBuf, String> {
     if !directory.contains(':') {
         return Ok(PathBuf::from(directory));
     }
-    let link = link(shared, id, directory).ok_or("Unable to determine SlaveID from sandbox directory")?;
+    let link = link(agent, id, directory).ok_or("Unable to determine SlaveID from sandbox directory")?;
     let made = link.parent().map_or(Ok(()), std::fs::create_dir_all);
     made.and_then(|()| std::os::unix::fs::symlink(directory, &link)).map_err(|error| {
         format!("Failed to symlink directory '{directory}' to '{}': {}", link.display(), stout::strerror(&error))
@@ -42,30 +53,25 @@ fn mountable(shared: &Shared, id: &str, directory: &str) -> Result<PathBuf, Stri
 }
 
 /// `<work_dir>/slaves/<agent>/docker/links/<container>`
-pub(super) fn link(shared: &Shared, id: &str, directory: &str) -> Option<PathBuf> {
-    let agents = shared.config.work_dir.join("slaves");
+pub(super) fn link(agent: &Config, id: &str, directory: &str) -> Option<PathBuf> {
+    let agents = agent.work_dir.join("slaves");
     let agent = Path::new(directory).strip_prefix(&agents).ok()?.components().next()?;
     Some(agents.join(agent).join("docker/links").join(id))
 }
 
 /// Starts `mesos-docker-executor`. Blocks.
-pub fn start_program(
-    shared: &Shared,
-    settings: &Settings,
-    container: &Container,
-    request: &LaunchRequest,
-) -> Result<Handle, String> {
+pub fn start_program(start: &Start) -> Result<Handle, String> {
+    let Start { agent, target: Target { id, facts, settings }, request, logging } = start;
     let config = &request.config;
-    let directory = mountable(shared, &container.id, &config.directory)?;
-    let facts = container.docker.as_ref().ok_or("No docker info found in container info")?;
+    let directory = mountable(agent, &id.value, &config.directory)?;
     let mut arguments = vec![PROGRAM.to_owned()];
-    arguments.extend(program_arguments(shared, settings, config, facts, &directory)?);
-    crate::guard_notes::write(&shared.config, config);
-    let output = shared.config.logger.open(&shared.config, config, container)?;
+    arguments.extend(program_arguments(agent, settings, config, facts, &directory)?);
+    crate::guard_notes::write(agent, config);
+    let output = agent.logger.open(agent, config, id, logging)?;
     let failed = |error: std::io::Error| format!("Failed to fork executor: {}", stout::strerror(&error));
     let null = std::fs::File::open("/dev/null").map_err(failed)?;
-    let pid = crate::systemd::spawn_detached(&shared.config, &Command {
-        path: &shared.config.launcher_dir.join(PROGRAM),
+    let pid = crate::systemd::spawn_detached(agent, &Command {
+        path: &agent.launcher_dir.join(PROGRAM),
         arguments: &arguments,
         environment: &environment(request),
         standard: [null.as_raw_fd(), output.stdout.as_raw_fd(), output.stderr.as_raw_fd()],
@@ -75,18 +81,18 @@ pub fn start_program(
     .map_err(failed)?;
     let handle = Handle::open(pid).map_err(failed);
     // Nobody else knows of it.
-    handle.and_then(|handle| watched(container, request, pid).map(|()| handle)).inspect_err(|_| process::end_child(pid))
+    handle.and_then(|handle| watched(request, pid).map(|()| handle)).inspect_err(|_| process::end_child(pid))
 }
 
-fn program_arguments(shared: &Shared, settings: &Settings, config: &ContainerConfig, facts: &Facts, directory: &Path) -> Result<Vec<String>, String> {
+fn program_arguments(agent: &Config, settings: &Settings, config: &ContainerConfig, facts: &Facts, directory: &Path) -> Result<Vec<String>, String> {
     let mut arguments = vec![
         format!("--container={}", facts.name),
         format!("--docker={}", settings.docker.path),
         format!("--docker_socket={}", settings.docker.socket),
         format!("--sandbox_directory={}", directory.display()),
         format!("--mapped_directory={}", settings.sandbox_directory),
-        format!("--launcher_dir={}", shared.config.launcher_dir.display()),
-        format!("--cgroups_enable_cfs={}", shared.config.cgroups.enable_cfs),
+        format!("--launcher_dir={}", agent.launcher_dir.display()),
+        format!("--cgroups_enable_cfs={}", agent.cgroups.enable_cfs),
         format!("--stop_timeout={}", settings.stop_timeout),
     ];
     arguments.extend(facts.task_environment.get().map(|json| format!("--task_environment={json}")));
@@ -113,36 +119,37 @@ fn environment(request: &LaunchRequest) -> BTreeMap<String, String> {
 }
 
 /// Writes down whom to look for after a restart.
-fn watched(container: &Container, request: &LaunchRequest, pid: i32) -> Result<(), String> {
-    container.facts().pid = Some(pid);
+fn watched(request: &LaunchRequest, pid: i32) -> Result<(), String> {
     let Some(path) = &request.forked_pid_path else { return Ok(()) };
     checkpoint::write(path, pid.to_string().as_bytes())
         .map_err(|error| format!("Failed to checkpoint executor's pid: {}", stout::strerror(&error)))
 }
 
-/// Starts a container for an executor, of the framework or `mesos-docker-executor`, and gives the first process in it.
-pub async fn start_container(
-    shared: &Shared,
-    settings: &Settings,
-    container: &Container,
-    request: &LaunchRequest,
-) -> Result<Handle, String> {
+/// Starts `docker run`. Blocks.
+fn start_client(start: &Start) -> Result<cli::Running, String> {
+    let Start { agent, target: Target { id, facts, settings }, request, logging } = start;
     let config = &request.config;
-    let Some(facts) = &container.docker else { return Err("No docker info found in container info".to_owned()) };
-    let name = executor_name(settings, facts);
-    let Invocation { words, input, environment, warnings } = command_line(shared, settings, &container.id, facts, request)?;
+    let Invocation { words, input, environment, warnings } = command_line(agent, settings, &id.value, facts, request)?;
     for text in warnings {
-        tracing::warn!("Container {}: {text}", container.id);
+        tracing::warn!("Container {}: {text}", id);
     }
-    crate::guard_notes::write(&shared.config, config);
-    let output = shared.config.logger.open(&shared.config, config, container)?;
+    crate::guard_notes::write(agent, config);
+    let output = agent.logger.open(agent, config, id, logging)?;
     let mut command = cli::command(&words);
     let input = launch::program::reopenable_input(&input).map_err(|error| format!("Failed to create subprocess: {}", stout::strerror(&error)))?;
     command.envs(environment).stdin(input).stdout(output.stdout).stderr(output.stderr);
     // The client passes signals on to the container.
-    crate::systemd::detach_before_exec(&shared.config, &mut command);
-    let mut run = cli::Running::start(&mut command, &words)?;
-    crate::systemd::detach(&shared.config, run.pid());
+    crate::systemd::detach_before_exec(agent, &mut command);
+    let run = cli::Running::start(&mut command, &words)?;
+    crate::systemd::detach(agent, run.pid());
+    Ok(run)
+}
+
+/// Starts a container for an executor, of the framework or `mesos-docker-executor`, and gives the first process in it.
+pub async fn start_container(start: &Arc<Start>) -> Result<Handle, String> {
+    let Target { facts, settings, .. } = &start.target;
+    let (name, for_client) = (executor_name(settings, facts), Arc::clone(start));
+    let mut run = blocking::run(start.agent.logger.dependency(), move || start_client(&for_client)).await??;
     let found = {
         let failed = async {
             let status = run.wait().await;
@@ -152,7 +159,7 @@ pub async fn start_container(
         tokio::select! {
             status = failed => return Err(format!("Container {}", wait_status::describe(status))),
             found = started(settings, &name) => found?,
-            () = container.doomed() => {
+            () = queues::cancelled() => {
                 return Err("Container is being destroyed during launching excutor container".to_owned());
             }
         }
@@ -162,24 +169,29 @@ pub async fn start_container(
     let pid = found.pid.ok_or("Unable to get executor pid after launch")?;
     facts.has_pid(pid);
     let handle = Handle::open(pid).map_err(|_| "Unable to get executor pid after launch".to_owned())?;
-    resources::update(&shared.config, facts, pid, &config.resources, &config.limits)?;
-    watched(container, request, pid)?;
+    let start = Arc::clone(start);
+    let record = move || {
+        let config = &start.request.config;
+        resources::update(&start.agent, &start.target.facts, pid, &config.resources, &config.limits)?;
+        watched(&start.request, pid)
+    };
+    blocking::run(Dependency::Local, record).await??;
     Ok(handle)
 }
 
 fn command_line(
-    shared: &Shared,
+    agent: &Config,
     settings: &Settings,
     id: &str,
     facts: &Facts,
     request: &LaunchRequest,
 ) -> Result<Invocation, String> {
     let config: &ContainerConfig = &request.config;
-    let directory = mountable(shared, id, &config.directory)?;
+    let directory = mountable(agent, id, &config.directory)?;
     let program = settings.mesos_image.as_ref().filter(|_| facts.command_task);
-    let arguments = program_arguments(shared, settings, config, facts, &directory)?;
+    let arguments = program_arguments(agent, settings, config, facts, &directory)?;
     let program = program.map(|image| {
-        let path = shared.config.launcher_dir.join(PROGRAM).display().to_string();
+        let path = agent.launcher_dir.join(PROGRAM).display().to_string();
         let command = CommandInfo { shell: Some(false), value: Some(path), arguments, ..CommandInfo::default() };
         (around_program(image, &settings.docker.socket, &directory), command)
     });
@@ -199,7 +211,7 @@ fn command_line(
         mapped: &settings.sandbox_directory,
         resources: &config.resources,
         limits: &config.limits,
-        hard_cpus: shared.config.cgroups.enable_cfs,
+        hard_cpus: agent.cgroups.enable_cfs,
         environment: &environment,
         dns: settings.default_dns.as_ref().filter(|_| program.is_none()),
         user: unprivileged::user(settings, config)?.as_deref().filter(|_| program.is_none()),

@@ -4,25 +4,26 @@
 //! that it releases while it runs are denied in its cgroup.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 
 use linux::cgroups::Devices;
 use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{Parameter, Parameters, Resource};
 use stout::Duration;
 
-use super::{Settings, cli, image};
-use crate::containerizer::{Container, Shared};
+use super::{Facts, Settings, Target, cli, image};
+use crate::ContainerId;
 use crate::error::Error;
 use crate::gpu::allocator::Minors;
 use crate::gpu::image::{COMPATIBILITY_LINK, ImageConfig};
 use crate::gpu::volume::MOUNT_POINT;
-use crate::gpu::{self, nodes};
+use crate::gpu::{self, Gpus, nodes};
 
 /// The flag of `mesos-docker-executor` that carries the parameters.
 const FLAG: &str = "--container_parameters=";
 /// The label of containers whose GPUs the agent passed. A framework can also name devices in its own parameters.
 const LABEL: (&str, &str) = ("org.apache.mesos.gpus", "allocated");
+/// How long recovery waits for the Docker daemon.
+const INSPECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn parameter(key: &str, value: String) -> Parameter {
     Parameter {
@@ -37,18 +38,17 @@ fn label() -> Parameter {
 
 /// What [`allocate`] needs to know about an image. Looks into the image only for a container that gets the driver's files.
 pub async fn image_config(
-    shared: &Shared,
-    settings: &Settings,
-    name: &str,
+    target: &Target,
     config: &ContainerConfig,
     image: &super::user::Image,
 ) -> ImageConfig {
     let mut found = image.config.clone();
-    let has_gpus =
-        shared.config.gpus.is_some() && gpu::count(&config.resources).is_ok_and(|count| count > 0);
+    let has_gpus = gpu::count(&config.resources).is_ok_and(|count| count > 0);
     if has_gpus && found.needs_driver() && !brings_driver(config) {
         // Many images have no such link.
-        let archive = image.read_file(settings, name, COMPATIBILITY_LINK).await;
+        let archive = image
+            .read_file(&target.settings, &target.facts.name, COMPATIBILITY_LINK)
+            .await;
         found.compatibility_library = archive.ok().as_deref().and_then(link_target);
     }
     found
@@ -63,14 +63,11 @@ fn link_target(archive: &str) -> Option<String> {
 
 /// Allocates a container's GPUs, and notes the parameters of `docker run` that pass them. Blocks.
 pub fn allocate(
-    shared: &Shared,
-    container: &Container,
+    gpus: &Gpus,
+    Target { id, facts, .. }: &Target,
     config: &ContainerConfig,
     image: &ImageConfig,
 ) -> Result<(), String> {
-    let (Some(gpus), Some(facts)) = (&shared.config.gpus, &container.docker) else {
-        return Ok(());
-    };
     let count = gpu::count(&config.resources)?;
     if count == 0 {
         return Ok(());
@@ -78,12 +75,12 @@ pub fn allocate(
     let minors = {
         let mut allocator = gpus.allocator();
         let minors = allocator
-            .plan(container.name(), count)
+            .plan(id, count)
             .map_err(|shortage| shortage.to_string())?;
-        allocator.assign(container.name(), minors.clone(), count);
+        allocator.assign(id, minors.clone(), count);
         minors
     };
-    tracing::info!(container = %container.id, "Container {} holds the GPUs with the minor numbers {minors:?}", container.id);
+    tracing::info!(container = %id, "Container {} holds the GPUs with the minor numbers {minors:?}", id);
     let devices = nodes::control()
         .map(str::to_owned)
         .chain(minors.into_iter().map(nodes::path));
@@ -154,24 +151,23 @@ pub fn executor_argument(parameters: &[Parameter]) -> String {
 
 /// Releases the GPUs that are no longer in a container's resources. The master offers those of a task as soon as the task
 /// has ended, which is before its executor exits. Blocks.
-pub fn shrink(shared: &Shared, container: &Container, resources: &[Resource]) -> Result<(), Error> {
-    let (Some(gpus), Some(facts)) = (&shared.config.gpus, &container.docker) else {
-        return Ok(());
-    };
+pub fn shrink(
+    gpus: &Gpus,
+    Target { id, facts, .. }: &Target,
+    executor: Option<i32>,
+    resources: &[Resource],
+) -> Result<(), Error> {
     let count = gpu::count(resources)?;
     let mut allocator = gpus.allocator();
-    let Some(held) = allocator
-        .held(container.name())
-        .filter(|held| count < held.len())
-    else {
+    let Some(held) = allocator.held(id).filter(|held| count < held.len()) else {
         return Ok(());
     };
     let kept = allocator
-        .plan(container.name(), count)
+        .plan(id, count)
         .map_err(|shortage| shortage.to_string())?;
     // The container of a task ends with the task. That of a custom executor keeps running.
     let revocable = !facts.command_task && facts.added_parameters.get().is_some();
-    let executor = container.facts().pid.filter(|_| revocable);
+    let executor = executor.filter(|_| revocable);
     if let Some(cgroup) =
         executor.map_or(Ok(None), |pid| super::resources::cgroup(pid, "devices"))?
     {
@@ -180,15 +176,8 @@ pub fn shrink(shared: &Shared, container: &Container, resources: &[Resource]) ->
             denied.map_err(|error| Error::caused("Failed to revoke a GPU", &error))?;
         }
     }
-    allocator.assign(container.name(), kept, count);
+    allocator.assign(id, kept, count);
     Ok(())
-}
-
-/// Releases all GPUs of a container that has ended.
-pub fn release(shared: &Shared, container: &Container) {
-    if let Some(gpus) = &shared.config.gpus {
-        gpus.allocator().release(container.name());
-    }
 }
 
 /// The GPUs in the arguments of a task's executor, whose container Docker may not have created yet.
@@ -207,44 +196,53 @@ fn promised(pid: i32) -> Minors {
         .collect()
 }
 
-/// Finds the GPUs of containers from before a restart.
+/// The GPUs whose devices a process in a container sees.
+fn visible_to(pid: i32) -> Minors {
+    let exists = |minor: &u32| {
+        std::fs::symlink_metadata(format!("/proc/{pid}/root{}", nodes::path(*minor))).is_ok()
+    };
+    nodes::MINORS.filter(exists).collect()
+}
+
+/// Finds the GPUs of containers from before a restart. Each comes with the process of its executor, if that runs.
+/// If the daemon does not answer, these processes have to tell.
 pub async fn recover(
-    shared: &Shared,
+    gpus: &Gpus,
     settings: &Settings,
-    containers: &[Arc<Container>],
-    timeout: Duration,
-) -> Result<(), String> {
-    let Some(gpus) = shared
-        .config
-        .gpus
-        .as_ref()
-        .filter(|_| !containers.is_empty())
-    else {
-        return Ok(());
-    };
-    let containers = || {
-        containers
-            .iter()
-            .filter_map(|container| Some((container, container.docker.as_ref()?)))
-    };
-    let names = containers().map(|(_, facts)| facts.name.as_str());
-    let inspected =
-        cli::within(settings, timeout, &settings.docker.devices(names, LABEL.0)).await?;
-    if !inspected.not_found {
-        inspected.result?;
+    containers: &[(&ContainerId, &Facts, Option<i32>)],
+) {
+    let names = containers.iter().map(|(_, facts, _)| facts.name.as_str());
+    let inspected = cli::within(
+        settings,
+        INSPECT_TIMEOUT,
+        &settings.docker.devices(names, LABEL.0),
+    )
+    .await;
+    let inspected = inspected.and_then(|output| {
+        if output.not_found {
+            Ok(output.text)
+        } else {
+            output.result.map(|()| output.text)
+        }
+    });
+    if let Err(error) = &inspected {
+        tracing::warn!("Recovering the GPUs of Docker containers from their executors: {error}");
     }
-    let found: HashMap<&str, (&str, Vec<&str>)> = docker::parse_devices(&inspected.text)
-        .map(|(name, label, paths)| (name, (label, paths)))
-        .collect();
-    for (container, facts) in containers() {
+    let found: HashMap<&str, (&str, Vec<&str>)> =
+        docker::parse_devices(inspected.as_deref().unwrap_or_default())
+            .map(|(name, label, paths)| (name, (label, paths)))
+            .collect();
+    for (id, facts, executor) in containers {
         let (value, paths) = found.get(facts.name.as_str()).cloned().unwrap_or_default();
         if value == LABEL.1 {
             facts.added_parameters.get_or_init(|| vec![label()]);
         }
         let mut minors: Minors = paths.into_iter().filter_map(nodes::minor).collect();
-        let executor = container.facts().pid.filter(|_| facts.command_task);
-        minors.extend(executor.map(promised).unwrap_or_default());
-        gpus.allocator().recover(container.name(), minors, false);
+        match *executor {
+            Some(pid) if facts.command_task => minors.extend(promised(pid)),
+            Some(pid) if inspected.is_err() => minors.extend(visible_to(pid)),
+            _ => {}
+        }
+        gpus.allocator().recover(id, minors, false);
     }
-    Ok(())
 }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -61,14 +62,35 @@ fn fetched(sandbox: &Path, name: &str) -> Option<Config> {
     Some(config)
 }
 
+/// The prefix of the names of one agent's home directories.
+pub fn prefix(work_dir: &Path) -> String {
+    format!(
+        "mesos-docker-{:08x}-",
+        crc32c::crc32c(work_dir.as_os_str().as_encoded_bytes())
+    )
+}
+
+/// Removes the credentials of pulls that a restart interrupted. Blocks.
+pub fn remove_leftovers(work_dir: &Path) -> io::Result<()> {
+    let (prefix, directory) = (prefix(work_dir), std::env::temp_dir());
+    for entry in std::fs::read_dir(&directory)?.flatten() {
+        if entry.file_name().to_string_lossy().starts_with(&prefix)
+            && entry.metadata()?.uid() == nix::unistd::geteuid().as_raw()
+        {
+            Held::trusted(&directory)?.remove_all(entry.file_name())?;
+        }
+    }
+    Ok(())
+}
+
 impl Home {
     /// `agents` is the text of `--docker_config`.
-    pub fn new(sandbox: &Path, agents: Option<&str>) -> Result<Home, String> {
+    pub fn new(prefix: &str, sandbox: &Path, agents: Option<&str>) -> Result<Home, String> {
         let agents = agents.map(|text| parse(text.as_bytes())).transpose()?;
         let config = fetched(sandbox, CONFIG)
             .or_else(|| fetched(sandbox, ".dockercfg"))
             .or(agents);
-        Home::write(sandbox, config).map_err(|error| {
+        Home::write(prefix, sandbox, config).map_err(|error| {
             format!(
                 "Failed to write docker config file: {}",
                 stout::strerror(&error)
@@ -76,8 +98,8 @@ impl Home {
         })
     }
 
-    fn write(sandbox: &Path, config: Option<Config>) -> io::Result<Home> {
-        let path = nix::unistd::mkdtemp(&std::env::temp_dir().join("mesos-docker-XXXXXX"))?;
+    fn write(prefix: &str, sandbox: &Path, config: Option<Config>) -> io::Result<Home> {
+        let path = nix::unistd::mkdtemp(&std::env::temp_dir().join(format!("{prefix}XXXXXX")))?;
         let home = Home {
             path,
             sandbox: sandbox.to_owned(),
@@ -139,7 +161,7 @@ mod tests {
         let sandbox = scratch.path.join("sandbox");
         std::fs::create_dir_all(sandbox.join(".docker")).unwrap();
         let written = || {
-            let home = Home::new(&sandbox, Some(r#"{"agent":{}}"#)).unwrap();
+            let home = Home::new("mesos-docker-", &sandbox, Some(r#"{"agent":{}}"#)).unwrap();
             std::fs::read_to_string(home.path.join(CONFIG)).unwrap()
         };
         std::os::unix::fs::symlink(scratch.path.join(CONFIG), sandbox.join(CONFIG)).unwrap();

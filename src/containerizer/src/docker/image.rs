@@ -8,9 +8,10 @@ use std::time::Duration;
 use proto::mesos::container_info::DockerInfo;
 use proto::mesos::slave::ContainerConfig;
 
-use super::home::Home;
+use super::home::{self, Home};
 use super::user::Image;
 use super::{Settings, cli};
+use crate::blocking::{self, Dependency};
 use crate::queues::{self, Queue};
 
 /// The pauses before the retries of `docker inspect`.
@@ -23,7 +24,7 @@ pub fn docker_info(config: &ContainerConfig) -> Option<&DockerInfo> {
 }
 
 /// Comes back when the image is on this machine, with what docker says about it.
-pub async fn pull(settings: &Settings, config: &ContainerConfig) -> Result<Option<Image>, String> {
+pub async fn pull(settings: &Settings, work_dir: &Path, config: &ContainerConfig) -> Result<Option<Image>, String> {
     let _span = crate::timeline::during(crate::Phase::Pull);
     let Some(info) = docker_info(config) else { return Err("No docker info found in container info".to_owned()) };
     if !info.force_pull_image()
@@ -33,7 +34,8 @@ pub async fn pull(settings: &Settings, config: &ContainerConfig) -> Result<Optio
     }
     // Docker itself limits the downloads of different images.
     let _turn = queues::enter(Queue::Pull(&info.image)).await;
-    let home = Home::new(Path::new(&config.directory), settings.config.as_deref())?;
+    let (prefix, sandbox, credentials) = (home::prefix(work_dir), config.directory.clone(), settings.config.clone());
+    let home = blocking::run(Dependency::Local, move || Home::new(&prefix, Path::new(&sandbox), credentials.as_deref())).await??;
     let words = settings.docker.pull(&info.image);
     let mut command = cli::command(&words);
     home.give_to(&mut command);

@@ -3,7 +3,6 @@
 //! Upstream: `__update`, `usage`, `cgroupsStatistics` of `DockerContainerizerProcess`.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use docker::{Limits, Most};
 use linux::cgroups::{self, Cgroup, CgroupError};
@@ -13,7 +12,6 @@ use resources::{Resources, Scalar};
 use super::{Facts, Settings, cli, scope};
 use crate::error::Error;
 use crate::cgroups::Settings as Cgroups;
-use crate::containerizer::Container;
 use crate::isolators::cgroups::cpu;
 use crate::{Config, statistics};
 
@@ -85,13 +83,9 @@ fn measure(pid: i32, settings: &Cgroups) -> Option<ResourceStatistics> {
 }
 
 /// What a container uses; `None` if docker does not say where it is. Blocks.
-pub fn usage(container: &Container, settings: &Cgroups) -> Option<ResourceStatistics> {
-    let docker = container.docker.as_ref()?;
+pub fn usage(docker: &Facts, requests: Option<&[Resource]>, mut limits: BTreeMap<String, value::Scalar>, settings: &Cgroups) -> Option<ResourceStatistics> {
     let mut usage = measure(docker.pid()?, settings)?;
-    let (mut requests, mut limits) = {
-        let facts = container.facts();
-        (facts.resources.as_deref().map(Resources::from_proto), facts.limits.clone())
-    };
+    let mut requests = requests.map(Resources::from_proto);
     if docker.command_task {
         requests = requests.map(|requests| without_executor(&requests));
         for (name, own) in EXECUTOR {
@@ -114,8 +108,7 @@ fn without_executor(requests: &Resources) -> Resources {
 }
 
 /// Asks docker once for the processes of all containers that nobody asked for before. Blocks, but not for long.
-pub fn find_processes<'a>(settings: &Settings, containers: impl Iterator<Item = &'a Arc<Container>>) {
-    let all = containers.filter_map(|one| one.docker.as_ref());
+pub fn find_processes<'a>(settings: &Settings, all: impl Iterator<Item = &'a Facts>) {
     let unknown: Vec<_> = all.filter(|facts| facts.pid().is_none()).collect();
     if unknown.is_empty() {
         return;

@@ -9,6 +9,7 @@ use proto::json::{self, Value};
 use proto::mesos::container_info::DockerInfo;
 
 use super::{Settings, cli};
+use crate::blocking::{self, Dependency};
 use crate::gpu::image::{ImageConfig, LABEL};
 
 /// What an image says about its user and about GPUs.
@@ -99,9 +100,12 @@ pub async fn give_sandbox(
         Ok(uid) => uid,
         Err(_) => look_up(settings, name, image, user).await?,
     };
-    guards::Held::trusted(sandbox)
-        .and_then(|sandbox| sandbox.share_with(uid))
-        .map_err(|error| stout::strerror(&error))
+    let sandbox = sandbox.to_owned();
+    blocking::run(Dependency::Local, move || {
+        guards::Held::trusted(&sandbox)?.share_with(uid)
+    })
+    .await?
+    .map_err(|error| stout::strerror(&error))
 }
 
 /// Images do not change.
@@ -131,7 +135,7 @@ async fn look_up(
 }
 
 /// From `/etc/passwd` in an archive: the first line follows a head without line ends.
-pub(super) fn uid_of(archive: &str, user: &str) -> Option<u32> {
+pub fn uid_of(archive: &str, user: &str) -> Option<u32> {
     archive.lines().find_map(|line| {
         let line = line.rsplit('\0').next().unwrap_or(line);
         let mut fields = line.split(':');

@@ -11,15 +11,13 @@ use proto::mesos::slave::{ContainerClass, ContainerConfig};
 use super::{
     DockerLaunch, Hook, HookError, MandatoryFailure, Undeliverable, or_fail_launch, reveal_secrets,
 };
-use crate::containerizer::{Container, LaunchRequest, Owner, Shared};
+use crate::docker::Target;
+use crate::{ContainerId, queues};
 
-async fn unless_destroyed(
-    container: &Container,
-    calls: impl Future<Output = Result<(), String>>,
-) -> Result<(), String> {
+async fn unless_destroyed(calls: impl Future<Output = Result<(), String>>) -> Result<(), String> {
     tokio::select! {
         result = calls => result,
-        () = container.doomed() => Err("Container is being destroyed while it waits for hooks".to_owned()),
+        () = queues::cancelled() => Err("Container is being destroyed while it waits for hooks".to_owned()),
     }
 }
 
@@ -57,35 +55,35 @@ fn pairs(variables: impl IntoIterator<Item = Variable>) -> impl Iterator<Item = 
 
 /// Adds the variables of hooks to an executor's launch.
 pub(crate) async fn before(
-    shared: &Shared,
-    container: &Container,
-    request: &mut LaunchRequest,
+    hooks: &[Box<dyn Hook>],
+    docker: Option<&Target>,
+    config: &ContainerConfig,
+    environment: &mut BTreeMap<String, String>,
 ) -> Result<(), String> {
-    let hooks = &*shared.config.modules.hooks;
-    if hooks.is_empty() || container.owner() != Owner::Agent {
+    if hooks.is_empty() {
         return Ok(());
     }
     let calls = async {
-        let decorated = decorate_environment(hooks, container, request).await;
+        let decorated = decorate_environment(hooks, docker, config, environment).await;
         decorated.map_err(|failure| failure.to_string())?;
-        decorate_docker(shared, container, request).await
+        decorate_docker(hooks, docker, config, environment).await
     };
     // Boxed, so that launches without hooks do not carry its state.
-    Box::pin(unless_destroyed(container, calls)).await
+    Box::pin(unless_destroyed(calls)).await
 }
 
 /// The executor's own variables override those of hooks, except for a custom executor in Docker.
 async fn decorate_environment(
     hooks: &[Box<dyn Hook>],
-    container: &Container,
-    request: &mut LaunchRequest,
+    docker: Option<&Target>,
+    config: &ContainerConfig,
+    environment: &mut BTreeMap<String, String>,
 ) -> Result<(), MandatoryFailure> {
     const WHAT: &str = "environment decorator";
-    let Some(mut executor) = request.config.executor_info.clone() else {
+    let Some(mut executor) = config.executor_info.clone() else {
         return Ok(());
     };
-    let docker = container.docker.as_ref();
-    let hooks_win = docker.is_some_and(|docker| !docker.command_task);
+    let hooks_win = docker.is_some_and(|docker| !docker.facts.command_task);
     let own = executor
         .command
         .as_ref()
@@ -119,7 +117,7 @@ async fn decorate_environment(
         .variables;
     // A task's variables must not become the agent's, which executors that run as root are given.
     decorated.retain(|one| !is_own(one));
-    request.environment.extend(pairs(decorated));
+    environment.extend(pairs(decorated));
     Ok(())
 }
 
@@ -134,16 +132,18 @@ pub fn reveal_for_docker(
 
 /// All hooks see the same launch, and the last one wins a conflict.
 async fn decorate_docker(
-    shared: &Shared,
-    container: &Container,
-    request: &mut LaunchRequest,
+    hooks: &[Box<dyn Hook>],
+    docker: Option<&Target>,
+    config: &ContainerConfig,
+    environment: &mut BTreeMap<String, String>,
 ) -> Result<(), String> {
-    let config = &request.config;
-    let (Some(facts), Some(settings), Some(executor)) = (
-        &container.docker,
-        &shared.config.docker,
-        &config.executor_info,
-    ) else {
+    let (
+        Some(Target {
+            facts, settings, ..
+        }),
+        Some(executor),
+    ) = (docker, &config.executor_info)
+    else {
         return Ok(());
     };
     let launch = DockerLaunch {
@@ -152,10 +152,10 @@ async fn decorate_docker(
         name: &facts.name,
         sandbox: &config.directory,
         mapped_sandbox: &settings.sandbox_directory,
-        environment: &request.environment,
+        environment,
     };
     let (mut for_executor, mut for_task) = (BTreeMap::new(), BTreeMap::new());
-    for hook in shared.config.modules.hooks.iter() {
+    for hook in hooks {
         let failed = |error| {
             format!(
                 "Pre-launch Docker hook failed for module '{}': {error}",
@@ -179,9 +179,9 @@ async fn decorate_docker(
             all.extend(pairs(added.unwrap_or_default().variables));
         }
     }
-    request.environment.extend(for_executor);
+    environment.extend(for_executor);
     if !facts.command_task {
-        request.environment.extend(for_task);
+        environment.extend(for_task);
     } else if !for_task.is_empty() {
         let json = proto::json::object(|object| {
             for_task
@@ -193,29 +193,24 @@ async fn decorate_docker(
     Ok(())
 }
 
-/// The calls of the post-fetch hooks, to be awaited after the fetch.
-pub(crate) fn post_fetch<'a>(
-    shared: &'a Shared,
-    container: &'a Container,
+/// Calls the post-fetch hooks.
+pub(crate) async fn post_fetch(
+    hooks: &[Box<dyn Hook>],
+    id: &ContainerId,
     config: &ContainerConfig,
-) -> impl Future<Output = Result<(), String>> + use<'a> {
-    let hooks = &shared.config.modules.hooks;
+) -> Result<(), String> {
     // Command health checks run in such containers: a slow hook would fail them, and so kill their tasks.
-    let check =
+    let is_check =
         config.container_class() == ContainerClass::Debug && config.command_info.uris.is_empty();
-    let sandbox = (!hooks.is_empty() && !check).then(|| config.directory.clone());
-    async move {
-        let Some(sandbox) = sandbox else {
-            return Ok(());
-        };
-        let calls = async {
-            for hook in hooks.iter() {
-                let answer = hook.post_fetch(container.name(), &sandbox).await;
-                or_fail_launch("post fetch", &**hook, answer)
-                    .map_err(|failure| failure.to_string())?;
-            }
-            Ok(())
-        };
-        unless_destroyed(container, calls).await
+    if hooks.is_empty() || is_check {
+        return Ok(());
     }
+    let calls = async {
+        for hook in hooks {
+            let answer = hook.post_fetch(id, &config.directory).await;
+            or_fail_launch("post fetch", &**hook, answer).map_err(|failure| failure.to_string())?;
+        }
+        Ok(())
+    };
+    unless_destroyed(calls).await
 }

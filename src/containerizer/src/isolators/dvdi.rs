@@ -14,7 +14,7 @@ use super::driver_volumes::Key;
 use super::host_volumes;
 use crate::error::Error;
 use crate::isolator::{Dependency, Isolator, Operation, Recovered};
-use crate::{Config, ContainerId, LauncherKind, confinement, recovery};
+use crate::{Config, ContainerId, LauncherKind, confinement, runtime_dir};
 
 const PREFIX: &str = "DVDI_VOLUME_";
 const SETTINGS: [&str; 6] = [
@@ -238,7 +238,7 @@ impl Isolator for Dvdi {
     fn recover(&self, containers: &[Recovered<'_>], orphans: &[ContainerId]) -> Result<(), Error> {
         // The C++ module kept records of its own. The variables of its containers say the same.
         let claim = |id: &ContainerId| {
-            let requests = recovery::launched_with(&self.runtime_dir, id)
+            let requests = runtime_dir::launched_with(&self.runtime_dir, id)
                 .and_then(|config| requests(&config).ok());
             let keys: Vec<Key> = requests
                 .into_iter()

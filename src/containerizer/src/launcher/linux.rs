@@ -92,19 +92,19 @@ impl LinuxLauncher {
         if let Err(error) = assigned {
             // Nobody else knows of the process. It waits for its release, and has no children.
             process::end_child(pid);
-            let _ = self.destroy(id);
+            let _ = self.destroy(id, None);
             return Err(format!("Failed to assign process to cgroup: {error}"));
         }
         Ok(pid)
     }
 
     /// Whether there was a cgroup.
-    pub(super) fn destroy(&self, id: &ContainerId) -> Result<bool, Error> {
+    pub(super) fn destroy(&self, id: &ContainerId, timeout: Option<std::time::Duration>) -> Result<bool, Error> {
         let mut found = false;
         for hierarchy in &self.hierarchies {
             let cgroup = hierarchy.cgroup(self.path(id));
             found |= cgroup.exists();
-            destroy(&cgroup, self.settings.destroy_timeout).map_err(|error| Error::new(error.to_string(), &error))?;
+            destroy(&cgroup, timeout.unwrap_or(self.settings.destroy_timeout)).map_err(|error| Error::new(error.to_string(), &error))?;
         }
         Ok(found)
     }

@@ -1,19 +1,11 @@
-//! What a container's runtime directory says after a restart, and which of its files are damaged.
+//! Which files of a container's runtime directory are damaged after a restart.
 
 use std::path::Path;
 
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerTermination};
 
 use crate::checkpoint::{self, read_sound, report_damage};
-use crate::{paths, process};
-
-/// The container's first process, unless its id has gone to somebody else.
-pub(super) fn pid(runtime_dir: &Path, id: &str) -> Option<i32> {
-    let path = paths::container(runtime_dir, id).join(paths::PID);
-    checkpoint::read_pid(&path)
-        .ok()?
-        .filter(|pid| !process::is_stranger(*pid, &path, id))
-}
+use crate::paths;
 
 /// Names what is damaged. `alive` is the first process as the agent's own checkpoints have it.
 pub(super) fn examine(runtime_dir: &Path, id: &str, alive: Option<i32>) {

@@ -10,6 +10,7 @@ mod user;
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
+use container_core::State;
 use proto::mesos::environment::variable;
 use proto::mesos::slave::{ContainerConfig, ContainerTermination};
 use proto::mesos::{CommandInfo, ContainerInfo, container_info};
@@ -18,8 +19,9 @@ use tokio::sync::{Notify, watch};
 
 pub(crate) use self::processes::end_leftovers;
 pub use self::user::SessionUser;
-use super::Settings;
-use crate::containerizer::{Container, Shared, State};
+use crate::container::Container;
+use crate::docker::Settings;
+use crate::driver::Driver;
 use crate::process::Handle;
 use crate::switchboard::Switchboard;
 use crate::{ContainerId, Containerizer, Launched};
@@ -76,10 +78,7 @@ impl Session {
 
     pub(crate) async fn connect(&self) -> Result<UnixStream, SessionError> {
         let switchboard = self.switchboard.get().ok_or(SessionError::NotRunning)?;
-        switchboard
-            .connect_unrecorded()
-            .await
-            .map_err(SessionError::Start)
+        switchboard.connect().await.map_err(SessionError::Start)
     }
 }
 
@@ -133,7 +132,7 @@ impl Sessions {
 
 /// A Docker container in which a session can start.
 struct Parent {
-    container: Arc<Container>,
+    id: String,
     /// Docker's name of it.
     name: String,
     settings: Settings,
@@ -147,23 +146,24 @@ impl Containerizer {
     }
 
     fn parent_of(&self, id: &ContainerId) -> Option<Arc<Container>> {
-        self.shared
-            .containers()
-            .get(&id.parent.as_ref()?.to_string())
-            .cloned()
+        self.driver.container(&id.parent.as_ref()?.to_string())
     }
 
     fn docker_parent(&self, id: &ContainerId) -> Result<Parent, SessionError> {
         let settings = self
-            .shared
-            .config
+            .config()
             .docker
             .clone()
             .filter(|settings| settings.sessions);
         let settings = settings.ok_or(SessionError::Disabled)?;
-        let container = self
-            .parent_of(id)
-            .filter(|parent| parent.facts().state == State::Running);
+        let container = self.parent_of(id).filter(|parent| {
+            self.driver.read(|table| {
+                table
+                    .core
+                    .get(&parent.id.to_string())
+                    .is_some_and(|one| one.state() == State::Running)
+            })
+        });
         let container = container.ok_or(SessionError::NotRunning)?;
         let name = container
             .docker
@@ -172,7 +172,7 @@ impl Containerizer {
             .name
             .clone();
         Ok(Parent {
-            container,
+            id: container.id.to_string(),
             name,
             settings,
         })
@@ -201,11 +201,12 @@ impl Containerizer {
         }
         libprocess::descriptors::check_room().map_err(SessionError::Start)?;
         let id = id.to_string();
-        let Some(session) = self.shared.sessions.add(&id) else {
+        let Some(session) = self.sessions.add(&id) else {
             return Ok(Launched::Already);
         };
         let launch = Launch {
-            shared: Arc::clone(&self.shared),
+            driver: Arc::clone(&self.driver),
+            sessions: Arc::clone(&self.sessions),
             id,
             parent,
             config,
@@ -243,7 +244,8 @@ fn unsupported(command: &CommandInfo, container: Option<&ContainerInfo>) -> Opti
 }
 
 struct Launch {
-    shared: Arc<Shared>,
+    driver: Arc<Driver>,
+    sessions: Arc<Sessions>,
     id: String,
     parent: Parent,
     config: ContainerConfig,
@@ -267,16 +269,13 @@ impl Launch {
                 None => None,
             };
             if let Some(switchboard) = session.switchboard.get() {
-                switchboard.end_unrecorded().await;
+                switchboard.end().await;
             }
             let termination = ContainerTermination {
                 status,
                 ..ContainerTermination::default()
             };
-            launch
-                .shared
-                .sessions
-                .finish(&launch.id, &session, termination);
+            launch.sessions.finish(&launch.id, &session, termination);
         });
         result
     }
@@ -284,11 +283,12 @@ impl Launch {
     /// Returns the wait status of Docker's client, once the session's processes are gone.
     async fn watch(&self, session: &Session, client: Handle) -> Option<i32> {
         let switchboard = session.switchboard.get()?;
+        let parent_ended = async { self.driver.wait(&self.parent.id)?.await.ok() };
         let interrupted = tokio::select! {
             biased;
             () = client.ended() => false,
             () = session.doomed.notified() => true,
-            _ = self.parent.container.ended() => true,
+            _ = parent_ended => true,
             _ = switchboard.failed() => true,
         };
         if interrupted {
@@ -297,7 +297,7 @@ impl Launch {
         }
         let status = client.reap();
         let was_killed = status.is_some_and(|status| libc::WIFSIGNALED(status));
-        processes::end(&self.shared, &self.id, was_killed).await;
+        processes::end(&self.sessions, &self.id, was_killed).await;
         tracing::info!("The session {} has ended", self.id);
         status
     }

@@ -1,11 +1,12 @@
 //! Ends what a session has started. Docker cannot do that, and leaves the command running when its client is killed, so
 //! the processes are found by a variable in their environment.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::Sessions;
 use crate::ContainerId;
-use crate::containerizer::Shared;
 use crate::process;
 
 /// Its value is the session's ID.
@@ -51,21 +52,21 @@ pub(super) async fn kill_client(pid: i32) {
 }
 
 /// Kills the processes of a session whose client has ended.
-pub(super) async fn end(shared: &Arc<Shared>, id: &str, client_was_killed: bool) {
+pub(super) async fn end(sessions: &Arc<Sessions>, id: &str, client_was_killed: bool) {
     let own = id.to_owned();
     kill_marked(move |other| other == own).await;
     if !client_was_killed {
         return;
     }
-    let (shared, id) = (Arc::clone(shared), id.to_owned());
-    let ended = shared.sessions.get(&id);
+    let (sessions, id) = (Arc::clone(sessions), id.to_owned());
+    let ended = sessions.get(&id);
     tokio::spawn(async move {
         for delay in LATE_STARTS {
             tokio::time::sleep(delay).await;
-            let (shared, id, ended) = (Arc::clone(&shared), id.clone(), ended.clone());
+            let (sessions, id, ended) = (Arc::clone(&sessions), id.clone(), ended.clone());
             // A caller may have used the ID again.
             let is_same = move |id: &str| {
-                shared.sessions.get(id).as_ref().map(Arc::as_ptr) == ended.as_ref().map(Arc::as_ptr)
+                sessions.get(id).as_ref().map(Arc::as_ptr) == ended.as_ref().map(Arc::as_ptr)
             };
             kill_marked(move |other| other == id && is_same(other)).await;
         }
@@ -73,11 +74,11 @@ pub(super) async fn end(shared: &Arc<Shared>, id: &str, client_was_killed: bool)
 }
 
 /// Kills the sessions that an earlier agent started in the recovered containers. Their clients have lost their connections.
-pub(crate) async fn end_leftovers(shared: Arc<Shared>) {
+pub(crate) async fn end_leftovers(sessions: Arc<Sessions>, recovered: BTreeSet<String>) {
     kill_marked(move |id| {
         let parent = ContainerId::parse(id).parent;
-        parent.is_some_and(|parent| shared.containers().contains_key(&parent.to_string()))
-            && shared.sessions.get(id).is_none()
+        parent.is_some_and(|parent| recovered.contains(&parent.to_string()))
+            && sessions.get(id).is_none()
     })
     .await;
 }

@@ -41,7 +41,7 @@ pub(super) fn start(launch: &Launch, session: &Session) -> Result<Handle, Sessio
         stdout: null()?,
         stderr: null()?,
     };
-    let started = Switchboard::start_unrecorded(&launch.shared.config, config, &output);
+    let started = Switchboard::start_unrecorded(&launch.driver.steps.config, config, &output);
     let (switchboard, io) = started.map_err(SessionError::Start)?;
     session.switchboard.get_or_init(|| switchboard);
     if let Some(terminal) = terminal {

@@ -1,0 +1,110 @@
+//! The data that steps have about one container. Its state is in `container-core`.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use container_core::{Owner, Runtime};
+use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
+
+use crate::gpu::image::ImageConfig;
+use crate::logger::Logging;
+use crate::process::Handle;
+use crate::release::{Refusal, Release};
+use crate::switchboard::Switchboard;
+use crate::{ContainerId, docker};
+
+/// What to launch.
+#[derive(Debug, Clone)]
+pub struct LaunchRequest {
+    /// The new container's ID.
+    pub container: String,
+    /// Command, resources, sandbox, user.
+    pub config: Arc<ContainerConfig>,
+    /// Variables for the command, which its own override.
+    pub environment: BTreeMap<String, String>,
+    /// Where else to write the process ID, before the container's command may run.
+    pub forked_pid_path: Option<PathBuf>,
+}
+
+/// What a launch has created, or recovery has found.
+#[derive(Debug, Clone)]
+pub(crate) struct Container {
+    pub id: ContainerId,
+    /// Unknown for some orphans.
+    pub sandbox: Option<PathBuf>,
+    /// Set if Docker runs it.
+    pub docker: Option<Arc<docker::Facts>>,
+    /// Its first process, if this agent started it or took it over.
+    pub process: Option<Arc<Handle>>,
+    /// The process ID that an earlier agent checkpointed. Another process may have it now.
+    pub checkpointed_pid: Option<i32>,
+    /// Set for an orphan from before a change of `--work_dir`.
+    pub former_work_dir: Option<PathBuf>,
+    pub switchboard: Option<Switchboard>,
+    pub logging: Arc<Logging>,
+}
+
+impl Container {
+    pub fn new(id: &str, sandbox: Option<PathBuf>, docker: Option<docker::Facts>) -> Container {
+        Container {
+            id: ContainerId::parse(id),
+            sandbox,
+            docker: docker.map(Arc::new),
+            process: None,
+            checkpointed_pid: None,
+            former_work_dir: None,
+            switchboard: None,
+            logging: Arc::default(),
+        }
+    }
+
+    pub fn runtime(&self) -> Runtime {
+        if self.docker.is_some() {
+            Runtime::Docker
+        } else {
+            Runtime::Mesos
+        }
+    }
+
+    pub fn pid(&self) -> Option<i32> {
+        self.process.as_ref().map(|process| process.pid())
+    }
+}
+
+/// What the steps of a launch pass to each other. The running step owns it.
+pub(crate) struct Launch {
+    pub container: Container,
+    pub owner: Owner,
+    pub request: LaunchRequest,
+    /// The configuration with the values of its secrets, if the agent has a resolver.
+    pub resolved: Option<Arc<ContainerConfig>>,
+    /// What the isolators prepared.
+    pub isolated: ContainerLaunchInfo,
+    /// What a Docker image says about GPUs.
+    pub image: ImageConfig,
+    /// Set between the fork and the release. Dropping it ends the first process.
+    pub release: Option<Release>,
+    /// Set by the release.
+    pub refusal: Refusal,
+}
+
+impl Launch {
+    pub fn new(container: Container, owner: Owner, request: LaunchRequest) -> Launch {
+        Launch {
+            container,
+            owner,
+            request,
+            resolved: None,
+            isolated: ContainerLaunchInfo::default(),
+            image: ImageConfig::default(),
+            release: None,
+            refusal: Refusal::default(),
+        }
+    }
+
+    /// The configuration for those who may read secrets.
+    pub fn with_secrets(&self) -> &Arc<ContainerConfig> {
+        self.resolved.as_ref().unwrap_or(&self.request.config)
+    }
+}

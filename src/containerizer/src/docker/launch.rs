@@ -1,0 +1,175 @@
+//! The launch steps of a Docker container.
+//!
+//! Upstream: the continuations of `launch` of `DockerContainerizerProcess`.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Instant;
+
+use proto::mesos::Resource;
+use proto::mesos::slave::ContainerConfig;
+
+use super::executor::Start;
+use super::{Target, gpus, image, stop, unprivileged, user};
+use crate::blocking::{self, Dependency};
+use crate::container::Launch;
+use crate::isolator::{Isolator, Operation};
+use crate::isolators::filesystem_linux::FilesystemLinux;
+use crate::{Config, hooks, queues, secrets};
+
+/// Checks the configuration, and consults hooks, the secret resolver and the logger.
+pub async fn provision(
+    agent: &Arc<Config>,
+    target: Target,
+    launch: &mut Launch,
+) -> Result<(), String> {
+    let request = &mut launch.request;
+    is_restricted(&target, &request.config).await?;
+    hooks::launch::before(
+        &agent.modules.hooks,
+        Some(&target),
+        &request.config,
+        &mut request.environment,
+    )
+    .await?;
+    let (settings, config) = (Arc::clone(agent), Arc::clone(&request.config));
+    blocking::run(Dependency::Local, move || check_cni(&settings, &config))
+        .await?
+        .map_err(|error| error.to_string())?;
+    secrets::resolve_for_docker(agent, &target.id, &request.config, &mut request.environment)
+        .await?;
+    agent
+        .logger
+        .consult(&target.id, &launch.container.logging, &request.config)
+        .await;
+    Ok(())
+}
+
+/// Whether `--docker_unprivileged` applies. Fails if the container asks for more than that allows.
+async fn is_restricted(target: &Target, config: &Arc<ContainerConfig>) -> Result<bool, String> {
+    let (settings, config) = (Arc::clone(&target.settings), Arc::clone(config));
+    Ok(settings.unprivileged
+        && blocking::run(Dependency::Local, move || {
+            unprivileged::user(&settings, &config)
+        })
+        .await??
+        .is_some())
+}
+
+/// Reads the small files of `--network_cni_config_dir`, but only for a task that names a network besides Docker's.
+fn check_cni(agent: &Config, config: &ContainerConfig) -> Result<(), docker::NeedsCni> {
+    let container = config
+        .container_info
+        .as_ref()
+        .filter(|_| config.task_info.is_some());
+    let networks = &agent.networks;
+    let (Some(container), Some(_), Some(directories)) =
+        (container, &networks.plugins_dir, &networks.config_dir)
+    else {
+        return Ok(());
+    };
+    docker::check_cni(container, |name| {
+        launch::cni::has_plain_network(name, directories)
+    })
+}
+
+/// Gets the image, and gives the sandbox to the image's user.
+pub async fn pull(agent: &Config, target: &Target, launch: &mut Launch) -> Result<(), String> {
+    let (settings, config, began) = (&target.settings, &launch.request.config, Instant::now());
+    let image = tokio::select! {
+        biased;
+        () = queues::cancelled() => return Err("Container destroyed while pulling image: Docker has not provided it yet".to_owned()),
+        pulled = image::pull(settings, &agent.work_dir, config) => {
+            // There may be no receiver.
+            let _ = settings.pulls.send(began.elapsed());
+            pulled?
+        }
+    };
+    if let (Some(image), Some(info)) = (&image, image::docker_info(config)) {
+        if agent.gpus.is_some() {
+            launch.image = gpus::image_config(target, config, image).await;
+        }
+        let sandbox = Path::new(&config.directory);
+        if !is_restricted(target, config).await?
+            && let Err(error) =
+                user::give_sandbox(settings, &target.facts.name, info, image, sandbox).await
+        {
+            tracing::warn!(
+                "The sandbox of container {} is not for the user of its image: {error}",
+                target.id
+            );
+        }
+    }
+    hooks::launch::post_fetch(&agent.modules.hooks, &target.id, config).await
+}
+
+/// Allocates GPUs and mounts persistent volumes.
+pub async fn prepare(
+    agent: &Arc<Config>,
+    target: Target,
+    launch: &mut Launch,
+) -> Result<(), String> {
+    let (agent, config, image) = (
+        Arc::clone(agent),
+        Arc::clone(&launch.request.config),
+        std::mem::take(&mut launch.image),
+    );
+    let volumes = FilesystemLinux::of(&agent.work_dir);
+    let dependency = volumes.dependency(&target.id, Operation::Prepare(&config));
+    let acquire = move || {
+        agent
+            .gpus
+            .iter()
+            .try_for_each(|gpus| gpus::allocate(gpus, &target, &config, &image))?;
+        crate::host_paths::Creatable::new(&agent).mark_writable(&config);
+        mount_volumes(&volumes, &config)
+    };
+    blocking::run_as("prepare", dependency, acquire).await?
+}
+
+/// Persistent volumes are mounted in the sandbox, which Docker mounts recursively in the container.
+fn mount_volumes(volumes: &FilesystemLinux, config: &ContainerConfig) -> Result<(), String> {
+    if config.task_info.is_none() {
+        let is_volume = |one: &Resource| {
+            one.disk
+                .as_ref()
+                .is_some_and(|disk| disk.persistence.is_some())
+        };
+        if config.resources.iter().any(is_volume) {
+            tracing::error!(
+                "Persistent volumes are not supported with custom executors in docker containers"
+            );
+        }
+        return Ok(());
+    }
+    Ok(volumes.change(Path::new(&config.directory), &[], &config.resources)?)
+}
+
+/// Starts the executor, as a program or in a container. After an error, it does not run.
+pub async fn start(agent: &Arc<Config>, target: Target, launch: &mut Launch) -> Result<(), String> {
+    let start = Arc::new(Start {
+        agent: Arc::clone(agent),
+        target,
+        request: launch.request.clone(),
+        logging: Arc::clone(&launch.container.logging),
+    });
+    let process = if start.target.facts.command_task && start.target.settings.mesos_image.is_none()
+    {
+        blocking::run(agent.logger.dependency(), move || {
+            super::executor::start_program(&start)
+        })
+        .await??
+    } else {
+        let started = super::executor::start_container(&start).await;
+        if started.is_err() {
+            // Docker may have the container, or be about to.
+            let Target {
+                settings, facts, ..
+            } = &start.target;
+            stop::stop(settings, &super::executor::executor_name(settings, facts)).await;
+        }
+        started?
+    };
+    launch.container.process = Some(Arc::new(process));
+    Ok(())
+}

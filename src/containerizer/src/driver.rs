@@ -1,0 +1,280 @@
+//! Runs `container-core`: passes requests and completions to it, and carries out its effects. It decides nothing.
+//!
+//! One lock protects the core and the data of its containers. Nothing blocks under it: every step is a task of its own.
+
+mod effects;
+mod tasks;
+
+use std::collections::{BTreeMap, HashMap};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+
+use container_core::recovery::Decision;
+use container_core::{Containers, Event, Owner, Refusal, Reply, Step, Termination, Ticket, Time};
+use proto::mesos::slave::ContainerClass;
+use proto::mesos::{Resource, value};
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::AbortHandle;
+
+use crate::container::{Container, Launch, LaunchRequest};
+use crate::notice::Notice;
+use crate::queues::{Job, Queues};
+use crate::steps::Steps;
+use crate::timeline::History;
+use crate::{ContainerId, docker, paths, release};
+
+/// What a container may use.
+#[derive(Debug)]
+pub(crate) struct Allocation {
+    pub resources: Vec<Resource>,
+    pub limits: BTreeMap<String, value::Scalar>,
+}
+
+/// What the driver keeps for a container of the core.
+pub(crate) struct Entry {
+    pub container: Arc<Container>,
+    /// Unknown for a recovered executor until it reregisters.
+    pub allocation: Option<Arc<Allocation>>,
+    /// For the next update.
+    wanted: Option<Arc<Allocation>>,
+    /// The jobs of the steps that have not returned.
+    pub jobs: BTreeMap<Step, Job>,
+    /// Until the launch is answered.
+    launching: Option<Launching>,
+    refusal: release::Refusal,
+    has_survivors: bool,
+    waiters: Vec<oneshot::Sender<Termination>>,
+    /// Watches the running container, or times its grace period.
+    background: Option<AbortHandle>,
+}
+
+struct Launching {
+    /// Shared by all steps of the launch.
+    job: Job,
+    /// `None` while a step owns it.
+    data: Option<Box<Launch>>,
+    answer: oneshot::Sender<Result<(), String>>,
+}
+
+impl Entry {
+    pub fn new(container: Container, allocation: Option<Allocation>) -> Entry {
+        Entry {
+            container: Arc::new(container),
+            allocation: allocation.map(Arc::new),
+            wanted: None,
+            jobs: BTreeMap::new(),
+            launching: None,
+            refusal: release::Refusal::default(),
+            has_survivors: false,
+            waiters: Vec::new(),
+            background: None,
+        }
+    }
+}
+
+/// All that the lock protects.
+#[derive(Default)]
+pub(crate) struct Table {
+    pub core: Containers,
+    /// By ID. An entry outlives all steps of its container.
+    entries: HashMap<String, Entry>,
+    replies: HashMap<Ticket, oneshot::Sender<Reply>>,
+    tickets: u64,
+}
+
+impl Table {
+    pub fn entry(&self, id: &str) -> Option<&Entry> {
+        self.entries.get(id)
+    }
+
+    /// Where a container's sandbox is, or was. `None` if its root container is unknown.
+    pub fn sandbox_of(&self, id: &ContainerId) -> Option<PathBuf> {
+        let root = self.entry(&id.root().value)?.container.sandbox.as_ref()?;
+        Some(paths::nested_sandbox(root, &id.to_string()))
+    }
+
+    fn ask(
+        &mut self,
+        now: Time,
+        request: impl FnOnce(Ticket) -> Event,
+    ) -> oneshot::Receiver<Reply> {
+        self.tickets += 1;
+        let (ticket, (sender, reply)) = (Ticket(self.tickets), oneshot::channel());
+        self.replies.insert(ticket, sender);
+        self.core.handle(now, request(ticket));
+        reply
+    }
+}
+
+pub(crate) struct Driver {
+    pub steps: Steps,
+    pub timelines: History,
+    queues: Arc<Queues>,
+    notices: mpsc::UnboundedSender<Notice>,
+    started: Instant,
+    table: Mutex<Table>,
+}
+
+impl std::fmt::Debug for Driver {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Driver").finish_non_exhaustive()
+    }
+}
+
+/// Keeps a new container with this ID from starting until it is dropped.
+pub(crate) struct Hold(Arc<Driver>, String);
+
+impl Drop for Hold {
+    fn drop(&mut self) {
+        self.0
+            .handle(Event::HoldReleased(std::mem::take(&mut self.1)));
+    }
+}
+
+impl Driver {
+    pub fn new(steps: Steps, notices: mpsc::UnboundedSender<Notice>) -> Arc<Driver> {
+        Arc::new(Driver {
+            queues: Queues::new(steps.config.queue_limits),
+            steps,
+            timelines: History::default(),
+            notices,
+            started: Instant::now(),
+            table: Mutex::default(),
+        })
+    }
+
+    pub fn now(&self) -> Time {
+        self.started.elapsed()
+    }
+
+    /// For blocking calls outside of a launch.
+    pub fn job(&self) -> Job {
+        Job::new(&self.queues)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Table> {
+        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// `query` must not block.
+    pub fn read<T>(&self, query: impl FnOnce(&Table) -> T) -> T {
+        query(&self.lock())
+    }
+
+    pub fn container(&self, id: &str) -> Option<Arc<Container>> {
+        self.read(|table| Some(Arc::clone(&table.entry(id)?.container)))
+    }
+
+    /// Applies a change, and carries out its effects in order.
+    fn change<T>(self: &Arc<Self>, change: impl FnOnce(&mut Table, Time) -> T) -> T {
+        let mut table = self.lock();
+        let result = change(&mut table, self.now());
+        for effect in table.core.take_effects() {
+            self.carry_out(&mut table, effect);
+        }
+        result
+    }
+
+    pub fn handle(self: &Arc<Self>, event: Event) {
+        self.change(|table, now| table.core.handle(now, event));
+    }
+
+    /// The agent may have exited its loop already.
+    pub fn notify(&self, notice: Notice) {
+        let is_about_sandbox = matches!(
+            notice,
+            Notice::SandboxLeft { .. } | Notice::SandboxTaken { .. }
+        );
+        if !is_about_sandbox || self.steps.config.collect_nested_sandboxes {
+            let _ = self.notices.send(notice);
+        }
+    }
+
+    /// The result arrives when the container's command may run, or never will.
+    pub fn launch(
+        self: &Arc<Self>,
+        request: LaunchRequest,
+        owner: Owner,
+        docker: Option<docker::Facts>,
+    ) -> Result<oneshot::Receiver<Result<(), String>>, Refusal> {
+        let config = Arc::clone(&request.config);
+        let mut container = Container::new(
+            &request.container,
+            Some(config.directory.clone().into()),
+            docker,
+        );
+        let allocation = Allocation {
+            resources: config.resources.clone(),
+            limits: config.limits.clone(),
+        };
+        let (job, (answer, launched)) = (self.job(), oneshot::channel());
+        self.change(|table, now| {
+            let key = table
+                .core
+                .launch(now, &request.container, container.runtime(), owner)?;
+            if container.id.parent.is_some() {
+                container.sandbox = table.sandbox_of(&container.id);
+                container.sandbox.iter().for_each(|directory| {
+                    self.notify(Notice::SandboxTaken {
+                        directory: directory.clone(),
+                    })
+                });
+            }
+            if config.container_class() != ContainerClass::Debug {
+                self.timelines.add(&key.id, job.timeline.clone());
+            }
+            let mut entry = Entry::new(container.clone(), Some(allocation));
+            entry.launching = Some(Launching {
+                job,
+                data: Some(Box::new(Launch::new(container, owner, request))),
+                answer,
+            });
+            table.entries.insert(key.id, entry);
+            Ok(launched)
+        })
+    }
+
+    /// Takes containers over. `entries` has one for the ID of each decision.
+    pub fn recover(self: &Arc<Self>, decisions: &[Decision], mut entries: BTreeMap<String, Entry>) {
+        self.change(|table, now| {
+            let keys = table.core.recover(now, decisions).into_iter();
+            table
+                .entries
+                .extend(keys.filter_map(|key| entries.remove_entry(&key.id)));
+        });
+    }
+
+    pub fn kill(self: &Arc<Self>, id: String, signal: i32) -> oneshot::Receiver<Reply> {
+        self.change(|table, now| table.ask(now, |ticket| Event::Kill { ticket, id, signal }))
+    }
+
+    pub fn update(self: &Arc<Self>, id: String, wanted: Allocation) -> oneshot::Receiver<Reply> {
+        self.change(|table, now| {
+            if let Some(entry) = table.entries.get_mut(&id) {
+                entry.wanted = Some(Arc::new(wanted));
+            }
+            table.ask(now, |ticket| Event::Update { ticket, id })
+        })
+    }
+
+    /// The result arrives when the container has ended. `None` if it is unknown.
+    pub fn wait(&self, id: &str) -> Option<oneshot::Receiver<Termination>> {
+        let (mut table, (sender, ended)) = (self.lock(), oneshot::channel());
+        let container = table.core.get(id)?;
+        if container.is_abandoned() {
+            let _ = sender.send(container.termination().clone());
+        } else {
+            let waiters = &mut table.entries.get_mut(id)?.waiters;
+            waiters.retain(|waiter| !waiter.is_closed());
+            waiters.push(sender);
+        }
+        Some(ended)
+    }
+
+    /// `None` if a container has this ID.
+    pub fn hold(self: &Arc<Self>, id: &str) -> Option<Hold> {
+        let is_free = self.lock().core.hold(id);
+        is_free.then(|| Hold(Arc::clone(self), id.to_owned()))
+    }
+}

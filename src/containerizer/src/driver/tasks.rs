@@ -1,0 +1,205 @@
+//! Runs each step as a task, and reports its completion to the core.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::task::Poll;
+
+use container_core::{Event, Key, Owner, Step};
+
+use super::{Driver, Entry, Table};
+use crate::isolator::OwnedUpdate;
+use crate::notice::Notice;
+use crate::queues::Job;
+use crate::steps::{Killed, Leftover};
+use crate::{ContainerId, retries};
+
+impl Driver {
+    pub(super) fn run(self: &Arc<Self>, table: &mut Table, key: Key, step: Step) -> Option<()> {
+        let parent = key
+            .id
+            .rsplit_once('.')
+            .and_then(|(parent, _)| table.entry(parent)?.container.pid());
+        let (state, entry) = (table.core.get(&key.id)?, table.entries.get_mut(&key.id)?);
+        let (driver, container) = (Arc::clone(self), Arc::clone(&entry.container));
+        let done = move |_: &mut Entry, key, result: Result<(), crate::Error>| {
+            Event::Done(key, step, result.map_err(String::from))
+        };
+        match step {
+            Step::Sandbox
+            | Step::Provision
+            | Step::Pull
+            | Step::Prepare
+            | Step::Fork
+            | Step::Isolate
+            | Step::Fetch
+            | Step::Release => {
+                self.run_launch_step(entry, key, step, parent)?;
+            }
+            Step::Update => self.run_update(entry, key)?,
+            Step::RecordKill => {
+                let work = async move { driver.steps.record_kill(&container.id).await };
+                self.spawn(entry, key, step, self.job(), work, done);
+            }
+            Step::KillEarly => {
+                let work = async move { driver.steps.kill_early(&container).await };
+                self.spawn(entry, key, step, self.job(), work, done);
+            }
+            Step::Kill => {
+                let (cause, refusal) = (state.cause()?, std::mem::take(&mut entry.refusal));
+                let work = async move { driver.steps.kill(&container, cause, refusal).await };
+                self.spawn(entry, key, step, self.job(), work, |entry, key, killed| {
+                    entry.has_survivors = killed.has_survivors;
+                    Event::Killed(key, Box::new(killed.termination))
+                });
+            }
+            Step::CleanUp => {
+                let (cause, termination) = (state.cause()?, state.termination().clone());
+                let killed = Killed {
+                    termination,
+                    has_survivors: entry.has_survivors,
+                };
+                let work = async move {
+                    for leftover in driver.steps.clean_up(&container, cause, killed).await {
+                        driver.retry(&container.id, leftover);
+                    }
+                    Ok(())
+                };
+                self.spawn(entry, key, step, self.job(), work, done);
+            }
+        }
+        Some(())
+    }
+
+    fn run_launch_step(
+        self: &Arc<Self>,
+        entry: &mut Entry,
+        key: Key,
+        step: Step,
+        parent: Option<i32>,
+    ) -> Option<()> {
+        let launching = entry.launching.as_mut()?;
+        let (driver, job, mut launch) = (
+            Arc::clone(self),
+            launching.job.clone(),
+            launching.data.take()?,
+        );
+        let executor = (launch.owner == Owner::Agent).then(|| key.id.clone());
+        let work = async move {
+            let report = |queued| {
+                executor.iter().for_each(|id| {
+                    driver.notify(Notice::Queued {
+                        container: id.clone(),
+                        queued,
+                    })
+                })
+            };
+            let result = Job::current()
+                .observe(driver.steps.launch(step, &mut launch, parent), report)
+                .await;
+            (launch, result)
+        };
+        self.spawn(
+            entry,
+            key,
+            step,
+            job,
+            work,
+            move |entry, key, (launch, result)| {
+                entry.container = Arc::new(launch.container.clone());
+                if let Some(launching) = &mut entry.launching {
+                    launching.data = Some(launch);
+                }
+                Event::Done(key, step, result)
+            },
+        );
+        Some(())
+    }
+
+    fn run_update(self: &Arc<Self>, entry: &mut Entry, key: Key) -> Option<()> {
+        let (driver, container, wanted) = (
+            Arc::clone(self),
+            Arc::clone(&entry.container),
+            entry.wanted.take()?,
+        );
+        let update = OwnedUpdate {
+            directory: container.sandbox.clone().unwrap_or_default(),
+            before: entry
+                .allocation
+                .as_ref()
+                .map(|before| before.resources.clone())
+                .unwrap_or_default(),
+            resources: wanted.resources.clone(),
+            limits: wanted.limits.clone(),
+        };
+        let work = async move { driver.steps.update(&container, update).await };
+        self.spawn(
+            entry,
+            key,
+            Step::Update,
+            self.job(),
+            work,
+            |entry, key, result| {
+                if result.is_ok() {
+                    entry.allocation = Some(wanted);
+                }
+                Event::Done(key, Step::Update, result.map_err(String::from))
+            },
+        );
+        Some(())
+    }
+
+    /// Runs `work` within `job`. Then `finish` stores its output under the lock, and returns the event for the core.
+    fn spawn<T: Send + 'static>(
+        self: &Arc<Self>,
+        entry: &mut Entry,
+        key: Key,
+        step: Step,
+        job: Job,
+        work: impl Future<Output = T> + Send + 'static,
+        finish: impl FnOnce(&mut Entry, Key, T) -> Event + Send + 'static,
+    ) {
+        entry.jobs.insert(step, job.clone());
+        let (driver, work) = (Arc::clone(self), unless_panicking(job.run(work)));
+        tokio::spawn(async move {
+            let output = work.await;
+            driver.change(|table, now| {
+                let Some(entry) = table.entries.get_mut(&key.id) else {
+                    return;
+                };
+                entry.jobs.remove(&step);
+                let event = match output {
+                    Some(output) => finish(entry, key, output),
+                    None => Event::Done(
+                        key,
+                        step,
+                        Err(format!("internal failure while {}", step.activity())),
+                    ),
+                };
+                table.core.handle(now, event);
+            });
+        });
+    }
+
+    fn retry(self: &Arc<Self>, id: &ContainerId, leftover: Leftover) {
+        let (driver, id) = (Arc::clone(self), id.clone());
+        retries::in_background(leftover.describe(&id), move || {
+            let (driver, id, leftover) = (Arc::clone(&driver), id.clone(), leftover.clone());
+            driver.job().run(async move {
+                // A caller of the API may have launched another container with this ID.
+                let _hold = driver.hold(&id.to_string()).ok_or("the ID is in use")?;
+                Ok(driver.steps.retry(&id, leftover).await?)
+            })
+        });
+    }
+}
+
+/// `None` after a panic, so that a defect in one step does not leave its container waiting.
+fn unless_panicking<T>(work: impl Future<Output = T>) -> impl Future<Output = Option<T>> {
+    let mut work = Box::pin(work);
+    std::future::poll_fn(move |context| {
+        match catch_unwind(AssertUnwindSafe(|| work.as_mut().poll(context))) {
+            Ok(polled) => polled.map(Some),
+            Err(_) => Poll::Ready(None),
+        }
+    })
+}

@@ -1,0 +1,203 @@
+//! Finds Docker containers: those in the agent's checkpoints, and orphans with names like ours.
+//!
+//! Upstream: `recover`, `_recover`, `__recover` of `DockerContainerizerProcess`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use container_core::recovery::{Claim, decide};
+use docker::{container_id, container_name};
+use stout::Duration;
+
+use super::findings::{Findings, Kind, Recoverable};
+use super::neighbours::{Neighbours, Ownership};
+use crate::container::Container;
+use crate::docker::executor::EXECUTOR;
+use crate::docker::{Facts, Settings, cli, gpus, home};
+use crate::driver::Entry;
+use crate::{Containerizer, Notice, docker_session};
+
+/// A daemon that is starting may be slow.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long containers wait for the list. Only the names that agents before 1.4 chose are unknown without it.
+const LIST_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// One in so many failed attempts is logged.
+const ATTEMPTS_PER_WARNING: u32 = 30;
+/// How long an orphan waits for the one before it. There can be thousands, which must not crowd out other calls of Docker.
+const ORPHAN_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The names of all containers that look like ours, one per line. Waits for the Docker daemon.
+async fn list(settings: &Settings) -> String {
+    let mut failures = 0;
+    loop {
+        let listed = cli::within(settings, REQUEST_TIMEOUT, &settings.docker.list()).await;
+        match listed.and_then(|listed| listed.result.map(|()| listed.text)) {
+            Ok(names) => return names,
+            Err(error) if failures == 0 => {
+                tracing::warn!(target: "docker.cpp", "Waiting for the Docker daemon; start it, or correct --docker_socket: {error}");
+            }
+            Err(_) => {}
+        }
+        failures = (failures + 1) % ATTEMPTS_PER_WARNING;
+        tokio::time::sleep(RETRY_INTERVAL.to_std()).await;
+    }
+}
+
+/// Takes the executors' containers over. An agent that `is_idle` has no executor that would give up on it, so it waits for the
+/// Docker daemon instead of accepting tasks that would fail.
+pub(super) async fn recover(
+    containerizer: &Containerizer,
+    executors: Vec<Recoverable>,
+    is_idle: bool,
+) -> Option<Orphans> {
+    let Some(settings) = &containerizer.config().docker else {
+        for Recoverable { container, .. } in executors {
+            tracing::warn!(target: "docker.cpp", "Container {container} is one of docker, which is not among --containerizers");
+            containerizer.driver.notify(Notice::Exited {
+                container,
+                termination: None,
+            });
+        }
+        return None;
+    };
+    let work_dir = containerizer.config().work_dir.clone();
+    if let Ok(Err(error)) = containerizer
+        .on_thread(move || home::remove_leftovers(&work_dir))
+        .await
+    {
+        tracing::warn!(target: "docker.cpp", "Failed to remove the credentials of interrupted pulls: {error}");
+    }
+    let timeout = if is_idle {
+        std::time::Duration::MAX
+    } else {
+        LIST_TIMEOUT.to_std()
+    };
+    let listed = tokio::time::timeout(timeout, list(settings)).await.ok();
+    let names = listed
+        .iter()
+        .flat_map(|listed| listed.lines())
+        .filter_map(|name| Some((container_id(name)?, name)));
+    let names: BTreeMap<&str, &str> = names.collect();
+    let mut findings = Findings::default();
+    for Recoverable {
+        container: id,
+        forked_pid,
+        directory,
+        kind,
+    } in executors
+    {
+        tracing::info!(target: "docker.cpp", "Recovering container {id}");
+        let name = names
+            .get(id.as_str())
+            .map_or_else(|| container_name(&id), |name| (*name).to_owned());
+        let facts = Facts::new(name, kind == Kind::DockerTask);
+        findings.add(
+            Container::new(&id, Some(directory), Some(facts)),
+            forked_pid,
+            Claim::Executor,
+            false,
+        );
+    }
+    let known: BTreeSet<String> = findings.containers.keys().cloned().collect();
+    // Before a container can end, which releases its GPUs.
+    if let Some(gpus) = containerizer
+        .config()
+        .gpus
+        .as_ref()
+        .filter(|_| !known.is_empty())
+    {
+        let all = findings
+            .containers
+            .values()
+            .filter_map(|one| Some((&one.id, one.docker.as_deref()?, one.pid())));
+        let all: Vec<_> = all.collect();
+        gpus::recover(gpus, settings, &all).await;
+    }
+    take_over(containerizer, findings);
+    if settings.sessions && !known.is_empty() {
+        tokio::spawn(docker_session::end_leftovers(
+            containerizer.sessions.clone(),
+            known.clone(),
+        ));
+    }
+    settings.kill_orphans.then(|| Orphans {
+        settings: settings.clone(),
+        listed,
+        known,
+    })
+}
+
+fn take_over(containerizer: &Containerizer, findings: Findings) {
+    let entries = findings
+        .containers
+        .into_iter()
+        .map(|(id, container)| (id, Entry::new(container, None)));
+    containerizer
+        .driver
+        .recover(&decide(findings.found), entries.collect());
+}
+
+/// The search for containers that no agent knows, which follows recovery.
+pub(super) struct Orphans {
+    settings: Settings,
+    /// `None` if the daemon did not answer in time.
+    listed: Option<String>,
+    /// The IDs in the agent's checkpoints.
+    known: BTreeSet<String>,
+}
+
+impl Orphans {
+    pub(super) async fn remove(self, containerizer: Containerizer) {
+        let listed = match self.listed {
+            Some(listed) => listed,
+            None => list(&self.settings).await,
+        };
+        let this = containerizer.clone();
+        let orphans = containerizer
+            .on_thread(move || find(&this, &listed, &self.known))
+            .await;
+        for (id, facts) in orphans.unwrap_or_default() {
+            tracing::info!(target: "docker.cpp", "Removing the orphaned docker container {}", facts.name);
+            let mut findings = Findings::default();
+            findings.add(
+                Container::new(&id, None, Some(facts)),
+                None,
+                Claim::None,
+                false,
+            );
+            take_over(&containerizer, findings);
+            if let Some(ended) = containerizer.driver.wait(&id) {
+                let _ = tokio::time::timeout(ORPHAN_INTERVAL.to_std(), ended).await;
+            }
+        }
+    }
+}
+
+/// By container ID. `listed` may be newer than the recovery. Blocks.
+fn find(
+    containerizer: &Containerizer,
+    listed: &str,
+    known: &BTreeSet<String>,
+) -> BTreeMap<String, Facts> {
+    let mut orphans = BTreeMap::new();
+    for name in listed.lines() {
+        // With `--docker_mesos_image`, executors have containers of their own.
+        let of_task = name.strip_suffix(EXECUTOR).unwrap_or(name);
+        let Some(id) = container_id(of_task) else {
+            continue;
+        };
+        let facts = orphans
+            .entry(id.to_owned())
+            .or_insert_with(|| Facts::new(of_task.to_owned(), false));
+        if name != of_task {
+            facts.orphaned_executor = Some(name.to_owned());
+        }
+    }
+    let neighbours = Neighbours::new(containerizer.config());
+    orphans.retain(|id, _| {
+        !known.contains(id)
+            && containerizer.driver.container(id).is_none()
+            && neighbours.ownership(id) != Ownership::Neighbour
+    });
+    orphans
+}

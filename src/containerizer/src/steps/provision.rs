@@ -1,0 +1,111 @@
+//! What a Mesos container needs before its isolators: a sandbox, hooks, secrets and a root file system.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use container_core::Owner;
+use proto::mesos::slave::ContainerConfig;
+use proto::mesos::slave::container_config::Docker;
+
+use crate::blocking::{self, Dependency};
+use crate::container::Launch;
+use crate::provisioner::Provisioner;
+use crate::runtime_dir::{self, launched_with};
+use crate::{Config, hooks, queues, sandbox, secrets};
+
+/// Adds what a nested container inherits to its configuration, and creates its sandbox.
+pub async fn nested_sandbox(runtime: &Path, launch: &mut Launch) -> Result<(), String> {
+    let (runtime, id) = (runtime.to_owned(), launch.container.id.clone());
+    let directory = launch
+        .container
+        .sandbox
+        .clone()
+        .ok_or("Unknown root container")?;
+    let mut config = Box::new(ContainerConfig::clone(&launch.request.config));
+    let complete = move || {
+        if config.user.is_none() {
+            config.user = id
+                .parent
+                .as_deref()
+                .and_then(|parent| launched_with(&runtime, parent)?.user);
+        }
+        config.executor_info =
+            launched_with(&runtime, id.root()).and_then(|root| root.executor_info);
+        sandbox::make(&directory, config.user.as_deref()).map_err(|error| {
+            format!(
+                "Failed to create nested sandbox '{}': {error}",
+                directory.display()
+            )
+        })?;
+        config.directory = directory.to_string_lossy().into_owned();
+        runtime_dir::forget_earlier_use(&runtime_dir::of(&runtime, &id))?;
+        Ok::<_, String>(Arc::from(config))
+    };
+    launch.request.config = blocking::run(Dependency::Local, complete).await??;
+    Ok(())
+}
+
+pub async fn run(
+    agent: &Config,
+    provisioner: &Provisioner,
+    launch: &mut Launch,
+) -> Result<(), String> {
+    let id = launch.container.id.clone();
+    tracing::info!(container = %id, "Starting container {id}");
+    if launch.owner == Owner::Agent {
+        let request = &mut launch.request;
+        hooks::launch::before(
+            &agent.modules.hooks,
+            None,
+            &request.config,
+            &mut request.environment,
+        )
+        .await?;
+    }
+    launch.resolved = secrets::resolve(agent, &id, &launch.request.config, false)
+        .await?
+        .map(Arc::from);
+    root_file_system(provisioner, launch).await?;
+    agent
+        .logger
+        .consult(&id, &launch.container.logging, &launch.request.config)
+        .await;
+    Ok(())
+}
+
+/// Does nothing for a container without an image.
+async fn root_file_system(provisioner: &Provisioner, launch: &mut Launch) -> Result<(), String> {
+    let info = launch
+        .with_secrets()
+        .container_info
+        .as_ref()
+        .and_then(|info| info.mesos.as_ref());
+    let Some(image) = info.and_then(|info| info.image.as_ref()) else {
+        return Ok(());
+    };
+    let provisioned = tokio::select! {
+        provisioned = provisioner.provision(&launch.container.id, image) => provisioned?,
+        () = queues::cancelled() => {
+            let name = image.docker.as_ref().map_or("", |docker| &docker.name);
+            return Err(format!("Container is being destroyed during provisioning of image '{name}'"));
+        }
+    };
+    let text = |path: &Path| path.to_string_lossy().into_owned();
+    for config in launch
+        .resolved
+        .iter_mut()
+        .chain([&mut launch.request.config])
+    {
+        let config = Arc::make_mut(config);
+        config.rootfs = Some(text(&provisioned.rootfs));
+        config.ephemeral_volumes = provisioned
+            .ephemeral_volumes
+            .iter()
+            .map(|path| text(path))
+            .collect();
+        config.docker = Some(Docker {
+            manifest: Some(provisioned.manifest.clone()),
+        });
+    }
+    Ok(())
+}
