@@ -148,6 +148,7 @@ def test_alerts_fire_for_trouble_that_lasts(tmp_path: Path) -> None:
         case("MesosFrameworkDisconnected", {'mesos_master_findings{finding="frameworks_disconnected"}': "0+0x3 1 1 0 1+0x9"}),
         case("MesosWorkOverdue", {'mesos_master_findings{finding="kills_overdue"}': rises}),
         case("MesosMasterBehind", {'mesos_master_findings{finding="master_behind"}': rises}),
+        case("MesosContainersStuck", {"mesos_containers_stuck": rises}),
         case("MesosPluginFailing", {"mesos_plugins_failing": rises}),
         case("MesosClockSkew", {"mesos_time_seconds": "0+60x5 400+60x10"}),
         case("MesosReloadFailed", {"mesos_config_last_reload_successful": falls}),

@@ -85,6 +85,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} tasks or agents have the finding {{ $labels.finding }}. Run mesos doctor."
+      - alert: MesosContainersStuck
+        expr: mesos_containers_stuck > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} containers on {{ $labels.instance }} are blocked. mesos doctor shows what they wait for."
       - alert: MesosMasterBehind
         expr: mesos_master_findings{finding="master_behind"} > 0
         for: 5m

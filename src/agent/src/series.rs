@@ -18,7 +18,7 @@ use crate::views::viewer::Viewer;
 
 const STATISTICS: &str = "/monitor/statistics";
 
-/// Adds them, and those of every daemon.
+/// Adds them, those of every daemon, and the number of stuck containers.
 pub(crate) fn install(
     metrics: &Metrics,
     handle: &Handle,
@@ -26,6 +26,12 @@ pub(crate) fn install(
     authorizer: &SharedAuthorizer,
 ) {
     daemon::series::install(metrics);
+    let counted = containerizer.clone();
+    metrics.collector(None, move |_, all| {
+        let help = "Containers whose launch, update or cleanup is blocked.";
+        all.family("mesos_containers_stuck", Gauge, help)
+            .set(Labels::default(), counted.stuck().len() as f64);
+    });
     let (agent, acls, containerizer) = (handle.clone(), authorizer.clone(), containerizer.clone());
     metrics.collector(Some((PROCESS_ID, STATISTICS)), move |request, all| {
         let allowed = acls.approves(

@@ -4,7 +4,7 @@ use agent_core::ids::TaskId;
 use agent_core::state::Framework;
 use agent_core::{Snapshot, Time};
 use containerizer::{Containerizer, Stage};
-use daemon::vitals::{Launch, Outages, Vitals};
+use daemon::vitals::{Launch, Outages, StuckContainers, Vitals};
 use libprocess::Address;
 
 use crate::flags::AgentFlags;
@@ -13,6 +13,7 @@ use crate::recovery::to_time;
 use crate::shell::Handle;
 
 const MOST_LAUNCHES: usize = 200;
+const MOST_STUCK_GROUPS: usize = 20;
 
 pub struct Reporter {
     handle: Handle,
@@ -49,8 +50,30 @@ impl Reporter {
             grace_period: Some(self.grace_period),
             plugins: self.outages.current(),
             launches: self.launches(&snapshot),
+            stuck: self.stuck(),
             ..Vitals::default()
         })
+    }
+
+    fn stuck(&self) -> Vec<StuckContainers> {
+        let mut groups: Vec<StuckContainers> = Vec::new();
+        for one in self.containerizer.stuck() {
+            let is_same = |group: &&mut StuckContainers| {
+                group.activity == one.activity && group.dependency == one.dependency
+            };
+            if let Some(group) = groups.iter_mut().find(is_same) {
+                group.count += 1;
+            } else if groups.len() < MOST_STUCK_GROUPS {
+                groups.push(StuckContainers {
+                    activity: one.activity.to_owned(),
+                    dependency: one.dependency,
+                    count: 1,
+                    oldest: one.container,
+                    seconds: one.duration.as_secs_f64(),
+                });
+            }
+        }
+        groups
     }
 
     fn launches(&self, snapshot: &Snapshot) -> Option<Vec<Launch>> {

@@ -1,5 +1,6 @@
 //! What containers are waiting for: for `mesos task show`, `/containerizer/debug`, a metric and `mesos doctor`.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use container_core::{Container, Runtime, State, Step};
@@ -18,6 +19,8 @@ pub struct Pending {
     /// Its name in 1.11.0.
     pub operation: &'static str,
     pub container: String,
+    /// Set if the container is stuck. Unlike [`Stuck::dependency`], it may have paths.
+    pub waiting_for: Option<String>,
 }
 
 /// A container with a step that should have returned.
@@ -26,21 +29,32 @@ pub struct Stuck {
     pub container: String,
     /// Such as `cleaning up`.
     pub activity: &'static str,
-    /// Completes "waiting for".
+    /// Completes "waiting for". It has none of the task's paths, because readers may not be allowed to see the task.
     pub dependency: Option<String>,
     /// Since the step began.
     pub duration: Duration,
+    /// The dependency with its paths.
+    detail: Option<String>,
 }
 
 impl Containerizer {
     /// In the order of container IDs.
     pub fn pending(&self) -> Vec<Pending> {
+        let stuck: BTreeMap<_, _> = self
+            .stuck()
+            .into_iter()
+            .filter_map(|one| Some((one.container, one.detail?)))
+            .collect();
         let describe = |container: &Container| {
+            let waiting_for = stuck.get(&container.key().id).cloned();
             let operation = match container.state() {
+                State::Running if waiting_for.is_some() => "isolator::update",
                 State::Admitted | State::Running => return None,
                 State::Launching(step) | State::Cancelling(step) => {
                     match (container.runtime(), step) {
-                        (_, Step::Sandbox | Step::Provision) => return None,
+                        (_, Step::Sandbox | Step::Provision) => {
+                            waiting_for.as_ref().map(|_| "provisioner::provision")?
+                        }
                         (_, Step::Fetch | Step::Release) => "fetcher::fetch",
                         (Runtime::Docker, _) => "docker::pull",
                         (Runtime::Mesos, Step::Isolate) => "isolator::isolate",
@@ -51,6 +65,7 @@ impl Containerizer {
             };
             Some(Pending {
                 operation,
+                waiting_for,
                 container: container.key().id.clone(),
             })
         };
@@ -102,12 +117,18 @@ impl Containerizer {
             _ => duration >= STUCK_AFTER.saturating_add(stop_timeout.unwrap_or_default()),
         };
         let daemon = docker.filter(|_| !matches!(step, Step::Provision | Step::Fetch));
+        let detail = dependency
+            .as_ref()
+            .map(Dependency::to_string)
+            .or_else(|| daemon.map(|_| "the Docker daemon".to_owned()));
         is_stuck.then(|| Stuck {
             container: container.key().id.clone(),
             activity: step.activity(),
-            dependency: dependency
-                .map(|one| one.to_string())
-                .or_else(|| daemon.map(|_| "the Docker daemon".to_owned())),
+            dependency: match dependency {
+                Some(Dependency::FileSystems(_)) => Some("a file system".to_owned()),
+                _ => detail.clone(),
+            },
+            detail,
             duration,
         })
     }

@@ -48,6 +48,21 @@ pub struct Vitals {
     pub grace_period: Option<f64>,
     /// All launches in progress on an agent. Absent if they are too many.
     pub launches: Option<Vec<Launch>>,
+    /// An agent's stuck containers, grouped by what they wait for.
+    pub stuck: Vec<StuckContainers>,
+}
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub struct StuckContainers {
+    /// For operators, such as `cleaning up`.
+    pub activity: String,
+    /// Completes "waiting for".
+    pub dependency: Option<String>,
+    pub count: usize,
+    /// The ID of the one that has waited longest.
+    pub oldest: String,
+    /// How long that one has waited.
+    pub seconds: f64,
 }
 
 #[derive(Clone, Debug, Deserialize, Serialize)]

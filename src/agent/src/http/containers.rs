@@ -128,6 +128,7 @@ fn debug_body(containerizer: &Containerizer) -> String {
                 a.object(|o| {
                     o.object("args", |o| o.field("containerId", &pending.container));
                     o.field("operation", pending.operation);
+                    pending.waiting_for.iter().for_each(|dependency| o.field("waiting_for", dependency));
                 });
             }
         });

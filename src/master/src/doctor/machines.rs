@@ -79,6 +79,7 @@ pub(super) fn check(report: &mut Report, doctor: &Doctor, daemons: &[Daemon<'_>]
     read_only_disks(report, daemons);
     disks(report, daemons);
     plugins(report, daemons);
+    stuck_containers(report, daemons);
     let mut silent = BTreeMap::<_, Vec<_>>::new();
     for daemon in daemons.iter().filter(|daemon| daemon.vitals.is_none()) {
         silent.entry(daemon.silence).or_default().push(daemon);
@@ -175,6 +176,34 @@ fn plugins(report: &mut Report, daemons: &[Daemon<'_>]) {
         "Plug-ins are failing. Operations that use them fail, wait or skip them.",
         evidence,
         "Search that daemon's log for 'Plug-in program', and fix the program or the service that it calls. The daemon restarts it automatically.",
+    );
+}
+
+fn stuck_containers(report: &mut Report, daemons: &[Daemon<'_>]) {
+    let evidence = daemons.iter().flat_map(|daemon| {
+        let groups = daemon.vitals.into_iter().flat_map(|vitals| &vitals.stuck);
+        groups.map(|group| {
+            let mut text = format!(
+                "container {} has been {} for {}",
+                group.oldest,
+                group.activity,
+                span(group.seconds)
+            );
+            if let Some(dependency) = &group.dependency {
+                text += &format!(", waiting for {dependency}");
+            }
+            if group.count > 1 {
+                text += &format!(" (and {} more)", group.count - 1);
+            }
+            daemon.evidence(&text)
+        })
+    });
+    report.add(
+        "containers_stuck",
+        Warning,
+        "Containers are blocked, and keep their GPUs, volumes and addresses.",
+        evidence,
+        "Repair the program or file system that they wait for; the agent's /containerizer/debug lists them all. They then continue without a restart.",
     );
 }
 
