@@ -45,7 +45,7 @@ def hung(path):
 
 def call(node, kind, container_id, expect=200, **fields):
     body = {"type": f"{kind}_CONTAINER", f"{kind.lower()}_container": {"container_id": container_id, **fields}}
-    response = http.post_json(node.agent.address, "/slave(1)/api/v1", body, timeout=60)
+    response = http.post_json(node.agent.address, "/slave(1)/api/v1", body)
     assert response.status == expect, response
     return response
 
