@@ -122,7 +122,7 @@ def test_kills_take_effect_while_a_plugin_hangs_and_the_blocked_launch_keeps_its
 @pytest.mark.ours_only("1.11.0 has neither the metric nor doctor")
 def test_a_hung_cleanup_is_reported_until_it_returns(node, tmp_path):
     with hung(tmp_path / "DEL") as reached:
-        node.run("true", NETWORK)
+        call(node, "KILL", start(node, node.parent, "ended", container=NETWORK)[0])
         reached()
         assert not stuck(node)
         eventually(lambda: "has been cleaning up" in diagnosis(node), 90, interval=1)
