@@ -107,7 +107,7 @@ impl Containerizer {
         let dependency = job.waiting_for();
         let (phase, in_phase) = job.timeline.current();
         let is_stuck = match container.state() {
-            _ if container.is_abandoned() => true,
+            State::Cancelling(_) if container.is_abandoned() => true,
             // Downloads and their queues may take any time.
             State::Launching(_) => {
                 let is_blocked =

@@ -95,14 +95,17 @@ impl Container {
                 .unwrap_or_else(|| self.destroyed_during(Step::Provision));
             self.report_end(LaunchFailure::Failed(error), out);
             out.effects.push(Effect::Forget(self.key.clone()));
-        } else if self.reported == Reported::Nothing
-            && self.ending.is_requested
-            && self.ending.is_overdue
-            && !self.may_run()
-        {
-            // A blocked call cannot be interrupted safely. The command never starts, so the task can end now.
+        } else if self.ending.is_overdue && self.can_be_abandoned() {
             self.report_end(LaunchFailure::Abandoned(self.launch_error.clone()), out);
         }
+    }
+
+    /// A blocked call cannot be interrupted safely, but a task whose command never starts can end without it.
+    fn can_be_abandoned(&self) -> bool {
+        let is_killed_launch = self.reported == Reported::Nothing && self.ending.is_requested;
+        // It may be a launch that the restart interrupted, whose cleanup waits for the earlier agent's call.
+        let was_found_ended = self.cause().is_some_and(Cause::is_from_recovery);
+        (is_killed_launch || was_found_ended) && !self.may_run()
     }
 
     fn kill_early_if_overdue(&mut self, out: &mut Output) {
