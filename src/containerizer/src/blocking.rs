@@ -3,8 +3,7 @@
 //! [`Dependency::Local`] and [`Dependency::Kill`] use the runtime's pool of 512 threads, and together leave a quarter of it free.
 //! Every other call gets a thread of its own, so that no number of hung dependencies can exhaust the pool.
 
-use std::sync::mpsc;
-
+use libprocess::threads::spawn_outside_pool;
 use tokio::sync::oneshot;
 
 pub use crate::dependency::{Dependency, Service};
@@ -61,7 +60,7 @@ pub async fn run_as<T: Send + 'static>(
     };
     match dependency {
         Dependency::Local | Dependency::Kill => drop(tokio::task::spawn_blocking(call)),
-        _ => on_own_thread(Box::new(call)),
+        _ => spawn_outside_pool("dependency", call),
     }
     result
         .await
@@ -99,26 +98,10 @@ async fn enter(job: &Job, operation: &str, dependency: &Dependency) -> impl Send
     .await
 }
 
-/// At the limit of processes, a thread of the pool makes the call, because cleanups must still run.
-fn on_own_thread(call: Box<dyn FnOnce() + Send>) {
-    let runtime = tokio::runtime::Handle::current();
-    let (sender, receiver) = mpsc::sync_channel::<Box<dyn FnOnce() + Send>>(1);
-    let started = std::thread::Builder::new()
-        .name("dependency".to_owned())
-        .spawn(move || {
-            let _entered = runtime.enter();
-            if let Ok(call) = receiver.recv() {
-                call();
-            }
-        });
-    match started {
-        Ok(_) => drop(sender.send(call)),
-        Err(_) => drop(tokio::task::spawn_blocking(call)),
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use std::sync::mpsc;
+
     use tokio::task::JoinHandle;
 
     use super::*;

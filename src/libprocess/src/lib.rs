@@ -101,6 +101,7 @@ pub mod processes;
 mod reading;
 mod spare;
 mod stream;
+pub mod threads;
 pub mod tls;
 mod upid;
 

@@ -6,6 +6,7 @@
 //!
 //! Upstream: `src/files/files.cpp`.
 
+mod access;
 mod endpoints;
 mod info;
 
@@ -67,6 +68,7 @@ const MAX_PAGES: u64 = 16;
 #[derive(Clone, Default)]
 pub struct Files {
     attached: Arc<RwLock<HashMap<String, Attached>>>,
+    access: Arc<access::Access>,
 }
 
 #[derive(Clone)]
@@ -123,12 +125,7 @@ impl Files {
     ) -> Result<Vec<FileInfo>, FilesError> {
         let shown = path.strip_prefix("file://").unwrap_or(path).to_owned();
         let path = self.admit(path, principal).await?;
-        let files = self.clone();
-        blocking(move || {
-            let (root, directory) = files.resolve(&path)?;
-            Ok(info::list(&root, &directory, &shown))
-        })
-        .await
+        self.with_file(&path, move |root, directory| Ok(info::list(root, directory, &shown))).await
     }
 
     /// Up to `length` bytes from `offset` on, and never more than 16 pages. Nothing beyond the end.
@@ -140,16 +137,13 @@ impl Files {
         principal: Option<Arc<Principal>>,
     ) -> Result<Readable, FilesError> {
         let path = self.admit(path, principal).await?;
-        let files = self.clone();
-        blocking(move || read(&files.resolve(&path)?.1, offset, length)).await
+        self.with_file(&path, move |_, found| read(found, offset, length)).await
     }
 
     /// A file that may be downloaded, and its real path.
     pub async fn download(&self, path: &str, principal: Option<Arc<Principal>>) -> Result<(std::fs::File, PathBuf), FilesError> {
         let path = self.admit(path, principal).await?;
-        let files = self.clone();
-        blocking(move || {
-            let (_, found) = files.resolve(&path)?;
+        self.with_file(&path, |_, found| {
             if found.path().is_dir() {
                 return Err(FilesError::Invalid("Cannot download a directory.\n".into()));
             }
@@ -171,32 +165,33 @@ impl Files {
         }
     }
 
-    /// What is attached, and what in it a normalized virtual path means: the longest attached prefix counts.
-    fn resolve(&self, path: &str) -> Result<(PathBuf, Held), FilesError> {
+    /// Runs `work` with what is attached, and with what in it a normalized virtual path means: the longest attached prefix counts.
+    async fn with_file<T: Send + 'static>(
+        &self,
+        path: &str,
+        work: impl FnOnce(&Path, &Held) -> Result<T, FilesError> + Send + 'static,
+    ) -> Result<T, FilesError> {
         let (root, rest) = {
             let attached = self.attached.read().unwrap_or_else(PoisonError::into_inner);
             prefixes(path)
                 .find_map(|(prefix, rest)| Some((attached.get(prefix)?.path.clone(), rest.to_owned())))
                 .ok_or(FilesError::NotFound)?
         };
-        let wanted = root.join(&rest);
-        let found = Held::trusted(&root).and_then(|root| if rest.is_empty() { Ok(root) } else { root.follow(&rest) });
-        found.map(|found| (root, found)).map_err(|error| match error.raw_os_error() {
-            Some(libc::ENOENT | libc::ENOTDIR) => FilesError::NotFound,
-            _ if guards::is_refusal(&error) => FilesError::Invalid(format!("'{}' is inaccessible.\n", wanted.display())),
-            _ => FilesError::Invalid(format!("Failed to determine canonical path of '{}': {}.\n", wanted.display(), text(&error))),
-        })
+        // Persistent volumes are entries of the sandbox itself.
+        let entry = root.join(rest.split('/').next().unwrap_or_default());
+        let done = self.access.run(entry, move || work(&root, &resolve(&root, &rest)?)).await;
+        done.unwrap_or_else(|| Err(FilesError::Unknown("Internal failure.\n".into())))
     }
 }
 
-/// File systems may be slow: they are asked away from the tasks that move messages.
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, FilesError> + Send + 'static,
-) -> Result<T, FilesError> {
-    match tokio::task::spawn_blocking(work).await {
-        Ok(result) => result,
-        Err(error) => Err(FilesError::Unknown(format!("{error}.\n"))),
-    }
+fn resolve(root: &Path, rest: &str) -> Result<Held, FilesError> {
+    let wanted = root.join(rest);
+    let found = Held::trusted(root).and_then(|root| if rest.is_empty() { Ok(root) } else { root.follow(rest) });
+    found.map_err(|error| match error.raw_os_error() {
+        Some(libc::ENOENT | libc::ENOTDIR) => FilesError::NotFound,
+        _ if guards::is_refusal(&error) => FilesError::Invalid(format!("'{}' is inaccessible.\n", wanted.display())),
+        _ => FilesError::Invalid(format!("Failed to determine canonical path of '{}': {}.\n", wanted.display(), text(&error))),
+    })
 }
 
 fn read(found: &Held, offset: u64, length: Option<u64>) -> Result<Readable, FilesError> {
