@@ -1,9 +1,13 @@
 """Our executors while their agent restarts or stands still. Target upstream: a genuine agent runs them."""
 
 import contextlib
+import json
 import os
+import select
 import signal
 import socket
+import socketserver
+import threading
 import time
 
 import pytest
@@ -56,6 +60,10 @@ class Pods:
         assert status["state"] == state, status
         return status
 
+    @property
+    def executor_log(self):
+        return next(self.agent.work_dir.glob("slaves/*/frameworks/*/executors/pod/runs/latest/stderr"))
+
     def kill(self, name):
         self.batch.scheduler.kill(name)
 
@@ -103,6 +111,42 @@ def test_a_restart_completes_a_kill_fails_a_launch_and_harms_no_other_group(star
     assert hung.is_gone(stubborn) and not hung.is_gone(bystander)
 
 
+@contextlib.contextmanager
+def relay(path, port, marker):
+    """Connects executors to the agent, but hangs up instead of passing on the response to a call that contains `marker`."""
+
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self):
+            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as agent:
+                marked = False
+                while True:
+                    source = select.select([self.request, agent], [], [])[0][0]
+                    data = source.recv(65536)
+                    if not data or (marked and source is agent):
+                        return
+                    marked |= source is self.request and marker in data
+                    (self.request if source is agent else agent).sendall(data)
+
+    with socketserver.ThreadingUnixStreamServer(path, Handler) as server:
+        server.daemon_threads = True
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield
+        finally:
+            server.shutdown()
+
+
+def test_a_task_whose_launch_response_is_lost_runs_once(start, tmp_path):
+    path = str(tmp_path / "s")
+    pods = start(executor_environment_variables=json.dumps({"MESOS_DOMAIN_SOCKET": path, "PATH": os.environ["PATH"]}))
+    with relay(path, pods.agent.port, b"echo started"):
+        pods.service("web", f"echo started >>{tmp_path}/starts")
+        pods.kill("web")
+        pods.reaches("web", "TASK_KILLED")
+    assert "Unable to receive a response" in pods.executor_log.read_text()
+    assert (tmp_path / "starts").read_text() == "started\n"
+
+
 def test_a_check_times_out_for_its_own_delay_but_not_for_the_agents(start):
     pods = start()
     probes, gate = pods.agent.directory / "probes", pods.agent.directory / "gate"
@@ -140,7 +184,6 @@ def test_a_pause_of_a_restarted_agent_kills_no_executor(start):
 def test_an_executor_that_the_agent_does_not_know_ends_its_tasks(start):
     pods = start(recovery_timeout="3secs", executor_shutdown_grace_period="200ms", executor_reregistration_timeout="200ms")
     stubborn = pods.service("stubborn", "trap '' TERM")
-    (log,) = pods.agent.work_dir.glob("slaves/*/frameworks/*/executors/pod/runs/latest/stderr")
     (executor,) = hung.freeze(pods.agent, "pod")
     pods.agent.kill()
     # With another runtime directory too, the new agent cannot find the containers.
@@ -148,4 +191,4 @@ def test_an_executor_that_the_agent_does_not_know_ends_its_tasks(start):
     pods.agent.start()
     os.kill(executor, signal.SIGCONT)
     eventually(lambda: hung.is_gone(stubborn) and hung.is_gone(executor), 30, "the task and its executor have ended")
-    assert "has not known this executor for the recovery timeout" in log.read_text()
+    assert "has not known this executor for the recovery timeout" in pods.executor_log.read_text()
