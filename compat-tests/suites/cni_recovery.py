@@ -182,7 +182,8 @@ def test_del_follows_a_plugin_that_outlives_the_agent_but_not_its_daemon(host: H
 
 
 @long
-def test_an_id_is_not_used_again_until_its_address_is_released(host: Host) -> None:
+@pytest.mark.parametrize("restart", [False, True])
+def test_an_id_is_not_used_again_until_its_address_is_released(host: Host, restart: bool) -> None:
     _, parent = host.start(on())
 
     def call(name: str, **fields: Json) -> int:
@@ -195,6 +196,8 @@ def test_an_id_is_not_used_again_until_its_address_is_released(host: Host) -> No
     assert launch("web")
     (fault := host.files / f"{parent}.child.fails").touch()
     assert (call("kill"), call("wait")) == (200, 200)
+    if restart:
+        host.site.restart()
     assert not launch("mapped")
     fault.unlink()
     host.until_clean()

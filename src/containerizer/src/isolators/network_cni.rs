@@ -348,7 +348,8 @@ impl Isolator for NetworkCni {
             }
             // An older agent has reused the ID of a stale record, for a container without networks of its own.
             let is_stale = !is_attached && launched_with(&self.runtime_dir, &id).is_some_and(|config| shares_networks(&id, &config));
-            if is_stale || found.is_none() && !orphans.contains(&id) {
+            // An unknown nested container is not a leftover: a wait for its stored termination must not wait for its DEL.
+            if is_stale || id.parent.is_some() && found.is_none() && !orphans.contains(&id) {
                 tracing::info!("Removing unknown orphaned container {id}");
                 unknown.push((id, networks));
             } else {
@@ -360,6 +361,10 @@ impl Isolator for NetworkCni {
         }
         orphans::release(attachable, unknown);
         Ok(())
+    }
+
+    fn leftovers(&self) -> Result<Vec<ContainerId>, Error> {
+        Ok(self.containers().keys().cloned().collect())
     }
 
     fn prepare(&self, id: &ContainerId, config: &ContainerConfig) -> Result<ContainerLaunchInfo, Error> {
