@@ -7,7 +7,7 @@ import tarfile
 import types
 from typing import Any
 
-from harness import images, messages
+from harness import http, images, messages
 from harness.tasks import command_task
 from harness.waiting import eventually
 from suites import csi_volumes, storage_profiles, storage_providers
@@ -16,7 +16,7 @@ from suites.cgroups import matching
 from suites.networks import PLUGINS, why_not  # noqa: F401
 
 from .cluster import WAITS, pending, scheduler
-from .machine import BRIDGE, BUSYBOX, GATEWAY, HOME, PYTHON, RECORDED_PIDS, SUBNET, TESTS, Machine
+from .machine import BRIDGE, BUSYBOX, GATEWAY, HOME, PYTHON, RECORDED_PIDS, SUBNET, TESTS, TOOLS, Machine
 
 AGENT = HOME / "agent"
 #: The control groups of a run.
@@ -28,9 +28,14 @@ FLAGS = {
                   isolation="filesystem/linux,docker/runtime,volume/image,volume/csi,docker/volume,volume/sandbox_path,namespaces/pid,namespaces/ipc,"
                             "cgroups/cpu,cgroups/mem",
                   image_providers="DOCKER", docker_registry=AGENT / "archives", docker_store_dir=AGENT / "store",
-                  network_cni_config_dir=AGENT / "networks", network_cni_plugins_dir=PLUGINS, csi_plugin_config_dir=AGENT / "plugins",
+                  network_cni_config_dir=AGENT / "networks", network_cni_plugins_dir=f"{PLUGINS}:{AGENT}/cni", csi_plugin_config_dir=AGENT / "plugins",
                   resource_provider_config_dir=AGENT / "providers", docker_volume_checkpoint_dir=AGENT / "run/driver-volumes",
                   resources="cpus:16;mem:16384;disk:10000;ports:[31000-32000]")}
+#: `bridge`, but DEL hangs while the sample is made.
+HELD = f"""#!/bin/sh
+while [ $CNI_COMMAND = DEL ] && [ -e {TOOLS}/hold ]; do touch {TOOLS}/held; sleep 1; done
+exec {PLUGINS}/bridge
+"""
 
 
 def plugin(name: str, **more: Any) -> dict[str, Any]:
@@ -48,6 +53,7 @@ def configure(machine: Machine) -> None:
              "plugins/volumes.json": dict(volumes, type="org.apache.mesos.volumes"),
              "networks/plain": {"name": "plain", "type": "bridge", "bridge": BRIDGE, "isGateway": True,
                               "dns": {"nameservers": [GATEWAY]}, "ipam": addresses},
+             "networks/held": {"name": "held", "type": "held", "bridge": BRIDGE, "ipam": dict(addresses, rangeStart="10.77.0.200")},
              "networks/chained.conflist": {"cniVersion": "1.0.0", "name": "chained", "plugins": [
                  {"type": "bridge", "bridge": BRIDGE, "isGateway": True, "ipam": dict(addresses, rangeStart="10.77.0.100")},
                  {"type": "tuning", "sysctl": {"net.core.somaxconn": "77"}, "dataDir": str(AGENT / "tuning")}]}}
@@ -55,6 +61,9 @@ def configure(machine: Machine) -> None:
         file = machine.path(AGENT / name)
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(json.dumps(content))
+    machine.path(AGENT / "cni").mkdir()
+    machine.path(AGENT / "cni/held").write_text(HELD)
+    machine.path(AGENT / "cni/held").chmod(0o755)
     machine.path(AGENT / "archives").mkdir()
     machine.path(HOME / "driver").mkdir()
     images.forge(machine.path(AGENT / "archives"), "compat", ("bin/sh", tarfile.REGTYPE, BUSYBOX.read_bytes()), ("bin/sleep", tarfile.SYMTYPE, "sh"),
@@ -99,6 +108,17 @@ def persistent(disk: dict[str, Any]) -> dict[str, Any]:
     return dict(disk, disk=dict(disk["disk"], persistence={"id": "p", "principal": "p"}, volume={"container_path": "data", "mode": "RW"}))
 
 
+def leave_unfinished_kill(machine: Machine, agent: str, parent: dict[str, Any]) -> None:
+    """A nested container whose kill is recorded, and whose cleanup has not ended."""
+    machine.path(TOOLS / "hold").touch()
+    id = {"container_id": {"value": "killed", "parent": parent}}
+    launch = dict(id, command={"value": "sleep 1000"}, **container(network_infos=[{"name": "held"}]))
+    for name, fields in (("launch_container", launch), ("kill_container", id)):
+        response = http.post_json(agent, "/api/v1", {"type": name.upper(), name: fields})
+        assert response.status == 200, response
+    eventually(machine.path(TOOLS / "held").exists, 30, "DEL hangs")
+
+
 def make(machine: Machine) -> dict[str, Any]:
     try:
         return make_all(machine)
@@ -136,6 +156,7 @@ def make_all(machine: Machine) -> dict[str, Any]:
     for name in names:
         status = node.scheduler.update_to(name, ["TASK_RUNNING", "TASK_FAILED"])
         assert status["state"] == "TASK_RUNNING", status
+    leave_unfinished_kill(machine, agent.address, status["container_status"]["container_id"]["parent"])
     eventually(lambda: len(list(machine.path(AGENT).glob("**/data/file"))) >= 2, 10, "volumes have files")
     eventually(lambda: not any(pending(agent.work_dir).values()), 20, "all statuses are acknowledged")
     return {"tasks": names, "framework": node.scheduler.framework, "operation": made, "agent": id,

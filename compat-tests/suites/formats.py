@@ -25,6 +25,10 @@ pytestmark = [pytest.mark.ours_only("samples are of our programs"), pytest.mark.
 ENDS = ["TASK_FAILED", "TASK_GONE", "TASK_LOST", "TASK_KILLED"]
 
 
+def formats_with(name):
+    return [format for format in FORMATS if (pathlib.Path(clusters.__file__).parent / format / f"{name}.json").exists()]
+
+
 @pytest.fixture(scope="module")
 def opened(request):
     """opened(SAMPLE): the machine with that sample's files."""
@@ -77,7 +81,7 @@ class Cluster:
                 return list(found.values())
 
 
-@pytest.fixture(scope="module", params=[(format, how) for format in FORMATS for how in ("restart", "reboot")], ids="-".join)
+@pytest.fixture(scope="module", params=[(format, how) for format in formats_with("cluster") for how in ("restart", "reboot")], ids="-".join)
 def sample(request, opened):
     format, how = request.param
     machine, about = opened(format, "cluster", rebooted=how == "reboot")
@@ -149,10 +153,6 @@ def test_an_agent_that_drained_is_drained_when_its_last_task_has_ended(sample):
     eventually(lambda: not list(sample.machine.directory.glob("draining/work/meta/slaves/*/drain.config")), 10, "the agent, too")
 
 
-def formats_with(name):
-    return [format for format in FORMATS if (pathlib.Path(clusters.__file__).parent / format / f"{name}.json").exists()]
-
-
 @pytest.fixture(scope="module", params=formats_with("containers"))
 def containers(request, opened):
     """The sample `containers`, opened, with a framework that is back."""
@@ -160,6 +160,9 @@ def containers(request, opened):
         pytest.skip(boxes.why_not())
     # Nothing of it is mounted any more.
     machine, about = opened(request.param, "containers", rebooted=True)
+    # Since format 5, the records alone must release the addresses.
+    for record in machine.path(boxes.AGENT).glob("work/isolators/network/cni_records/*"):
+        shutil.rmtree(machine.path(boxes.AGENT / "run/isolators/network/cni" / record.name))
     master = machine.master().address
     scheduler = V1Scheduler(master, **about["framework"]).subscribe()
     agent = boxes.start_agent(machine)
@@ -177,11 +180,20 @@ def test_containers_of_each_kind_have_ended(containers):
 
 def test_nothing_is_left_of_their_images_networks_and_volumes(containers):
     left = ["work/provisioner/containers/*", "run/isolators/network/cni/*", "addresses/*/10.*", "run/driver-volumes/*",
-            "work/isolators/volume/csi/*", "work/csi/org.apache.mesos.volumes/plugin/volumes/*"]
+            "work/isolators/volume/csi/*", "work/csi/org.apache.mesos.volumes/plugin/volumes/*", "work/isolators/network/cni_records/*",
+            "run/containers/*/containers/*"]
     here = containers.machine.path(boxes.AGENT)
     eventually(lambda: not [path for pattern in left for path in here.glob(pattern)], 20, "nothing is left")
     assert (here / "volumes/calls").read_text().endswith("NodeUnpublishVolume\nNodeUnstageVolume\n")
     assert containers.machine.path(boxes.HOME / "driver/calls").read_text().splitlines()[-1] == "unmount --volumedriver=any --volumename=by-driver"
+
+
+def test_the_containers_sample_holds_the_files_of_format_5(opened):
+    here = opened("5", "containers")[0].path(boxes.AGENT)
+    assert len(list(here.glob("work/isolators/network/cni_records/*"))) == 3
+    assert {(container / "agent").exists() for container in here.glob("run/containers/*")} == {True}
+    (killed,) = here.glob("run/containers/*/containers/killed")
+    assert (killed / "force_destroy_on_recovery").exists() and not (killed / "termination").exists()
 
 
 def test_a_resource_provider_has_its_id_its_disks_and_what_it_had_to_tell(containers):
