@@ -152,7 +152,8 @@ def test_a_timeout_ends_the_check_and_counts_only_if_the_daemon_responds(daemon,
     with hang(daemon):
         failures = log.read_text().count("Command timed out")
         wait_for_text(site, task, "stderr", "the Docker daemon does not respond")
-        assert log.read_text().count("Command timed out") == failures and hung.is_gone(first)
+        assert log.read_text().count("Command timed out") == failures
+        eventually(lambda: hung.is_gone(first), 30, "the check has ended")
     second = int(eventually(lambda: pids.read_text().split()[1:], 30, "the next check")[0])
     eventually(lambda: log.read_text().count("Command timed out") > failures and hung.is_gone(second), 30, "it counts and ends")
     (sandbox(site, task) / "up").touch()

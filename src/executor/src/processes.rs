@@ -19,7 +19,7 @@ pub fn read(pid: i32, file: &str) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// Whether a process was started with this `NAME=value`.
+/// Whether a process was started with this `NAME=value`. Can block while that process is stuck on a hung file system.
 pub fn has_variable(pid: i32, variable: &str) -> bool {
     read(pid, "environ").split('\0').any(|one| one == variable)
 }

@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 
 use docker::Docker;
 use launch::program::Running;
+use launch::warning;
+use linux::process::{self, Stat};
 use proto::mesos::CommandInfo;
 
 use super::checker::Outcome;
@@ -56,6 +58,8 @@ pub struct Exec {
     environment: BTreeMap<String, String>,
     /// `NAME=value` in the command's environment, until it is known to have exited.
     marker: Option<String>,
+    /// The uptime before the command started.
+    began: Duration,
     step: Step,
 }
 
@@ -76,6 +80,7 @@ impl Exec {
             client,
             environment: environment.clone(),
             marker: None,
+            began: process::uptime().unwrap_or_default(),
             step,
         })
     }
@@ -177,8 +182,17 @@ impl Exec {
 
 impl Drop for Exec {
     fn drop(&mut self) {
-        if let Some(marker) = &self.marker {
-            processes::kill(|pid| processes::has_variable(pid, marker));
+        let Some(marker) = self.marker.take() else {
+            return;
+        };
+        // Reading an environment can block, so only recent processes are read, and not on the executor's thread.
+        let since = self.began.as_secs() * process::ticks_per_second();
+        let is_recent =
+            move |pid| matches!(Stat::read(pid), Ok(Some(stat)) if stat.start_ticks >= since);
+        let kill =
+            move || processes::kill(|pid| is_recent(pid) && processes::has_variable(pid, &marker));
+        if let Err(error) = std::thread::Builder::new().spawn(kill) {
+            warning!("Failed to kill the processes of a check: {error}");
         }
     }
 }

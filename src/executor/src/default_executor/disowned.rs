@@ -13,7 +13,27 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Sends SIGTERM to the processes of these nested containers, and SIGKILL after `grace`. Blocks.
 pub fn end(containers: &[&ContainerId], grace: Duration) {
-    let matches = |pid| is_in(pid, containers);
+    // A container's ID is a UUID. It is in the path of its cgroup with the Linux launcher, and otherwise of its sandbox.
+    let names_one = |path: &str| {
+        path.split('/')
+            .any(|part| containers.iter().any(|container| container.value == part))
+    };
+    let in_cgroup = |pid| processes::read(pid, "cgroup").lines().any(names_one);
+    let in_sandbox = |pid| {
+        processes::read(pid, "environ")
+            .split('\0')
+            .filter_map(|variable| variable.strip_prefix("MESOS_SANDBOX="))
+            .any(names_one)
+    };
+    // Reading an environment can block.
+    let has_cgroups = !processes::find(in_cgroup).is_empty();
+    let matches = |pid| {
+        if has_cgroups {
+            in_cgroup(pid)
+        } else {
+            in_sandbox(pid)
+        }
+    };
     let found = processes::find(matches);
     processes::signal(&found, libc::SIGTERM);
     let began = Instant::now();
@@ -27,17 +47,4 @@ pub fn end(containers: &[&ContainerId], grace: Duration) {
         .map(|process| process.pid())
         .collect();
     processes::kill(|pid| survivors.contains(&pid) || matches(pid));
-}
-
-/// A container's ID is a UUID. It is in the path of its cgroup with the Linux launcher, and of its sandbox unless it has an image.
-fn is_in(pid: i32, containers: &[&ContainerId]) -> bool {
-    let names_one = |path: &str| {
-        path.split('/')
-            .any(|part| containers.iter().any(|container| container.value == part))
-    };
-    processes::read(pid, "cgroup").lines().any(names_one)
-        || processes::read(pid, "environ")
-            .split('\0')
-            .filter_map(|variable| variable.strip_prefix("MESOS_SANDBOX="))
-            .any(names_one)
 }

@@ -124,6 +124,7 @@ fn run(flags: &ContainerFlags, mut variables: BTreeMap<String, String>) -> Resul
         memory: None,
         stop: None,
         ping: None,
+        ping_answered: false,
         complaints: None,
         out_of_memory: false,
         explanation: None,
@@ -160,6 +161,7 @@ struct Shell<'a> {
     stop: Option<Running>,
     /// Sent along with `docker stop`, with its deadline.
     ping: Option<(Ping, Instant)>,
+    ping_answered: bool,
     /// What `docker run` may say.
     complaints: Option<Complaints>,
     /// Whether the kernel killed something in the container for lack of memory: docker sometimes does not notice.
@@ -331,7 +333,9 @@ impl Shell<'_> {
 
     fn check_ping(&mut self, now: Instant, ready: &Ready) {
         // If the connection closes, `docker stop` fails too.
-        self.ping.take_if(|(ping, _)| ping.progress(ready).is_some());
+        if let Some(response) = self.ping.as_mut().and_then(|(ping, _)| ping.progress(ready)) {
+            (self.ping, self.ping_answered) = (None, response.is_ok());
+        }
         if self.ping.take_if(|(_, until)| *until <= now).is_some() {
             let effects = self.executor.daemon_hangs(program::now(now));
             self.execute(now, effects);
@@ -341,7 +345,7 @@ impl Shell<'_> {
     /// An executor that is not root may lack the permission.
     fn signal(&mut self, signal: i32) -> Option<Input> {
         // Docker may not have named the process yet, or may be in another PID namespace.
-        let known = self.container.as_ref().is_some_and(|container| self.identity.contains(container.pid()));
+        let known = self.container.as_ref().is_some_and(|container| self.identity.confirms(container.pid()));
         if !known {
             self.container = Some(processes::find(|pid| self.identity.contains(pid)).into_iter().next()?);
         }
@@ -456,7 +460,8 @@ impl Shell<'_> {
     }
 
     fn stop(&mut self, now: Instant, patience: Duration) -> Result<(), String> {
-        if self.ping.is_none() {
+        // After one response the task has had its stop signal, and its grace period must not start again.
+        if self.ping.is_none() && !self.ping_answered {
             self.ping = Ping::start(&self.settings.docker.socket).ok().map(|ping| (ping, now + PING_TIMEOUT));
         }
         // One that hangs ends here.
