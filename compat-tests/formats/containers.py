@@ -28,7 +28,8 @@ FLAGS = {
                   isolation="filesystem/linux,docker/runtime,volume/image,volume/csi,docker/volume,volume/sandbox_path,namespaces/pid,namespaces/ipc,"
                             "cgroups/cpu,cgroups/mem",
                   image_providers="DOCKER", docker_registry=AGENT / "archives", docker_store_dir=AGENT / "store",
-                  network_cni_config_dir=AGENT / "networks", network_cni_plugins_dir=f"{PLUGINS}:{AGENT}/cni", csi_plugin_config_dir=AGENT / "plugins",
+                  network_cni_config_dir=AGENT / "networks", network_cni_plugins_dir=f"{PLUGINS}:{AGENT}/cni",
+                  csi_plugin_config_dir=AGENT / "plugins",
                   resource_provider_config_dir=AGENT / "providers", docker_volume_checkpoint_dir=AGENT / "run/driver-volumes",
                   resources="cpus:16;mem:16384;disk:10000;ports:[31000-32000]")}
 #: `bridge`, but DEL hangs while the sample is made.
