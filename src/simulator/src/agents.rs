@@ -1,17 +1,19 @@
 //! Hosts the agent's core.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use agent_core::config::Authentication;
 use agent_core::effect::{Response, StreamEvent};
 use agent_core::event::DetectedMaster;
-use agent_core::ids::{ContainerId, Pid};
+use agent_core::ids::Pid;
 use agent_core::message::{IncomingMessage, OutgoingMessage};
+use agent_core::state::AgentState;
 use agent_core::{Agent, Config, Effect, Event, Time};
 use prost::Message as _;
 use proto::mesos::{MasterInfo, SlaveInfo};
 
 use crate::Tracing;
+use crate::containerizer::{Containerizer, Machine};
 use crate::disk::{Disk, WORK_DIR};
 use crate::network::{Link, Message, address, node_of};
 use crate::test_worlds::build;
@@ -31,8 +33,10 @@ const AUTHENTICATION: Authentication = Authentication {
 pub struct AgentHost {
     pub core: Option<Agent>,
     pub disk: Disk,
-    /// The containers whose end the current agent process is told.
-    pub watched: BTreeSet<ContainerId>,
+    /// Every ID that a master has made for this agent, and when.
+    pub admissions: BTreeMap<String, u64>,
+    pub containerizer: Containerizer,
+    pub machine: Machine,
     /// The agent was told that it is gone for good, so the operator empties its work directory.
     retired: bool,
 }
@@ -85,6 +89,12 @@ impl World {
         host.core = Some(core);
         let recovered = host.disk.recover();
         self.agent_event(agent, Event::Recovered(Box::new(recovered)));
+    }
+
+    /// Whether the agent runs and has finished its recovery.
+    pub fn serves_calls(&self, agent: usize) -> bool {
+        let core = self.agents[agent].core.as_ref();
+        core.is_some_and(|core| core.snapshot().state != AgentState::Recovering)
     }
 
     pub fn agent_detects(&mut self, agent: usize, leader: Option<MasterInfo>) {
@@ -205,18 +215,10 @@ impl World {
             }
             Effect::RecoverContainers { containers } => self.recover_containers(agent, containers),
             Effect::Launch(launch) => self.launch_container(agent, &launch),
-            Effect::Destroy { container } => self.destroy_container(agent, container),
-            Effect::UpdateResources { ticket, .. } => {
-                let delay = self.chance(node, ticket.0 as usize, self.disk_latency);
-                self.answer_agent(
-                    agent,
-                    delay,
-                    Event::ResourcesUpdated {
-                        ticket,
-                        result: Ok(()),
-                    },
-                );
-            }
+            Effect::Destroy { container } => self.destroy_container(agent, &container),
+            Effect::UpdateResources {
+                ticket, container, ..
+            } => self.update_container(agent, &container, ticket),
             Effect::QueryContainerStatus { ticket, .. } => self.answer_agent(
                 agent,
                 0,

@@ -20,6 +20,16 @@ pub enum Subject {
     Masters,
     /// A fault of an agent, or of its connection to a master.
     Agent(usize),
+    /// An agent's machine lost power, or the agent has been down for the executors' recovery timeout.
+    Outage(usize),
+    /// A master marks the agent with this ID as unreachable. [`crate::membership`] checks why.
+    Unreachable(String),
+    /// A hook has given the launch with this index more resources than any offer has.
+    Oversized(usize),
+    /// A step failed in the nested container of the launch with this index.
+    LaunchFailed(usize),
+    /// A hung step keeps an executor from starting, or its ended container from going away.
+    NoExecutor(ExecutorKey),
     /// A fault of a scheduler, or of its connection to a master.
     Scheduler(Node),
     /// A scheduler has read an event long after the master queued it.
@@ -100,9 +110,14 @@ impl World {
                 Subject::Kill(..)
                 | Subject::Teardown(_)
                 | Subject::LateReader(_)
+                | Subject::LaunchFailed(_)
+                | Subject::Outage(_)
+                | Subject::Oversized(_)
                 | Subject::Rescind(_) => 0,
                 Subject::ExecutorEnded(_)
                 | Subject::ExecutorRetired(_)
+                | Subject::NoExecutor(_)
+                | Subject::Unreachable(_)
                 | Subject::Evacuation(_) => delay,
             };
             cause.until = cause.until.saturating_add(more);
@@ -139,11 +154,7 @@ impl World {
         let Some(container) = self.containers.get(&number) else {
             return;
         };
-        let key = ExecutorKey {
-            agent: container.agent,
-            framework: container.framework.to_string(),
-            id: container.executor.to_string(),
-        };
+        let key = container.key();
         self.add_cause(subject(key), self.now + NEWS);
     }
 

@@ -66,6 +66,12 @@ fn has_ended(task: &Task) -> Check {
 }
 
 impl World {
+    pub fn require(&mut self, check: Check) {
+        if let Err((invariant, detail)) = check {
+            self.violate(invariant, detail);
+        }
+    }
+
     pub fn leader_state(&self) -> Result<&State, (&'static str, String)> {
         let leader = self.leader().ok_or((
             "a master leads",
@@ -263,7 +269,11 @@ impl World {
             ensure(idle, INVARIANT, || {
                 format!("a{number} still has a framework")
             })?;
+            ensure(host.containerizer.is_idle(), INVARIANT, || {
+                format!("a{number} still has a container, a step or an unanswered call")
+            })?;
             let leftover = host.disk.leftover().filter(|_| self.cluster.has("gc"));
+            let leftover = leftover.or(host.machine.leftover());
             ensure(leftover.is_none(), INVARIANT, || {
                 format!("a{number} keeps {}", leftover.unwrap_or_default())
             })?;

@@ -1,13 +1,11 @@
-//! Containers and the task processes in them: what really runs, whatever the daemons believe.
+//! The executors and task processes in containers: what really runs, whatever the daemons believe.
 
-use agent_core::Event;
 use agent_core::effect::Launch;
-use agent_core::event::Termination;
 use agent_core::ids::{ContainerId, ExecutorId, FrameworkId};
-use agent_core::recovered::RecoverableContainer;
-use proto::mesos::{CommandInfo, executor_info};
+use proto::mesos::CommandInfo;
 
 use crate::Tracing;
+use crate::causes::{ExecutorKey, Subject};
 use crate::custom_executor::CustomExecutor;
 use crate::executors::HttpExecutor;
 use crate::harm::launch_of;
@@ -16,10 +14,12 @@ use crate::world::{MILLISECOND, Node, World};
 
 pub const SIGKILL: i32 = 9;
 pub const SIGTERM: i32 = 15;
+/// The default of `--recovery_timeout`, in milliseconds.
+const RECOVERY_TIMEOUT: u64 = 15 * 60 * 1000;
 
 pub enum Program {
-    /// The container exists, but its executor has not started.
-    Starting,
+    /// The executor has not started, or has exited.
+    Absent,
     Http(Box<HttpExecutor>),
     Custom(Box<CustomExecutor>),
 }
@@ -45,6 +45,16 @@ pub struct Container {
     pub tasks: Vec<TaskProcess>,
 }
 
+impl Container {
+    pub fn key(&self) -> ExecutorKey {
+        ExecutorKey {
+            agent: self.agent,
+            framework: self.framework.to_string(),
+            id: self.executor.to_string(),
+        }
+    }
+}
+
 impl World {
     pub fn containers_on(&self, agent: usize) -> Vec<usize> {
         self.containers
@@ -54,169 +64,103 @@ impl World {
             .collect()
     }
 
-    pub fn launch_container(&mut self, agent: usize, launch: &Launch) {
-        let (number, id) = (self.launched_containers, launch.container.clone());
+    /// Returns the executor's number.
+    pub fn add_executor(&mut self, agent: usize, launch: &Launch) -> usize {
+        let number = self.launched_containers;
         self.launched_containers += 1;
-        let (checkpoint, generated) = (
-            launch.forked_pid_path.is_some(),
-            launch.config.task_info.is_some(),
-        );
-        let pod = launch
-            .config
-            .executor_info
-            .as_ref()
-            .is_some_and(|info| info.r#type() == executor_info::Type::Default);
-        let (framework, executor) = (launch.framework.clone(), launch.executor.clone());
         let container = Container {
             agent,
-            id: id.clone(),
-            framework,
-            executor,
-            checkpoint,
-            generated,
-            program: Program::Starting,
+            id: launch.container.clone(),
+            framework: launch.framework.clone(),
+            executor: launch.executor.clone(),
+            checkpoint: launch.forked_pid_path.is_some(),
+            generated: launch.config.task_info.is_some(),
+            program: Program::Absent,
             tasks: Vec::new(),
         };
         self.containers.insert(number, container);
-        self.agents[agent].watched.insert(id.clone());
-        self.agents[agent].disk.record_fork(&id);
-        let node = Node::Agent(agent);
-        self.after(
-            node,
-            self.chance(node, number, 10 * self.disk_latency),
-            move |world| {
-                if !world.containers.contains_key(&number) {
-                    return;
-                }
-                world.set_up(Node::Executor(number), true);
-                if generated || pod {
-                    world.start_http_executor(number, pod);
-                } else {
-                    world.start_custom_executor(number);
-                }
-                world.agent_event(
-                    agent,
-                    Event::ContainerLaunched {
-                        container: id,
-                        result: Ok(()),
-                    },
-                );
-            },
-        );
+        number
     }
 
-    pub fn destroy_container(&mut self, agent: usize, id: ContainerId) {
-        let node = Node::Agent(agent);
-        self.after(
-            node,
-            self.chance(node, 0, 10 * self.disk_latency),
-            move |world| match world
-                .containers
-                .iter()
-                .find(|(_, container)| container.id == id)
-            {
-                Some((number, _)) => world.end_container(*number, SIGKILL),
-                None => world.answer_agent(
-                    agent,
-                    2 * MILLISECOND + world.cleanup,
-                    Event::ContainerExited {
-                        container: id,
-                        termination: None,
-                    },
-                ),
-            },
-        );
+    pub fn start_executor(&mut self, number: usize, is_pod: bool) {
+        self.set_up(Node::Executor(number), true);
+        if is_pod || self.containers[&number].generated {
+            self.start_http_executor(number, is_pod);
+        } else {
+            self.start_custom_executor(number);
+        }
     }
 
-    /// The executor has exited or was killed, and its tasks go with it.
-    pub fn end_container(&mut self, number: usize, status: i32) {
-        let Some(container) = self.containers.remove(&number) else {
+    /// The executor's process exits. Its tasks run until the agent destroys the container.
+    pub fn end_executor(&mut self, number: usize, status: i32) {
+        let Some(container) = self.containers.get_mut(&number) else {
             return;
         };
+        container.program = Program::Absent;
         let (node, agent) = (Node::Executor(number), container.agent);
-        self.set_up(node, false);
-        self.note(Tracing::Summary, Node::Agent(agent), || {
-            let tasks: Vec<_> = container
-                .tasks
-                .iter()
-                .map(|process| &process.task)
-                .collect();
-            format!(
-                "executor {} ({node}) exits with {status}, ending {tasks:?}",
-                container.executor
-            )
-        });
-        for process in &container.tasks {
-            self.check_kill(process.launch);
+        let (id, executor) = (container.id.clone(), container.executor.clone());
+        if self.process(node).up {
+            self.set_up(node, false);
+            self.note(Tracing::Summary, Node::Agent(agent), || {
+                format!("executor {executor} ({node}) exits with {status}")
+            });
         }
-        if self.agents[agent].watched.remove(&container.id) {
-            let mut delay = 2 * MILLISECOND;
-            if self.cleanup > 0 && !self.ending {
-                delay += self.chance(node, 0, self.cleanup);
-                self.calm_at = self.calm_at.max(self.now + delay);
-            }
-            let termination = Some(Box::new(Termination {
-                status: Some(status),
-                ..Termination::default()
-            }));
-            self.answer_agent(
-                agent,
-                delay,
-                Event::ContainerExited {
-                    container: container.id,
-                    termination,
+        self.check_kills_of(number, None);
+        self.process_exited(agent, id.as_str(), status);
+    }
+
+    pub fn kill_executor_and_tasks(&mut self, number: usize) {
+        self.end_executor(number, SIGKILL);
+        while let Some(process) = self
+            .containers
+            .get(&number)
+            .and_then(|container| container.tasks.first())
+        {
+            self.end_task(number, &process.handle.clone(), SIGKILL);
+        }
+        self.containers.remove(&number);
+    }
+
+    /// Requires a cause for the end of one task of an executor, or of all.
+    pub fn check_kills_of(&mut self, number: usize, handle: Option<&str>) {
+        let tasks = self
+            .containers
+            .get(&number)
+            .into_iter()
+            .flat_map(|container| &container.tasks);
+        let tasks = tasks.filter(|process| handle.is_none_or(|handle| process.handle == handle));
+        for launch in tasks.map(|process| process.launch).collect::<Vec<_>>() {
+            self.check_kill(launch);
+        }
+    }
+
+    /// The agent's process has ended. Its executors wait for the next one until their recovery timeout.
+    pub fn disconnect_executors(&mut self, agent: usize) {
+        for number in self.containers_on(agent) {
+            self.after(
+                Node::Executor(number),
+                MILLISECOND,
+                move |world| match world.containers[&number].program {
+                    Program::Custom(_) => world.custom_executor_loses_agent(number),
+                    _ => world.http_executor_loses_agent(number),
                 },
             );
         }
-    }
-
-    /// Takes over the listed containers, destroys the others, and reports those that are gone.
-    pub fn recover_containers(&mut self, agent: usize, listed: Vec<RecoverableContainer>) {
-        for number in self.containers_on(agent) {
-            let id = self.containers[&number].id.clone();
-            if listed
-                .iter()
-                .any(|known| known.container == id && known.forked_pid.is_some())
-            {
-                self.agents[agent].watched.insert(id);
-            } else {
-                self.end_container(number, SIGKILL);
+        let life = self.process(Node::Agent(agent)).life;
+        let timeout = self.cluster.number("recovery").unwrap_or(RECOVERY_TIMEOUT);
+        self.after(Node::Outside, timeout * MILLISECOND, move |world| {
+            if world.process(Node::Agent(agent)).life != life {
+                return;
             }
-        }
-        self.answer_agent(
-            agent,
-            MILLISECOND,
-            Event::ContainersRecovered { result: Ok(()) },
-        );
-        for RecoverableContainer { container, .. } in listed {
-            if !self.agents[agent].watched.contains(&container) {
-                self.answer_agent(
-                    agent,
-                    MILLISECOND,
-                    Event::ContainerExited {
-                        container,
-                        termination: Some(Box::default()),
-                    },
-                );
+            world.add_cause(Subject::Outage(agent), world.now);
+            for number in world.containers_on(agent) {
+                world.count("recovery timeout");
+                match world.containers[&number].program {
+                    Program::Http(_) => world.shut_down_http_executor(number),
+                    _ => world.end_executor(number, 0),
+                }
             }
-        }
-    }
-
-    /// The agent's process has ended.
-    pub fn orphan_containers(&mut self, agent: usize, power_cut: bool) {
-        self.agents[agent].watched.clear();
-        for number in self.containers_on(agent) {
-            let node = Node::Executor(number);
-            match self.containers[&number].program {
-                Program::Http(_) if !power_cut => self.after(node, MILLISECOND, move |world| {
-                    world.http_executor_loses_agent(number)
-                }),
-                Program::Custom(_) if !power_cut => self.after(node, MILLISECOND, move |world| {
-                    world.custom_executor_loses_agent(number)
-                }),
-                _ => self.end_container(number, SIGKILL),
-            }
-        }
+        });
     }
 
     /// The task's command is the step that launched it, so it says how the process behaves.
@@ -285,7 +229,8 @@ impl World {
         if custom {
             self.custom_task_ended(number, handle, status);
         } else {
-            self.http_task_ended(number, handle, status);
+            self.process_exited(agent, handle, status);
+            self.command_task_ended(number, status);
         }
     }
 }

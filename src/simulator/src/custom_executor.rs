@@ -32,7 +32,7 @@ impl World {
     fn custom_executor(&mut self, number: usize) -> Option<&mut CustomExecutor> {
         match &mut self.containers.get_mut(&number)?.program {
             Program::Custom(executor) => Some(executor),
-            Program::Starting | Program::Http(_) => None,
+            Program::Absent | Program::Http(_) => None,
         }
     }
 
@@ -80,7 +80,7 @@ impl World {
             Some(executor) if checkpoint && executor.agent_id.is_some() => {
                 executor.connected = false
             }
-            _ => self.end_container(number, 0),
+            _ => self.end_executor(number, 0),
         }
     }
 
@@ -133,7 +133,7 @@ impl World {
             && number.is_multiple_of(2)
         {
             // Every other executor ignores the request, so that the agent must destroy it.
-            self.end_container(number, 0);
+            self.end_executor(number, 0);
         }
     }
 

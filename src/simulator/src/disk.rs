@@ -156,6 +156,11 @@ impl Disk {
         )
     }
 
+    pub fn has_stored_id(&self, id: &str) -> bool {
+        let mut writes = self.journal.iter().map(|entry| &entry.write);
+        writes.any(|write| matches!(write, Write::SlaveInfo { slave, .. } if slave.as_str() == id))
+    }
+
     pub fn erase(&mut self) {
         *self = Self {
             full_until: self.full_until,

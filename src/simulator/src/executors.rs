@@ -1,10 +1,9 @@
 //! Hosts the cores of the command executor and the default executor, with a model of their HTTP connections.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use agent_core::ids::RequestId;
-use agent_core::state::AgentState;
 use bytes::Bytes;
 use executor::agent_api::{Answer, Unanswered};
 use executor::command::core as command;
@@ -40,10 +39,17 @@ pub struct HttpExecutor {
     stream: Stream,
     requests: u64,
     shutting_down: bool,
-    /// Unanswered calls to the operator API, with the nested container that each waits for.
-    questions: BTreeMap<pod::Ticket, Option<String>>,
-    /// The wait statuses of nested containers that have ended.
-    ended: BTreeMap<String, i32>,
+    /// Updates that wait for the response to SUBSCRIBE.
+    held: Vec<Call>,
+    /// Unanswered calls to the operator API.
+    questions: BTreeSet<pod::Ticket>,
+}
+
+/// One call of a default executor to the agent's operator API.
+#[derive(Clone, Copy)]
+pub struct Caller {
+    pub executor: usize,
+    ticket: pod::Ticket,
 }
 
 /// A request's ID contains the number of its executor.
@@ -55,7 +61,7 @@ impl World {
     fn http_executor(&mut self, number: usize) -> Option<&mut HttpExecutor> {
         match &mut self.containers.get_mut(&number)?.program {
             Program::Http(executor) => Some(executor),
-            Program::Starting | Program::Custom(_) => None,
+            Program::Absent | Program::Custom(_) => None,
         }
     }
 
@@ -81,14 +87,13 @@ impl World {
         } else {
             Core::Command(Box::new(command::CommandExecutor::new(config, session)))
         };
-        let (questions, ended) = Default::default();
         let executor = HttpExecutor {
             core,
             stream: Stream::Disconnected,
             requests: 0,
             shutting_down: false,
-            questions,
-            ended,
+            held: Vec::new(),
+            questions: BTreeSet::new(),
         };
         container.program = Program::Http(Box::new(executor));
         self.connect_executor(number);
@@ -98,7 +103,7 @@ impl World {
         let agent_is_up = self.process(Node::Agent(self.containers[&number].agent)).up;
         let Some(executor) = self
             .http_executor(number)
-            .filter(|executor| executor.stream == Stream::Disconnected)
+            .filter(|executor| executor.stream == Stream::Disconnected && !executor.shutting_down)
         else {
             return;
         };
@@ -118,6 +123,7 @@ impl World {
         };
         let was_connected =
             std::mem::replace(&mut executor.stream, Stream::Disconnected) != Stream::Disconnected;
+        executor.held.clear();
         let questions = std::mem::take(&mut executor.questions);
         if was_connected && !executor.shutting_down {
             self.notify_executor(number, Notice::Disconnected);
@@ -130,16 +136,10 @@ impl World {
                     world.connect_executor(number)
                 });
             } else {
-                self.executor_event(
-                    number,
-                    Event {
-                        r#type: Some(event::Type::Shutdown as i32),
-                        ..Event::default()
-                    },
-                );
+                self.shut_down_http_executor(number);
             }
         }
-        for ticket in questions.into_keys() {
+        for ticket in questions {
             self.pod_input(
                 number,
                 pod::Input::Answered(
@@ -148,6 +148,14 @@ impl World {
                 ),
             );
         }
+    }
+
+    pub fn shut_down_http_executor(&mut self, number: usize) {
+        let shutdown = Event {
+            r#type: Some(event::Type::Shutdown as i32),
+            ..Event::default()
+        };
+        self.executor_event(number, shutdown);
     }
 
     /// Runs `action` in the executor, if `request` is still its subscription.
@@ -187,9 +195,13 @@ impl World {
     }
 
     fn set_stream(&mut self, number: usize, stream: Stream) {
-        self.http_executor(number)
-            .into_iter()
-            .for_each(|executor| executor.stream = stream);
+        let Some(executor) = self.http_executor(number) else {
+            return;
+        };
+        executor.stream = stream;
+        for call in std::mem::take(&mut executor.held) {
+            self.call_agent(number, &call);
+        }
     }
 
     fn call_agent(&mut self, number: usize, call: &Call) {
@@ -201,6 +213,9 @@ impl World {
         match (call.r#type(), executor.stream) {
             (call::Type::Subscribe, Stream::Connected) => {
                 executor.stream = Stream::Subscribing(request)
+            }
+            (call::Type::Update, Stream::Subscribing(_)) => {
+                return executor.held.push(call.clone());
             }
             (call::Type::Update, Stream::Subscribed(_)) => {}
             _ => return,
@@ -226,7 +241,7 @@ impl World {
             self.after(
                 Node::Executor(number),
                 SHUTDOWN_GRACE_PERIOD,
-                move |world| world.end_container(number, SIGKILL),
+                move |world| world.end_executor(number, SIGKILL),
             );
         }
         self.notify_executor(number, Notice::Event(Box::new(event)));
@@ -289,7 +304,7 @@ impl World {
                     self.command_input(number, command::Input::Terminating);
                 }
                 command::Effect::Kill(_) => self.signal_task(number, COMMAND, SIGKILL),
-                command::Effect::Exit(code) => self.end_container(number, code << 8),
+                command::Effect::Exit(code) => self.end_executor(number, code << 8),
                 command::Effect::Log(..)
                 | command::Effect::StartChecks(_)
                 | command::Effect::StopChecks => {}
@@ -318,7 +333,7 @@ impl World {
                 pod::Effect::Ask(ticket, call) => self.ask_agent(number, ticket, *call),
                 pod::Effect::Exit => {
                     self.record_executor_end(number, Subject::ExecutorRetired);
-                    self.end_container(number, 0);
+                    self.end_executor(number, 0);
                 }
                 _ => {}
             }
@@ -342,71 +357,30 @@ impl World {
                 world.pod_input(number, refused)
             });
         }
-        self.http_executor(number)
-            .into_iter()
-            .for_each(|executor| drop(executor.questions.insert(ticket, None)));
+        if let Some(executor) = self.http_executor(number) {
+            executor.questions.insert(ticket);
+        }
+        let caller = Caller {
+            executor: number,
+            ticket,
+        };
         self.after(Node::Agent(agent), MILLISECOND, move |world| {
-            let recovering = world.agents[agent]
-                .core
-                .as_ref()
-                .is_none_or(|core| core.snapshot().state == AgentState::Recovering);
-            let code = if recovering {
-                Some(503)
+            if world.serves_calls(agent) {
+                world.nested_container_call(agent, caller, call);
             } else {
-                world.nested_container_call(number, ticket, call)
-            };
-            code.into_iter()
-                .for_each(|code| world.answer_pod(number, ticket, code, None));
+                world.answer_pod(caller, 503, None);
+            }
         });
     }
 
-    /// The agent's operator API. Returns the status code, unless the answer comes later.
-    #[allow(deprecated)] // The default executor uses the calls of 1.11.0's.
-    fn nested_container_call(
-        &mut self,
-        number: usize,
-        ticket: pod::Ticket,
-        call: agent::Call,
-    ) -> Option<u16> {
-        if let Some(launch) = call.launch_container {
-            self.count("task in a pod");
-            self.start_task(
-                number,
-                launch.container_id.value,
-                &launch.command.unwrap_or_default(),
-            );
-            return Some(200);
+    pub fn answer_pod(&mut self, caller: Caller, code: u16, exit_status: Option<i32>) {
+        let (number, ticket) = (caller.executor, caller.ticket);
+        if !self
+            .http_executor(number)
+            .is_some_and(|executor| executor.questions.remove(&ticket))
+        {
+            return;
         }
-        if let Some(kill) = call.kill_nested_container {
-            self.signal_task(number, &kill.container_id.value, kill.signal());
-            return Some(200);
-        }
-        let nested = call.wait_nested_container?.container_id.value;
-        let runs = self
-            .containers
-            .get(&number)?
-            .tasks
-            .iter()
-            .any(|process| process.handle == nested);
-        let executor = self.http_executor(number)?;
-        match executor.ended.get(&nested).copied() {
-            Some(status) => self.answer_pod(number, ticket, 200, Some(status)),
-            None if runs => drop(executor.questions.insert(ticket, Some(nested))),
-            None => return Some(404),
-        }
-        None
-    }
-
-    fn answer_pod(
-        &mut self,
-        number: usize,
-        ticket: pod::Ticket,
-        code: u16,
-        exit_status: Option<i32>,
-    ) {
-        self.http_executor(number)
-            .into_iter()
-            .for_each(|executor| drop(executor.questions.remove(&ticket)));
         let wait_nested_container = Some(WaitNestedContainer {
             exit_status,
             ..Default::default()
@@ -430,18 +404,8 @@ impl World {
         });
     }
 
-    pub fn http_task_ended(&mut self, number: usize, handle: &str, status: i32) {
-        let Some(executor) = self.http_executor(number) else {
-            return;
-        };
-        executor.ended.insert(handle.to_owned(), status);
-        match executor
-            .questions
-            .iter()
-            .find(|(_, awaited)| awaited.as_deref() == Some(handle))
-        {
-            Some((&ticket, _)) => self.answer_pod(number, ticket, 200, Some(status)),
-            None => self.command_input(number, command::Input::Reaped(status)),
-        }
+    /// Does nothing unless this is a command executor.
+    pub fn command_task_ended(&mut self, number: usize, status: i32) {
+        self.command_input(number, command::Input::Reaped(status));
     }
 }

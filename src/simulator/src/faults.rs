@@ -62,7 +62,8 @@ impl World {
 
     /// Returns the number of writes that were lost.
     fn stop_agent(&mut self, agent: usize, completed: usize, power_cut: bool) -> usize {
-        self.orphan_containers(agent, power_cut);
+        self.stop_containerizer(agent, power_cut);
+        self.disconnect_executors(agent);
         let (now, unsynced) = (
             self.agent_now(),
             self.chance(Node::Agent(agent), 1, WRITEBACK),

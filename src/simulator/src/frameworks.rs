@@ -7,8 +7,8 @@ use master_core::state::is_terminal;
 use proto::mesos::offer::Operation;
 use proto::mesos::scheduler::{Call, call};
 use proto::mesos::{
-    CommandInfo, Filters, FrameworkId, FrameworkInfo, Offer, SlaveId, TaskId, TaskInfo, TaskState,
-    TaskStatus,
+    CommandInfo, ContainerInfo, Filters, FrameworkId, FrameworkInfo, Offer, SlaveId, TaskId,
+    TaskInfo, TaskState, TaskStatus, container_info,
 };
 
 use crate::Tracing;
@@ -177,6 +177,9 @@ impl Framework {
                 ..CommandInfo::default()
             });
             task.resources.append(&mut volumes);
+            if wish.has("docker") && wish.at(4) != "pod" {
+                run_in_docker(task);
+            }
             let relaunch = relaunch(wish).filter(|_| task.task_id.value == id);
             let known = KnownTask {
                 agent: offer.slave_id.clone(),
@@ -229,6 +232,22 @@ fn relaunch(wish: &Words) -> Option<Words> {
         ANY_AGENT.clone_into(&mut next.plain[2]);
     }
     Some(next)
+}
+
+fn run_in_docker(task: &mut TaskInfo) {
+    let docker = container_info::DockerInfo {
+        image: "image".to_owned(),
+        ..Default::default()
+    };
+    let container = Some(ContainerInfo {
+        r#type: container_info::Type::Docker as i32,
+        docker: Some(docker),
+        ..ContainerInfo::default()
+    });
+    match &mut task.executor {
+        Some(executor) => executor.container = container,
+        None => task.container = container,
+    }
 }
 
 fn tasks_of(operation: &mut Operation) -> impl Iterator<Item = &mut TaskInfo> {

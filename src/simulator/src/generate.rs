@@ -2,6 +2,7 @@
 //! A quarter of the seeds have no faults, because a fault justifies some harm and can so hide a bug.
 
 use crate::Scenario;
+use crate::container_faults::add_container_faults;
 use crate::load::add_load;
 use crate::random::Random;
 
@@ -87,6 +88,7 @@ pub fn generate(seed: u64) -> Scenario {
     };
     generator.steps();
     add_load(&mut generator.scenario, &mut generator.random);
+    add_container_faults(&mut generator.scenario, &mut generator.random);
     generator.scenario.steps.sort_by_key(|(at, _)| *at);
     generator.scenario
 }

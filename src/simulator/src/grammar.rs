@@ -1,5 +1,6 @@
 //! The words that each line of a scenario may have. Without this check, a misspelled option would be ignored.
 
+use crate::containerizer::step_named;
 use crate::test_worlds::Words;
 
 /// The first word, the arguments that must follow it, and the options. See [`Nodes::check_value`] for the capitals.
@@ -7,7 +8,7 @@ const FORMS: &[(&str, &str, &str)] = &[
     (
         "cluster",
         "",
-        "seed=SEED agents=COUNT latency=POSITIVE disk=POSITIVE cleanup=N cost=N hooks=N agent-hooks gc recontend empty-log auth pings-wait-for-core",
+        "seed=SEED agents=COUNT latency=POSITIVE disk=POSITIVE cleanup=N recovery=N cost=N hooks=N agent-hooks gc recontend empty-log auth pings-wait-for-core kills-are-not-recorded recovery-awaits-cleanup",
     ),
     (
         "framework",
@@ -17,7 +18,7 @@ const FORMS: &[(&str, &str, &str)] = &[
     (
         "launch",
         "F A NAME command|pod|custom",
-        "executor=NAME runs=N again=N roam prompt volume stubborn",
+        "executor=NAME runs=N again=N roam prompt volume stubborn docker",
     ),
     ("kill", "F NAME", ""),
     ("reconcile", "F", ""),
@@ -25,6 +26,10 @@ const FORMS: &[(&str, &str, &str)] = &[
     ("teardown", "F", "operator"),
     ("convert", "F A", "undo feedback operator"),
     ("finish|crash-executor", "A", "pick=N"),
+    ("check", "A", "runs=N"),
+    ("hang", "A STEP", "for=N nested restart"),
+    ("fail", "A STEP", "nested"),
+    ("crash-in", "A STEP", "for=N after=N nested"),
     ("drain", "A", "gone"),
     ("deactivate|reactivate|gone|schedule|down|up", "A", ""),
     ("quota", "NAME", "guarantees=AMOUNTS limits=AMOUNTS force"),
@@ -93,6 +98,10 @@ impl Nodes {
             "POSITIVE" => number(1, LARGEST),
             "COUNT" => number(1, MOST_AGENTS),
             "SEED" => number(0, u64::MAX),
+            "STEP" => (
+                step_named(value).is_some(),
+                "a step of a container".to_owned(),
+            ),
             "M" => (master, "a master".to_owned()),
             "A" => (agent, "an agent of this cluster".to_owned()),
             "F" => (framework, "a declared framework, f0 to f8".to_owned()),

@@ -1,6 +1,5 @@
-//! The invariant that nothing is harmed without a cause: unless a fault, a call or an operator action in
-//! [`crate::causes`] justifies it, no task is killed, no valid launch is dropped, no agent becomes unreachable, and the
-//! leader stays.
+//! The invariant that no task is killed and no valid launch is dropped, unless a fault, a call or an operator action in
+//! [`crate::causes`] concerns that task.
 
 use agent_core::message::IncomingMessage;
 use master_core::state::is_terminal;
@@ -18,9 +17,6 @@ const DROPPED: &str = "no valid launch is dropped without a cause";
 /// How long an executor that was told to end may still be listed: the shutdown grace period, and the agent's hooks.
 const LINGERS: u64 = 15 * SECOND;
 
-/// ZooKeeper's session timeout, the registry's recovery, and `--agent_reregister_timeout`.
-const PROMPT_FAILOVER: u64 = 26 * SECOND;
-
 /// One launch of one task.
 pub struct Launch {
     scheduler: Node,
@@ -29,13 +25,30 @@ pub struct Launch {
     group: String,
     executor: ExecutorKey,
     agent_id: SlaveId,
+    checkpoint: bool,
     accepted_at: u64,
     /// The framework had seen the end of every earlier task with this ID.
     id_was_free: bool,
     /// Whether the master asked for a new executor. Known once the launch has reached the agent.
     new_executor: Option<bool>,
-    started: bool,
+    /// When it reached the agent.
+    arrived_at: Option<u64>,
+    started_at: Option<u64>,
+    /// Its process was killed for a cause. A hung step can delay the rest of its end.
+    killed: bool,
     ended: bool,
+}
+
+impl Launch {
+    fn started(&self) -> bool {
+        self.started_at.is_some()
+    }
+
+    /// Whether both tasks were launched together, as one group.
+    fn is_with(&self, other: &Self) -> bool {
+        (self.accepted_at, &self.executor, &self.group)
+            == (other.accepted_at, &other.executor, &other.group)
+    }
 }
 
 /// The index of a task's launch, which is part of its name and its command.
@@ -69,8 +82,10 @@ impl World {
         let id_was_free = !self.launches.iter().any(|earlier| {
             earlier.scheduler == scheduler && tasks.contains(&earlier.task) && !earlier.ended
         });
+        let checkpoint = self.framework(scheduler).info.checkpoint();
         for task in tasks {
             self.launches.push(Launch {
+                checkpoint,
                 scheduler,
                 task,
                 group: group.to_owned(),
@@ -79,7 +94,9 @@ impl World {
                 accepted_at: self.now,
                 id_was_free,
                 new_executor: None,
-                started: false,
+                arrived_at: None,
+                started_at: None,
+                killed: false,
                 ended: false,
             });
         }
@@ -93,22 +110,28 @@ impl World {
             _ => return,
         };
         for task in tasks {
-            self.launches[launch_of(&task.name)].new_executor = new_executor;
+            let launch = &mut self.launches[launch_of(&task.name)];
+            (launch.new_executor, launch.arrived_at) = (new_executor, Some(self.now));
         }
     }
 
     pub fn record_start(&mut self, launch: usize) {
-        self.launches[launch].started = true;
+        let launch = &mut self.launches[launch];
+        if launch.started_at.replace(self.now).is_some() {
+            let detail = format!("{} of {}", launch.task, launch.scheduler);
+            self.violate("no launch runs twice", detail);
+        }
     }
 
-    /// Called when a task's process gets a signal, or ends with its container.
-    pub fn check_kill(&mut self, launch: usize) {
-        let launch = &self.launches[launch];
+    /// Called when a task's process gets a signal, or its executor or container begins to end.
+    pub fn check_kill(&mut self, index: usize) {
+        let launch = &self.launches[index];
         if !self.may_end(launch, self.now) {
             let (task, agent) = (&launch.task, launch.executor.agent);
             let detail = format!("{task} of {} is killed on a{agent}", launch.scheduler);
             self.violate(KILLED, detail);
         }
+        self.launches[index].killed = true;
     }
 
     /// Called for every status that a framework receives.
@@ -128,19 +151,22 @@ impl World {
                 && status.slave_id.as_ref().is_none_or(|id| *id == launch.agent_id)
                 // Two launches of one ID can wait together, and each is refused once.
                 && !(state == TaskState::TaskError && launch.ended)
-                && (source == Source::Master || launch.new_executor.is_some())
+                // An agent speaks of a launch that it never got only when the master asks.
+&& (source == Source::Master || launch.arrived_at.is_some() || status.reason() == Reason::Reconciliation)
         }) else {
             return;
         };
         self.launches[index].ended |= is_terminal(state);
         let launch = &self.launches[index];
         // An executor reports what happened to a process, which `check_kill` has seen.
-        let justified = (source == Source::Executor && launch.started)
+        let justified = (source == Source::Executor && launch.started())
             || self.may_end(launch, at)
-            || ((source == Source::Master || !launch.started) && self.may_be_dropped(launch, at))
+            || (launch.started_at.is_none_or(|start| start > at)
+                && self.may_be_dropped(launch, at))
+            || (source == Source::Master && self.was_unreachable(launch, at))
             || (source == Source::Master && self.may_be_refused(launch, status, at));
         if !justified {
-            let invariant = if launch.started { KILLED } else { DROPPED };
+            let invariant = if launch.started() { KILLED } else { DROPPED };
             let (task, state, message) = (&launch.task, state.as_str_name(), status.message());
             let detail = format!("{task} of {scheduler} is {state}: {message}");
             self.violate(invariant, detail);
@@ -149,7 +175,8 @@ impl World {
 
     /// Must hold once the cluster has settled: no launch has vanished without a status.
     pub fn launches_are_answered(&self) -> Check {
-        let unanswered = |launch: &&Launch| launch.id_was_free && !launch.started && !launch.ended;
+        let unanswered =
+            |launch: &&Launch| launch.id_was_free && !launch.started() && !launch.ended;
         let mut launches = self.launches.iter().filter(unanswered);
         launches.try_for_each(|launch| {
             let justified = self.may_end(launch, self.now)
@@ -157,7 +184,7 @@ impl World {
                 || self.missed_teardown(launch)
                 // A refusal names only the task ID, and is attributed to the latest launch with it.
                 || self.namesakes(launch).any(|other| {
-                    other.accepted_at > launch.accepted_at && other.started && other.ended
+                    other.accepted_at > launch.accepted_at && other.started() && other.ended
                 });
             ensure(justified, DROPPED, || {
                 format!("{} of {} got no status", launch.task, launch.scheduler)
@@ -177,66 +204,6 @@ impl World {
         self.has_cause(at, at, |cause| cause.subject == late)
     }
 
-    /// Called when a master steps down.
-    pub fn check_demotion(&mut self, master: Node, reason: &str) {
-        let on_masters = |cause: &Cause| cause.subject == Subject::Masters;
-        if !self.has_cause(self.now, self.now, on_masters) {
-            let detail = format!("{master} steps down: {reason}");
-            self.violate("the leader stays unless a master has a fault", detail);
-        }
-    }
-
-    /// Called when the leader asks the registry to mark an agent as unreachable.
-    pub fn check_unreachable(&mut self, id: &str) {
-        let owner = self.agents.iter().position(|host| {
-            let own = host.core.as_ref().and_then(|core| core.snapshot().slave_id);
-            own.is_some_and(|own| own.as_str() == id)
-        });
-        if let Some(agent) = owner.filter(|_| self.may_still_back_off(id)) {
-            self.record_fault(Node::Agent(agent), 0);
-        }
-        let state = self.leader_state();
-        let is_recovered = state.is_ok_and(|state| state.recovered_agents.contains_key(id));
-        let justified = match owner {
-            // A new leader refuses the agent of a machine that was taken down before it reregistered.
-            Some(agent)
-                if is_recovered
-                    && self.has_cause(
-                        self.now.saturating_sub(PROMPT_FAILOVER),
-                        self.now,
-                        |cause| cause.subject == Subject::Evacuation(agent),
-                    ) =>
-            {
-                true
-            }
-            Some(agent) => self.has_cause(self.now, self.now, |cause| {
-                [Subject::Agent(agent), Subject::Evacuation(agent)].contains(&cause.subject)
-            }),
-            // The agent is down, or it never got this ID, or has given it up.
-            None => self.has_cause(0, self.now, |cause| {
-                matches!(
-                    cause.subject,
-                    Subject::Masters | Subject::Agent(_) | Subject::Evacuation(_)
-                )
-            }),
-        };
-        if !justified {
-            let invariant = "no agent becomes unreachable without a cause";
-            self.violate(invariant, format!("agent {id}"));
-        }
-    }
-
-    /// While masters cannot recover the registry, an agent's backoff can outgrow the simulator's short
-    /// `--agent_reregister_timeout`. One prompt failover is not enough for that.
-    fn may_still_back_off(&self, id: &str) -> bool {
-        let state = self.leader_state();
-        state.is_ok_and(|state| state.recovered_agents.contains_key(id))
-            && self.has_cause(self.now, self.now, |cause| {
-                cause.subject == Subject::Masters
-                    && self.now - cause.from > PROMPT_FAILOVER + cause.delayed
-            })
-    }
-
     /// The launches that use one of the task IDs of this launch's group, on any agent.
     fn namesakes(&self, launch: &Launch) -> impl Iterator<Item = &Launch> {
         let all = self.launches.iter();
@@ -254,20 +221,52 @@ impl World {
             }
             Subject::Teardown(framework) => *framework == executor.framework,
             Subject::ExecutorEnded(key) => key == executor,
-            Subject::Evacuation(agent) => *agent == executor.agent,
+            Subject::LaunchFailed(index) => self.launches[*index].is_with(launch),
+            Subject::Evacuation(agent) | Subject::Outage(agent) => *agent == executor.agent,
             _ => false,
         });
         decided
+            || launch.killed
+// It was reported as lost while it was still on its way.
+|| launch.arrived_at.is_some_and(|arrival| self.was_unreachable(launch, arrival))
+            || self.has_second_copy(launch, at)
+            || self.group_is_incomplete(launch, at)
             || self.has_cause(at, at, |cause| match cause.subject {
-                // If an agent returns with a task whose ID was used again, either copy may be killed.
-                Subject::Agent(agent) => self
-                    .namesakes(launch)
-                    .any(|other| other.executor.agent == agent),
+                Subject::Agent(agent) => agent == executor.agent && !launch.checkpoint,
                 Subject::Scheduler(node) => {
                     node == launch.scheduler && at - cause.from >= self.failover_timeout(node)
                 }
                 _ => false,
             })
+    }
+
+    fn was_unreachable(&self, launch: &Launch, at: u64) -> bool {
+        self.has_cause(launch.accepted_at, at, |cause| matches!(&cause.subject, Subject::Unreachable(id) if *id == launch.agent_id.value))
+    }
+
+    /// If an unreachable agent returns with a task whose ID was used again, either copy may be killed.
+    fn has_second_copy(&self, launch: &Launch, at: u64) -> bool {
+        let mut others = self
+            .namesakes(launch)
+            .filter(|other| !other.is_with(launch));
+        others.any(|other| {
+            let (first, second) = if other.accepted_at < launch.accepted_at {
+                (other, launch)
+            } else {
+                (launch, other)
+            };
+            second.accepted_at <= at && self.was_unreachable(first, second.accepted_at)
+        })
+    }
+
+    /// A group ends if the launch of one of its tasks fails.
+    fn group_is_incomplete(&self, launch: &Launch, at: u64) -> bool {
+        self.namesakes(launch).any(|other| {
+            other.is_with(launch)
+                && other.task != launch.task
+                && !other.started()
+                && self.may_be_dropped(other, at)
+        })
     }
 
     fn failover_timeout(&self, node: Node) -> u64 {
@@ -281,6 +280,7 @@ impl World {
             Subject::Masters,
             Subject::Agent(launch.executor.agent),
             Subject::Scheduler(launch.scheduler),
+            Subject::NoExecutor(launch.executor.clone()),
         ];
         self.has_cause(launch.accepted_at, at, |cause| {
             on_its_way.contains(&cause.subject)
@@ -294,10 +294,9 @@ impl World {
         self.has_cause(since, at, |cause| match &cause.subject {
             Subject::ExecutorEnded(key) | Subject::ExecutorRetired(key) => key == executor,
             // An executor is shut down if all its tasks are killed before it gets one.
-            Subject::Kill(_, task) => self
-                .launches
-                .iter()
-                .any(|other| other.executor == *executor && other.task == *task && !other.started),
+            Subject::Kill(_, task) => self.launches.iter().any(|other| {
+                other.executor == *executor && other.task == *task && !other.started()
+            }),
             Subject::Evacuation(agent) => *agent == executor.agent,
             _ => false,
         })
@@ -305,26 +304,29 @@ impl World {
 
     /// Whether the master may find the launch invalid.
     fn may_be_refused(&self, launch: &Launch, status: &TaskStatus, at: u64) -> bool {
-        // The model's hooks ask for too many resources, and outlast offers.
-        let hooks = self.cluster.number("hooks").is_some_and(|count| count > 0);
         if status.state() == TaskState::TaskError {
+            let oversized = self.has_cause(launch.accepted_at, at, |cause| matches!(cause.subject, Subject::Oversized(index) if self.launches[index].is_with(launch)));
             // The ID of a task that was lost with its agent can stay in use.
             let holds_id = |other: &Launch| {
                 let agent = other.executor.agent;
-                let losses = [Subject::Agent(agent), Subject::Evacuation(agent)];
+                let losses = [
+                    Subject::Agent(agent),
+                    Subject::Evacuation(agent),
+                    Subject::Unreachable(other.agent_id.value.clone()),
+                ];
                 other.accepted_at < launch.accepted_at
                     && self.has_cause(other.accepted_at, at, |cause| {
                         losses.contains(&cause.subject)
                     })
             };
             let mut namesakes = self.namesakes(launch);
-            return hooks || namesakes.any(|other| !other.id_was_free || holds_id(other));
+            return oversized || namesakes.any(|other| !other.id_was_free || holds_id(other));
         }
         let rescinds = |cause: &Cause| match cause.subject {
             Subject::Rescind(agent) => agent.is_none_or(|agent| agent == launch.executor.agent),
             _ => false,
         };
         status.reason() == Reason::InvalidOffers
-            && (hooks || self.has_cause(launch.accepted_at, at, rescinds) || self.read_late(launch))
+            && (self.has_cause(launch.accepted_at, at, rescinds) || self.read_late(launch))
     }
 }

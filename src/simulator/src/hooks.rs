@@ -8,7 +8,9 @@ use master_core::{Event, IncomingMessage, Master, Now, OutgoingMessage};
 use proto::mesos::scheduler::call;
 use proto::mesos::{Label, Labels};
 
+use crate::causes::Subject;
 use crate::checks::{Check, ensure};
+use crate::harm::launch_of;
 use crate::test_worlds::build;
 use crate::world::{MILLISECOND, Node, SECOND, World};
 
@@ -151,7 +153,10 @@ impl World {
                 return (DEADLINE, HookAnswer::TimedOut);
             }
             (2 | 3, _) => HookAnswer::Unchanged,
-            (4, Decorator::Resources) => with_more("cpus:1000"),
+            (4, Decorator::Resources) => {
+                self.add_cause(Subject::Oversized(launch_of(&call.task.name)), self.now);
+                with_more("cpus:1000")
+            }
             (5 | 6, Decorator::Resources) => {
                 let mut negative = build::resources("cpus:1");
                 negative[0].scalar = Some(proto::mesos::value::Scalar { value: -1.0 });

@@ -6,24 +6,26 @@
 //! assert_eq!(outcome.violation, None);
 //! ```
 //!
-//! Masters, registrars, log replicas, agents, the command and default executors and the v0 scheduler driver are the
+//! Masters, registrars, log replicas, agents, containers, the command and default executors and the v0 scheduler driver are the
 //! product's cores, and exchange encoded messages. See docs/simulator.md for what is modelled.
 //!
 //! # Code map
 //!
 //! | part | modules |
 //! |---|---|
-//! | scenarios | `scenario` (text form), `generate` and `load` (from a seed), `shrink`, `steps` (what each line does) |
+//! | scenarios | `scenario` (text form), `generate`, `load` and `container_faults` (from a seed), `shrink`, `steps` (what each line does) |
 //! | time and transport | `world`, `network`, `zookeeper`, `faults` |
-//! | hosts of the cores | `masters` (with `core_loop`, `pulse` and `outlets`), `replicas`, `agents`, `executors`, `schedulers` |
+//! | hosts of the cores | `masters` (with `core_loop`, `pulse` and `outlets`), `replicas`, `agents`, `containerizer`, `executors`, `schedulers` |
 //! | models | `agent_hooks`, `authentication`, `disk`, `containers`, `custom_executor`, `frameworks`, `hooks`, `operator` |
-//! | invariants | `history` (registry writes), `checks` (the cluster's state), `harm` and `causes` (nothing is lost without a cause), `ending` (after the faults) |
+//! | invariants | `history` (registry writes), `checks` (the cluster's state), `harm`, `membership` and `causes` (nothing is lost without a cause), `ending` (after the faults) |
 
 mod agent_hooks;
 mod agents;
 mod authentication;
 mod causes;
 mod checks;
+mod container_faults;
+mod containerizer;
 mod containers;
 mod core_loop;
 mod custom_executor;
@@ -39,6 +41,7 @@ mod history;
 mod hooks;
 mod load;
 mod masters;
+mod membership;
 mod network;
 mod operator;
 mod outlets;

@@ -204,12 +204,7 @@ impl World {
         ticket: Ticket,
         operation: RegistryOperation,
     ) {
-        if let RegistryOperation::MarkSlaveUnreachable { info, .. } = &operation
-            && let Some(id) = &info.id
-            && self.zookeeper.leader() == Some(master)
-        {
-            self.check_unreachable(&id.value);
-        }
+        self.check_membership(master, &operation);
         let Some(term) = &mut self.masters[master].term else {
             return;
         };

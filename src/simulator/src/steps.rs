@@ -35,6 +35,16 @@ pub const COUNTED: &[&str] = &[
     "prompt relaunch",
     "command task",
     "task in a pod",
+    "Docker container",
+    "check container",
+    "hung step",
+    "failed step",
+    "step that never returns",
+    "crash in a container's step",
+    "acknowledged kill of a container",
+    "kill before the descendants are gone",
+    "launch abandoned in a hung step",
+    "recovery timeout",
     "kill",
     "task exit",
     "executor crash",
@@ -130,6 +140,10 @@ impl World {
                 let framework = self.framework(node);
                 framework.reads_at = framework.reads_at.max(until);
             }
+            ("hang" | "fail" | "crash-in", Node::Agent(agent)) => self.arm_step_fault(agent, step),
+            ("check", Node::Agent(agent)) => {
+                self.after(node, 0, move |world| world.launch_checks(agent, &step))
+            }
             ("finish" | "crash-executor", Node::Agent(agent)) => {
                 self.disturb_container(&step, agent)
             }
@@ -200,7 +214,7 @@ impl World {
         if step.at(0) == "crash-executor" {
             self.count("executor crash");
             self.record_executor_end(number, Subject::ExecutorEnded);
-            self.end_container(number, 1 << 8);
+            self.end_executor(number, 1 << 8);
         } else if let Some(handle) = self.containers[&number]
             .tasks
             .first()

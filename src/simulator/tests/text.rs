@@ -40,6 +40,7 @@ fn a_mistake_is_named_with_its_line() {
         ("1 launch f0 a0 t docker", "not command or pod or custom"),
         ("1 pause a0 four=1", "'four' is not an option"),
         ("1 pause a0 for=5s", "'5s' is not a number"),
+        ("1 hang a0 cleanup", "'cleanup' is not a step"),
         ("1 replace a0", "'a0' is not a master"),
         ("1 quota a guarantees=cpus", "'cpus' is not a list"),
         ("99999999999999999 finish a0", "does not start with"),
@@ -51,7 +52,6 @@ fn a_mistake_is_named_with_its_line() {
     }
 }
 
-/// The invariants also hold in a cluster that kills its tasks at every fault.
 #[test]
 fn the_tasks_of_a_checkpointing_framework_survive_faults() {
     for fault in [
