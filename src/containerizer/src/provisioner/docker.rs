@@ -161,27 +161,26 @@ impl Store {
         let name = reference::text(&reference);
         let secret = docker.config.as_ref().and_then(|secret| launch::secrets::value(secret).ok()).filter(|_| Guard::ImageSecrets.is_on());
         let own = secret.map_or_else(|| reference.clone(), |secret| reference::for_secret(&reference, secret));
-        let work_dir = self.work_dir.clone();
-        program::access(&self.settings.store_dir, move |directory| make_directories(directory, &work_dir)).await??;
         let stored = [&reference::text(&own), &name].into_iter().find_map(|name| self.images.lock().get(name).cloned());
         let of_any_secret = || self.images.lock().values().find(|image| reference::without_secret(&image.reference) == reference).cloned();
         let stored = if Guard::ImageSecrets.is_on() { stored } else { stored.or_else(of_any_secret) };
         let was_cached = stored.is_some();
-        let stored = match self.if_whole(stored.filter(|_| image.cached()), backend).await? {
-            Some(stored) => {
-                tracing::info!("Using cached image '{name}'");
-                stored
-            }
-            None => {
-                let mut credentials = self.settings.credentials.clone();
-                if let Some(secret) = &docker.config {
-                    credentials.extend(Credentials::from_secret(secret)?);
-                }
-                let pulled = self.pull(name, own, credentials, backend).await;
-                pulled.map_err(|error| if image.cached() { self.explain_pull(error, &reference, was_cached) } else { error })?
-            }
-        };
-        program::access(&self.settings.store_dir, move |directory| layers(directory, &stored, backend)).await?
+        let (stored, work_dir) = (stored.filter(|_| image.cached()), self.work_dir.clone());
+        let cached = program::access(&self.settings.store_dir, move |directory| {
+            make_directories(directory, &work_dir)?;
+            stored.filter(|stored| is_whole(directory, stored, backend)).map(|stored| layers(directory, &stored, backend)).transpose()
+        });
+        if let Some(cached) = cached.await?? {
+            tracing::info!("Using cached image '{name}'");
+            return Ok(cached);
+        }
+        let mut credentials = self.settings.credentials.clone();
+        if let Some(secret) = &docker.config {
+            credentials.extend(Credentials::from_secret(secret)?);
+        }
+        let pulled = self.pull(name, own, credentials, backend).await;
+        let pulled = pulled.map_err(|error| if image.cached() { self.explain_pull(error, &reference, was_cached) } else { error })?;
+        program::access(&self.settings.store_dir, move |directory| layers(directory, &pulled, backend)).await?
     }
 
     /// Adds to the error of a pull why a cached copy was not used.
@@ -193,21 +192,6 @@ impl Store {
         } else {
             error
         }
-    }
-
-    async fn if_whole(&self, image: Option<Image>, backend: Backend) -> Result<Option<Image>, String> {
-        let Some(image) = image else { return Ok(None) };
-        let check = move |layers: &Path| {
-            let config = image.config_digest.as_ref().filter(|digest| !layer::has_content(&layers.join(digest)));
-            let hole = config.or_else(|| image.layer_ids.iter().find(|id| layer::check(&layers.join(id), backend) == Condition::Damaged));
-            let Some(hole) = hole else { return Some(image) };
-            tracing::warn!(
-                "Files of '{}' are missing, so its image is pulled again. Keep --docker_store_dir where no cleaner removes files",
-                layers.join(hole).display()
-            );
-            None
-        };
-        program::access(&self.settings.store_dir.join("layers"), check).await
     }
 
     async fn pull(
@@ -286,6 +270,19 @@ impl Store {
             }
         }
     }
+}
+
+/// Whether the store has all files of an image. Blocks.
+fn is_whole(directory: &Path, image: &Image, backend: Backend) -> bool {
+    let layers = directory.join("layers");
+    let config = image.config_digest.as_ref().filter(|digest| !layer::has_content(&layers.join(digest)));
+    let hole = config.or_else(|| image.layer_ids.iter().find(|id| layer::check(&layers.join(id), backend) == Condition::Damaged));
+    let Some(hole) = hole else { return true };
+    tracing::warn!(
+        "Files of '{}' are missing, so its image is pulled again. Keep --docker_store_dir where no cleaner removes files",
+        layers.join(hole).display()
+    );
+    false
 }
 
 /// Paths and manifest of a stored image. Blocks.
