@@ -108,7 +108,7 @@ impl FilesystemLinux {
             own(directory, volume, &source, || {
                 // Volumes on other file systems are not accessed, because they may hang.
                 let around = source.canonicalize().ok().and_then(|real| mounts::around(&table, &real));
-                let is_alike = |mount: &&mounts::Mount| around.is_none_or(|ours| ours.filesystem == mount.filesystem && ours.options == mount.options);
+                let is_alike = |mount: &&mounts::Mount| around.is_none_or(|ours| may_be_same_file_system(ours, mount));
                 table.iter().filter(is_alike).any(|mount| container_of(&mount.target).is_some() && is_source(&mount.target))
             })?;
         }
@@ -148,6 +148,12 @@ impl FilesystemLinux {
         }
         volumes(now).filter(|(volume, _)| !has(before, volume)).try_for_each(|(volume, name)| self.mount(directory, volume, name))
     }
+}
+
+/// Mounts of one file system have the same options, except that btrfs adds each mount's subvolume.
+fn may_be_same_file_system(one: &mounts::Mount, other: &mounts::Mount) -> bool {
+    let is_common = |option: &&String| !option.starts_with("subvol");
+    one.filesystem == other.filesystem && one.options.iter().filter(is_common).eq(other.options.iter().filter(is_common))
 }
 
 /// The executor's container in whose sandbox a path is.

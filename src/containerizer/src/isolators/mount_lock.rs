@@ -35,8 +35,8 @@ impl MountLock {
     }
 }
 
-/// Blocks while a program of an earlier agent is mounting a volume of this record.
-pub fn wait(record: &Path) {
+/// Blocks while a program of an earlier agent is mounting a volume of this record. Returns false after [`TIMEOUT`].
+pub fn wait(record: &Path) -> bool {
     let is_held = |file| {
         matches!(
             Flock::lock(file, FlockArg::LockExclusiveNonblock),
@@ -44,7 +44,11 @@ pub fn wait(record: &Path) {
         )
     };
     let began = Instant::now();
-    while File::open(record).is_ok_and(is_held) && began.elapsed() < TIMEOUT {
+    while File::open(record).is_ok_and(is_held) {
+        if began.elapsed() > TIMEOUT {
+            return false;
+        }
         std::thread::sleep(POLL);
     }
+    true
 }
