@@ -19,7 +19,7 @@ NOT_FOR_GUESTS = {"agents": "registers simulated agents, which other frameworks 
                   "populated": "registers simulated agents, which other frameworks would be offered",
                   "own_master": "starts masters of its own", "daemons": "starts daemons of its own"}
 # Seconds for a case with its fixtures. Long runs, soak runs and the qemu guest have no deadline.
-DEADLINE = 0 if any(map(os.environ.get, ["COMPAT_LONG", "COMPAT_CROWD_SECONDS", "COMPAT_LOAD_SECONDS", "COMPAT_FULL_SIZE", "COMPAT_DISPOSABLE_MACHINE"])) else 900
+DEADLINE = 0 if any(map(os.environ.get, ["COMPAT_LONG", "COMPAT_CHAOS_RESTARTS", "COMPAT_CROWD_SECONDS", "COMPAT_LOAD_SECONDS", "COMPAT_FULL_SIZE", "COMPAT_DISPOSABLE_MACHINE"])) else 900
 
 
 def pytest_addoption(parser):

@@ -7,9 +7,8 @@ import concurrent.futures
 
 import pytest
 
-from harness import cgroups
+from harness import cgroups, namespaces
 from harness.long import long
-from harness.misbehavior import namespaces
 from harness.misbehavior.faults import Fault
 from harness.misbehavior.row import Senseless
 from harness.misbehavior.rows import ROWS
@@ -55,7 +54,7 @@ def results(request):
         try:
             if reason := ROWS[row].prepare():
                 pytest.skip(reason)
-            futures[row, fault] = pool.submit(namespaces.play, row, fault)
+            futures[row, fault] = pool.submit(namespaces.run, "harness.misbehavior", row, fault)
         except pytest.skip.Exception as skipped:
             futures[row, fault] = concurrent.futures.Future()
             futures[row, fault].set_exception(skipped)
@@ -65,8 +64,9 @@ def results(request):
 
 @pytest.mark.parametrize(("row", "fault"), CELLS)
 def test_the_invariants_hold(results, row, fault):
-    if failure := results[row, fault].result():
-        pytest.fail(failure, pytrace=False)
+    passed, output = results[row, fault].result()
+    if not passed:
+        pytest.fail(output[-3000:], pytrace=False)
 
 
 def test_a_short_run_has_each_row_and_each_column():

@@ -1,4 +1,4 @@
-"""Plays one cell: `python -m harness.misbehavior ROW FAULT DIRECTORY`. `namespaces.play` starts it."""
+"""Plays one cell: `python -m harness.misbehavior ROW FAULT DIRECTORY`. `harness.namespaces.run` starts it."""
 
 import pathlib
 import sys

@@ -5,7 +5,7 @@ import pathlib
 
 from ...batch import Json
 from ..faults import Fault
-from ..namespaces import HOST
+from ...namespaces import HOST
 from ..row import Fails, Row, Runs
 from ..wrapper import wrap
 
