@@ -14,7 +14,7 @@ from harness import cgroups, http
 from harness.cluster import OurAgent
 from harness.linux_agent import linux_agent
 from harness.long import long
-from harness.waiting import eventually
+from harness.waiting import eventually, never
 
 REASON = cgroups.why_not()
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
@@ -118,6 +118,21 @@ def test_kills_take_effect_while_a_plugin_hangs_and_the_blocked_launch_keeps_its
     start(node, node.parent, "blocked")
 
 
+@pytest.mark.ours_only("1.11.0 answers after the cleanup")
+def test_a_container_that_ended_during_an_outage_is_reported_before_its_cleanup(node, tmp_path):
+    container, pid = start(node, node.parent, "ended", container=NETWORK)
+    helper = int((node.agent.directory / "run/containers" / node.parent["value"] / "containers/ended/pid").read_text())
+    node.agent.kill()
+    os.kill(pid, signal.SIGTERM)
+    eventually(lambda: not runs(helper), 30)
+    with concurrent.futures.ThreadPoolExecutor() as pool, hung(tmp_path / "DEL"):
+        node.restart()
+        assert exit_status(node, container) == signal.SIGTERM
+        removal = pool.submit(call, node, "REMOVE", container)
+        never(removal.done, 0.3, "a response to REMOVE during the cleanup")
+    removal.result()
+
+
 @long
 @pytest.mark.ours_only("1.11.0 has neither the metric nor doctor")
 def test_a_hung_cleanup_is_reported_until_it_returns(node, tmp_path):
@@ -127,6 +142,10 @@ def test_a_hung_cleanup_is_reported_until_it_returns(node, tmp_path):
         assert not stuck(node)
         eventually(lambda: "has been cleaning up" in diagnosis(node), 90, interval=1)
         assert stuck(node) == 1
+        node.agent.process.kill()
+        node.agent.process.wait()
+        node.restart()
+        eventually(lambda: stuck(node) == 1, 90, "the earlier agent's call counts too", interval=1)
     eventually(lambda: not stuck(node) and not diagnosis(node), 30)
 
 

@@ -141,7 +141,7 @@ impl Container {
         &self.ending.termination
     }
 
-    /// Whether [`Effect::Ended`] was emitted although a step is blocked. Those who wait later get [`Self::termination`] at once.
+    /// Whether [`Effect::Ended`] was emitted before the end of the cleanup. Those who wait later get [`Self::termination`] at once.
     pub fn is_abandoned(&self) -> bool {
         self.reported == Reported::End
     }

@@ -259,6 +259,10 @@ fn recovery_keeps_what_is_wanted_and_ends_the_rest_independently() {
         "watch alone, watch p, watch p.a, Kill dead.a, Kill killed, Kill new, Kill p.b, Kill p.c, Kill stray"
     );
     assert_eq!(d.update("dead"), "reply Done");
-    assert_eq!(d.report("p.c", Event::GracePeriodOver), "");
+    assert_eq!(d.done("new", Step::Kill), "CleanUp new");
+    assert_eq!(
+        d.report("new", Event::GracePeriodOver),
+        "ended new, exited new"
+    );
     assert_eq!(d.done("p.c", Step::Kill), "CleanUp p.c, ended p.c");
 }

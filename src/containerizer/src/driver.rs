@@ -11,10 +11,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use container_core::recovery::Decision;
-use container_core::{Containers, Event, Owner, Refusal, Reply, Step, Termination, Ticket, Time};
+use container_core::{
+    Containers, Event, GRACE_PERIOD, Owner, Refusal, Reply, Step, Termination, Ticket, Time,
+};
 use proto::mesos::slave::ContainerClass;
 use proto::mesos::{Resource, value};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::AbortHandle;
 
 use crate::container::{Container, Launch, LaunchRequest};
@@ -45,6 +47,8 @@ pub(crate) struct Entry {
     refusal: release::Refusal,
     has_survivors: bool,
     waiters: Vec<oneshot::Sender<Termination>>,
+    /// Dropped with the entry.
+    gone: watch::Sender<()>,
     /// Watches the running container, or times its grace period.
     background: Option<AbortHandle>,
 }
@@ -68,6 +72,7 @@ impl Entry {
             refusal: release::Refusal::default(),
             has_survivors: false,
             waiters: Vec::new(),
+            gone: watch::Sender::default(),
             background: None,
         }
     }
@@ -270,6 +275,18 @@ impl Driver {
             waiters.push(sender);
         }
         Some(ended)
+    }
+
+    /// Recovery reports a container's end before its cleanup. A caller that then removes it or reuses its ID waits here, for a while.
+    pub async fn await_cleanup(&self, id: &str) {
+        let gone = self.read(|table| {
+            let container = table.core.get(id)?;
+            container.cause().filter(|cause| cause.is_from_recovery())?;
+            Some(table.entry(id)?.gone.subscribe())
+        });
+        if let Some(mut gone) = gone {
+            let _ = tokio::time::timeout(GRACE_PERIOD, gone.changed()).await;
+        }
     }
 
     /// `None` if a container has this ID.

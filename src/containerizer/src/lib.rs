@@ -79,6 +79,7 @@ mod switchboard;
 mod systemd;
 mod timeline;
 pub mod umask;
+mod unfinished;
 
 pub use config::{Config, LauncherKind, NetworkSettings, PortSettings, Privileges};
 pub use config_error::{ConfigError, ConfigErrorKind};

@@ -32,6 +32,7 @@ impl Containerizer {
     /// Starts a container that belongs to no executor, or is in another one. A nested one gets its sandbox here.
     pub async fn launch_for_call(&self, id: &ContainerId, config: ContainerConfig) -> Result<Launched, String> {
         let name = id.to_string();
+        self.driver.await_cleanup(&name).await;
         if self.driver.read(|table| table.core.get(&name).is_some_and(|container| !container.is_abandoned())) {
             return Ok(Launched::Already);
         }
@@ -99,8 +100,14 @@ impl Containerizer {
         }
     }
 
-    /// Removes what is left of a container that has ended: its sandbox, and how it ended. Blocks.
-    pub fn remove(&self, id: &ContainerId) -> Result<(), String> {
+    /// Removes what is left of a container that has ended: its sandbox, and how it ended.
+    pub async fn remove(&self, id: &ContainerId) -> Result<(), String> {
+        self.driver.await_cleanup(&id.to_string()).await;
+        let (this, id) = (self.clone(), id.clone());
+        self.on_thread(move || this.remove_files(&id)).await?
+    }
+
+    fn remove_files(&self, id: &ContainerId) -> Result<(), String> {
         let name = id.to_string();
         let session = self.sessions.get(&name);
         let hold = self.driver.hold(&name).filter(|_| session.as_ref().is_none_or(|session| session.has_ended()));

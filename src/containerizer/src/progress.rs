@@ -1,6 +1,6 @@
 //! What containers are waiting for: for `mesos task show`, `/containerizer/debug`, a metric and `mesos doctor`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
 use container_core::{Container, Runtime, State, Step};
@@ -38,18 +38,18 @@ pub struct Stuck {
 }
 
 impl Containerizer {
-    /// In the order of container IDs.
+    /// Includes the stuck cleanups of containers that are gone.
     pub fn pending(&self) -> Vec<Pending> {
-        let stuck: BTreeMap<_, _> = self
+        let mut stuck: BTreeMap<_, _> = self
             .stuck()
             .into_iter()
             .filter_map(|one| Some((one.container, one.detail?)))
             .collect();
         let describe = |container: &Container| {
-            let waiting_for = stuck.get(&container.key().id).cloned();
+            let waiting_for = stuck.remove(&container.key().id);
             let operation = match container.state() {
                 State::Running if waiting_for.is_some() => "isolator::update",
-                State::Admitted | State::Running => return None,
+                State::Admitted | State::Running if waiting_for.is_none() => return None,
                 State::Launching(step) | State::Cancelling(step) => {
                     match (container.runtime(), step) {
                         (_, Step::Sandbox | Step::Provision) => {
@@ -69,8 +69,15 @@ impl Containerizer {
                 container: container.key().id.clone(),
             })
         };
-        self.driver
-            .read(|table| table.core.iter().filter_map(describe).collect())
+        let mut pending: Vec<Pending> = self
+            .driver
+            .read(|table| table.core.iter().filter_map(describe).collect());
+        pending.extend(stuck.into_iter().map(|(container, dependency)| Pending {
+            operation: "isolator::cleanup",
+            container,
+            waiting_for: Some(dependency),
+        }));
+        pending
     }
 
     /// The longest first. A container that only waits for a nested one is not listed.
@@ -85,7 +92,23 @@ impl Containerizer {
             };
             table.core.iter().filter_map(examine).collect()
         });
+        let unfinished = self
+            .driver
+            .job()
+            .unfinished()
+            .list()
+            .into_iter()
+            .map(|cleanup| Stuck {
+                container: cleanup.container.to_string(),
+                activity: Step::CleanUp.activity(),
+                dependency: Some(cleanup.dependency.to_string()),
+                detail: Some(cleanup.dependency.to_string()),
+                duration: cleanup.since.elapsed(),
+            });
+        stuck.extend(unfinished.filter(|one| one.duration >= STUCK_AFTER));
         stuck.sort_by_key(|one| std::cmp::Reverse(one.duration));
+        let mut seen = BTreeSet::new();
+        stuck.retain(|one| seen.insert(one.container.clone()));
         stuck
     }
 

@@ -14,6 +14,7 @@ use crate::dependency::Dependency;
 use crate::lanes::Lanes;
 use crate::mount_points::MountPoints;
 use crate::timeline::{self, Phase, Timeline};
+use crate::unfinished::Unfinished;
 
 /// How much work of each kind runs at a time: the agent's `--max_concurrent_*` flags.
 #[derive(Debug, Clone, Copy)]
@@ -59,6 +60,7 @@ pub struct Queues {
     /// Blocking calls. Each dependency has its own width.
     calls: Lanes,
     mount_points: MountPoints,
+    unfinished: Unfinished,
     layer_downloads: usize,
 }
 
@@ -72,6 +74,7 @@ impl Queues {
             unpacks,
             calls: Lanes::new(1),
             mount_points: MountPoints::default(),
+            unfinished: Unfinished::default(),
             layer_downloads: limits.layer_downloads,
         })
     }
@@ -161,6 +164,11 @@ impl Job {
         Waiting(self.dependencies.clone(), dependency)
     }
 
+    /// Those of the whole agent.
+    pub(crate) fn unfinished(&self) -> &Unfinished {
+        &self.queues.unfinished
+    }
+
     pub(crate) fn calls(&self) -> &Lanes {
         &self.queues.calls
     }
@@ -211,6 +219,11 @@ pub async fn cancelled() {
     if !*cancelled.borrow() {
         let _ = cancelled.subscribe().wait_for(|cancelled| *cancelled).await;
     }
+}
+
+/// Whether the caller's job is cancelled.
+pub fn is_cancelled() -> bool {
+    JOB.try_with(|job| *job.cancelled.borrow()).unwrap_or(false)
 }
 
 /// A key for a queue that is equal for paths on the same file systems.

@@ -12,13 +12,13 @@ mod survey;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use container_core::{Cause, Owner};
 use container_core::recovery::{Claim, decide};
+use container_core::{Cause, Owner};
 
-pub use self::findings::{Kind, Recoverable};
 use self::findings::Findings;
-use crate::container::Container;
+pub use self::findings::{Kind, Recoverable};
 use self::survey::Survey;
+use crate::container::Container;
 use crate::driver::{Allocation, Driver, Entry};
 use crate::isolator::Recovered;
 use crate::runtime_dir::launched_with;
@@ -32,14 +32,20 @@ impl Containerizer {
             if let Some(pid) = container.forked_pid
                 && !pids.insert(pid)
             {
-                return Err(format!("Detected duplicate pid {pid} for container {}", container.container));
+                return Err(format!(
+                    "Detected duplicate pid {pid} for container {}",
+                    container.container
+                ));
             }
         }
         let is_idle = containers.is_empty();
-        let (containers, others) = containers.into_iter().partition(|container| container.kind == Kind::Mesos);
+        let (containers, others) = containers
+            .into_iter()
+            .partition(|container| container.kind == Kind::Mesos);
         let orphans = docker::recover(self, others, is_idle).await;
         let driver = self.driver.clone();
-        self.on_thread(move || recover_mesos(&driver, containers)).await??;
+        self.on_thread(move || recover_mesos(&driver, containers))
+            .await??;
         if let Some(orphans) = orphans {
             tokio::spawn(orphans.remove(self.clone()));
         }
@@ -50,13 +56,25 @@ impl Containerizer {
 /// The isolators recover before the core does, because the core starts cleanups. Blocks.
 fn recover_mesos(driver: &Arc<Driver>, executors: Vec<Recoverable>) -> Result<(), String> {
     let steps = &driver.steps;
-    let Survey { findings, foreign, ended_sandboxes } = Survey::take(&steps.config, &steps.launcher, &steps.provisioner, executors)?;
+    let Survey {
+        findings,
+        foreign,
+        ended_sandboxes,
+    } = Survey::take(
+        &steps.config,
+        &steps.launcher,
+        &steps.provisioner,
+        executors,
+    )?;
     let mut decisions = decide(findings.found);
     // Isolators remove what they are not told of, and leave orphans until those are ended.
     let mut orphans: Vec<ContainerId> = foreign.iter().map(|id| ContainerId::parse(id)).collect();
-    let (mut containers, mut known, mut entries) = (findings.containers, Vec::new(), BTreeMap::new());
+    let (mut containers, mut known, mut entries) =
+        (findings.containers, Vec::new(), BTreeMap::new());
     for decision in &decisions {
-        let Some(mut container) = containers.remove(&decision.id) else { continue };
+        let Some(mut container) = containers.remove(&decision.id) else {
+            continue;
+        };
         let mut allocation = None;
         if decision.cause == Some(Cause::Orphaned) {
             // Its process is inspected again when it is killed.
@@ -65,23 +83,46 @@ fn recover_mesos(driver: &Arc<Driver>, executors: Vec<Recoverable>) -> Result<()
         } else {
             tracing::info!("Recovering container {}", decision.id);
             let mut config = launched_with(&steps.config.runtime_dir, &container.id);
-            known.push((container.id.clone(), config.as_mut().and_then(|config| config.container_info.take())));
+            known.push((
+                container.id.clone(),
+                config
+                    .as_mut()
+                    .and_then(|config| config.container_info.take()),
+            ));
             // An executor's resources may have changed, and are known again when it reregisters.
             let unchanged = config.filter(|_| decision.owner == Owner::Caller);
-            allocation = unchanged.map(|config| Allocation { resources: config.resources, limits: config.limits });
+            allocation = unchanged.map(|config| Allocation {
+                resources: config.resources,
+                limits: config.limits,
+            });
         }
         entries.insert(decision.id.clone(), Entry::new(container, allocation));
     }
-    let known: Vec<Recovered<'_>> = known.iter().map(|(id, info)| Recovered { id, info: info.as_ref() }).collect();
-let mut leftovers = Findings::default();
-for id in steps.isolators.recover(&known, &orphans)? {
-    leftovers.add(Container::new(&id.to_string(), None, None), None, Claim::None, false);
-}
-decisions.extend(decide(leftovers.found));
-for (id, container) in leftovers.containers {
-    entries.entry(id).or_insert_with(|| Entry::new(container, None));
-}
-    ended_sandboxes.into_iter().for_each(|directory| driver.notify(Notice::SandboxLeft { directory }));
+    let known: Vec<Recovered<'_>> = known
+        .iter()
+        .map(|(id, info)| Recovered {
+            id,
+            info: info.as_ref(),
+        })
+        .collect();
+    let mut leftovers = Findings::default();
+    for id in steps.isolators.recover(&known, &orphans)? {
+        leftovers.add(
+            Container::new(&id.to_string(), None, None),
+            None,
+            Claim::None,
+            false,
+        );
+    }
+    decisions.extend(decide(leftovers.found));
+    for (id, container) in leftovers.containers {
+        entries
+            .entry(id)
+            .or_insert_with(|| Entry::new(container, None));
+    }
+    ended_sandboxes
+        .into_iter()
+        .for_each(|directory| driver.notify(Notice::SandboxLeft { directory }));
     driver.recover(&decisions, entries);
     Ok(())
 }

@@ -54,12 +54,10 @@ pub fn record_kill(directory: &Path) -> Result<(), Error> {
     )?)
 }
 
-/// A cleanup that is repeated after a restart keeps the first termination.
+/// For later calls of WAIT.
 pub fn record_termination(directory: &Path, termination: &ContainerTermination) {
     let path = directory.join(paths::TERMINATION);
-    if !path.exists()
-        && let Err(error) = checkpoint::write_message(&path, termination)
-    {
+    if let Err(error) = checkpoint::write_message(&path, termination) {
         let (path, error) = (path.display(), stout::strerror(&error));
         tracing::error!(
             "Failed to checkpoint nested container's termination state to '{path}': {error}"

@@ -239,8 +239,14 @@ impl Steps {
         let directory = runtime_dir::of(&self.config.runtime_dir, &container.id);
         cleanup::switchboard(container, cause).await;
         let failed = cleanup::isolators(&self.isolators, &container.id).await;
-        let result =
-            cleanup::files(&self.provisioner, container, directory, killed.termination).await;
+        let result = cleanup::files(
+            &self.provisioner,
+            container,
+            directory,
+            cause,
+            killed.termination,
+        )
+        .await;
         self.destroy_errors.fetch_add(
             failed.len() as u64 + u64::from(result.is_err()),
             Ordering::Relaxed,

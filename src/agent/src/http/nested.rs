@@ -180,9 +180,7 @@ pub async fn remove(context: &Context, request: &Request, container: ContainerId
     if !context.may_touch(request, &container, Action::RemoveNestedContainer, Action::RemoveStandaloneContainer) {
         return Response::forbidden();
     }
-    let containerizer = context.containerizer.clone();
-    let removed = tokio::task::spawn_blocking(move || containerizer.remove(&container)).await;
-    match removed.unwrap_or_else(|error| Err(error.to_string())) {
+    match context.containerizer.remove(&container).await {
         Ok(()) => Response::ok(),
         Err(error) => Response::internal_server_error(error),
     }

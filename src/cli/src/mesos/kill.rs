@@ -19,8 +19,7 @@ pub const ROUTE: &str = "/master/kill-task";
 const NO_ROUTE: &str = "cannot kill single tasks (Apache Mesos has no such endpoint). \
     Ask the task's framework to kill it, or use 'mesos framework teardown' or 'mesos agent drain'";
 const NO_FORCE: &str = "is an earlier release, which does not support --force";
-const SLOW_FORCE: &str =
-    "An agent of Apache Mesos first waits for the executor's shutdown grace period";
+const SLOW_FORCE: &str = "An agent of Apache Mesos first waits for the executor's shutdown grace period. 'mesos doctor' shows whether the container is stuck";
 /// The wait between two checks of a killed task doubles from the first to the second.
 const INTERVALS: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 /// How many of an executor's other tasks are named.

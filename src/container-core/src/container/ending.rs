@@ -95,7 +95,7 @@ impl Container {
                 .unwrap_or_else(|| self.destroyed_during(Step::Provision));
             self.report_end(LaunchFailure::Failed(error), out);
             out.effects.push(Effect::Forget(self.key.clone()));
-        } else if self.ending.is_overdue && self.can_be_abandoned() {
+        } else if self.can_be_abandoned() {
             self.report_end(LaunchFailure::Abandoned(self.launch_error.clone()), out);
         }
     }
@@ -105,7 +105,9 @@ impl Container {
         let is_killed_launch = self.reported == Reported::Nothing && self.ending.is_requested;
         // It may be a launch that the restart interrupted, whose cleanup waits for the earlier agent's call.
         let was_found_ended = self.cause().is_some_and(Cause::is_from_recovery);
-        (is_killed_launch || was_found_ended) && !self.may_run()
+        // After a restart, executors take a WAIT without an answer for a running container.
+        let is_due = self.ending.is_overdue || was_found_ended && self.key.id.contains('.');
+        (is_killed_launch || was_found_ended) && is_due && !self.may_run()
     }
 
     fn kill_early_if_overdue(&mut self, out: &mut Output) {

@@ -59,15 +59,24 @@ pub(super) fn link(agent: &Config, id: &str, directory: &str) -> Option<PathBuf>
     Some(agents.join(agent).join("docker/links").join(id))
 }
 
+/// The logger may block for so long that the launch is cancelled meanwhile.
+fn open_logs(Start { agent, target, request, logging }: &Start) -> Result<crate::sandbox::Output, String> {
+    crate::guard_notes::write(agent, &request.config);
+    let output = agent.logger.open(agent, &request.config, &target.id, logging)?;
+    if queues::is_cancelled() {
+        return Err("Container destroyed while starting its logger".to_owned());
+    }
+    Ok(output)
+}
+
 /// Starts `mesos-docker-executor`. Blocks.
 pub fn start_program(start: &Start) -> Result<Handle, String> {
-    let Start { agent, target: Target { id, facts, settings }, request, logging } = start;
+    let Start { agent, target: Target { id, facts, settings }, request, .. } = start;
     let config = &request.config;
     let directory = mountable(agent, &id.value, &config.directory)?;
     let mut arguments = vec![PROGRAM.to_owned()];
     arguments.extend(program_arguments(agent, settings, config, facts, &directory)?);
-    crate::guard_notes::write(agent, config);
-    let output = agent.logger.open(agent, config, id, logging)?;
+    let output = open_logs(start)?;
     let failed = |error: std::io::Error| format!("Failed to fork executor: {}", stout::strerror(&error));
     let null = std::fs::File::open("/dev/null").map_err(failed)?;
     let pid = crate::systemd::spawn_detached(agent, &Command {
@@ -127,14 +136,12 @@ fn watched(request: &LaunchRequest, pid: i32) -> Result<(), String> {
 
 /// Starts `docker run`. Blocks.
 fn start_client(start: &Start) -> Result<cli::Running, String> {
-    let Start { agent, target: Target { id, facts, settings }, request, logging } = start;
-    let config = &request.config;
+    let Start { agent, target: Target { id, facts, settings }, request, .. } = start;
     let Invocation { words, input, environment, warnings } = command_line(agent, settings, &id.value, facts, request)?;
     for text in warnings {
         tracing::warn!("Container {}: {text}", id);
     }
-    crate::guard_notes::write(agent, config);
-    let output = agent.logger.open(agent, config, id, logging)?;
+    let output = open_logs(start)?;
     let mut command = cli::command(&words);
     let input = launch::program::reopenable_input(&input).map_err(|error| format!("Failed to create subprocess: {}", stout::strerror(&error)))?;
     command.envs(environment).stdin(input).stdout(output.stdout).stderr(output.stderr);

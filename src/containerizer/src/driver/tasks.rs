@@ -181,9 +181,17 @@ impl Driver {
     }
 
     fn retry(self: &Arc<Self>, id: &ContainerId, leftover: Leftover) {
-        let (driver, id) = (Arc::clone(self), id.clone());
-        retries::in_background(leftover.describe(&id), move || {
-            let (driver, id, leftover) = (Arc::clone(&driver), id.clone(), leftover.clone());
+        let driver = Arc::clone(self);
+        let listed = self
+            .job()
+            .unfinished()
+            .add(id.clone(), leftover.dependency());
+        retries::in_background(leftover.describe(id), move || {
+            let (driver, id, leftover) = (
+                Arc::clone(&driver),
+                listed.container.clone(),
+                leftover.clone(),
+            );
             driver.job().run(async move {
                 // A caller of the API may have launched another container with this ID.
                 let _hold = driver.hold(&id.to_string()).ok_or("the ID is in use")?;

@@ -192,7 +192,7 @@ impl Fetcher {
             return Ok(fetch.wait(container).await?);
         }
         let pid = fetch.handle.pid();
-        blocking::run(Dependency::Kill, move || super::kill(pid)).await?;
+        blocking::run_as("fetcher", Dependency::SlowKill, move || super::kill(pid)).await?;
         fetch.wait(container).await.map_err(|_| cancelled())
     }
 }

@@ -101,7 +101,11 @@ fn together(what: &str, separator: &str, errors: Vec<Error>) -> Result<(), Error
 impl Cgroups {
     /// Makes the root cgroups of what `isolation` names.
     pub fn new(config: &Config) -> Result<Cgroups, String> {
-        let (isolation, settings) = (&config.isolation, config.cgroups.clone());
+        let (isolation, mut settings) = (&config.isolation, config.cgroups.clone());
+        if config.launcher == crate::LauncherKind::Linux {
+            // The launcher has waited the whole timeout for the processes. A cleanup that fails is retried.
+            settings.destroy_timeout = settings.destroy_timeout.min(std::time::Duration::from_secs(1));
+        }
         let hierarchies = Hierarchies::at(&settings.hierarchy);
         let mut mounted: Vec<Mounted> = Vec::new();
         for controller in controllers(isolation, &hierarchies)? {
@@ -371,6 +375,10 @@ impl Isolator for Cgroups {
         let owner = self.owner(id).ok_or_else(|| Error::unknown_container("Unknown container"))?;
         let subsystems = self.subsystems(owner).unwrap_or_default();
         Ok(subsystems.iter().find_map(|(subsystem, _)| subsystem.status(owner)).unwrap_or_default())
+    }
+
+    fn retries_cleanup(&self) -> bool {
+        true
     }
 
     fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use container_core::{Cause, Termination};
 
-use crate::blocking::{self, Dependency};
+use crate::blocking::{self, Dependency, Service};
 use crate::container::Container;
 use crate::isolator::{Isolator, Isolators};
 use crate::provisioner::{self, Provisioner};
 use crate::switchboard::Switchboard;
-use crate::{ContainerId, runtime_dir};
+use crate::{ContainerId, paths, runtime_dir};
 
 /// A part of a cleanup that failed, and may succeed later.
 #[derive(Debug, Clone)]
@@ -27,10 +27,18 @@ impl Leftover {
         let retried = failed
             .into_iter()
             .filter(|isolator| has_survivors || isolator.retries_cleanup());
-        retried
-            .map(Leftover::Isolator)
-            .chain(has_survivors.then_some(Leftover::Processes))
+        has_survivors
+            .then_some(Leftover::Processes)
+            .into_iter()
+            .chain(retried.map(Leftover::Isolator))
             .collect()
+    }
+
+    pub fn dependency(&self) -> Dependency {
+        match self {
+            Leftover::Processes => Dependency::SlowKill,
+            Leftover::Isolator(isolator) => Dependency::Isolator(Service::of(isolator.name())),
+        }
     }
 
     /// Completes "Failed to".
@@ -72,6 +80,7 @@ pub async fn files(
     provisioner: &Arc<Provisioner>,
     container: &Arc<Container>,
     runtime: PathBuf,
+    cause: Cause,
     termination: Termination,
 ) -> Result<(), String> {
     let (provisioner, container) = (Arc::clone(provisioner), Arc::clone(container));
@@ -88,6 +97,8 @@ pub async fn files(
         match id.parent {
             // Its root container has ended, and may have no directory that would be removed later.
             Some(_) if container.sandbox.is_none() && !runtime.exists() => {}
+            // A cleanup that is repeated after a restart keeps the first termination.
+            Some(_) if cause.is_from_recovery() && runtime.join(paths::TERMINATION).exists() => {}
             Some(_) => {
                 runtime_dir::record_termination(&runtime, &container.logging.explain(termination))
             }

@@ -11,7 +11,7 @@ use crate::blocking::{self, Dependency};
 use crate::container::Container;
 use crate::error::{Error, with_async_retries};
 use crate::launcher::Launcher;
-use crate::process::has_leftovers;
+use crate::process::{Handle, has_leftovers};
 use crate::{ContainerId, runtime_dir};
 
 /// Processes that take longer to exit are awaited in another queue, so that they do not delay other kills.
@@ -46,15 +46,25 @@ pub async fn run(
         }
         tokio::time::sleep(ORPHAN_PAUSE).await;
     };
-    let mut reaped = None;
-    if let Some(process) = &container.process {
-        process.ended().await;
-        let nothing_left = process.has_exited_with(NOTHING_LEFT);
-        reaped = process
-            .reap()
-            .map(|status| if nothing_left { 0 } else { status });
-    }
+    let reaped = match &container.process {
+        Some(process) if result.is_ok() => reap(Arc::clone(process)).await,
+        // The first process of a PID namespace cannot exit before the others have.
+        Some(process) => {
+            let _ = process.watch().signal(libc::SIGKILL);
+            tokio::spawn(reap(Arc::clone(process)));
+            None
+        }
+        None => None,
+    };
     (runtime_dir::exit_status(runtime, id, reaped), result)
+}
+
+async fn reap(process: Arc<Handle>) -> Option<i32> {
+    process.ended().await;
+    let nothing_left = process.has_exited_with(NOTHING_LEFT);
+    process
+        .reap()
+        .map(|status| if nothing_left { 0 } else { status })
 }
 
 /// Returns when all processes are gone, or at the launcher's timeout.

@@ -8,6 +8,7 @@ use super::{Attachable, NAME, Network};
 use crate::blocking::{self, Dependency, Service};
 use crate::error::Error;
 use crate::queues::Job;
+use crate::unfinished::Cleanup;
 use crate::{ContainerId, retries};
 
 /// How long launches wait for the pending DELs of one network, from the first launch that does.
@@ -71,6 +72,7 @@ impl Backlog {
 }
 
 struct Orphan {
+    cleanup: Arc<Cleanup>,
     attachable: Arc<Attachable>,
     id: ContainerId,
     networks: Vec<Network>,
@@ -97,14 +99,7 @@ impl Orphan {
                 tokio::time::sleep(POLL).await;
             }
         }
-        let names = self.networks.iter().map(|network| network.name.as_str());
-        let dependency =
-            Service::named(NAME, "network", names).map_or(Dependency::Local, |plugins| {
-                Dependency::Isolator(Service {
-                    starts_programs: true,
-                    ..plugins
-                })
-            });
+        let dependency = self.cleanup.dependency.clone();
         let release = move || self.attachable.release(&self.id, &self.networks);
         blocking::run_as("orphan", dependency, release).await?
     }
@@ -116,7 +111,16 @@ pub fn release(attachable: &Arc<Attachable>, orphans: Vec<(ContainerId, Vec<Netw
     for (id, networks) in orphans {
         let what = format!("detach container {id} from its CNI networks");
         let (job, attachable) = (job.clone(), Arc::clone(attachable));
+        let names = networks.iter().map(|network| network.name.as_str());
+        let dependency =
+            Service::named(NAME, "network", names).map_or(Dependency::Local, |plugins| {
+                Dependency::Isolator(Service {
+                    starts_programs: true,
+                    ..plugins
+                })
+            });
         let orphan = Arc::new(Orphan {
+            cleanup: job.unfinished().add(id.clone(), dependency),
             attachable,
             id,
             networks,
