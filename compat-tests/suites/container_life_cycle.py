@@ -7,10 +7,11 @@ import os
 import pathlib
 import shutil
 import signal
+import sys
 
 import pytest
 
-from harness import cgroups, http
+from harness import cgroups, http, messages, share
 from harness.cluster import OurAgent
 from harness.linux_agent import linux_agent
 from harness.long import long
@@ -131,6 +132,32 @@ def test_a_container_that_ended_during_an_outage_is_reported_before_its_cleanup(
         removal = pool.submit(call, node, "REMOVE", container)
         never(removal.done, 0.3, "a response to REMOVE during the cleanup")
     removal.result()
+
+
+@long
+@pytest.mark.ours_only("1.11.0 gives up on the container, and leaves its cgroups")
+@pytest.mark.skipif(bool(share.why_not()), reason=str(share.why_not()))
+def test_a_process_that_is_blocked_in_a_file_system_is_cleaned_up_when_it_exits(tmp_path):
+    export, path = tmp_path / "export", tmp_path / "share"
+    export.mkdir()
+    path.mkdir()
+    # The process closes the file when it is killed, which cannot be interrupted.
+    script = f"import time; file = open('{path}/file', 'w'); open('{tmp_path}/opened', 'w'); time.sleep(1000)"
+    with linux_agent(isolation="cgroups/cpu,cgroups/mem,filesystem/linux,namespaces/pid", cgroups_destroy_timeout="2secs") as node:
+        container, resources = {"value": "blocked"}, messages.resources(0.1, 128, 1)
+        command = {"value": f': >{tmp_path}/started; until [ -e {tmp_path}/mounted ]; do sleep 0.1; done; exec {sys.executable} -c "{script}"'}
+        call(node, "LAUNCH", container, command=command, resources=resources)
+        helper = int((node.agent.directory / "run/containers/blocked/pid").read_text())
+        eventually((tmp_path / "started").exists, 30)
+        groups = f"{node.agent.flags['cgroups_root']}/blocked/"
+        with contextlib.closing(share.Share(export, path, helper)) as mounted:
+            (tmp_path / "mounted").touch()
+            eventually((tmp_path / "opened").exists, 30)
+            with mounted.hung():
+                call(node, "KILL", container)
+                assert exit_status(node, container) == signal.SIGKILL
+                assert list(cgroups.matching(groups))
+            eventually(lambda: not list(cgroups.matching(groups)), 60, "its cgroups are removed")
 
 
 @long

@@ -157,7 +157,7 @@ mod tests {
 
     #[test]
     fn credentials_of_the_task_go_before_those_of_the_agent() {
-        let scratch = Home::write(Path::new(""), None).unwrap();
+        let scratch = Home::write("mesos-docker-", Path::new(""), None).unwrap();
         let sandbox = scratch.path.join("sandbox");
         std::fs::create_dir_all(sandbox.join(".docker")).unwrap();
         let written = || {
