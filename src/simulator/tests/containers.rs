@@ -1,0 +1,86 @@
+//! Containers whose steps hang, and agents that restart meanwhile.
+
+use simulator::{Outcome, Tracing, generate, run};
+
+const START: &str = "cluster\nframework f0 v1 checkpoint\n";
+
+fn play(text: &str) -> Outcome {
+    run(&text.parse().expect("a scenario"), Tracing::Summary)
+}
+
+/// Returns the trace.
+fn passing(text: &str) -> String {
+    let outcome = play(text);
+    let trace = outcome.trace.join("\n");
+    assert!(outcome.violation.is_none(), "{trace}");
+    trace
+}
+
+/// Some generated seed must break the invariant with the defect, and pass without it. To save time, only seeds with
+/// checkpointing, pods and all of `words` are played.
+fn seeds_find(defect: &str, invariant: &str, words: &[&str]) {
+    let can_show = |text: &String| {
+        ["checkpoint", " pod "]
+            .iter()
+            .chain(words)
+            .all(|word| text.contains(word))
+    };
+    let shows = |text: &String| {
+        let outcome = play(&text.replacen("cluster", &format!("cluster {defect}"), 1));
+        outcome
+            .violation
+            .is_some_and(|violation| violation.invariant == invariant)
+    };
+    let scenarios = (0..5000).map(|seed| generate(seed).to_string());
+    passing(
+        &scenarios
+            .filter(can_show)
+            .find(shows)
+            .expect("a seed that finds the defect"),
+    );
+}
+
+#[test]
+fn generated_seeds_find_a_kill_that_a_restart_forgets() {
+    seeds_find(
+        "kills-are-not-recorded",
+        "an acknowledged kill takes effect",
+        &["kill nested for", "stubborn", "crash"],
+    );
+}
+
+#[test]
+fn generated_seeds_find_a_recovery_that_awaits_a_cleanup() {
+    seeds_find(
+        "recovery-awaits-cleanup",
+        "reregistration waits for no cleanup",
+        &["clean-up nested for", "crash"],
+    );
+}
+
+#[test]
+fn other_tasks_start_and_end_while_a_step_hangs_across_a_restart() {
+    for step in [
+        "sandbox",
+        "prepare",
+        "isolate",
+        "fetch",
+        "record-kill",
+        "kill",
+        "clean-up",
+    ] {
+        let trace = passing(&format!(
+            "{START}1000 launch f0 a0 old pod\n5000 hang a0 {step} nested for=100000\n\
+             5000 launch f0 a0 stuck pod stubborn\n10000 kill f0 stuck\n20000 crash a0 for=500\n\
+             30000 launch f0 a0 new pod\n40000 kill f0 old\n50000 reconcile f0"
+        ));
+        let (during, _) = trace.split_once("STEP reconcile").expect("the last step");
+        for event in [
+            &format!("hang {step} of"),
+            "TASK_RUNNING for new ",
+            "TASK_KILLED for old ",
+        ] {
+            assert!(during.contains(event), "no '{event}':\n{trace}");
+        }
+    }
+}
