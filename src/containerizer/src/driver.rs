@@ -47,8 +47,8 @@ pub(crate) struct Entry {
     refusal: release::Refusal,
     has_survivors: bool,
     waiters: Vec<oneshot::Sender<Termination>>,
-    /// Dropped with the entry.
-    gone: watch::Sender<()>,
+    /// Changes with each kill, and closes with the entry.
+    killed: watch::Sender<()>,
     /// Watches the running container, or times its grace period.
     background: Option<AbortHandle>,
 }
@@ -72,7 +72,7 @@ impl Entry {
             refusal: release::Refusal::default(),
             has_survivors: false,
             waiters: Vec::new(),
-            gone: watch::Sender::default(),
+            killed: watch::Sender::default(),
             background: None,
         }
     }
@@ -251,7 +251,12 @@ impl Driver {
     }
 
     pub fn kill(self: &Arc<Self>, id: String, signal: i32) -> oneshot::Receiver<Reply> {
-        self.change(|table, now| table.ask(now, |ticket| Event::Kill { ticket, id, signal }))
+        self.change(|table, now| {
+            table
+                .entry(&id)
+                .inspect(|entry| entry.killed.send_replace(()));
+            table.ask(now, |ticket| Event::Kill { ticket, id, signal })
+        })
     }
 
     pub fn update(self: &Arc<Self>, id: String, wanted: Allocation) -> oneshot::Receiver<Reply> {
@@ -278,15 +283,20 @@ impl Driver {
     }
 
     /// Recovery reports a container's end before its cleanup. A caller that then removes it or reuses its ID waits here, for a while.
-    pub async fn await_cleanup(&self, id: &str) {
-        let gone = self.read(|table| {
+    /// Returns false if the ID is killed meanwhile.
+    pub async fn await_cleanup(&self, id: &str) -> bool {
+        let killed = self.read(|table| {
             let container = table.core.get(id)?;
             container.cause().filter(|cause| cause.is_from_recovery())?;
-            Some(table.entry(id)?.gone.subscribe())
+            Some(table.entry(id)?.killed.subscribe())
         });
-        if let Some(mut gone) = gone {
-            let _ = tokio::time::timeout(GRACE_PERIOD, gone.changed()).await;
-        }
+        let Some(mut killed) = killed else {
+            return true;
+        };
+        !matches!(
+            tokio::time::timeout(GRACE_PERIOD, killed.changed()).await,
+            Ok(Ok(()))
+        )
     }
 
     /// `None` if a container has this ID.

@@ -32,7 +32,9 @@ impl Containerizer {
     /// Starts a container that belongs to no executor, or is in another one. A nested one gets its sandbox here.
     pub async fn launch_for_call(&self, id: &ContainerId, config: ContainerConfig) -> Result<Launched, String> {
         let name = id.to_string();
-        self.driver.await_cleanup(&name).await;
+        if !self.driver.await_cleanup(&name).await {
+            return Err(Refusal::NotCleanedUp(name).to_string());
+        }
         if self.driver.read(|table| table.core.get(&name).is_some_and(|container| !container.is_abandoned())) {
             return Ok(Launched::Already);
         }

@@ -105,7 +105,9 @@ impl Containerizer {
                 detail: Some(cleanup.dependency.to_string()),
                 duration: cleanup.since.elapsed(),
             });
-        stuck.extend(unfinished.filter(|one| one.duration >= STUCK_AFTER));
+        // A cleanup is postponed while a new container with its ID runs.
+        let runs = |id: &str| self.launch_stage(id) == Some(Stage::Running);
+        stuck.extend(unfinished.filter(|one| one.duration >= STUCK_AFTER && !runs(&one.container)));
         stuck.sort_by_key(|one| std::cmp::Reverse(one.duration));
         let mut seen = BTreeSet::new();
         stuck.retain(|one| seen.insert(one.container.clone()));

@@ -54,6 +54,11 @@ pub fn record_kill(directory: &Path) -> Result<(), Error> {
     )?)
 }
 
+/// What [`record_termination`] wrote.
+pub fn termination(runtime_dir: &Path, id: &ContainerId) -> Option<ContainerTermination> {
+    checkpoint::read_message(&of(runtime_dir, id).join(paths::TERMINATION)).ok()?
+}
+
 /// For later calls of WAIT.
 pub fn record_termination(directory: &Path, termination: &ContainerTermination) {
     let path = directory.join(paths::TERMINATION);

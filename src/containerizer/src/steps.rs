@@ -214,6 +214,11 @@ impl Steps {
             kill::run(&self.launcher, &self.config.runtime_dir, container, cause).await;
         termination.status = status;
         termination.message = termination.message.or(refusal.message(status).await);
+        // A cleanup that is repeated after a restart keeps the first termination.
+        if cause.is_from_recovery() {
+            termination = runtime_dir::termination(&self.config.runtime_dir, &container.id)
+                .unwrap_or(termination);
+        }
         self.destroy_errors
             .fetch_add(result.is_err().into(), Ordering::Relaxed);
         Killed {
@@ -239,14 +244,8 @@ impl Steps {
         let directory = runtime_dir::of(&self.config.runtime_dir, &container.id);
         cleanup::switchboard(container, cause).await;
         let failed = cleanup::isolators(&self.isolators, &container.id).await;
-        let result = cleanup::files(
-            &self.provisioner,
-            container,
-            directory,
-            cause,
-            killed.termination,
-        )
-        .await;
+        let result =
+            cleanup::files(&self.provisioner, container, directory, killed.termination).await;
         self.destroy_errors.fetch_add(
             failed.len() as u64 + u64::from(result.is_err()),
             Ordering::Relaxed,

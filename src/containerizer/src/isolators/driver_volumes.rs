@@ -284,17 +284,15 @@ impl<D: Driver> Isolator for DriverVolumes<D> {
     }
 
     fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
-        let is_settled = mount_lock::wait(&self.of(id).join("volumes"));
+        if !mount_lock::wait(&self.of(id).join("volumes")) {
+            return Err(Error::timed_out(format!("A program of an earlier agent is still mounting a {} volume", D::KIND)));
+        }
         // After a failure, only the checkpoint has the volumes that are left.
         if !lock(&self.containers).contains_key(id) {
             self.read(id)?;
         }
         let Some(keys) = lock(&self.containers).remove(id) else { return Ok(()) };
         let (left, errors): (Vec<Key>, Vec<Error>) = keys.iter().filter_map(|key| Some((key.clone(), self.unmount(key).err()?))).unzip();
-        if !is_settled {
-            // The record stays, so that a retry unmounts again.
-            return Err(Error::timed_out(format!("A program of an earlier agent is still mounting a {} volume", D::KIND)));
-        }
         if !errors.is_empty() {
             // Drivers that count calls must not unmount the others twice.
             if left.len() < keys.len() {

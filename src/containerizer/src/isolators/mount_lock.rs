@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 
-/// How long a mount may take. It also ends the wait for a daemon that has inherited the lock.
+/// How long a mount may take, and how long one attempt of a cleanup waits for it.
 pub const TIMEOUT: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(100);
 

@@ -11,7 +11,7 @@ use crate::container::Container;
 use crate::isolator::{Isolator, Isolators};
 use crate::provisioner::{self, Provisioner};
 use crate::switchboard::Switchboard;
-use crate::{ContainerId, paths, runtime_dir};
+use crate::{ContainerId, runtime_dir};
 
 /// A part of a cleanup that failed, and may succeed later.
 #[derive(Debug, Clone)]
@@ -80,7 +80,6 @@ pub async fn files(
     provisioner: &Arc<Provisioner>,
     container: &Arc<Container>,
     runtime: PathBuf,
-    cause: Cause,
     termination: Termination,
 ) -> Result<(), String> {
     let (provisioner, container) = (Arc::clone(provisioner), Arc::clone(container));
@@ -97,8 +96,6 @@ pub async fn files(
         match id.parent {
             // Its root container has ended, and may have no directory that would be removed later.
             Some(_) if container.sandbox.is_none() && !runtime.exists() => {}
-            // A cleanup that is repeated after a restart keeps the first termination.
-            Some(_) if cause.is_from_recovery() && runtime.join(paths::TERMINATION).exists() => {}
             Some(_) => {
                 runtime_dir::record_termination(&runtime, &container.logging.explain(termination))
             }
