@@ -248,6 +248,16 @@ impl Master {
         else {
             return false;
         };
+        let uuid = update.uuid.as_deref().unwrap_or_default();
+        if self.pending.crossed_ends.contains(self.now.instant, uuid) {
+            info!(
+                self,
+                [update],
+                "Ignoring status update {} of an earlier task with that ID",
+                words::update(update)
+            );
+            return true;
+        }
         let relaunched = framework
             .tasks
             .get(&key.1)
@@ -266,7 +276,7 @@ impl Master {
                 "Acknowledging status update {} of an earlier task with that ID",
                 words::update(update)
             );
-            self.acknowledge_stray(agent, key, update.uuid.as_deref().unwrap_or_default());
+            self.acknowledge_stray(agent, key, uuid);
             // The acknowledgement also discards an update for the new task that was queued behind this one.
             if same_agent {
                 self.ask_about_task(key);
@@ -276,8 +286,12 @@ impl Master {
     }
 
     /// An agent that lost an acknowledgement has also lost, or refused, the launch that followed it. The earlier task's
-    /// update then has to end the new task after all.
-    pub(super) fn forget_lost_acknowledgements(&mut self, reported: &[Arc<Task>]) {
+    /// update then has to end the new task after all. If the agent is `uninterrupted`, both [may still arrive](super::crossed_ends).
+    pub(super) fn forget_lost_acknowledgements(
+        &mut self,
+        reported: &[Arc<Task>],
+        uninterrupted: bool,
+    ) {
         for task in reported.iter().filter(|task| is_terminal(task.state)) {
             if let Some(framework) = self.framework_mut(&task.framework_id)
                 && framework
@@ -285,9 +299,15 @@ impl Master {
                     .get(&task.id)
                     .is_some_and(|live| live.agent_id == task.agent_id && is_launching(live))
             {
+                let crossed =
+                    last_uuid(task).filter(|_| uninterrupted && is_acknowledged(framework, task));
                 framework.completed_tasks.retain(|earlier| {
                     earlier.id != task.id || last_uuid(earlier) != last_uuid(task)
                 });
+                if let Some(uuid) = crossed {
+                    let ends = &mut self.pending.crossed_ends;
+                    ends.add(self.now.instant, &task.agent_id, uuid);
+                }
             }
         }
     }

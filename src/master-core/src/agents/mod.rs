@@ -10,6 +10,7 @@
 
 mod add;
 mod applied;
+mod crossed_ends;
 mod duplicates;
 mod executors;
 mod exited;
@@ -92,6 +93,7 @@ pub(crate) struct PendingAgents {
     pub(crate) acknowledged_operations: VecDeque<OperationUuid>,
     /// The latest terminal updates of tasks that neither the master nor their agent listed, by task ID and UUID.
     unlisted_ends: VecDeque<(TaskId, Vec<u8>)>,
+    crossed_ends: crossed_ends::CrossedEnds,
     /// Executors that an agent's last re-registration lacked while their launch was in flight.
     /// Each has the tasks of its framework that the agent did report.
     pub(crate) unconfirmed_executors: BTreeMap<AgentId, BTreeMap<(FrameworkId, ExecutorId), BTreeSet<TaskId>>>,

@@ -256,7 +256,7 @@ impl Master {
             agent.reregistered_time = Some(wall);
         }
         self.allocator.update_agent(&id, told.options, Some(total));
-        self.forget_lost_acknowledgements(&back.tasks);
+        self.forget_lost_acknowledgements(&back.tasks, uninterrupted);
         self.reconcile_known_agent(&id, &back.tasks, &back.executors, uninterrupted);
         self.reconnect_agent(&id);
         self.note_registration(&id, &from.address);
