@@ -376,7 +376,8 @@ impl TaskStatusUpdateManager {
         self.clear_retry(key);
         let stream = self.streams.get_mut(key)?;
         let head = stream.pending.front()?;
-        if !head.durable {
+        // An end that is acknowledged already could be taken for that of the next task with this ID.
+        if !head.durable || (stream.acknowledging && is_terminal(head.update.status.state)) {
             return None;
         }
         let at = now + interval;
@@ -397,7 +398,7 @@ impl TaskStatusUpdateManager {
                 }
             }
             let in_flight = stream.pending.front().is_some_and(|head| head.durable);
-            if in_flight && !self.paused && stream.retry.is_none() {
+            if in_flight && !self.paused && !stream.acknowledging && stream.retry.is_none() {
                 return Err(format!("stream {key:?} is stuck"));
             }
         }
