@@ -30,6 +30,8 @@ pub enum Subject {
     LaunchFailed(usize),
     /// A hung step keeps an executor from starting, or its ended container from going away.
     NoExecutor(ExecutorKey),
+    /// The step `update` of an executor's container hangs for longer than the executor waits for an acknowledgement.
+    UpdateHangs(ExecutorKey),
     /// A fault of a scheduler, or of its connection to a master.
     Scheduler(Node),
     /// A scheduler has read an event long after the master queued it.
@@ -64,6 +66,8 @@ pub struct ExecutorKey {
 pub struct Cause {
     pub subject: Subject,
     pub from: u64,
+    /// When a fault itself ends. Its consequences last `until` later.
+    pub end: u64,
     pub until: u64,
     /// How long masters were busy while it was in effect.
     pub delayed: u64,
@@ -75,6 +79,7 @@ impl World {
         self.causes.push(Cause {
             subject,
             from: self.now,
+            end: until,
             until,
             delayed: 0,
         });
@@ -110,6 +115,7 @@ impl World {
                 Subject::Kill(..)
                 | Subject::Teardown(_)
                 | Subject::LateReader(_)
+                | Subject::UpdateHangs(_)
                 | Subject::LaunchFailed(_)
                 | Subject::Outage(_)
                 | Subject::Oversized(_)
@@ -145,8 +151,13 @@ impl World {
         Some(self.add_cause(subject, u64::MAX))
     }
 
-    pub fn record_response(&mut self, cause: usize) {
-        self.causes[cause].until = self.now + NEWS;
+    /// A refused call justifies nothing from now on, except that it may have rescinded offers.
+    pub fn record_response(&mut self, cause: usize, is_refused: bool) {
+        let cause = &mut self.causes[cause];
+        cause.until = self.now + NEWS;
+        if is_refused && !matches!(cause.subject, Subject::Rescind(_)) {
+            cause.from = u64::MAX;
+        }
     }
 
     /// Records that the executor in a container is ending. The master learns of it after the shutdown and the cleanup.

@@ -177,6 +177,7 @@ impl World {
             launch,
         });
         self.record_start(launch);
+        self.record_failed_update(number);
         self.note(Tracing::Summary, Node::Agent(agent), || {
             format!("task {task} starts in x{number}")
         });

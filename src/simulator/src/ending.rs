@@ -200,6 +200,8 @@ impl World {
     }
 
     fn tear_down_all(&mut self) -> Check {
+        // A driver exits right after its TEARDOWN. A message that is still on its way to it would break the master's link first.
+        self.run_for(self.latency);
         self.live_frameworks()
             .into_iter()
             .for_each(|node| self.tear_down(node));

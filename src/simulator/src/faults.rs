@@ -143,7 +143,8 @@ impl World {
     pub fn node_fault(&mut self, step: &Words, node: Node) {
         let lasts = self.duration_of(step);
         let until = self.now + lasts;
-        if step.key("after").is_none() {
+        let misses = ["pause", "crash"].contains(&step.at(0)) && !self.process(node).up;
+        if step.key("after").is_none() && !misses {
             self.record_fault(node, lasts);
         }
         match (step.at(0), node) {

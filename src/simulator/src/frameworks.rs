@@ -46,6 +46,8 @@ pub struct Framework {
     pub event_size: usize,
     pub scheduler: Scheduler,
     pub subscriptions: u64,
+    /// When each subscription was confirmed.
+    pub subscribed_at: Vec<u64>,
     pub connected: bool,
     /// It was torn down, and does not restart.
     pub gone: bool,
@@ -84,6 +86,7 @@ impl Framework {
             event_size: (words.number("event-size").unwrap_or(0) as usize) << 20,
             scheduler: Scheduler::Stopped,
             subscriptions: 0,
+            subscribed_at: Vec::new(),
             connected: false,
             gone: false,
             offers: Vec::new(),
@@ -295,7 +298,9 @@ impl World {
     }
 
     pub fn subscribed(&mut self, node: Node, id: Option<FrameworkId>) {
+        let now = self.now;
         let framework = self.framework(node);
+        framework.subscribed_at.push(now);
         framework.info.id = id.or(framework.info.id.take());
         framework.connected = true;
         let kind = if framework.wishes.is_empty() {

@@ -145,14 +145,16 @@ impl World {
         let at = status.timestamp.map_or(self.now, |seconds| {
             ((seconds * SECOND as f64) as u64 + MILLISECOND / 100).saturating_sub(EPOCH)
         });
+        // An agent reports on a launch that it never got only when the master asks.
+        let needs_no_arrival =
+            source == Source::Master || status.reason() == Reason::Reconciliation;
         let Some(index) = self.launches.iter().rposition(|launch| {
             (launch.scheduler, &launch.task) == (scheduler, &status.task_id.value)
                 && launch.accepted_at <= at
                 && status.slave_id.as_ref().is_none_or(|id| *id == launch.agent_id)
                 // Two launches of one ID can wait together, and each is refused once.
                 && !(state == TaskState::TaskError && launch.ended)
-                // An agent speaks of a launch that it never got only when the master asks.
-&& (source == Source::Master || launch.arrived_at.is_some() || status.reason() == Reason::Reconciliation)
+                && (launch.arrived_at.is_some() || needs_no_arrival)
         }) else {
             return;
         };
@@ -163,7 +165,7 @@ impl World {
             || self.may_end(launch, at)
             || (launch.started_at.is_none_or(|start| start > at)
                 && self.may_be_dropped(launch, at))
-            || (source == Source::Master && self.was_unreachable(launch, at))
+            || self.may_be_reported(launch, status, at)
             || (source == Source::Master && self.may_be_refused(launch, status, at));
         if !justified {
             let invariant = if launch.started() { KILLED } else { DROPPED };
@@ -227,21 +229,61 @@ impl World {
         });
         decided
             || launch.killed
-// It was reported as lost while it was still on its way.
-|| launch.arrived_at.is_some_and(|arrival| self.was_unreachable(launch, arrival))
+            || self.arrived_after_loss(launch, at)
             || self.has_second_copy(launch, at)
             || self.group_is_incomplete(launch, at)
             || self.has_cause(at, at, |cause| match cause.subject {
                 Subject::Agent(agent) => agent == executor.agent && !launch.checkpoint,
                 Subject::Scheduler(node) => {
-                    node == launch.scheduler && at - cause.from >= self.failover_timeout(node)
+                    node == launch.scheduler && self.failover_expired(node, cause, at)
                 }
                 _ => false,
             })
     }
 
     fn was_unreachable(&self, launch: &Launch, at: u64) -> bool {
-        self.has_cause(launch.accepted_at, at, |cause| matches!(&cause.subject, Subject::Unreachable(id) if *id == launch.agent_id.value))
+        let marked = Subject::Unreachable(launch.agent_id.value.clone());
+        self.has_cause(launch.accepted_at, at, |cause| cause.subject == marked)
+    }
+
+    /// Whether this status is justified, although a kill would not be.
+    fn may_be_reported(&self, launch: &Launch, status: &TaskStatus, at: u64) -> bool {
+        match (status.source(), status.state()) {
+            (
+                Source::Master,
+                TaskState::TaskLost | TaskState::TaskUnreachable | TaskState::TaskDropped,
+            ) => self.was_unreachable(launch, at),
+            // The master repeats what a returning agent reports.
+            (Source::Master, TaskState::TaskFinished) => {
+                status.reason() == Reason::SlaveReregistered
+            }
+            // A terminal update waits for the step `update`, and its executor for the acknowledgement, but only for a minute.
+            (Source::Slave, TaskState::TaskFailed) => {
+                let hang = Subject::UpdateHangs(launch.executor.clone());
+                self.has_cause(launch.accepted_at, at, |cause| cause.subject == hang)
+            }
+            _ => false,
+        }
+    }
+
+    /// The faults that kept the launch's agent away still have consequences.
+    fn agent_is_returning(&self, launch: &Launch, at: u64) -> bool {
+        let faults = [Subject::Agent(launch.executor.agent), Subject::Masters];
+        self.has_cause(at, at, |cause| faults.contains(&cause.subject))
+    }
+
+    /// The task was reported as lost, and reached its agent so late that the agent's report may lack it.
+    fn arrived_after_loss(&self, launch: &Launch, at: u64) -> bool {
+        let fault = Subject::Agent(launch.executor.agent);
+        let is_late = |arrival| {
+            self.was_unreachable(launch, arrival)
+                || self.has_cause(arrival, arrival, |cause| {
+                    cause.subject == fault && arrival <= cause.end
+                })
+        };
+        launch.arrived_at.is_some_and(is_late)
+            && self.was_unreachable(launch, at)
+            && self.agent_is_returning(launch, at)
     }
 
     /// If an unreachable agent returns with a task whose ID was used again, either copy may be killed.
@@ -255,7 +297,9 @@ impl World {
             } else {
                 (launch, other)
             };
-            second.accepted_at <= at && self.was_unreachable(first, second.accepted_at)
+            second.accepted_at <= at
+                && self.was_unreachable(first, second.accepted_at)
+                && self.agent_is_returning(first, at)
         })
     }
 
@@ -269,9 +313,15 @@ impl World {
         })
     }
 
-    fn failover_timeout(&self, node: Node) -> u64 {
+    /// The failover timeout has passed since a fault began, and the scheduler did not subscribe again in time.
+    fn failover_expired(&self, node: Node, fault: &Cause, at: u64) -> bool {
         let framework = self.frameworks.iter().find(|known| known.node == node);
-        framework.map_or(0, |known| known.info.failover_timeout() as u64 * SECOND)
+        framework.is_some_and(|known| {
+            let deadline = fault.from + known.info.failover_timeout() as u64 * SECOND;
+            // An earlier response may have been on its way when the fault ended.
+            let in_time = fault.end + self.latency..deadline;
+            at >= deadline && !known.subscribed_at.iter().any(|at| in_time.contains(at))
+        })
     }
 
     /// Whether the launch may fail before its task has started.
@@ -305,7 +355,10 @@ impl World {
     /// Whether the master may find the launch invalid.
     fn may_be_refused(&self, launch: &Launch, status: &TaskStatus, at: u64) -> bool {
         if status.state() == TaskState::TaskError {
-            let oversized = self.has_cause(launch.accepted_at, at, |cause| matches!(cause.subject, Subject::Oversized(index) if self.launches[index].is_with(launch)));
+            let oversized = self.has_cause(launch.accepted_at, at, |cause| match cause.subject {
+                Subject::Oversized(index) => self.launches[index].is_with(launch),
+                _ => false,
+            });
             // The ID of a task that was lost with its agent can stay in use.
             let holds_id = |other: &Launch| {
                 let agent = other.executor.agent;
@@ -319,8 +372,14 @@ impl World {
                         losses.contains(&cause.subject)
                     })
             };
-            let mut namesakes = self.namesakes(launch);
-            return oversized || namesakes.any(|other| !other.id_was_free || holds_id(other));
+            let mut namesakes = self
+                .namesakes(launch)
+                .filter(|other| other.accepted_at <= at);
+            let is_in_use = namesakes.any(|other| !other.id_was_free || holds_id(other));
+            let names_id = ["duplicate ID", "reuses the ID"]
+                .iter()
+                .any(|text| status.message().contains(text));
+            return oversized || (is_in_use && names_id);
         }
         let rescinds = |cause: &Cause| match cause.subject {
             Subject::Rescind(agent) => agent.is_none_or(|agent| agent == launch.executor.agent),

@@ -109,7 +109,7 @@ impl World {
 
     pub fn responded(&mut self, request: u64, response: Response) {
         if let Some(cause) = (request >> 8).checked_sub(1) {
-            self.record_response(cause as usize);
+            self.record_response(cause as usize, (400..500).contains(&response.status));
         }
         let Some(call) = (request & 0xff)
             .checked_sub(1)

@@ -13,6 +13,8 @@ use crate::world::{MILLISECOND, Node, SECOND, World};
 
 /// A shorter hang cannot use up the agent's `--executor_registration_timeout` of one minute.
 const DELAYS_REGISTRATION: u64 = 25 * SECOND;
+/// How long the built-in executors wait for the acknowledgement of their last update, less the time of the agent's hooks.
+const ACKNOWLEDGEMENT_TIMEOUT: u64 = 50 * SECOND;
 
 /// The step with this name in a scenario.
 pub fn step_named(name: &str) -> Option<Step> {
@@ -113,6 +115,10 @@ impl World {
             let executor = self.footprint(agent, id).executor.clone();
             self.add_cause(Subject::NoExecutor(executor), until + NEWS);
         }
+        if step == Step::Update && lasts >= ACKNOWLEDGEMENT_TIMEOUT {
+            let executor = self.footprint(agent, id).executor.clone();
+            self.add_cause(Subject::UpdateHangs(executor), until);
+        }
         self.record_stuck_executor(agent, id);
         if line.has("restart") {
             self.after(Node::Outside, lasts, move |world| {
@@ -145,6 +151,15 @@ impl World {
             .get(&(id.to_owned(), step))
             .map_or(self.now, |until| self.now.max(*until));
         self.add_cause(subject, returns + NEWS);
+    }
+
+    /// Called when a task starts. The agent still delivers tasks to a container that it is destroying after a failed update.
+    pub fn record_failed_update(&mut self, number: usize) {
+        let container = &self.containers[&number];
+        let failures = &self.agents[container.agent].machine.faults.failures;
+        if failures.contains(&(container.id.to_string(), Step::Update)) {
+            self.record_executor_end(number, Subject::ExecutorEnded);
+        }
     }
 
     /// An executor whose container is ending keeps its ID until no step in that container hangs.
