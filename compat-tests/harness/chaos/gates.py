@@ -78,6 +78,7 @@ class ShareGate:
         self.waiting = control / str(os.minor(self.path.stat().st_dev)) / "waiting"
 
     def close(self) -> "ShareGate":
+        assert self.server.poll() is None, f"bindfs has exited with {self.server.returncode}"
         self.server.send_signal(signal.SIGSTOP)
         os.waitpid(self.server.pid, os.WUNTRACED)
         return self
