@@ -128,12 +128,15 @@ impl Timers {
     /// Takes the first timer that has expired. Countdowns before it take their next step, unless they are obsolete.
     pub(crate) fn pop(&mut self, now: Time, is_obsolete: impl Fn(&Timer) -> bool) -> Option<Timer> {
         loop {
-            let entry = self.waiting.first_entry().filter(|entry| entry.key().0 <= now)?;
-            let (TimerId(at, number), (timer, mut countdown)) = entry.remove_entry();
-            let Some(step) = countdown.as_mut().and_then(|countdown| countdown.next_step(now.since(at))) else { return Some(timer) };
-            if !is_obsolete(&timer) {
-                self.waiting.insert(TimerId(now + step, number), (timer, countdown));
+            let entry = self.waiting.first_entry()?;
+            // Also before it is due, so that a burst of launches does not wake the agent once for each.
+            if is_obsolete(&entry.get().0) {
+                entry.remove();
+                continue;
             }
+            let (TimerId(at, number), (timer, mut countdown)) = (entry.key().0 <= now).then(|| entry.remove_entry())?;
+            let Some(step) = countdown.as_mut().and_then(|countdown| countdown.next_step(now.since(at))) else { return Some(timer) };
+            self.waiting.insert(TimerId(now + step, number), (timer, countdown));
         }
     }
 }
