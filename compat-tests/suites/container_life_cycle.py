@@ -7,6 +7,7 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import sys
 
 import pytest
@@ -217,3 +218,13 @@ def test_containers_of_another_work_directory_end_only_with_proof_that_their_age
         assert is_left_alone(recover(agent, **moved)), "a locked work directory"
     recover(agent)
     eventually(lambda: not runs(pid) and not record.parent.exists(), 30, "the old containers are cleaned up")
+
+
+@pytest.mark.ours_only("1.11.0 exits at once")
+def test_a_restarted_agent_waits_briefly_for_its_port(node):
+    node.agent.kill()
+    with socket.create_server(("127.0.0.1", node.agent.port)):
+        node.agent.start(wait=False)
+        node.logs("to become free")
+    node.logs("Re-registered with master")
+    node.kill(node.task)

@@ -26,6 +26,7 @@ pub mod metrics;
 mod native_library;
 pub mod oversubscription;
 pub mod plan;
+mod port;
 mod process_one;
 pub mod program;
 pub mod recovery;

@@ -148,7 +148,7 @@ async fn listen(flags: &Loaded<AgentFlags>) -> Result<(Node, Option<Ipv4Addr>), 
     let discovered_ip = config
         .ip
         .filter(|_| flags.address.ip_discovery_command.is_some());
-    let node = Node::bind(config).await?;
+    let node = crate::port::bind(config).await?;
     node.verify_senders(daemon::senders::of_agent(security.require_verified_master));
     tracing::info!("Mesos agent started on ({})@{}", 1, node.address());
     daemon::hardening::warn_of_open_access(&node, &security.accesses());
