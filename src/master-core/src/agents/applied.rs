@@ -30,7 +30,7 @@ impl Master {
             ) => self.refused(continuation, &error),
         }
         if let Some(id) = returning {
-            self.reregister_restarted(&id);
+            self.take_next_report(&id);
         }
     }
 

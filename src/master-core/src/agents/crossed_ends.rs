@@ -1,17 +1,14 @@
 //! A report lists a task as ended, although the framework has acknowledged that end and launched the ID again.
 //!
 //! Either the agent dropped the acknowledgement and the launch, or both are still on their way. Only in the first case does
-//! it retry the update after it has read the master's answer, which it confirms with an `UpdateSlaveMessage`. Earlier
+//! it retry the update after it has read the master's answer, which it [confirms](super::confirmations). Earlier
 //! retries prove nothing, and must not end the new task.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
+use super::confirmations::CONFIRMATION_TIMEOUT;
 use crate::Instant;
 use crate::ids::AgentId;
-
-/// The confirmation is sent only once, and can be lost.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The UUIDs of such updates, each with its agent and the time until which it is ignored.
 #[derive(Debug, Default)]

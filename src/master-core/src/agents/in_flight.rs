@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use proto::mesos::{TaskState, internal as m, task_status::Reason};
+use proto::mesos::task_status::{Reason, Source};
+use proto::mesos::{TaskState, internal as m};
 use record::{info, warning, words};
 
 use super::add::NewAgent;
@@ -14,11 +15,8 @@ use super::strays::last_uuid;
 use crate::Resources;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
 use crate::master::Master;
-use crate::state::{Agent, Framework, Task, is_final, is_terminal};
+use crate::state::{Agent, Framework, Origin, Task, is_final, is_terminal};
 use crate::tasks::MasterUpdate;
-
-/// How many terminal updates of unlisted tasks the master remembers.
-const MAX_UNLISTED_ENDS: usize = 1024;
 
 /// Whether everything sent to the agent has arrived or still will: neither the connection nor the process has changed.
 pub(super) fn is_uninterrupted(agent: &Agent, told: &NewAgent) -> bool {
@@ -208,30 +206,15 @@ impl Master {
         }
     }
 
-    /// An agent does not report a task that ended before it had an executor, but retries its update. If the
-    /// acknowledgement was lost with the former leader, the framework may launch that ID again meanwhile.
-    pub(super) fn remember_unlisted_end(&mut self, task: &TaskId, update: &m::StatusUpdate) {
-        if !is_terminal(update.status.state())
-            || update.latest_state.is_some()
-            || self.is_unlisted_end(task, update)
-        {
-            return;
-        }
-        let ends = &mut self.pending.unlisted_ends;
-        if ends.len() == MAX_UNLISTED_ENDS {
-            ends.pop_front();
-        }
-        ends.extend(
-            update
-                .uuid
-                .as_deref()
-                .map(|uuid| (task.clone(), uuid.to_vec())),
-        );
-    }
-
-    fn is_unlisted_end(&self, task: &TaskId, update: &m::StatusUpdate) -> bool {
-        let mut ends = self.pending.unlisted_ends.iter();
-        ends.any(|(id, uuid)| update.uuid.as_deref() == Some(uuid.as_slice()) && id == task)
+    /// Whether the agent refused an earlier launch with this task's ID, perhaps under a former leader. It resends such an
+    /// update before it confirms its readmission. A confirmation can be lost and clocks can differ, so both must agree.
+    fn is_earlier_refusal(&self, task: &Task, update: &m::StatusUpdate) -> bool {
+        let confirmations = &self.pending.confirmations;
+        update.status.source() == Source::Slave
+            && update.latest_state.is_none()
+            && task.origin == Origin::Launched
+            && confirmations.awaits_first(self.now.instant, &task.agent_id)
+            && update.timestamp < task.launched.as_secs_f64()
     }
 
     /// Acknowledges a retry of an earlier task's terminal update, which would otherwise end the new task with that ID.
@@ -258,17 +241,21 @@ impl Master {
             );
             return true;
         }
-        let relaunched = framework
+        let Some(task) = framework
             .tasks
             .get(&key.1)
-            .is_some_and(|task| is_launching(task));
-        let same_agent = framework
-            .tasks
-            .get(&key.1)
-            .is_some_and(|task| task.agent_id == *agent);
-        let earlier = relaunched
-            && (was_acknowledged(framework, &key.1, update.uuid.as_deref())
-                || self.is_unlisted_end(&key.1, update));
+            .filter(|task| is_launching(task))
+        else {
+            return false;
+        };
+        let same_agent = task.agent_id == *agent;
+        let refusal = same_agent && self.is_earlier_refusal(task, update);
+        let earlier = refusal
+            || was_acknowledged(framework, &key.1, update.uuid.as_deref())
+            || self.pending.unlisted_ends.is_settled(&key.1, uuid);
+        if refusal {
+            self.pending.unlisted_ends.remember(&key.1, update);
+        }
         if earlier {
             info!(
                 self,
@@ -293,14 +280,17 @@ impl Master {
         uninterrupted: bool,
     ) {
         for task in reported.iter().filter(|task| is_terminal(task.state)) {
+            let unlisted = &mut self.pending.unlisted_ends;
+            let settled = last_uuid(task).is_some_and(|uuid| unlisted.is_settled(&task.id, uuid));
+            unlisted.forget_acknowledgements(&task.id);
             if let Some(framework) = self.framework_mut(&task.framework_id)
                 && framework
                     .tasks
                     .get(&task.id)
                     .is_some_and(|live| live.agent_id == task.agent_id && is_launching(live))
             {
-                let crossed =
-                    last_uuid(task).filter(|_| uninterrupted && is_acknowledged(framework, task));
+                let crossed = last_uuid(task)
+                    .filter(|_| uninterrupted && (settled || is_acknowledged(framework, task)));
                 framework.completed_tasks.retain(|earlier| {
                     earlier.id != task.id || last_uuid(earlier) != last_uuid(task)
                 });

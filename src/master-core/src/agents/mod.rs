@@ -10,6 +10,7 @@
 
 mod add;
 mod applied;
+mod confirmations;
 mod crossed_ends;
 mod duplicates;
 mod executors;
@@ -29,12 +30,13 @@ mod senders;
 mod status_update;
 mod strays;
 mod trouble;
+mod unlisted_ends;
 mod unreachable;
 mod update;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use proto::mesos::{DrainInfo, SlaveInfo, TimeInfo, Uuid};
+use proto::mesos::{DrainInfo, SlaveInfo, TimeInfo};
 
 use crate::ids::{AgentId, ExecutorId, FrameworkId, OperationUuid, Pid, RequestId, TaskId};
 
@@ -81,18 +83,17 @@ pub(crate) enum RemovalReason {
 #[derive(Debug, Default)]
 pub(crate) struct PendingAgents {
     pub(crate) registering: BTreeSet<Pid>,
-    /// With the resource version in the re-registration, which changes when the agent restarts.
-    pub(crate) reregistering: BTreeMap<AgentId, Option<Uuid>>,
-    /// The latest re-registration of an agent that restarted while its earlier one waits for the registry.
-    restarted: BTreeMap<AgentId, (SlaveInfo, Returning)>,
+    pub(crate) reregistering: BTreeMap<AgentId, reregister::Summary>,
+    /// The latest re-registration of an agent that restarted, or whose executors changed, while its earlier one waits for the registry.
+    next_reports: BTreeMap<AgentId, (SlaveInfo, Returning)>,
     pub(crate) removing: BTreeSet<AgentId>,
     pub(crate) marking_unreachable: BTreeSet<AgentId>,
     pub(crate) marking_gone: BTreeSet<AgentId>,
     pub(crate) marking_drained: BTreeSet<AgentId>,
     /// The latest operations whose final status a framework acknowledged. Their agents may not know that yet.
     pub(crate) acknowledged_operations: VecDeque<OperationUuid>,
-    /// The latest terminal updates of tasks that neither the master nor their agent listed, by task ID and UUID.
-    unlisted_ends: VecDeque<(TaskId, Vec<u8>)>,
+    pub(crate) unlisted_ends: unlisted_ends::UnlistedEnds,
+    confirmations: confirmations::Confirmations,
     crossed_ends: crossed_ends::CrossedEnds,
     /// Executors that an agent's last re-registration lacked while their launch was in flight.
     /// Each has the tasks of its framework that the agent did report.

@@ -8,7 +8,8 @@ use proto::mesos::internal as m;
 use proto::mesos::{ExecutorInfo, TaskStatus, task_status};
 use record::warning;
 
-use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
+use super::reregister::executor_ids;
+use crate::ids::{AgentId, FrameworkId, TaskId};
 use crate::master::Master;
 use crate::state::{Agent, Task, is_terminal};
 
@@ -27,6 +28,10 @@ impl Master {
             connection: Some(self.agent_connection()),
         };
         self.send(&agent.pid, reregistered);
+        if !uninterrupted {
+            self.pending.confirmations.forget(id);
+        }
+        self.pending.confirmations.expect_another(self.now.instant, id);
         self.drop_unreported_executors(&agent, executors, uninterrupted.then_some(&reported));
         for task in tasks.iter().filter(|task| !is_terminal(task.state)) {
             let killed = agent.killed_tasks.get(&task.framework_id).is_some_and(|tasks| tasks.contains(&task.id));
@@ -63,6 +68,7 @@ impl Master {
             reconciliations: vec![reconciliation],
             connection: Some(self.agent_connection()),
         };
+        self.pending.confirmations.expect_another(self.now.instant, &AgentId::from(&question.slave_id));
         self.send(&pid, question);
     }
 
@@ -106,10 +112,7 @@ impl Master {
     /// `tasks` are the reported ones, if others may still be on their way to the agent.
     fn drop_unreported_executors(&mut self, agent: &Agent, executors: &[ExecutorInfo], tasks: Option<&BTreeMap<FrameworkId, BTreeSet<TaskId>>>) {
         self.pending.unconfirmed_executors.remove(&agent.id);
-        let reported: BTreeSet<(FrameworkId, ExecutorId)> = executors
-            .iter()
-            .filter_map(|info| Some((info.framework_id.as_ref()?.into(), (&info.executor_id).into())))
-            .collect();
+        let reported = executor_ids(executors);
         for (framework, executors) in &agent.executors {
             for executor in executors.keys() {
                 let key = (framework.clone(), executor.clone());

@@ -1,19 +1,40 @@
 //! ReregisterSlaveMessage up to the registrar (upstream: src/master/master.cpp `reregisterSlave`,
 //! `_reregisterSlave`).
 
+use std::collections::BTreeSet;
+
 use allocator::AgentOptions;
-use proto::mesos::{SlaveInfo, internal as m};
+use proto::mesos::{ExecutorInfo, SlaveInfo, Uuid, internal as m};
 use record::{info, warning};
 
 use super::add::NewAgent;
 use super::reregistration::upgrade;
 use super::{Continuation, Reregistration, Returning};
-use crate::ids::{AgentId, Pid, Principal};
+use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid, Principal};
 use crate::master::Master;
 use crate::permissions::Registration;
 use crate::registry::RegistryOperation;
 use crate::state::AgentCapabilities;
 use crate::{Resources, validation};
+
+/// What distinguishes a new re-registration from a retry.
+#[derive(Debug)]
+pub(crate) struct Summary {
+    /// It changes when the agent restarts.
+    resource_version: Option<Uuid>,
+    /// No other message tells the master about an executor that it does not list.
+    executors: BTreeSet<(FrameworkId, ExecutorId)>,
+}
+
+impl Summary {
+    fn of(back: &Returning) -> Self {
+        Self { resource_version: back.agent.resource_version.clone(), executors: executor_ids(&back.executors) }
+    }
+}
+
+pub(super) fn executor_ids(executors: &[ExecutorInfo]) -> BTreeSet<(FrameworkId, ExecutorId)> {
+    executors.iter().filter_map(|info| Some((info.framework_id.as_ref()?.into(), (&info.executor_id).into()))).collect()
+}
 
 impl Master {
     pub(crate) fn reregister_agent(&mut self, from: Pid, told: Reregistration, principal: Option<&Principal>) {
@@ -36,7 +57,7 @@ impl Master {
             return;
         };
         // The agent tries again. (Upstream lets it in while it is being removed, only to remove it then.)
-        if self.pending.reregistering.get(&id) == Some(&message.resource_version_uuid) || self.is_leaving(&id) {
+        if self.is_redundant(&id, message) || self.is_leaving(&id) {
             info!(
                 self,
                 [id, from],
@@ -65,14 +86,25 @@ impl Master {
         }
     }
 
+    /// Whether the message adds nothing to the re-registrations that wait for the registry.
+    fn is_redundant(&self, id: &AgentId, message: &m::ReregisterSlaveMessage) -> bool {
+        let version = &message.resource_version_uuid;
+        let Some(first) = self.pending.reregistering.get(id).filter(|first| first.resource_version == *version) else { return false };
+        match self.pending.next_reports.get(id) {
+            // A late message of the earlier process must not replace the report of the restarted agent.
+            Some((_, next)) => next.agent.resource_version != *version,
+            None => first.executors == executor_ids(&message.executor_infos),
+        }
+    }
+
     fn is_leaving(&self, id: &AgentId) -> bool {
         let pending = &self.pending;
         [&pending.marking_unreachable, &pending.marking_gone, &pending.removing].into_iter().any(|agents| agents.contains(id))
     }
 
-    /// A restarted agent takes the response to its earlier process for its own, and does not try again.
-    pub(super) fn reregister_restarted(&mut self, id: &AgentId) {
-        if let Some((info, back)) = self.pending.restarted.remove(id)
+    /// An agent takes the response to its earlier report for the response to its latest one, and does not try again.
+    pub(super) fn take_next_report(&mut self, id: &AgentId) {
+        if let Some((info, back)) = self.pending.next_reports.remove(id)
             && !self.is_leaving(id)
             && !self.refuse_gone(&back.agent.pid, id)
         {
@@ -119,7 +151,7 @@ impl Master {
     fn consult_registry(&mut self, info: SlaveInfo, back: Returning) {
         let (id, from) = (back.agent.id.clone(), &back.agent.pid);
         if self.pending.reregistering.contains_key(&id) {
-            self.pending.restarted.insert(id, (info, back));
+            self.pending.next_reports.insert(id, (info, back));
             return;
         }
         if let Some(agent) = self.agent(&id).cloned() {
@@ -138,7 +170,7 @@ impl Master {
                 self.send(from, m::ShutdownMessage { message: Some(text.into()) });
                 return;
             }
-            self.pending.reregistering.insert(id, back.agent.resource_version.clone());
+            self.pending.reregistering.insert(id, Summary::of(&back));
             self.end_feedback(&agent, &back.agent.capabilities);
             if agent.info == back.agent.info {
                 self.returned(back);
@@ -152,7 +184,7 @@ impl Master {
             Some(_) => RegistryOperation::UpdateSlave(Box::new(info)),
             None => RegistryOperation::MarkSlaveReachable(back.agent.info.clone()),
         };
-        self.pending.reregistering.insert(id, back.agent.resource_version.clone());
+        self.pending.reregistering.insert(id, Summary::of(&back));
         self.apply(operation, Continuation::Readmitted(Box::new(back)));
     }
 }

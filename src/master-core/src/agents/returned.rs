@@ -83,6 +83,9 @@ impl Master {
             connection: Some(self.agent_connection()),
         };
         self.send(&agent.pid, reregistered);
+        if agent.capabilities.has(AgentCapability::ResourceProvider) {
+            self.pending.confirmations.expect_first(self.now.instant, &agent.id);
+        }
     }
 
     /// Enters a task with its framework if it can be taken over: that lives, and has no other task with a better claim to the ID.

@@ -48,7 +48,7 @@ impl Master {
                 self.agent_name(&agent)
             );
             self.record_task_end(&update);
-            self.remember_unlisted_end(&task, &update);
+            self.pending.unlisted_ends.remember(&task, &update);
             self.shut_down_if_completed(&agent, &framework, &update);
             self.state.counters.invalid_status_updates += 1;
             return;

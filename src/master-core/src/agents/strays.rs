@@ -203,9 +203,14 @@ impl Master {
             return false;
         };
         let uuid = update.uuid.as_deref().unwrap_or_default();
+        // After a reboot, replayed updates can end a new task with this ID. It stays listed until the last one is forwarded.
+        let awaits_end = framework
+            .tasks
+            .get(&key.1)
+            .is_some_and(|task| task.agent_id == *id && is_terminal(task.state));
         let recorded = match agent.strays.get(key) {
             Some(Stray::Killed(_)) => true,
-            Some(Stray::Acknowledged(acknowledged)) => **acknowledged == *uuid,
+            Some(Stray::Acknowledged(acknowledged)) => **acknowledged == *uuid && !awaits_end,
             None => false,
         };
         // An agent states the latest state only of tasks that it has.

@@ -22,7 +22,9 @@ impl Master {
             return;
         }
         self.note_response(&id);
-        self.pending.crossed_ends.confirm(self.now.instant, &id);
+        if self.pending.confirmations.receive(&id) {
+            self.pending.crossed_ends.confirm(self.now.instant, &id);
+        }
         resources::upgrade_resources(&mut message.oversubscribed_resources);
         for provider in message.resource_providers.iter_mut().flat_map(|list| &mut list.providers) {
             resources::upgrade_resources(&mut provider.total_resources);
