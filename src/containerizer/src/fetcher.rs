@@ -195,7 +195,7 @@ impl Fetch {
 
 /// Kills a fetch with everything that it started. Blocks.
 pub fn kill(pid: i32) {
-    if let Err(error) = process::kill_all(pid, std::time::Duration::from_secs(10)) {
+    if let Err(error) = process::kill_helper(pid, std::time::Duration::from_secs(10)) {
         tracing::warn!("Failed to kill the fetcher {pid}: {error}");
     }
 }

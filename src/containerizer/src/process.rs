@@ -88,6 +88,17 @@ pub fn task_elsewhere(first: i32) -> Option<i32> {
 ///
 /// The first process leads its session, therefore what is left can be found after it ended.
 pub fn kill_all(root: i32, patience: Duration) -> Result<(), Error> {
+    kill_members(root, Signal::SIGSTOP, patience)
+}
+
+/// As [`kill_all`], for a helper that recovery does not look for. It is not stopped first, because it would stay stopped
+/// forever if the agent exited at that moment.
+pub fn kill_helper(root: i32, timeout: Duration) -> Result<(), Error> {
+    kill_members(root, Signal::SIGKILL, timeout)
+}
+
+/// `first` is sent to each process as soon as it is found.
+fn kill_members(root: i32, first: Signal, patience: Duration) -> Result<(), Error> {
     if root <= 1 {
         return Err(format!("refusing to kill process {root}").into());
     }
@@ -101,7 +112,7 @@ pub fn kill_all(root: i32, patience: Duration) -> Result<(), Error> {
                 break;
             }
             for pid in new {
-                let _ = kill(Pid::from_raw(pid), Signal::SIGSTOP);
+                let _ = kill(Pid::from_raw(pid), first);
                 stopped.insert(pid);
             }
         }
