@@ -31,6 +31,14 @@ def test_reservations_and_ports_come_first_in_an_offer(agents, schedulers):
         ("ports", False), ("cpus", True), ("cpus", False), ("mem", False), ("disk", False)]
 
 
+@pytest.mark.ours_only("1.11.0 lists offers in the order of a hash table")
+def test_offers_are_listed_in_the_order_in_which_their_agents_registered(agents, schedulers):
+    names = [f"host{number}" for number in range(8)]
+    for name in names:
+        agents(hostname=name)
+    assert [offer["hostname"] for offer in dev(schedulers).subscribe().offers()] == names
+
+
 def test_a_declined_offer_is_not_made_again_before_its_filter_expires(agents, schedulers):
     agents()
     scheduler = dev(schedulers).subscribe()

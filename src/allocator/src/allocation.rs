@@ -1,14 +1,17 @@
 //! Making offers (upstream: `HierarchicalAllocatorProcess::__generateOffers`).
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::time::Duration;
 
 use resources::{Resource, ResourceQuantities, Resources};
 
-use crate::allocator::{Agent, Allocator, Candidates, Framework, Role};
+use crate::allocator::{Agent, Allocator, Framework, Role};
 use crate::explain::{Mismatch, ResourceCapability};
 use crate::ids::{AgentKey, FrameworkKey, RoleKey};
-use crate::quota::Ledger;
+use crate::quota::counts;
+use crate::round::{Ask, Pass};
+use crate::shortlist::{Shortlist, Unmet};
+use crate::work::Work;
 use crate::{AgentId, FrameworkId};
 
 /// Resources of one agent that are now a framework's in one role.
@@ -21,105 +24,7 @@ pub struct Allocation {
     pub resources: Resources,
 }
 
-/// Which clients an agent has to ask.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Ask {
-    Everyone,
-    /// Only who became eager since the agent last had nothing to offer.
-    TheEager,
-}
-
 impl Allocator {
-    /// Whether an event concerned agents that [`Allocator::allocate`] should look at.
-    pub fn is_allocation_due(&self) -> bool {
-        self.candidates != Candidates::None
-    }
-
-    /// Allocates what the agents have that the events since the last call concern.
-    ///
-    /// The allocations of one framework follow one another; within it, in the order in which they were made.
-    pub fn allocate(&mut self, now: Duration) -> Vec<Allocation> {
-        self.expire_filters(now, false);
-        self.leaving.look_at(&self.candidates);
-        match std::mem::take(&mut self.candidates) {
-            Candidates::None => Vec::new(),
-            Candidates::Some(agents) => self.run(agents.into_iter().collect(), false),
-            Candidates::All => self.run_on_all(),
-        }
-    }
-
-    /// Allocates what all agents have. To be called every allocation interval.
-    pub fn allocate_all(&mut self, now: Duration) -> Vec<Allocation> {
-        self.expire_filters(now, false);
-        self.candidates = Candidates::None;
-        self.leaving.look_at(&Candidates::All);
-        let allocations = self.run_on_all();
-        self.intervals += 1;
-        self.expire_filters(now, true);
-        allocations
-    }
-
-    fn run_on_all(&mut self) -> Vec<Allocation> {
-        let agents = self.agents_to_ask();
-        self.run(agents, true)
-    }
-
-    /// The agents that may have something to offer in a run on all.
-    pub(crate) fn agents_to_ask(&mut self) -> Vec<AgentKey> {
-        let mut agents: Vec<AgentKey> = if self.eager.is_empty() {
-            self.changed.iter().copied().collect()
-        } else {
-            self.changed.union(&self.leftover).copied().collect()
-        };
-        if !self.quotas.is_empty() && self.may_quota_allow_more() {
-            // What an agent may offer changes with what roles have elsewhere.
-            agents.extend(&self.consumption.held_back);
-            agents.sort_unstable();
-            agents.dedup();
-            self.all_are_asked();
-        }
-        agents
-    }
-
-    fn run(&mut self, agents: Vec<AgentKey>, on_all: bool) -> Vec<Allocation> {
-        let mut ledger = self.open_ledger();
-        self.run_with(agents, on_all, &mut ledger)
-    }
-
-    pub(crate) fn run_with(&mut self, mut agents: Vec<AgentKey>, on_all: bool, ledger: &mut Option<Ledger>) -> Vec<Allocation> {
-        agents.retain(|key| self.agents.get(key).is_some_and(|agent| agent.activated && self.is_whitelisted(agent)));
-        if self.options.shuffle_agents {
-            self.chance.shuffle(&mut agents);
-        }
-        let mut made = Vec::new();
-        if let Some(ledger) = ledger {
-            for agent in &agents {
-                if ledger.lacks_nothing() {
-                    break;
-                }
-                self.fulfil_guarantees(*agent, ledger, &mut made);
-            }
-        }
-        for agent in agents {
-            let everyone = self.changed.contains(&agent) || self.consumption.held_back.contains(&agent);
-            let ask = if everyone { Ask::Everyone } else { Ask::TheEager };
-            let before = made.len();
-            let was_offered = ledger.as_ref().is_some_and(|ledger| ledger.offered_shared.contains_key(&agent));
-            self.allocate_agent(agent, ask, ledger.as_mut(), &mut made);
-            self.remember_outcome(agent, was_offered || made.len() > before);
-            if ledger.as_ref().is_some_and(|ledger| ledger.held_back.take()) {
-                self.consumption.held_back.insert(agent);
-            } else {
-                self.consumption.held_back.remove(&agent);
-            }
-        }
-        if on_all {
-            self.eager.clear();
-        }
-        made.sort_by_key(|(framework, _)| *framework);
-        made.into_iter().map(|(_, allocation)| allocation).collect()
-    }
-
     pub(crate) fn is_whitelisted(&self, agent: &Agent) -> bool {
         self.whitelist.as_ref().is_none_or(|hosts| hosts.contains(&agent.options.hostname))
     }
@@ -128,29 +33,41 @@ impl Allocator {
         // Of an agent that nobody could be asked about it is not worked out what it has.
         let is_used_up = self.agents.get(&key).is_none_or(|agent| agent.available.as_ref().is_some_and(Resources::is_empty));
         // What was offered may have been shared, or only a part: ask again next time.
-        if was_offered && !is_used_up { self.changed.insert(key) } else { self.changed.remove(&key) };
+        if was_offered && !is_used_up {
+            self.changed.insert(key);
+        }
         if was_offered || is_used_up { self.leftover.remove(&key) } else { self.leftover.insert(key) };
     }
 
+    /// What the agent has left, if that is enough for any framework.
+    fn supply(&mut self, key: AgentKey, pass: &Pass<'_>) -> Option<Resources> {
+        Some(self.agents.get_mut(&key)?.available()).filter(|available| pass.minima.admit(available))
+    }
+
+    fn role_order(&mut self, pass: &mut Pass<'_>) -> Arc<[RoleKey]> {
+        pass.work += Work::ordering(self.roles.len(), self.options.role_sorter);
+        self.role_sorter.sort(&self.totals, &mut self.chance)
+    }
+
     /// Offers roles with guarantees what they lack.
-    fn fulfil_guarantees(&mut self, key: AgentKey, ledger: &mut Ledger, made: &mut Vec<(FrameworkKey, Allocation)>) {
-        let roles = self.role_sorter.sort(&self.totals, &mut self.chance);
-        for role_key in roles.iter() {
-            let Some(role) = self.roles.get_mut(role_key) else { continue };
-            let name = role.name.clone();
-            if ledger.lacking(&name).is_none() {
+    pub(crate) fn fulfil_guarantees(&mut self, key: AgentKey, unmet: &mut Unmet, pass: &mut Pass<'_>) {
+        let Some(mut available) = self.supply(key, pass).filter(|_| self.is_offerable(key)) else { return };
+        let counted: ResourceQuantities = available.iter().filter(|resource| counts(resource)).collect();
+        let helps = |lacking: &ResourceQuantities| lacking.iter().any(|(name, _)| !counted.get(name.as_str()).is_zero());
+        for role_key in self.role_order(pass).iter() {
+            if !unmet.get(role_key).is_some_and(helps) {
                 continue;
             }
+            let Some(role) = self.roles.get_mut(role_key) else { continue };
+            let name = role.name.clone();
             let frameworks = role.sorter.sort(&self.totals, &mut self.chance);
+            pass.work += Work::ordering(frameworks.len(), self.options.framework_sorter);
             for framework in frameworks.iter() {
-                let Some(available) = self.agents.get_mut(&key).map(|agent| agent.available()) else { return };
-                let shared = ledger.offered_shared.get(&key).cloned().unwrap_or_default();
-                let usable = offerable_to_role(&available, &name, &shared);
-                if usable.is_empty() {
-                    break;
-                }
+                let usable = pass.usable(key, &available, &name);
+                let Some(ledger) = pass.ledger.as_mut() else { return };
                 let mut fulfilled = ResourceQuantities::new();
                 let mut part = |usable: &Resources| {
+                    pass.work += Work::limiting(usable);
                     let (resources, quantities) = ledger.guarantee(&name, usable)?;
                     fulfilled = quantities;
                     Some(resources)
@@ -158,67 +75,98 @@ impl Allocator {
                 let Some(resources) = self.offer(key, *role_key, *framework, &usable, &mut part) else { continue };
                 let Some(allocation) = self.allocate_to(key, *role_key, *framework, resources) else { continue };
                 ledger.offered(&name, &allocation.resources, &fulfilled);
-                *ledger.offered_shared.entry(key).or_default() += allocation.resources.shared().unallocated();
-                made.push((*framework, allocation));
+                match ledger.lacking(&name) {
+                    Some(lacking) => unmet.insert(*role_key, lacking),
+                    None => unmet.remove(role_key),
+                };
+                pass.record(*framework, key, allocation);
+                let Some(left) = self.supply(key, pass) else { return };
+                available = left;
             }
         }
     }
 
-    fn allocate_agent(
+    /// Offers the rest of an agent, and remembers when to look at it again.
+    pub(crate) fn allocate_agent(&mut self, key: AgentKey, ask: Ask, shortlist: &mut Shortlist, pass: &mut Pass<'_>) {
+        if !self.is_offerable(key) {
+            return;
+        }
+        let held_back = (shortlist.has_open() || shortlist.has_capped()) && self.offer_to_roles(key, ask, shortlist, pass);
+        self.remember_outcome(key, pass.round.offered_shared.remove(&key).is_some());
+        if held_back { self.consumption.held_back.insert(key) } else { self.consumption.held_back.remove(&key) };
+    }
+
+    /// Returns whether quota may have withheld some of what is left.
+    fn offer_to_roles(&mut self, key: AgentKey, ask: Ask, shortlist: &mut Shortlist, pass: &mut Pass<'_>) -> bool {
+        let Some(mut available) = self.supply(key, pass) else { return false };
+        let exempt = shortlist.exempt(&available);
+        let mut held_back = shortlist.has_capped();
+        if !shortlist.has_open() && exempt.is_empty() {
+            return held_back;
+        }
+        let ask = if self.changed.contains(&key) { Ask::Everyone } else { ask };
+        for role in self.role_order(pass).iter() {
+            let is_listed = shortlist.is_open(*role) || exempt.binary_search(role).is_ok();
+            if !is_listed || (ask == Ask::TheEager && !self.is_eager(pass, *role, FrameworkKey(0)..=FrameworkKey(u64::MAX))) {
+                continue;
+            }
+            let left = self.offer_in_role(key, *role, ask, available, pass);
+            if let Some(ledger) = pass.ledger.as_ref().filter(|ledger| ledger.held_back.take()) {
+                held_back = true;
+                shortlist.review(self, ledger, *role);
+            }
+            let Some(left) = left else { return false };
+            available = left;
+        }
+        held_back
+    }
+
+    /// Returns what is left, if that is enough for any framework.
+    fn offer_in_role(
         &mut self,
         key: AgentKey,
+        role_key: RoleKey,
         ask: Ask,
-        mut ledger: Option<&mut Ledger>,
-        made: &mut Vec<(FrameworkKey, Allocation)>,
-    ) {
-        let mut offered_shared =
-            ledger.as_mut().and_then(|ledger| ledger.offered_shared.remove(&key)).unwrap_or_default();
-        let roles = self.role_sorter.sort(&self.totals, &mut self.chance);
-        for role_key in roles.iter() {
-            if self.roles.get(role_key).is_none_or(|role| role.sorter.is_idle()) {
+        mut available: Resources,
+        pass: &mut Pass<'_>,
+    ) -> Option<Resources> {
+        let Some(role) = self.roles.get_mut(&role_key) else { return Some(available) };
+        let name = role.name.clone();
+        let mut usable = pass.usable(key, &available, &name);
+        if usable.is_empty() {
+            return Some(available);
+        }
+        let frameworks = role.sorter.sort(&self.totals, &mut self.chance);
+        pass.work += Work::ordering(frameworks.len(), self.options.framework_sorter);
+        for framework in frameworks.iter() {
+            if ask == Ask::TheEager && !self.is_eager(pass, role_key, *framework..=*framework) {
                 continue;
             }
-            let Some(available) = self.agents.get_mut(&key).map(|agent| agent.available()) else { return };
-            if available.is_empty() {
-                return;
+            pass.work += Work::matching(&usable);
+            let mut allow = |usable: &Resources| {
+                let Some(ledger) = &pass.ledger else { return Some(usable.clone()) };
+                pass.work += Work::limiting(usable);
+                Some(ledger.allow(&name, usable))
+            };
+            let Some(resources) = self.offer(key, role_key, *framework, &usable, &mut allow) else { continue };
+            let Some(allocation) = self.allocate_to(key, role_key, *framework, resources) else { continue };
+            if let Some(ledger) = pass.ledger {
+                ledger.offered(&name, &allocation.resources, &ResourceQuantities::new());
             }
-            if ask == Ask::TheEager && !self.is_anyone_eager(*role_key) {
-                continue;
-            }
-            let Some(role) = self.roles.get_mut(role_key) else { continue };
-            let mut usable = offerable_to_role(&available, &role.name, &offered_shared);
+            pass.record(*framework, key, allocation);
+            available = self.supply(key, pass)?;
+            usable = pass.usable(key, &available, &name);
             if usable.is_empty() {
-                continue;
-            }
-            let frameworks = role.sorter.sort(&self.totals, &mut self.chance);
-            for framework in frameworks.iter() {
-                if ask == Ask::TheEager && !self.eager.contains(&(*role_key, *framework)) {
-                    continue;
-                }
-                let role = self.roles.get(role_key).map(|role| role.name.clone()).unwrap_or_default();
-                let mut allow = |usable: &Resources| match &ledger {
-                    Some(ledger) => Some(ledger.allow(&role, usable)),
-                    None => Some(usable.clone()),
-                };
-                let Some(resources) = self.offer(key, *role_key, *framework, &usable, &mut allow) else { continue };
-                let Some(allocation) = self.allocate_to(key, *role_key, *framework, resources) else { continue };
-                if let Some(ledger) = &mut ledger {
-                    ledger.offered(&role, &allocation.resources, &ResourceQuantities::new());
-                }
-                offered_shared += allocation.resources.shared().unallocated();
-                let Some(available) = self.agents.get_mut(&key).map(|agent| agent.available()) else { return };
-                usable = offerable_to_role(&available, &allocation.role, &offered_shared);
-                made.push((*framework, allocation));
-                if usable.is_empty() {
-                    break;
-                }
+                break;
             }
         }
+        Some(available)
     }
 
-    fn is_anyone_eager(&self, role: RoleKey) -> bool {
-        let of_role = (role, FrameworkKey::default())..(RoleKey(role.0.saturating_add(1)), FrameworkKey::default());
-        self.eager.range(of_role).next().is_some()
+    /// Whether one of these frameworks was eager in the role when the round began, or has become so since.
+    fn is_eager(&self, pass: &Pass<'_>, role: RoleKey, frameworks: RangeInclusive<FrameworkKey>) -> bool {
+        let range = (role, *frameworks.start())..=(role, *frameworks.end());
+        [&pass.round.eager, &self.eager].iter().any(|eager| eager.range(range.clone()).next().is_some())
     }
 
     /// What of `usable` the framework is to be offered in the role, if anything. `part` says how much quota leaves.
@@ -236,10 +184,13 @@ impl Allocator {
         if !self.is_worthwhile(usable, record, framework) || self.mismatch(framework, record, agent).is_some() {
             return None;
         }
+        if agent.is_refused(key, role, usable) {
+            return None;
+        }
         let stripped = strip_incapable(usable, framework);
         let resources = part(stripped.as_ref().unwrap_or(usable))?;
         let is_less = stripped.is_some() || !self.quotas.is_empty();
-        let refused = (is_less && !self.is_worthwhile(&resources, record, framework)) || agent.is_refused(key, role, &resources);
+        let refused = is_less && (!self.is_worthwhile(&resources, record, framework) || agent.is_refused(key, role, &resources));
         (!refused).then_some(resources)
     }
 

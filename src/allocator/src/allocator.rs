@@ -13,6 +13,7 @@ use crate::filters::Filter;
 use crate::ids::{AgentKey, FrameworkKey, RoleKey};
 use crate::inverse_offers::Leaving;
 use crate::quota::{self, Quota};
+use crate::round::Round;
 use crate::shared::Shared;
 use crate::sorter::{Sorter, Totals};
 use crate::{AgentId, AgentOptions, FrameworkId, FrameworkOptions, Options};
@@ -39,7 +40,10 @@ pub struct Allocator {
     pub(crate) expirations: Expirations,
     pub(crate) leaving: Leaving,
     pub(crate) candidates: Candidates,
-    /// Agents for which "nothing to offer" is not known. An agent that is neither here nor in `leftover` has
+    pub(crate) interval_due: bool,
+    /// The round that is between two slices.
+    pub(crate) round: Option<Round>,
+    /// Agents for which "nothing to offer" is not known. An agent that is neither here, in `leftover` nor in `round` has
     /// nothing left.
     pub(crate) changed: BTreeSet<AgentKey>,
     /// Agents that have something left of which nobody wanted anything when last asked.
@@ -115,6 +119,8 @@ impl Allocator {
             expirations: Expirations::default(),
             leaving: Leaving::default(),
             candidates: Candidates::None,
+            interval_due: false,
+            round: None,
             changed: BTreeSet::new(),
             leftover: BTreeSet::new(),
             eager: BTreeSet::new(),

@@ -36,15 +36,7 @@ impl Chance {
 
     /// Shuffles so that at every place the remaining items are drawn in proportion to their weights.
     pub(crate) fn weighted_shuffle<T>(&mut self, items: &mut [(T, f64)]) {
-        for at in 0..items.len() {
-            let rest = &items[at..];
-            let sum: f64 = rest.iter().map(|(_, weight)| weight).sum();
-            let mut left = self.fraction() * sum;
-            let drawn = rest.iter().position(|(_, weight)| {
-                left -= weight;
-                left < 0.0
-            });
-            items.swap(at, at + drawn.unwrap_or(0));
-        }
+        // Each item waits an exponentially distributed time whose rate is its weight. Positive floats sort like their bits.
+        items.sort_by_cached_key(|(_, weight)| ((1.0 - self.fraction()).ln().abs() / weight).to_bits());
     }
 }

@@ -23,7 +23,7 @@ pub use reason::{Mismatch, Reason, ResourceCapability, Rival};
 use crate::allocator::{Allocator, Framework};
 use crate::ids::AgentKey;
 use crate::quota::Ledger;
-use crate::{AgentId, Allocation, FrameworkId};
+use crate::{AgentId, Allocation, FrameworkId, Work};
 
 /// What an [`Explainer`] needs of the allocator. It can be sent to another thread.
 #[derive(Debug)]
@@ -43,6 +43,11 @@ impl Allocator {
             };
             (*key, copy)
         });
+        let (mut changed, mut eager) = (self.changed.clone(), self.eager.clone());
+        if let Some(round) = &self.round {
+            changed.extend(round.remaining());
+            eager.extend(&round.eager);
+        }
         Extract(Allocator {
             agents: self.agents.clone(),
             frameworks: frameworks.collect(),
@@ -54,9 +59,9 @@ impl Allocator {
             whitelist: self.whitelist.clone(),
             quotas: self.quotas.clone(),
             consumption: self.consumption.without_sums(),
-            changed: self.changed.clone(),
+            changed,
             leftover: self.leftover.clone(),
-            eager: self.eager.clone(),
+            eager,
             chance: self.chance.clone(),
             ..Allocator::new(self.options.clone())
         })
@@ -155,8 +160,11 @@ impl Explainer {
     fn dry_run(&self) -> &DryRun {
         self.dry_run.get_or_init(|| {
             let mut after = View::new(self.current.allocator.clone());
-            let agents = after.allocator.agents_to_ask();
-            let made = after.allocator.run_with(agents, true, &mut after.ledger);
+            after.allocator.interval_elapsed();
+            let mut round = after.allocator.begin_round();
+            let made = after
+                .allocator
+                .advance(&mut round, &mut after.ledger, Work::UNLIMITED);
             DryRun {
                 allocations: ByAgent::new(made, &self.agent_keys),
                 after,

@@ -17,7 +17,7 @@ use crate::{AgentId, FrameworkId};
 pub(crate) struct Filter {
     pub(crate) refused: Resources,
     pub(crate) ends: (Duration, u64),
-    /// How often all agents had been looked at when it was set up.
+    /// How many rounds of intervals had begun when it was set up.
     pub(crate) since: u64,
 }
 
@@ -60,7 +60,7 @@ impl Allocator {
         refused: Resources,
         ends: Duration,
     ) {
-        let number = self.new_key();
+        let (number, since) = (self.new_key(), self.intervals_begun());
         let Some((name, role_key)) = self.role_keys.get_key_value(role).map(|(name, key)| (name.clone(), *key)) else { return };
         let Some(record) = self.frameworks.get_mut(&framework) else { return };
         let Some(agent_record) = self.agents.get_mut(&agent) else { return };
@@ -76,7 +76,7 @@ impl Allocator {
             }
             !superseded
         });
-        filters.push(Filter { refused, ends, since: self.intervals });
+        filters.push(Filter { refused, ends, since });
         record.filtered.entry(role_key).or_default().insert(agent);
         self.expirations.insert(ends, (agent, framework, role_key), name);
     }

@@ -1,6 +1,6 @@
 //! What must hold after every call.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use resources::{ResourceQuantities, Resources};
 
@@ -11,12 +11,13 @@ impl Allocator {
     pub fn check_invariants(&self) -> Result<(), String> {
         let mut total = ResourceQuantities::new();
         let mut charged: BTreeMap<_, ResourceQuantities> = BTreeMap::new();
+        let in_round: BTreeSet<_> = self.round.iter().flat_map(|round| round.remaining()).collect();
         for (key, agent) in &self.agents {
             let sum: Resources = agent.allocated.values().sum();
             if sum != agent.total_allocated {
                 return Err(format!("{}: allocations sum up to {sum}, not {}", agent.id, agent.total_allocated));
             }
-            let is_known = self.changed.contains(key) || self.leftover.contains(key);
+            let is_known = self.changed.contains(key) || self.leftover.contains(key) || in_round.contains(key);
             if !is_known && !agent.compute_available().is_empty() {
                 return Err(format!("{} would be forgotten", agent.id));
             }

@@ -22,7 +22,7 @@ pub enum SorterKind {
 /// The master's flags that concern allocation.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// `--allocation_interval`: how often the driver calls [`crate::Allocator::allocate_all`]; no filter ends
+    /// `--allocation_interval`: how often the driver calls [`crate::Allocator::interval_elapsed`]; no filter ends
     /// sooner.
     pub allocation_interval: Duration,
     /// `--min_allocatable_resources`: what is offered reaches one of these; no alternative means no minimum.

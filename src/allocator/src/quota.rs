@@ -6,14 +6,13 @@
 //! what is held back for guarantees that nothing fulfils yet (the headroom).
 
 use std::cell::Cell;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use resources::{Resource, ResourceLimits, ResourceQuantities, Resources, Scalar};
 
 use crate::allocator::Allocator;
 use crate::consumption::Sums;
-use crate::ids::AgentKey;
 
 /// The quota of one role. Names without a guarantee are guaranteed nothing, names without a limit have none.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -40,8 +39,6 @@ pub(crate) struct Ledger {
     required: ResourceQuantities,
     /// Unreserved and not revocable, on all agents.
     available: ResourceQuantities,
-    /// Shared resources are offered once per run. Has every agent that offered something for a guarantee.
-    pub(crate) offered_shared: HashMap<AgentKey, Resources>,
     /// Whether something was kept from a role since this was last set.
     pub(crate) held_back: Cell<bool>,
 }
@@ -53,7 +50,7 @@ pub(crate) fn counts(resource: &Resource) -> bool {
 
 /// As much of each scalar as `bound` allows for its name; `None` allows all.
 fn shrink(resources: &Resources, mut bound: impl FnMut(&str) -> Option<Scalar>) -> Resources {
-    let mut left: BTreeMap<String, Scalar> = BTreeMap::new();
+    let mut left: BTreeMap<&str, Scalar> = BTreeMap::new();
     let mut result = Resources::new();
     for resource in resources.iter() {
         let name = resource.name().as_str();
@@ -63,10 +60,10 @@ fn shrink(resources: &Resources, mut bound: impl FnMut(&str) -> Option<Scalar>) 
         };
         let mut part = resource.clone();
         if most > Scalar::ZERO && part.shrink(most) {
-            left.insert(name.to_owned(), most - part.as_scalar().unwrap_or(Scalar::ZERO));
+            left.insert(name, most - part.as_scalar().unwrap_or(Scalar::ZERO));
             result += &part;
         } else {
-            left.insert(name.to_owned(), most);
+            left.insert(name, most);
         }
     }
     result
@@ -108,6 +105,13 @@ impl Ledger {
         }
         self.held_back.set(true);
         &(available - &counted) + &allowed
+    }
+
+    /// Whether the role's limits and the headroom allow this amount.
+    pub(crate) fn has_room(&self, role: &str, name: &str, amount: Scalar) -> bool {
+        let limit = self.sums.quotas.get(role).and_then(|quota| quota.limits.get(name));
+        (self.required.is_empty() || self.available.get(name) - self.required.get(name) >= amount)
+            && limit.is_none_or(|limit| limit - self.consumed(role).get(name) >= amount)
     }
 
     /// Within the limits of the role, on top of `more`, and within the headroom.

@@ -82,6 +82,10 @@ impl Allocator {
             self.role_sorter.unallocated(key, agent, &charge);
             if let Some(role) = self.roles.get_mut(&key) {
                 role.sorter.unallocated(framework, agent, &charge);
+                if self.round.is_some() {
+                    role.sorter.count_returned(framework, &charge);
+                    self.role_sorter.count_returned(key, &charge);
+                }
             }
             self.release_if_nothing_is_left(agent, framework, key, &role);
         }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use allocator::{AgentId, AgentOptions, Allocation, Allocator, FrameworkId, FrameworkOptions, Options, Quota};
+use allocator::{AgentId, AgentOptions, Allocation, Allocator, FrameworkId, FrameworkOptions, Options, Quota, Work};
 use resources::{Resource, ResourceLimits, ResourceQuantities, Resources};
 use script::{Random, resources};
 
@@ -28,6 +28,8 @@ struct World {
     random: Random,
     allocator: Allocator,
     has_quota: bool,
+    /// With short slices, commands come in the middle of a round.
+    slice: Work,
     now: Duration,
     log: Vec<String>,
 }
@@ -35,7 +37,8 @@ struct World {
 impl World {
     fn new(seed: u64, has_quota: bool) -> Self {
         let options = Options { shuffle_agents: false, ..Options::default() };
-        Self { random: Random(seed), allocator: Allocator::new(options), has_quota, now: Duration::ZERO, log: Vec::new() }
+        let slice = if seed.is_multiple_of(2) { Work::VISIT } else { Work::UNLIMITED };
+        Self { random: Random(seed), allocator: Allocator::new(options), has_quota, slice, now: Duration::ZERO, log: Vec::new() }
     }
 
     fn agent(&mut self) -> AgentId {
@@ -124,7 +127,7 @@ impl World {
         }
         if self.random.below(3) > 0 {
             let before = (self.available(), self.allowed());
-            let made = self.allocator.allocate(self.now);
+            let made = self.allocator.allocate_slice(self.now, self.slice).allocations;
             self.check(before, &made);
         }
         if let Err(problem) = self.allocator.check_invariants() {
@@ -152,6 +155,9 @@ impl World {
     }
 
     fn interval(&mut self) {
+        if self.slice != Work::UNLIMITED {
+            self.allocator.allocate(self.now);
+        }
         self.now += Duration::from_millis(500 + self.random.below(1000));
         let before = (self.available(), self.allowed());
         let mut thorough = self.allocator.clone();

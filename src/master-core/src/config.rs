@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use allocator::PatternLimits;
+pub use allocator::Work;
 use authorizer::Authorizer;
 use proto::mesos::{MasterInfo, RateLimits};
 use validation::secrets::Secrets;
@@ -43,6 +44,8 @@ pub struct Config {
     pub seed: u64,
     /// Whether the allocator serves agents in random order (tests do not want that).
     pub shuffle_agents: bool,
+    /// How much is allocated between two batches of inputs.
+    pub allocation_slice: Work,
     pub offer_timeout: Option<Duration>,
     /// How many messages a second drivers may send.
     pub rate_limits: RateLimits,
@@ -103,6 +106,7 @@ impl Config {
             random_framework_sorter: false,
             seed: 0,
             shuffle_agents: true,
+            allocation_slice: Work::SLICE,
             offer_timeout: None,
             rate_limits: RateLimits::default(),
             offer_constraint_limits: PatternLimits::default(),

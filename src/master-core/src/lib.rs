@@ -9,7 +9,7 @@
 //! ```
 //!
 //! [`Master::take`] applies an [`Event`], and [`Master::settle`] returns the [`Effect`]s that a shell must carry out in
-//! order. Shells call both through [`Master::run_batch`] (see [`dispatch`]). [`Master::next_timeout`] says when the shell must call again at the latest, and
+//! order. Shells use [`Master::run_batch`], which lets inputs and allocation take turns (see [`dispatch`]). [`Master::next_timeout`] says when the shell must call again at the latest, and
 //! [`Master::snapshot`] is what views on other threads read. Same state, same event, same time: same
 //! effects.
 //!

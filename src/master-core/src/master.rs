@@ -33,6 +33,7 @@ pub struct Master {
     pub(crate) config: Config,
     pub(crate) state: State,
     pub(crate) allocator: Allocator,
+    pub(crate) pacing: crate::dispatch::Pacing,
     pub(crate) pool: resources::Pool,
     pub(crate) timers: Timers,
     pub(crate) delays: Delays,
@@ -91,6 +92,7 @@ impl Master {
             throttle: Throttle::new(&config.rate_limits),
             config,
             state,
+            pacing: Default::default(),
             pool: resources::Pool::default(),
             timers: Timers::default(),
             delays: Delays::default(),
@@ -159,12 +161,18 @@ impl Master {
         }
     }
 
-    /// Does what is due, offers what the events since the last call made available, and returns what the outside world
+    /// Runs the timers that are due and one slice of allocation, and returns what the outside world
     /// must now do, in order.
     pub fn settle(&mut self, now: Now) -> Vec<Effect> {
         self.now = now;
         self.run_timers();
-        self.run_allocation();
+        if self.is_allocation_due() {
+            self.allocate_slice();
+        }
+        self.take_effects()
+    }
+
+    pub(crate) fn take_effects(&mut self) -> Vec<Effect> {
         self.state.offer_filters = self.allocator.active_filters().clone();
         self.output = 0;
         let next = Vec::with_capacity(self.effects.len());
@@ -173,6 +181,11 @@ impl Master {
 
     /// The next time at which [`Master::settle`] is due.
     pub fn next_timeout(&self) -> Option<Instant> {
+        let slice = self.is_allocation_due().then(|| self.pacing.next_slice().max(self.now.instant));
+        slice.into_iter().chain(self.next_timer()).min()
+    }
+
+    pub(crate) fn next_timer(&self) -> Option<Instant> {
         let times = [self.timers.next(), self.removals.next(), self.throttle.next()];
         times.into_iter().flatten().min()
     }
@@ -290,7 +303,7 @@ impl Master {
 
     /// Fires what is due. A timer that sets itself again for the same time (an interval of zero) waits for the next
     /// event, so that this always ends.
-    fn run_timers(&mut self) {
+    pub(crate) fn run_timers(&mut self) {
         for _ in 0..self.timers.len() {
             let Some(timer) = self.timers.pop(self.now.instant) else { break };
             if let Some(later) = self.postponed(&timer).or_else(|| self.extended(&timer)) {
@@ -299,7 +312,7 @@ impl Master {
             }
             match timer {
                 Timer::Permissions(principal) => self.renew_permissions(principal),
-                Timer::Allocation => self.allocate_all(),
+                Timer::Allocation => self.allocation_interval_elapsed(),
                 Timer::Failover(framework) => self.failover_timeout(&framework),
                 Timer::AgentReregister(agent) => self.agent_reregister_timeout(&agent),
                 Timer::RecoveredAgents(_) => self.recovered_agents_timeout(),

@@ -54,7 +54,7 @@ pub fn master_time(at: u64) -> Now {
 }
 
 /// The core's clock during one batch, which runs ahead of the world's. The batch reads it at its start, after each
-/// input, and after the timers and the allocation. Each reading but the first adds the cost of that work.
+/// input, and after a slice of allocation. Each reading but the first adds the cost of that work.
 struct Clock {
     seed: u64,
     /// The highest cost.

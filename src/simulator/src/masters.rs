@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use master_core::config::Work;
 use master_core::dispatch::Source;
 use master_core::election::{Standing, Step};
 use master_core::ids::{ObserverId, Pid};
@@ -86,6 +87,12 @@ impl World {
             max_agent_ping_timeouts: 2,
             agent_reregister_timeout: Duration::from_secs(20),
             allocation_interval: Duration::from_secs(3),
+            // These clusters are too small to fill a slice, so half of the masters stop after each agent.
+            allocation_slice: if seed.is_multiple_of(2) {
+                Work::VISIT
+            } else {
+                Work::SLICE
+            },
             allocator_recovery_timeout: Duration::from_secs(10),
             offer_timeout: Some(Duration::from_secs(10)),
             heartbeat_interval: Duration::from_secs(3600),

@@ -9,7 +9,7 @@ use crate::ids::AgentKey;
 /// Resources of one agent, split into what always counts and what counts once.
 #[derive(Clone, Debug)]
 pub(crate) struct Charge {
-    quantities: ResourceQuantities,
+    pub(super) quantities: ResourceQuantities,
     shared: Resources,
 }
 
@@ -31,6 +31,8 @@ pub(crate) struct Allocation {
     /// How often something was allocated; breaks ties between equal shares.
     pub(crate) count: u64,
     pub(crate) totals: ResourceQuantities,
+    /// No longer allocated, but part of the share until the current round ends.
+    pub(super) returned: ResourceQuantities,
     shared: BTreeMap<AgentKey, Resources>,
 }
 

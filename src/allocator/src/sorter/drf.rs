@@ -10,7 +10,9 @@ use super::{Sorter, Totals};
 impl<K: Copy + Ord> Sorter<K> {
     pub(super) fn calculate_share(&self, id: NodeId, totals: &Totals) -> f64 {
         let node = self.tree.node(id);
-        let allocated = &node.allocation.totals;
+        let returned = &node.allocation.returned;
+        let with_returned = (!returned.is_empty()).then(|| node.allocation.totals.clone() + returned);
+        let allocated = with_returned.as_ref().unwrap_or(&node.allocation.totals);
         let mut share: f64 = 0.0;
         for (name, amount) in allocated.iter() {
             if let Some((_, total)) = totals.counted.iter().find(|(counted, _)| counted == name) {

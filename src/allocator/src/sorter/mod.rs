@@ -169,6 +169,26 @@ impl<K: Copy + Ord> Sorter<K> {
         self.dirty |= self.kind == SorterKind::Drf;
     }
 
+    /// Keeps resources in the shares of the client and its ancestors until [`Sorter::forget_returned`].
+    pub(crate) fn count_returned(&mut self, client: K, charge: &Charge) {
+        let mut current = self.tree.find(client);
+        while let Some(id) = current {
+            let node = self.tree.node_mut(id);
+            node.allocation.returned += &charge.quantities;
+            current = node.parent;
+        }
+    }
+
+    /// Returns whether any share included returned resources.
+    pub(crate) fn forget_returned(&mut self) -> bool {
+        let any = !self.tree.node(NodeId::ROOT).allocation.returned.is_empty();
+        if any {
+            self.tree.nodes_mut().iter_mut().for_each(|node| node.allocation.returned = ResourceQuantities::new());
+            self.touch();
+        }
+        any
+    }
+
     /// Replaces what an operation changed; the number of allocations stays.
     pub(crate) fn update(&mut self, client: K, agent: AgentKey, old: &Resources, new: &Resources) {
         let (old, new) = (Charge::of(old), Charge::of(new));

@@ -65,6 +65,10 @@ impl<K: Copy + Ord> Tree<K> {
         &mut self.nodes[id.0]
     }
 
+    pub(super) fn nodes_mut(&mut self) -> &mut [Node<K>] {
+        &mut self.nodes
+    }
+
     /// The leaf of a client.
     pub(super) fn find(&self, client: K) -> Option<NodeId> {
         self.clients.get(&client).copied()

@@ -40,7 +40,7 @@ impl Master {
         let deadline = now + self.config.agent_reregister_timeout;
         self.timers.set(deadline, Timer::RecoveredAgents(deadline));
         Arc::make_mut(&mut self.state.trouble).recovery_deadline = Some(deadline);
-        self.timers.set(now + self.config.allocation_interval, Timer::Allocation);
+        self.begin_allocation_interval();
         info!(
             self,
             [],

@@ -1,4 +1,4 @@
-//! One turn of the loop: some inputs, then the timers and one allocation for all of them.
+//! One turn of the loop: the timers, with either some inputs before them or a slice of allocation after them.
 
 use std::time::Duration;
 
@@ -8,10 +8,7 @@ use crate::master::Master;
 use crate::time::{Instant, Now};
 
 /// A batch takes no further input after this time, so that its effects leave soon.
-const SHORTEST: Duration = Duration::from_millis(20);
-
-/// If allocation takes longer than that, inputs get the same time, up to this limit. Otherwise they would queue up without end.
-const LONGEST: Duration = Duration::from_millis(500);
+const MAX_TIME: Duration = Duration::from_millis(20);
 
 /// A batch takes no further input after this many effects.
 const MAX_OUTPUT: usize = 10_000;
@@ -30,12 +27,12 @@ pub struct Batch {
     /// To be executed in order. The shell then reports the time since `began` to [`Master::record_delay`].
     pub effects: Vec<Effect>,
     pub began: Instant,
-    /// If an allocation ran: how long the timers and the allocation took, and how late the first timer was.
+    /// If a round of allocation ended: how long its slices took, and how late the timer of the first one was.
     pub allocation: Option<(Duration, Duration)>,
 }
 
 impl Master {
-    /// Handles a bounded number of inputs, and then all that is due. `apply` passes one input to [`Master::take`].
+    /// Handles a bounded number of inputs or a slice of allocation, and the timers. `apply` passes one input to [`Master::take`].
     /// `before_due_work` is called before timers, rate-limited calls and allocations, which may take long.
     pub fn run_batch<T>(
         &mut self,
@@ -46,9 +43,15 @@ impl Master {
     ) -> Batch {
         let mut now = clock();
         let began = now.instant;
-        let end = began + inbox.last_settle.clamp(SHORTEST, LONGEST);
+        let end = began + MAX_TIME;
         let oldest = inbox.oldest().map_or(began, |arrived| arrived.min(began));
-        let mut next = Next::Continue;
+        let may_allocate = self.pacing.allows_slice(began, inbox.is_ready());
+        let takes_inputs = inbox.is_ready() && !(may_allocate && self.is_allocation_due());
+        let mut next = Next::EndBatch;
+        if takes_inputs {
+            self.pacing.record_inputs();
+            next = Next::Continue;
+        }
         while next == Next::Continue && now.instant < end && self.output < MAX_OUTPUT {
             inbox.follows = !self.state.is_leading();
             let handled = inbox.handle_next(|input| {
@@ -70,20 +73,39 @@ impl Master {
         if self.config.offer_timeout.is_some() {
             self.held_back = inbox.held_back();
         }
-        let timer_is_due = self.next_timeout().is_some_and(|at| at <= now.instant);
-        if timer_is_due || self.allocator.is_allocation_due() {
+        let may_allocate = may_allocate && !takes_inputs;
+        let timer_is_due = self.next_timer().is_some_and(|at| at <= now.instant);
+        if timer_is_due || (may_allocate && self.is_allocation_due()) {
             before_due_work(self);
         }
-        let (runs, due) = (self.state.counters.allocation_runs, self.timers.next());
-        let effects = self.settle(now);
-        inbox.last_settle = clock().instant - now.instant;
-        let lateness = due.map_or(Duration::ZERO, |due| now.instant - due);
-        let allocated = self.state.counters.allocation_runs != runs;
+        let allocation = self.run_due_work(now, may_allocate, clock);
         Batch {
-            effects,
+            effects: self.take_effects(),
             began,
-            allocation: allocated.then_some((inbox.last_settle, lateness)),
+            allocation,
         }
+    }
+
+    /// Returns [`Batch::allocation`].
+    fn run_due_work(
+        &mut self,
+        now: Now,
+        may_allocate: bool,
+        clock: impl Fn() -> Now,
+    ) -> Option<(Duration, Duration)> {
+        let lateness = self
+            .timers
+            .next()
+            .map_or(Duration::ZERO, |due| now.instant - due);
+        self.now = now;
+        self.run_timers();
+        if !may_allocate || !self.is_allocation_due() {
+            return None;
+        }
+        let completed = self.allocate_slice();
+        self.pacing
+            .record_slice(now.instant, clock().instant, lateness);
+        completed.then(|| self.pacing.end_round())?
     }
 }
 
@@ -134,8 +156,8 @@ mod tests {
     #[test]
     fn a_batch_is_bounded_by_time_and_by_output() {
         assert_eq!(batch_size(Duration::ZERO, 1), 100);
-        assert_eq!(batch_size(SHORTEST / 4, 1), 4);
+        assert_eq!(batch_size(MAX_TIME / 4, 1), 4);
         assert_eq!(batch_size(Duration::ZERO, MAX_OUTPUT / 2), 2);
-        assert_eq!(batch_size(LONGEST * 9, MAX_OUTPUT * 2), 1);
+        assert_eq!(batch_size(MAX_TIME * 9, MAX_OUTPUT * 2), 1);
     }
 }

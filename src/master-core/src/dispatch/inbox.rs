@@ -60,8 +60,6 @@ pub struct Inbox<T> {
     held: BTreeSet<Source>,
     next_number: u64,
     len: usize,
-    /// How long the last batch took after its last input.
-    pub(super) last_settle: Duration,
     /// The master does not lead yet. Its election must not overtake older messages, which were meant for an earlier term.
     pub(super) follows: bool,
 }
@@ -76,7 +74,6 @@ impl<T> Default for Inbox<T> {
             held: BTreeSet::new(),
             next_number: 0,
             len: 0,
-            last_settle: Duration::ZERO,
             follows: false,
         }
     }

@@ -11,8 +11,10 @@ mod brief;
 mod inbox;
 mod keepalive;
 mod outbox;
+mod pacing;
 
 pub use batch::{Batch, Next};
 pub use inbox::{Inbox, Source};
 pub use keepalive::Keepalive;
 pub use outbox::{Outbox, Outgoing, WINDOW};
+pub(crate) use pacing::Pacing;

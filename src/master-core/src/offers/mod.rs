@@ -10,7 +10,7 @@ pub use message::Offers;
 
 use std::time::Duration;
 
-use allocator::{Options, SorterKind};
+use allocator::{Options, SorterKind, Trigger};
 use imbl::OrdMap;
 use proto::mesos::Filters;
 use record::debug;
@@ -68,13 +68,8 @@ pub(crate) fn has_most_executors(agent: &Agent, limit: Option<usize>) -> bool {
 }
 
 impl Master {
-    fn are_offers_held(&mut self) -> bool {
-        let Some(hold) = self.hold_offers else { return false };
-        let held = hold.applies(self.state.agents.len(), self.now.instant);
-        if !held {
-            self.hold_offers = None;
-        }
-        held
+    fn are_offers_held(&self) -> bool {
+        self.hold_offers.is_some_and(|hold| hold.applies(self.state.agents.len(), self.now.instant))
     }
 
     /// The clock as the allocator counts it.
@@ -82,26 +77,35 @@ impl Master {
         Duration::from_nanos(self.now.instant.0)
     }
 
-    /// Offers what the event made available. Part of every event.
-    pub(crate) fn run_allocation(&mut self) {
-        if self.state.is_leading() && self.allocator.is_allocation_due() && !self.are_offers_held() {
-            self.state.counters.allocation_runs += 1;
-            let allocations = self.allocator.allocate(self.allocator_time());
-            self.make_offers(allocations);
-            self.make_inverse_offers();
-        }
+    pub(crate) fn is_allocation_due(&self) -> bool {
+        self.state.is_leading() && self.allocator.is_allocation_due() && !self.are_offers_held()
     }
 
-    /// A timer: looks at all agents.
-    pub(crate) fn allocate_all(&mut self) {
-        self.timers.set(self.now.instant + self.config.allocation_interval, Timer::Allocation);
-        if self.are_offers_held() {
-            return;
-        }
+    /// Runs one slice of allocation and sends its offers. Returns whether that completed a round.
+    pub(crate) fn allocate_slice(&mut self) -> bool {
+        self.hold_offers = None;
+        let slice = self.allocator.allocate_slice(self.allocator_time(), self.config.allocation_slice);
+        self.make_offers(slice.allocations);
+        let Some(trigger) = slice.completed else { return false };
         self.state.counters.allocation_runs += 1;
-        let allocations = self.allocator.allocate_all(self.allocator_time());
-        self.make_offers(allocations);
         self.make_inverse_offers();
+        if trigger == Trigger::Interval {
+            self.begin_allocation_interval();
+        }
+        true
+    }
+
+    /// The next interval begins when the round for this one ends.
+    pub(crate) fn allocation_interval_elapsed(&mut self) {
+        if self.are_offers_held() {
+            return self.begin_allocation_interval();
+        }
+        self.hold_offers = None;
+        self.allocator.interval_elapsed();
+    }
+
+    pub(crate) fn begin_allocation_interval(&mut self) {
+        self.timers.set(self.now.instant + self.config.allocation_interval, Timer::Allocation);
     }
 
     /// Gives resources back to the allocator; `filters` keeps them from the framework for a while.

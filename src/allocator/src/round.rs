@@ -1,0 +1,273 @@
+//! A round of allocation, which runs in slices of bounded work.
+//!
+//! A round fixes its agents and their order when it begins. It visits them twice: first for the roles with unmet guarantees, then
+//! for all roles. Anything may change between two slices:
+//!
+//! * Each slice reads the current quota consumption, so limits and headroom hold.
+//! * Resources that return during a round count toward shares until it ends. Otherwise a framework that declines quickly would be
+//!   first in every slice.
+//! * A change to an agent or a framework stays marked for the next round, because this one may have passed the agent.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use resources::Resources;
+
+use crate::allocation::{Allocation, offerable_to_role};
+use crate::allocator::{Allocator, Candidates};
+use crate::ids::{AgentKey, FrameworkKey, RoleKey};
+use crate::quota::Ledger;
+use crate::shortlist::{Minima, Shortlist};
+use crate::work::Work;
+
+/// The result of [`Allocator::allocate_slice`].
+#[derive(Debug)]
+pub struct Slice {
+    /// Ordered by framework, and then by when the agents were added. A stable order lets a first-fit scheduler fill few agents.
+    pub allocations: Vec<Allocation>,
+    /// Set if this slice was the last of its round.
+    pub completed: Option<Trigger>,
+}
+
+/// Why a round runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Trigger {
+    Event,
+    Interval,
+}
+
+/// Which frameworks may want an agent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ask {
+    Everyone,
+    /// Only those that became eager since the agent last had nothing to offer.
+    TheEager,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Round {
+    trigger: Trigger,
+    agents: Vec<(AgentKey, Ask)>,
+    /// How many agents each of the two passes has visited.
+    guaranteed: usize,
+    finished: usize,
+    /// Who was eager when a round on all agents began.
+    pub(crate) eager: BTreeSet<(RoleKey, FrameworkKey)>,
+    /// Shared resources are offered once per round. Has an entry for each unfinished agent of which anything was offered.
+    pub(crate) offered_shared: BTreeMap<AgentKey, Resources>,
+}
+
+impl Round {
+    /// The agents that the round has not finished.
+    pub(crate) fn remaining(&self) -> impl Iterator<Item = AgentKey> {
+        self.agents.iter().skip(self.finished).map(|(key, _)| *key)
+    }
+}
+
+/// The working state of one slice.
+pub(crate) struct Pass<'a> {
+    pub(crate) round: &'a mut Round,
+    pub(crate) ledger: &'a mut Option<Ledger>,
+    pub(crate) minima: Minima,
+    pub(crate) work: Work,
+    made: Vec<((FrameworkKey, AgentKey), Allocation)>,
+}
+
+impl Pass<'_> {
+    /// The part of an agent's available resources that this round may still offer to the role.
+    pub(crate) fn usable(
+        &mut self,
+        agent: AgentKey,
+        available: &Resources,
+        role: &str,
+    ) -> Resources {
+        self.work += Work::matching(available);
+        offerable_to_role(
+            available,
+            role,
+            self.round
+                .offered_shared
+                .get(&agent)
+                .unwrap_or(&Resources::new()),
+        )
+    }
+
+    pub(crate) fn record(
+        &mut self,
+        framework: FrameworkKey,
+        agent: AgentKey,
+        allocation: Allocation,
+    ) {
+        self.work += Work::offering(&allocation.resources);
+        *self.round.offered_shared.entry(agent).or_default() +=
+            allocation.resources.shared().unallocated();
+        self.made.push(((framework, agent), allocation));
+    }
+}
+
+impl Allocator {
+    /// Whether [`Allocator::allocate_slice`] has something to do.
+    pub fn is_allocation_due(&self) -> bool {
+        self.round.is_some() || self.interval_due || self.candidates != Candidates::None
+    }
+
+    /// The next round looks at all agents.
+    pub fn interval_elapsed(&mut self) {
+        self.interval_due = true;
+    }
+
+    /// Continues the current round, or begins one. Stops after the first agent at which the work reaches `limit`.
+    pub fn allocate_slice(&mut self, now: Duration, limit: Work) -> Slice {
+        let mut round = self.round.take().unwrap_or_else(|| {
+            self.expire_filters(now, false);
+            self.begin_round()
+        });
+        let mut ledger = self.open_ledger();
+        let allocations = self.advance(&mut round, &mut ledger, limit);
+        let completed = (round.finished == round.agents.len()).then_some(round.trigger);
+        match completed {
+            Some(trigger) => self.end_round(trigger, now),
+            None => self.round = Some(round),
+        }
+        Slice {
+            allocations,
+            completed,
+        }
+    }
+
+    /// Runs a round in one slice.
+    pub fn allocate(&mut self, now: Duration) -> Vec<Allocation> {
+        self.allocate_slice(now, Work::UNLIMITED).allocations
+    }
+
+    /// Runs an interval's round in one slice.
+    pub fn allocate_all(&mut self, now: Duration) -> Vec<Allocation> {
+        self.interval_elapsed();
+        self.allocate(now)
+    }
+
+    pub(crate) fn begin_round(&mut self) -> Round {
+        let candidates = std::mem::take(&mut self.candidates);
+        let (trigger, candidates) = match std::mem::take(&mut self.interval_due) {
+            true => (Trigger::Interval, Candidates::All),
+            false => (Trigger::Event, candidates),
+        };
+        self.leaving.look_at(&candidates);
+        let (mut keys, eager) = match candidates {
+            Candidates::None => Default::default(),
+            Candidates::Some(agents) => (agents.into_iter().collect(), BTreeSet::new()),
+            Candidates::All => (self.agents_to_ask(), std::mem::take(&mut self.eager)),
+        };
+        keys.retain(|key| self.is_offerable(*key));
+        let ask = |key| match self.changed.remove(&key) || self.consumption.held_back.contains(&key)
+        {
+            true => (key, Ask::Everyone),
+            false => (key, Ask::TheEager),
+        };
+        let mut agents: Vec<_> = keys.into_iter().map(ask).collect();
+        if self.options.shuffle_agents {
+            self.chance.shuffle(&mut agents);
+        }
+        Round {
+            trigger,
+            agents,
+            guaranteed: 0,
+            finished: 0,
+            eager,
+            offered_shared: BTreeMap::new(),
+        }
+    }
+
+    /// The agents that may have something to offer in a round on all agents.
+    fn agents_to_ask(&mut self) -> Vec<AgentKey> {
+        let mut agents: Vec<AgentKey> = if self.eager.is_empty() {
+            self.changed.iter().copied().collect()
+        } else {
+            self.changed.union(&self.leftover).copied().collect()
+        };
+        if !self.quotas.is_empty() && self.may_quota_allow_more() {
+            // What an agent may offer depends on what roles have elsewhere.
+            agents.extend(&self.consumption.held_back);
+            agents.sort();
+            agents.dedup();
+            self.all_are_asked();
+        }
+        agents
+    }
+
+    pub(crate) fn is_offerable(&self, key: AgentKey) -> bool {
+        self.agents
+            .get(&key)
+            .is_some_and(|agent| agent.activated && self.is_whitelisted(agent))
+    }
+
+    pub(crate) fn advance(
+        &mut self,
+        round: &mut Round,
+        ledger: &mut Option<Ledger>,
+        limit: Work,
+    ) -> Vec<Allocation> {
+        if round.agents.is_empty() {
+            return Vec::new();
+        }
+        let mut pass = Pass {
+            round,
+            ledger,
+            minima: Minima::of(self),
+            work: Work::default(),
+            made: Vec::new(),
+        };
+        if pass.round.guaranteed < pass.round.agents.len() {
+            self.visit_for_guarantees(&mut pass, limit);
+        }
+        let mut shortlist = Shortlist::of(self);
+        while pass.work < limit
+            && let Some((key, ask)) = pass.round.agents.get(pass.round.finished).copied()
+        {
+            pass.round.finished += 1;
+            pass.work += Work::VISIT;
+            self.allocate_agent(key, ask, &mut shortlist, &mut pass);
+        }
+        pass.made.sort_by_key(|(place, _)| *place);
+        pass.made
+            .into_iter()
+            .map(|(_, allocation)| allocation)
+            .collect()
+    }
+
+    fn visit_for_guarantees(&mut self, pass: &mut Pass<'_>, limit: Work) {
+        let mut unmet = self.unmet_guarantees(pass.ledger.as_ref());
+        while !unmet.is_empty()
+            && let Some((key, _)) = pass.round.agents.get(pass.round.guaranteed).copied()
+        {
+            if pass.work >= limit {
+                return;
+            }
+            pass.round.guaranteed += 1;
+            pass.work += Work::VISIT;
+            self.fulfil_guarantees(key, &mut unmet, pass);
+        }
+        pass.round.guaranteed = pass.round.agents.len();
+    }
+
+    fn end_round(&mut self, trigger: Trigger, now: Duration) {
+        if self.role_sorter.forget_returned() {
+            for role in self.roles.values_mut() {
+                role.sorter.forget_returned();
+            }
+        }
+        if trigger == Trigger::Interval {
+            self.intervals += 1;
+            self.expire_filters(now, true);
+        }
+    }
+
+    /// How many rounds of intervals have begun.
+    pub(crate) fn intervals_begun(&self) -> u64 {
+        let running = self
+            .round
+            .as_ref()
+            .is_some_and(|round| round.trigger == Trigger::Interval);
+        self.intervals + u64::from(running)
+    }
+}
