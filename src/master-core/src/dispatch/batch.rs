@@ -33,7 +33,7 @@ pub struct Batch {
 
 impl Master {
     /// Handles a bounded number of inputs or a slice of allocation, and the timers. `apply` passes one input to [`Master::take`].
-    /// `before_due_work` is called before timers, rate-limited calls and allocations, which may take long.
+    /// `before_due_work` is called before timers and rate-limited calls, which may take long.
     pub fn run_batch<T>(
         &mut self,
         inbox: &mut Inbox<T>,
@@ -74,8 +74,7 @@ impl Master {
             self.held_back = inbox.held_back();
         }
         let may_allocate = may_allocate && !takes_inputs;
-        let timer_is_due = self.next_timer().is_some_and(|at| at <= now.instant);
-        if timer_is_due || (may_allocate && self.is_allocation_due()) {
+        if self.next_timer().is_some_and(|at| at <= now.instant) {
             before_due_work(self);
         }
         let allocation = self.run_due_work(now, may_allocate, clock);

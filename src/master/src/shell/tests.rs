@@ -129,7 +129,7 @@ async fn events_that_come_together_share_one_allocation() {
     }
     let mut state = handle.watch();
     tokio::spawn(shell.start(LONG).unwrap());
-    let all = state.wait_for(|state| state.frameworks.len() as u64 == FRAMEWORKS);
+    let all = state.wait_for(|state| state.frameworks.len() as u64 == FRAMEWORKS && state.counters.allocation_runs > 0);
     let runs = tokio::time::timeout(Duration::from_secs(60), all).await.unwrap().unwrap().counters.allocation_runs;
     // One more for each second that this took.
     assert!((1..FRAMEWORKS / 2).contains(&runs), "{runs} allocations");
