@@ -111,6 +111,7 @@ MASTER: dict[str, Group] = {
         "work_dir": CREATED,
         "quorum": COUNT,
         "zk": values("", "zk://127.0.0.1:<closed>/ 127.0.0.1:<closed> zk:// file://<case>/missing file://<case>/text ''"),
+        "offer_policy": values("standard adaptive", "fair"),
         "on_lost_leadership": values("exit recontend", "stay"),
         "registry_strict": values("false", "true"),
         "log_auto_initialize": SWITCH,

@@ -1,15 +1,17 @@
 //! Making offers (upstream: `HierarchicalAllocatorProcess::__generateOffers`).
 
+use std::cmp::Reverse;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use resources::{Resource, ResourceQuantities, Resources};
 
+use crate::adaptive::Client;
 use crate::allocator::{Agent, Allocator, Framework, Role};
 use crate::explain::{Mismatch, ResourceCapability};
 use crate::ids::{AgentKey, FrameworkKey, RoleKey};
-use crate::quota::counts;
-use crate::round::{Ask, Pass};
+use crate::quota::counted_quantities;
+use crate::round::{Agents, Ask, Pass, Stage, Trigger};
 use crate::shortlist::{Shortlist, Unmet};
 use crate::work::Work;
 use crate::{AgentId, FrameworkId};
@@ -29,7 +31,9 @@ impl Allocator {
         self.whitelist.as_ref().is_none_or(|hosts| hosts.contains(&agent.options.hostname))
     }
 
-    fn remember_outcome(&mut self, key: AgentKey, was_offered: bool) {
+    pub(crate) fn remember_outcome(&mut self, key: AgentKey, was_offered: bool, held_back: bool) {
+        let held_back = held_back || self.holds_headroom(key);
+        if held_back { self.consumption.held_back.insert(key) } else { self.consumption.held_back.remove(&key) };
         // Of an agent that nobody could be asked about it is not worked out what it has.
         let is_used_up = self.agents.get(&key).is_none_or(|agent| agent.available.as_ref().is_some_and(Resources::is_empty));
         // What was offered may have been shared, or only a part: ask again next time.
@@ -39,9 +43,17 @@ impl Allocator {
         if was_offered || is_used_up { self.leftover.remove(&key) } else { self.leftover.insert(key) };
     }
 
-    /// What the agent has left, if that is enough for any framework.
+    /// What the agent has left for the current stage, if that is enough for any framework.
     fn supply(&mut self, key: AgentKey, pass: &Pass<'_>) -> Option<Resources> {
-        Some(self.agents.get_mut(&key)?.available()).filter(|available| pass.minima.admit(available))
+        let (agent, stage) = (self.agents.get_mut(&key)?, pass.round.stage()?);
+        let available = agent.available();
+        let (Stage::Guarantees(agents) | Stage::Rest(agents)) = stage;
+        let has_ports = |resources: &Resources| resources.iter().any(|resource| *resource.name() == "ports" && resource.is_unreserved());
+        if agents == Agents::Intact && has_ports(&agent.total) && !has_ports(&available) {
+            return None;
+        }
+        let supply = if matches!(stage, Stage::Rest(_)) { self.spare(key, available) } else { available };
+        pass.minima.admit(&supply).then_some(supply)
     }
 
     fn role_order(&mut self, pass: &mut Pass<'_>) -> Arc<[RoleKey]> {
@@ -52,7 +64,7 @@ impl Allocator {
     /// Offers roles with guarantees what they lack.
     pub(crate) fn fulfil_guarantees(&mut self, key: AgentKey, unmet: &mut Unmet, pass: &mut Pass<'_>) {
         let Some(mut available) = self.supply(key, pass).filter(|_| self.is_offerable(key)) else { return };
-        let counted: ResourceQuantities = available.iter().filter(|resource| counts(resource)).collect();
+        let counted = counted_quantities(&available);
         let helps = |lacking: &ResourceQuantities| lacking.iter().any(|(name, _)| !counted.get(name.as_str()).is_zero());
         for role_key in self.role_order(pass).iter() {
             if !unmet.get(role_key).is_some_and(helps) {
@@ -64,40 +76,23 @@ impl Allocator {
             pass.work += Work::ordering(frameworks.len(), self.options.framework_sorter);
             for framework in frameworks.iter() {
                 let usable = pass.usable(key, &available, &name);
-                let Some(ledger) = pass.ledger.as_mut() else { return };
-                let mut fulfilled = ResourceQuantities::new();
-                let mut part = |usable: &Resources| {
-                    pass.work += Work::limiting(usable);
-                    let (resources, quantities) = ledger.guarantee(&name, usable)?;
-                    fulfilled = quantities;
-                    Some(resources)
-                };
-                let Some(resources) = self.offer(key, *role_key, *framework, &usable, &mut part) else { continue };
-                let Some(allocation) = self.allocate_to(key, *role_key, *framework, resources) else { continue };
-                ledger.offered(&name, &allocation.resources, &fulfilled);
-                match ledger.lacking(&name) {
-                    Some(lacking) => unmet.insert(*role_key, lacking),
-                    None => unmet.remove(role_key),
-                };
-                pass.record(*framework, key, allocation);
-                let Some(left) = self.supply(key, pass) else { return };
-                available = left;
+                if self.offer_to(key, (*role_key, *framework), &usable, pass) {
+                    match pass.ledger.as_ref().and_then(|ledger| ledger.lacking(&name)) {
+                        Some(lacking) => unmet.insert(*role_key, lacking),
+                        None => unmet.remove(role_key),
+                    };
+                    let Some(left) = self.supply(key, pass) else { return };
+                    available = left;
+                }
             }
         }
     }
 
-    /// Offers the rest of an agent, and remembers when to look at it again.
-    pub(crate) fn allocate_agent(&mut self, key: AgentKey, ask: Ask, shortlist: &mut Shortlist, pass: &mut Pass<'_>) {
-        if !self.is_offerable(key) {
-            return;
+    /// Offers the rest of an agent. Returns whether quota may have withheld some of what is left.
+    pub(crate) fn offer_to_roles(&mut self, key: AgentKey, ask: Ask, shortlist: &mut Shortlist, pass: &mut Pass<'_>) -> bool {
+        if !shortlist.has_open() && !shortlist.has_capped() {
+            return false;
         }
-        let held_back = (shortlist.has_open() || shortlist.has_capped()) && self.offer_to_roles(key, ask, shortlist, pass);
-        self.remember_outcome(key, pass.round.offered_shared.remove(&key).is_some());
-        if held_back { self.consumption.held_back.insert(key) } else { self.consumption.held_back.remove(&key) };
-    }
-
-    /// Returns whether quota may have withheld some of what is left.
-    fn offer_to_roles(&mut self, key: AgentKey, ask: Ask, shortlist: &mut Shortlist, pass: &mut Pass<'_>) -> bool {
         let Some(mut available) = self.supply(key, pass) else { return false };
         let exempt = shortlist.exempt(&available);
         let mut held_back = shortlist.has_capped();
@@ -105,29 +100,37 @@ impl Allocator {
             return held_back;
         }
         let ask = if self.changed.contains(&key) { Ask::Everyone } else { ask };
+        let mut demoted = Vec::new();
         for role in self.role_order(pass).iter() {
             let is_listed = shortlist.is_open(*role) || exempt.binary_search(role).is_ok();
             if !is_listed || (ask == Ask::TheEager && !self.is_eager(pass, *role, FrameworkKey(0)..=FrameworkKey(u64::MAX))) {
                 continue;
             }
-            let left = self.offer_in_role(key, *role, ask, available, pass);
-            if let Some(ledger) = pass.ledger.as_ref().filter(|ledger| ledger.held_back.take()) {
-                held_back = true;
-                shortlist.review(self, ledger, *role);
-            }
+            let left = self.offer_in_role(key, *role, ask, available, &mut demoted, pass);
+            held_back |= shortlist.review(self, pass.ledger.as_ref(), *role);
             let Some(left) = left else { return false };
+            available = left;
+        }
+        demoted.sort_unstable();
+        for (_, client) in demoted {
+            let Some(role) = self.roles.get(&client.0) else { continue };
+            let usable = pass.usable(key, &available, &role.name);
+            self.offer_to(key, client, &usable, pass);
+            held_back |= shortlist.review(self, pass.ledger.as_ref(), client.0);
+            let Some(left) = self.supply(key, pass) else { return false };
             available = left;
         }
         held_back
     }
 
-    /// Returns what is left, if that is enough for any framework.
+    /// Returns what is left, if that is enough for any framework. Those that are served last are only added to `demoted`.
     fn offer_in_role(
         &mut self,
         key: AgentKey,
         role_key: RoleKey,
         ask: Ask,
         mut available: Resources,
+        demoted: &mut Vec<(u64, Client)>,
         pass: &mut Pass<'_>,
     ) -> Option<Resources> {
         let Some(role) = self.roles.get_mut(&role_key) else { return Some(available) };
@@ -143,24 +146,50 @@ impl Allocator {
                 continue;
             }
             pass.work += Work::matching(&usable);
-            let mut allow = |usable: &Resources| {
-                let Some(ledger) = &pass.ledger else { return Some(usable.clone()) };
-                pass.work += Work::limiting(usable);
-                Some(ledger.allow(&name, usable))
-            };
-            let Some(resources) = self.offer(key, role_key, *framework, &usable, &mut allow) else { continue };
-            let Some(allocation) = self.allocate_to(key, role_key, *framework, resources) else { continue };
-            if let Some(ledger) = pass.ledger {
-                ledger.offered(&name, &allocation.resources, &ResourceQuantities::new());
-            }
-            pass.record(*framework, key, allocation);
-            available = self.supply(key, pass)?;
-            usable = pass.usable(key, &available, &name);
-            if usable.is_empty() {
-                break;
+            let client = (role_key, *framework);
+            if let Some(place) = self.adaptive.as_ref().and_then(|adaptive| adaptive.place_at_end(client, &usable)) {
+                demoted.push((place, client));
+            } else if self.offer_to(key, client, &usable, pass) {
+                available = self.supply(key, pass)?;
+                usable = pass.usable(key, &available, &name);
+                if usable.is_empty() {
+                    break;
+                }
             }
         }
         Some(available)
+    }
+
+    /// Allocates what the current stage and the client's filters allow of `usable`. Returns whether that is anything.
+    fn offer_to(&mut self, key: AgentKey, client: Client, usable: &Resources, pass: &mut Pass<'_>) -> bool {
+        let (is_prompt, for_guarantee) = (pass.round.trigger == Trigger::Prompt, matches!(pass.round.stage(), Some(Stage::Guarantees(_))));
+        let mut fulfilled = ResourceQuantities::new();
+        let mut part = |usable: &Resources| {
+            let Some(ledger) = &pass.ledger else { return Some(usable.clone()) };
+            let role = &self.roles.get(&client.0)?.name;
+            pass.work += Work::limiting(usable);
+            if !for_guarantee {
+                return Some(ledger.allow(role, usable));
+            }
+            let resources;
+            (resources, fulfilled) = ledger.guarantee(role, usable)?;
+            Some(resources)
+        };
+        let Some(resources) = self.offer(key, client.0, client.1, usable, &mut part) else { return false };
+        let mut fullness = 0;
+        if let Some(adaptive) = &mut self.adaptive {
+            if is_prompt && adaptive.is_left_out_of_prompt_round(client, key, &resources) {
+                return false;
+            }
+            adaptive.record_offer(client, &resources, is_prompt);
+            fullness = self.agents.get_mut(&key).map_or(0, |agent| agent.fullness());
+        }
+        let Some(allocation) = self.allocate_to(key, client.0, client.1, resources) else { return false };
+        pass.ledger.iter_mut().for_each(|ledger| ledger.offered(&allocation.role, &allocation.resources, &fulfilled));
+        pass.work += Work::offering(&allocation.resources);
+        *pass.round.offered_shared.entry(key).or_default() += allocation.resources.shared().unallocated();
+        pass.made.push(((client.1, Reverse(fullness), key), allocation));
+        true
     }
 
     /// Whether one of these frameworks was eager in the role when the round began, or has become so since.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use litemap::LiteMap;
 use resources::{ResourceQuantities, Resources, Scalar};
 
+use crate::adaptive::Adaptive;
 use crate::chance::Chance;
 use crate::consumption::Consumption;
 use crate::expirations::Expirations;
@@ -40,6 +41,7 @@ pub struct Allocator {
     pub(crate) expirations: Expirations,
     pub(crate) leaving: Leaving,
     pub(crate) candidates: Candidates,
+    pub(crate) adaptive: Option<Adaptive>,
     pub(crate) interval_due: bool,
     /// The round that is between two slices.
     pub(crate) round: Option<Round>,
@@ -106,6 +108,7 @@ impl Allocator {
             role_sorter: Sorter::new(options.role_sorter),
             totals: Totals::new(&options.fair_sharing_excluded_resource_names),
             chance: Chance::new(options.seed),
+            adaptive: options.adaptive.then(Adaptive::default),
             options,
             agents: BTreeMap::new(),
             agent_keys: HashMap::new(),
@@ -211,6 +214,13 @@ impl Shared<Agent> {
         let available = available.with_last(quota::counts);
         self.available = Some(available.clone());
         available
+    }
+
+    /// How much of its CPUs or memory is offered or used, whichever is more, in thousandths.
+    pub(crate) fn fullness(&mut self) -> u32 {
+        let available = self.available();
+        let used = |name| Some(1.0 - available.scalar(name).unwrap_or_default().value() / self.total.scalar(name)?.value());
+        (1000.0 * ["cpus", "mem"].into_iter().filter_map(used).fold(0.0, f64::max)).ceil() as u32
     }
 }
 

@@ -63,6 +63,8 @@ impl Allocator {
             leftover: self.leftover.clone(),
             eager,
             chance: self.chance.clone(),
+            adaptive: self.adaptive.clone(),
+            intervals: self.intervals,
             ..Allocator::new(self.options.clone())
         })
     }

@@ -164,6 +164,7 @@ impl Allocator {
             if let Some(record) = self.roles.get_mut(&role) {
                 record.sorter.activate(key);
                 self.eager.insert((role, key));
+                self.adaptive.iter_mut().for_each(|adaptive| adaptive.record_demand((role, key)));
             }
         }
     }

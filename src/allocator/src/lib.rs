@@ -23,6 +23,7 @@
 //! which quota held something back are asked again when what counts for quota has changed. Within a round it
 //! skips the roles that are at their quota, and the agents that have too little left.
 
+mod adaptive;
 mod agents;
 mod allocation;
 mod allocator;
@@ -48,6 +49,7 @@ mod sorter;
 mod tracking;
 mod work;
 
+pub use adaptive::{HeldOffer, Response};
 pub use allocation::Allocation;
 pub use allocator::Allocator;
 pub use constraints::OfferConstraints;

@@ -33,6 +33,8 @@ pub struct Options {
     pub filter_gpu_resources: bool,
     /// The master's region; agents of others are remote.
     pub region: Option<String>,
+    /// `--offer_policy=adaptive`.
+    pub adaptive: bool,
     /// `--role_sorter`.
     pub role_sorter: SorterKind,
     /// `--framework_sorter`.
@@ -53,6 +55,7 @@ impl Default for Options {
             fair_sharing_excluded_resource_names: BTreeSet::new(),
             filter_gpu_resources: true,
             region: None,
+            adaptive: false,
             role_sorter: SorterKind::Drf,
             framework_sorter: SorterKind::Drf,
             seed: 0,

@@ -36,9 +36,11 @@ pub(crate) struct Ledger {
     /// What roles with quota were offered since.
     offered: BTreeMap<Arc<str>, ResourceQuantities>,
     /// What guarantees still lack.
-    required: ResourceQuantities,
+    pub(crate) required: ResourceQuantities,
     /// Unreserved and not revocable, on all agents.
     available: ResourceQuantities,
+    /// Whether a role without quota is bound by that of its nearest ancestor that has one.
+    covers_subroles: bool,
     /// Whether something was kept from a role since this was last set.
     pub(crate) held_back: Cell<bool>,
 }
@@ -48,8 +50,12 @@ pub(crate) fn counts(resource: &Resource) -> bool {
     resource.as_scalar().is_some() && resource.is_unreserved() && !resource.is_revocable()
 }
 
+pub(crate) fn counted_quantities(resources: &Resources) -> ResourceQuantities {
+    resources.iter().filter(|resource| counts(resource)).collect()
+}
+
 /// As much of each scalar as `bound` allows for its name; `None` allows all.
-fn shrink(resources: &Resources, mut bound: impl FnMut(&str) -> Option<Scalar>) -> Resources {
+pub(crate) fn shrink(resources: &Resources, mut bound: impl FnMut(&str) -> Option<Scalar>) -> Resources {
     let mut left: BTreeMap<&str, Scalar> = BTreeMap::new();
     let mut result = Resources::new();
     for resource in resources.iter() {
@@ -70,6 +76,22 @@ fn shrink(resources: &Resources, mut bound: impl FnMut(&str) -> Option<Scalar>) 
 }
 
 impl Ledger {
+    /// The role whose quota applies to this one.
+    pub(crate) fn account<'a>(&self, role: &'a str) -> &'a str {
+        if !self.covers_subroles {
+            return role;
+        }
+        let mut lineage = std::iter::successors(Some(role), |role| Some(role.rsplit_once('/')?.0));
+        lineage.find(|role| self.sums.quotas.contains_key(*role)).unwrap_or(role)
+    }
+
+    /// Whether none of what the role holds of a guaranteed resource is beyond its guarantee.
+    pub(crate) fn needs_for_guarantee(&self, role: &str, held: &Resources) -> bool {
+        let Some(quota) = self.sums.quotas.get(self.account(role)) else { return false };
+        let consumed = self.consumed(role);
+        counted_quantities(held).iter().any(|(name, _)| consumed.get(name.as_str()) <= quota.guarantees.get(name.as_str()))
+    }
+
     /// What of `available` goes to a role whose guarantees lack something, and how much of it fulfils them.
     pub(crate) fn guarantee(&self, role: &str, available: &Resources) -> Option<(Resources, ResourceQuantities)> {
         let lacking = self.lacking(role)?;
@@ -91,6 +113,7 @@ impl Ledger {
 
     /// What the guarantees of a role lack, if anything.
     pub(crate) fn lacking(&self, role: &str) -> Option<ResourceQuantities> {
+        let role = self.account(role);
         let mut lacking = self.sums.lacking(role);
         self.offered.get(role).into_iter().for_each(|offered| lacking -= offered);
         (!lacking.is_empty()).then_some(lacking)
@@ -109,6 +132,7 @@ impl Ledger {
 
     /// Whether the role's limits and the headroom allow this amount.
     pub(crate) fn has_room(&self, role: &str, name: &str, amount: Scalar) -> bool {
+        let role = self.account(role);
         let limit = self.sums.quotas.get(role).and_then(|quota| quota.limits.get(name));
         (self.required.is_empty() || self.available.get(name) - self.required.get(name) >= amount)
             && limit.is_none_or(|limit| limit - self.consumed(role).get(name) >= amount)
@@ -126,6 +150,7 @@ impl Ledger {
 
     /// The part of `counted` that the role's limits allow on top of `more`.
     pub(crate) fn within_limits(&self, role: &str, counted: &Resources, more: &ResourceQuantities) -> Resources {
+        let role = self.account(role);
         let Some(quota) = self.sums.quotas.get(role).filter(|quota| !quota.limits.is_empty()) else { return counted.clone() };
         let mut left = quota.limits.clone();
         let taken = [self.sums.consumed.get(role), self.offered.get(role), Some(more)];
@@ -135,6 +160,7 @@ impl Ledger {
 
     /// What a role with quota has consumed, including what this run has offered it.
     pub(crate) fn consumed(&self, role: &str) -> ResourceQuantities {
+        let role = self.account(role);
         let parts = [self.sums.consumed.get(role), self.offered.get(role)];
         parts.into_iter().flatten().fold(ResourceQuantities::new(), |sum, part| sum + part)
     }
@@ -142,7 +168,8 @@ impl Ledger {
     /// Something was offered, of which `fulfilled` counts towards guarantees. What a role without quota of its own was
     /// offered counts for those above it from the next run on, as upstream.
     pub(crate) fn offered(&mut self, role: &str, resources: &Resources, fulfilled: &ResourceQuantities) {
-        let counted = resources.filter(counts).scalar_quantities();
+        let role = self.account(role);
+        let counted = counted_quantities(resources);
         if self.sums.quotas.contains_key(role) {
             for holder in resources::roles::ancestors(role).into_iter().chain([role]) {
                 if let Some((holder, _)) = self.sums.quotas.get_key_value(holder) {
@@ -179,6 +206,6 @@ impl Allocator {
         }
         let sums = self.consumption();
         let (required, available) = (sums.required.clone(), sums.available.clone());
-        Some(Ledger { sums, required, available, ..Ledger::default() })
+        Some(Ledger { sums, required, available, covers_subroles: self.options.adaptive, ..Ledger::default() })
     }
 }

@@ -8,11 +8,13 @@
 //!   first in every slice.
 //! * A change to an agent or a framework stays marked for the next round, because this one may have passed the agent.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use resources::Resources;
 
+use crate::adaptive::Adaptive;
 use crate::allocation::{Allocation, offerable_to_role};
 use crate::allocator::{Allocator, Candidates};
 use crate::ids::{AgentKey, FrameworkKey, RoleKey};
@@ -24,6 +26,7 @@ use crate::work::Work;
 #[derive(Debug)]
 pub struct Slice {
     /// Ordered by framework, and then by when the agents were added. A stable order lets a first-fit scheduler fill few agents.
+    /// The adaptive policy lists fuller agents first.
     pub allocations: Vec<Allocation>,
     /// Set if this slice was the last of its round.
     pub completed: Option<Trigger>,
@@ -34,7 +37,32 @@ pub struct Slice {
 pub enum Trigger {
     Event,
     Interval,
+    /// Resources were freed or declined under the adaptive policy.
+    Prompt,
 }
+
+/// One pass over the agents of a round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stage {
+    Guarantees(Agents),
+    Rest(Agents),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Agents {
+    /// Those whose ports are not all in an offer. An offer that quota has cut takes all ports, so the next one would have none.
+    Intact,
+    All,
+}
+
+const STAGES: &[Stage] = &[Stage::Guarantees(Agents::All), Stage::Rest(Agents::All)];
+
+const ADAPTIVE_QUOTA_STAGES: &[Stage] = &[
+    Stage::Guarantees(Agents::Intact),
+    Stage::Guarantees(Agents::All),
+    Stage::Rest(Agents::Intact),
+    Stage::Rest(Agents::All),
+];
 
 /// Which frameworks may want an agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,11 +74,12 @@ pub(crate) enum Ask {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Round {
-    trigger: Trigger,
+    pub(crate) trigger: Trigger,
     agents: Vec<(AgentKey, Ask)>,
-    /// How many agents each of the two passes has visited.
-    guaranteed: usize,
-    finished: usize,
+    /// The current stage and those after it.
+    stages: &'static [Stage],
+    /// How many agents the current stage has visited.
+    visited: usize,
     /// Who was eager when a round on all agents began.
     pub(crate) eager: BTreeSet<(RoleKey, FrameworkKey)>,
     /// Shared resources are offered once per round. Has an entry for each unfinished agent of which anything was offered.
@@ -60,7 +89,19 @@ pub(crate) struct Round {
 impl Round {
     /// The agents that the round has not finished.
     pub(crate) fn remaining(&self) -> impl Iterator<Item = AgentKey> {
-        self.agents.iter().skip(self.finished).map(|(key, _)| *key)
+        let finished = if self.stages.len() == 1 {
+            self.visited
+        } else {
+            0
+        };
+        self.agents.iter().skip(finished).map(|(key, _)| *key)
+    }
+
+    pub(crate) fn stage(&self) -> Option<Stage> {
+        self.stages
+            .first()
+            .copied()
+            .filter(|_| !self.agents.is_empty())
     }
 }
 
@@ -70,7 +111,9 @@ pub(crate) struct Pass<'a> {
     pub(crate) ledger: &'a mut Option<Ledger>,
     pub(crate) minima: Minima,
     pub(crate) work: Work,
-    made: Vec<((FrameworkKey, AgentKey), Allocation)>,
+    limit: Work,
+    /// Each with its framework, its agent's fullness if that counts, and its agent.
+    pub(crate) made: Vec<((FrameworkKey, Reverse<u32>, AgentKey), Allocation)>,
 }
 
 impl Pass<'_> {
@@ -92,23 +135,29 @@ impl Pass<'_> {
         )
     }
 
-    pub(crate) fn record(
-        &mut self,
-        framework: FrameworkKey,
-        agent: AgentKey,
-        allocation: Allocation,
-    ) {
-        self.work += Work::offering(&allocation.resources);
-        *self.round.offered_shared.entry(agent).or_default() +=
-            allocation.resources.shared().unallocated();
-        self.made.push(((framework, agent), allocation));
+    /// The next agent of the stage, unless the slice is full.
+    fn next_agent(&mut self) -> Option<(AgentKey, Ask)> {
+        let next = self
+            .round
+            .agents
+            .get(self.round.visited)
+            .filter(|_| self.work < self.limit)?;
+        self.round.visited += 1;
+        self.work += Work::VISIT;
+        Some(*next)
     }
 }
 
 impl Allocator {
     /// Whether [`Allocator::allocate_slice`] has something to do.
     pub fn is_allocation_due(&self) -> bool {
-        self.round.is_some() || self.interval_due || self.candidates != Candidates::None
+        self.round.is_some()
+            || self.interval_due
+            || self.candidates != Candidates::None
+            || self
+                .adaptive
+                .as_ref()
+                .is_some_and(Adaptive::is_prompt_round_due)
     }
 
     /// The next round looks at all agents.
@@ -120,11 +169,14 @@ impl Allocator {
     pub fn allocate_slice(&mut self, now: Duration, limit: Work) -> Slice {
         let mut round = self.round.take().unwrap_or_else(|| {
             self.expire_filters(now, false);
+            if self.interval_due {
+                self.begin_adaptive_interval(now);
+            }
             self.begin_round()
         });
         let mut ledger = self.open_ledger();
         let allocations = self.advance(&mut round, &mut ledger, limit);
-        let completed = (round.finished == round.agents.len()).then_some(round.trigger);
+        let completed = round.stage().is_none().then_some(round.trigger);
         match completed {
             Some(trigger) => self.end_round(trigger, now),
             None => self.round = Some(round),
@@ -150,16 +202,23 @@ impl Allocator {
         let candidates = std::mem::take(&mut self.candidates);
         let (trigger, candidates) = match std::mem::take(&mut self.interval_due) {
             true => (Trigger::Interval, Candidates::All),
+            false if candidates == Candidates::None => (Trigger::Prompt, candidates),
             false => (Trigger::Event, candidates),
         };
+        if trigger == Trigger::Interval {
+            self.review_headroom();
+        }
         self.leaving.look_at(&candidates);
         let (mut keys, eager) = match candidates {
-            Candidates::None => Default::default(),
+            Candidates::None => (self.take_prompt_agents(), BTreeSet::new()),
             Candidates::Some(agents) => (agents.into_iter().collect(), BTreeSet::new()),
             Candidates::All => (self.agents_to_ask(), std::mem::take(&mut self.eager)),
         };
         keys.retain(|key| self.is_offerable(*key));
-        let ask = |key| match self.changed.remove(&key) || self.consumption.held_back.contains(&key)
+        // A prompt round leaves frameworks out, so its agents stay marked as changed.
+        let ask = |key| match trigger == Trigger::Prompt
+            || self.changed.remove(&key)
+            || self.consumption.held_back.contains(&key)
         {
             true => (key, Ask::Everyone),
             false => (key, Ask::TheEager),
@@ -168,11 +227,16 @@ impl Allocator {
         if self.options.shuffle_agents {
             self.chance.shuffle(&mut agents);
         }
+        let mut stages = STAGES;
+        if self.adaptive.is_some() && !self.quotas.is_empty() {
+            agents.sort_by_cached_key(|(key, _)| !self.holds_headroom(*key));
+            stages = ADAPTIVE_QUOTA_STAGES;
+        }
         Round {
             trigger,
             agents,
-            guaranteed: 0,
-            finished: 0,
+            stages,
+            visited: 0,
             eager,
             offered_shared: BTreeMap::new(),
         }
@@ -215,18 +279,18 @@ impl Allocator {
             ledger,
             minima: Minima::of(self),
             work: Work::default(),
+            limit,
             made: Vec::new(),
         };
-        if pass.round.guaranteed < pass.round.agents.len() {
-            self.visit_for_guarantees(&mut pass, limit);
-        }
-        let mut shortlist = Shortlist::of(self);
-        while pass.work < limit
-            && let Some((key, ask)) = pass.round.agents.get(pass.round.finished).copied()
-        {
-            pass.round.finished += 1;
-            pass.work += Work::VISIT;
-            self.allocate_agent(key, ask, &mut shortlist, &mut pass);
+        while let Some(stage) = pass.round.stage() {
+            match stage {
+                Stage::Guarantees(_) => self.visit_for_guarantees(&mut pass),
+                Stage::Rest(agents) => self.visit_for_the_rest(agents, &mut pass),
+            }
+            if pass.round.visited < pass.round.agents.len() {
+                break;
+            }
+            (pass.round.stages, pass.round.visited) = (&pass.round.stages[1..], 0);
         }
         pass.made.sort_by_key(|(place, _)| *place);
         pass.made
@@ -235,19 +299,32 @@ impl Allocator {
             .collect()
     }
 
-    fn visit_for_guarantees(&mut self, pass: &mut Pass<'_>, limit: Work) {
+    fn visit_for_guarantees(&mut self, pass: &mut Pass<'_>) {
         let mut unmet = self.unmet_guarantees(pass.ledger.as_ref());
-        while !unmet.is_empty()
-            && let Some((key, _)) = pass.round.agents.get(pass.round.guaranteed).copied()
-        {
-            if pass.work >= limit {
+        while !unmet.is_empty() {
+            let Some((key, _)) = pass.next_agent() else {
                 return;
-            }
-            pass.round.guaranteed += 1;
-            pass.work += Work::VISIT;
+            };
             self.fulfil_guarantees(key, &mut unmet, pass);
         }
-        pass.round.guaranteed = pass.round.agents.len();
+        pass.round.visited = pass.round.agents.len();
+    }
+
+    fn visit_for_the_rest(&mut self, agents: Agents, pass: &mut Pass<'_>) {
+        self.adjust_headroom(pass.ledger.as_ref(), pass.round.remaining());
+        let mut shortlist = Shortlist::of(self);
+        while let Some((key, ask)) = pass.next_agent() {
+            if self.is_offerable(key) {
+                let held_back = self.offer_to_roles(key, ask, &mut shortlist, pass);
+                if agents == Agents::All {
+                    self.remember_outcome(
+                        key,
+                        pass.round.offered_shared.remove(&key).is_some(),
+                        held_back,
+                    );
+                }
+            }
+        }
     }
 
     fn end_round(&mut self, trigger: Trigger, now: Duration) {

@@ -45,7 +45,7 @@ impl Minima {
 /// For each role that wants offers, what its guarantees lack.
 pub(crate) type Unmet = BTreeMap<RoleKey, ResourceQuantities>;
 
-/// The roles that want offers, during the second pass of one slice.
+/// The roles that want offers, while one slice offers what guarantees leave.
 ///
 /// A role is *capped* if its limits or the headroom leave less than each minimum of its frameworks. Only resources that quota does
 /// not count, such as reservations, can still make an offer for it. Quota only gets tighter within a slice.
@@ -103,8 +103,16 @@ impl Shortlist {
         roles
     }
 
-    /// Checks whether an open role has become capped.
-    pub(crate) fn review(&mut self, allocator: &Allocator, ledger: &Ledger, key: RoleKey) {
+    /// To be called after matching a role. Returns whether quota withheld anything, and if so checks whether the role is capped.
+    pub(crate) fn review(
+        &mut self,
+        allocator: &Allocator,
+        ledger: Option<&Ledger>,
+        key: RoleKey,
+    ) -> bool {
+        let Some(ledger) = ledger.filter(|ledger| ledger.held_back.take()) else {
+            return false;
+        };
         if let Ok(position) = self.open.binary_search(&key)
             && let Some(role) = allocator.roles.get(&key)
             && let Some(scarce) = allocator.scarce_for(role, ledger)
@@ -113,6 +121,7 @@ impl Shortlist {
             self.capped.insert(role.name.clone(), key);
             self.scarce.extend(scarce.into_iter().cloned());
         }
+        true
     }
 }
 

@@ -36,7 +36,7 @@ struct World {
 
 impl World {
     fn new(seed: u64, has_quota: bool) -> Self {
-        let options = Options { shuffle_agents: false, ..Options::default() };
+        let options = Options { shuffle_agents: false, adaptive: seed.is_multiple_of(3), ..Options::default() };
         let slice = if seed.is_multiple_of(2) { Work::VISIT } else { Work::UNLIMITED };
         Self { random: Random(seed), allocator: Allocator::new(options), has_quota, slice, now: Duration::ZERO, log: Vec::new() }
     }

@@ -17,6 +17,7 @@ pub const OWN_FLAGS: &[&str] = &[
     "max_concurrent_pulls",
     "max_concurrent_unpacks",
     "max_stall_time",
+    "offer_policy",
     "on_lost_leadership",
     "require_verified_master",
 ];

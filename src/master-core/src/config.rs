@@ -46,6 +46,8 @@ pub struct Config {
     pub shuffle_agents: bool,
     /// How much is allocated between two batches of inputs.
     pub allocation_slice: Work,
+    /// `--offer_policy=adaptive`.
+    pub adaptive_offers: bool,
     pub offer_timeout: Option<Duration>,
     /// How many messages a second drivers may send.
     pub rate_limits: RateLimits,
@@ -107,6 +109,7 @@ impl Config {
             seed: 0,
             shuffle_agents: true,
             allocation_slice: Work::SLICE,
+            adaptive_offers: false,
             offer_timeout: None,
             rate_limits: RateLimits::default(),
             offer_constraint_limits: PatternLimits::default(),

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use crate::dispatch::Source;
+use crate::ids::FrameworkId;
 use crate::master::Master;
 use crate::time::Instant;
 use crate::timers::Timer;
@@ -45,6 +46,11 @@ impl Master {
         self.delays.record(now, delay);
     }
 
+    /// The time since `start`, without the master's own delay.
+    pub(crate) fn time_to_respond(&self, start: Instant) -> Duration {
+        (self.now.instant - start).saturating_sub(2 * self.delays.longest_since(start))
+    }
+
     /// The later time for a timer that would act against a peer which the master has delayed.
     pub(crate) fn extended(&self, timer: &Timer) -> Option<Instant> {
         let (deadline, timeout) = self.peer_deadline(timer)?;
@@ -69,6 +75,11 @@ impl Master {
             Timer::InverseOffer(id) => &self.state.inverse_offers.get(id)?.framework_id,
             _ => return None,
         };
+        self.first_held_call_of(id)
+    }
+
+    pub(crate) fn first_held_call_of(&self, id: &FrameworkId) -> Option<Instant> {
+        self.held_back.first_key_value()?;
         let framework = self.framework(id)?;
         let source = match framework.http() {
             Some(http) => Source::Stream(http.stream_id.as_str().into()),

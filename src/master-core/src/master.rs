@@ -37,7 +37,7 @@ pub struct Master {
     pub(crate) pool: resources::Pool,
     pub(crate) timers: Timers,
     pub(crate) delays: Delays,
-    /// See `Inbox::held_back`. Only with `--offer_timeout`.
+    /// See `Inbox::held_back`. Only with `--offer_timeout` or the adaptive policy.
     pub(crate) held_back: BTreeMap<crate::dispatch::Source, Instant>,
     pub(crate) now: Now,
     effects: Vec<Effect>,

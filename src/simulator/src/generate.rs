@@ -58,9 +58,14 @@ pub fn generate(seed: u64) -> Scenario {
     let (disk, gc) = (random.pick(&[1, 10, 100]), random.maybe(2, "gc"));
     let (recontend, empty) = (random.maybe(2, "recontend"), random.maybe(10, "empty-log"));
     let hooks = ["hooks=1", "hooks=2", "agent-hooks", "", "", "", "", ""][(seed % 8) as usize];
+    let policy = if seed.is_multiple_of(3) {
+        "adaptive"
+    } else {
+        ""
+    };
     let cleanup = random.pick(&["", "cleanup=300", "cleanup=3000"]);
     let cluster = tidy(&format!(
-        "cluster seed={seed} agents={agents} latency={latency} disk={disk} {cleanup} {gc} {recontend} {empty} {hooks}"
+        "cluster seed={seed} agents={agents} latency={latency} disk={disk} {cleanup} {gc} {recontend} {empty} {hooks} {policy}"
     ));
     let lines = (0..frameworks)
         .map(|number| framework(&mut random, number))

@@ -94,6 +94,7 @@ impl World {
                 Work::SLICE
             },
             allocator_recovery_timeout: Duration::from_secs(10),
+            adaptive_offers: self.cluster.has("adaptive"),
             offer_timeout: Some(Duration::from_secs(10)),
             heartbeat_interval: Duration::from_secs(3600),
             hook_modules: self.cluster.number("hooks").unwrap_or(0) as usize,

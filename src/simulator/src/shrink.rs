@@ -5,6 +5,7 @@ use crate::{Scenario, Tracing, run};
 /// Words that a line is valid without.
 const OPTIONAL: &[&str] = &[
     "gc",
+    "adaptive",
     "agent-hooks",
     "recontend",
     "empty-log",

@@ -262,7 +262,14 @@ impl<'a> Question<'a> {
 
     fn is_preferred_by_policy(&self, rival: &Allocation) -> bool {
         let allocator = &self.explainer.current.allocator;
-        if rival.role == self.role.name {
+        let client = (self.role_key, self.framework_key);
+        if allocator
+            .adaptive
+            .as_ref()
+            .is_some_and(|adaptive| adaptive.place_at_end(client, &rival.resources).is_some())
+        {
+            true
+        } else if rival.role == self.role.name {
             let sorter = &self.role.sorter;
             let key = allocator.framework_keys.get(&rival.framework);
             key.is_some_and(|key| sorter.rank(*key) < sorter.rank(self.framework_key))
@@ -298,7 +305,7 @@ impl<'a> Question<'a> {
         let allowed = self
             .usable(&free, wanted)
             .and_then(|usable| match &quota.ledger {
-                Some(ledger) => self.allowed(quota, ledger, &usable, wanted),
+                Some(ledger) => self.allowed(quota, ledger, key, &usable, wanted),
                 None => Ok(vec![usable]),
             });
         let candidates = match allowed {
@@ -354,11 +361,12 @@ impl<'a> Question<'a> {
         &self,
         view: &View,
         ledger: &Ledger,
+        agent: AgentKey,
         usable: &Resources,
         wanted: &Resources,
     ) -> Result<Vec<Resources>, Reason> {
         let role = &*self.role.name;
-        let beyond = ledger.allow(role, usable);
+        let beyond = ledger.allow(role, &view.allocator.spare(agent, usable.clone()));
         let guaranteed = ledger
             .guarantee(role, usable)
             .map(|(resources, _)| resources);
@@ -372,7 +380,7 @@ impl<'a> Question<'a> {
         let counted = usable.filter(counts);
         let limited = &(usable - &counted)
             + &ledger.within_limits(role, &counted, &ResourceQuantities::new());
-        Err(match view.allocator.quotas.get(role) {
+        Err(match view.allocator.quotas.get(ledger.account(role)) {
             Some(quota) if !self.is_enough(&limited, wanted) => Reason::QuotaLimit {
                 limits: quota.limits.clone(),
                 consumed: ledger.consumed(role),

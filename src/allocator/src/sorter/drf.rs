@@ -4,6 +4,8 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
+use resources::ResourceQuantities;
+
 use super::tree::{Kind, NodeId};
 use super::{Sorter, Totals};
 
@@ -12,7 +14,21 @@ impl<K: Copy + Ord> Sorter<K> {
         let node = self.tree.node(id);
         let returned = &node.allocation.returned;
         let with_returned = (!returned.is_empty()).then(|| node.allocation.totals.clone() + returned);
-        let allocated = with_returned.as_ref().unwrap_or(&node.allocation.totals);
+        self.share_of(id, with_returned.as_ref().unwrap_or(&node.allocation.totals), totals)
+    }
+
+    /// Whether `rich` would still have the larger share after giving `moved` to `poor`. Compares the subtrees in which their paths part.
+    pub(crate) fn exceeds(&self, rich: K, poor: K, moved: &ResourceQuantities, totals: &Totals) -> bool {
+        let path = |client| std::iter::successors(self.tree.find(client), |id| self.tree.node(*id).parent);
+        let sibling = |rich| Some((rich, path(poor).find(|poor| self.tree.node(*poor).parent == self.tree.node(rich).parent)?));
+        let allocated = |id| self.tree.node(id).allocation.totals.clone();
+        path(rich).find_map(sibling).is_some_and(|(rich, poor)| {
+            self.share_of(rich, &(allocated(rich) - moved), totals) > self.share_of(poor, &(allocated(poor) + moved), totals)
+        })
+    }
+
+    fn share_of(&self, id: NodeId, allocated: &ResourceQuantities, totals: &Totals) -> f64 {
+        let node = self.tree.node(id);
         let mut share: f64 = 0.0;
         for (name, amount) in allocated.iter() {
             if let Some((_, total)) = totals.counted.iter().find(|(counted, _)| counted == name) {

@@ -277,6 +277,7 @@ impl<'a> Words<'a> {
             }
         };
         Options {
+            adaptive: self.has("adaptive"),
             shuffle_agents: self.has("shuffle"),
             seed: self
                 .value("seed")

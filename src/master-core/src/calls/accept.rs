@@ -120,6 +120,7 @@ impl Master {
             validation::offer::validate(&offers, framework, &self.state)
         };
         if let Err(text) = valid {
+            self.allocator.record_late_accept(id);
             self.accept_invalid(id, &offers, &call.operations, &text);
             return;
         }
@@ -131,12 +132,15 @@ impl Master {
             words::list(&offers),
             self.agent_name(&first.agent_id)
         );
+        // Drivers decline with an empty launch.
+        let is_used = call.operations.iter().any(|operation| tasks_of(operation).is_none_or(|tasks| !tasks.is_empty()));
         let mut operations = Vec::with_capacity(call.operations.len());
         for operation in call.operations {
             operations.extend(self.prepare(id, &first.agent_id, operation, &first.role));
         }
         let mut offered = Resources::new();
         for offer in &offers {
+            self.record_response(offer, is_used);
             if let Some((_, _, resources)) = self.remove_offer(offer) {
                 offered += &resources;
             }

@@ -22,6 +22,7 @@ impl Master {
         for offer in call.offer_ids.iter().map(OfferId::from) {
             // Only its own: upstream lets one framework decline for another.
             if self.state.offers.get(&offer).is_some_and(|offer| offer.framework_id == *id) {
+                self.record_response(&offer, false);
                 self.discard_offer(&offer, Some(&filters));
                 declined += 1;
             } else {

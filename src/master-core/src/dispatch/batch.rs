@@ -70,7 +70,7 @@ impl Master {
         }
         // This also covers the inputs that are left, and those that arrived during the batch.
         self.record_delay(now.instant, now.instant - oldest);
-        if self.config.offer_timeout.is_some() {
+        if self.config.offer_timeout.is_some() || self.config.adaptive_offers {
             self.held_back = inbox.held_back();
         }
         let may_allocate = may_allocate && !takes_inputs;

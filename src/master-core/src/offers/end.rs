@@ -16,6 +16,7 @@ impl Master {
         if self.is_being_accepted(&id) {
             return self.timers.set(self.now.instant + std::time::Duration::from_secs(1), Timer::Offer(id));
         }
+        self.record_response(&id, false);
         self.rescind_offer(&id);
     }
 

@@ -87,6 +87,7 @@ impl Master {
             resources: allocation.resources,
             role: allocation.role.to_string(),
             made: self.now.wall,
+            since: self.now.instant,
             unavailability,
             deadline: self.config.offer_timeout.map(|timeout| self.now.instant + timeout),
         }

@@ -1,6 +1,7 @@
 //! Offers: from an allocation to their end (upstream: src/master/master.cpp `offer`, `rescindOffer`,
 //! `discardOffer`).
 
+mod adaptive;
 mod end;
 mod inverse;
 mod make;
@@ -43,6 +44,7 @@ pub(crate) fn options(config: &Config) -> Options {
         region: config.info.domain.as_ref().and_then(allocator::region),
         role_sorter: sorter(config.random_role_sorter),
         framework_sorter: sorter(config.random_framework_sorter),
+        adaptive: config.adaptive_offers,
         seed: config.seed,
         shuffle_agents: config.shuffle_agents,
     }
@@ -90,6 +92,7 @@ impl Master {
         self.state.counters.allocation_runs += 1;
         self.make_inverse_offers();
         if trigger == Trigger::Interval {
+            self.rescind_for_waiting_framework();
             self.begin_allocation_interval();
         }
         true

@@ -18,6 +18,8 @@ pub struct Offer {
     pub role: String,
     pub unavailability: Option<Unavailability>,
     pub made: WallTime,
+    /// The same moment on the monotonic clock.
+    pub since: Instant,
     /// `--offer_timeout`.
     pub deadline: Option<Instant>,
 }

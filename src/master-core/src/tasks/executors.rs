@@ -63,6 +63,7 @@ impl Master {
             self.agent_name(agent)
         );
         self.recover_resources(framework, agent, &resources, None);
+        self.allocator.record_freed(agent);
         if let Some(entry) = self.framework_mut(framework) {
             if let Some(executors) = entry.executors.get_mut(agent) {
                 executors.remove(id);

@@ -159,6 +159,7 @@ impl Master {
     /// Takes a task's resources out of all books.
     pub(crate) fn free_task_resources(&mut self, framework: &FrameworkId, agent: &AgentId, resources: &Resources) {
         self.recover_resources(framework, agent, resources, None);
+        self.allocator.record_freed(agent);
         if let Some(entry) = self.agent_mut(agent) {
             subtract_from(&mut entry.used_resources, framework, resources);
         }

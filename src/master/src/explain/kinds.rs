@@ -142,7 +142,7 @@ impl Kind {
             Reason::Behind(rival) if rival.is_preferred_by_policy => blocking(
                 "allocation_policy",
                 "The allocation policy serves another framework or role first.",
-                "If this lasts, have that framework SUPPRESS or decline with a longer refuse_seconds, give this role a guarantee, or change the policy (--allocator).",
+                "If this lasts, have that framework SUPPRESS or decline with a longer refuse_seconds, give this role a guarantee, or change the policy (--allocator). With --offer_policy=adaptive, a framework that keeps declining is served last until it revives.",
             ),
             Reason::Behind(_) => blocking(
                 "fair_share",

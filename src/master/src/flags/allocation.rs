@@ -1,6 +1,6 @@
 //! Who gets which resources.
 
-use stout::flags::{FilePath, FlagsError, Strings};
+use stout::flags::{Context, FilePath, FlagValue, FlagsError, Strings};
 use stout::{Bytes, Duration};
 
 stout::flags! {
@@ -28,6 +28,10 @@ stout::flags! {
         /// Offer agents that have GPUs only to frameworks with the capability
         /// `GPU_RESOURCES`.
         filter_gpu_resources: bool = true, Implemented;
+        /// How offers are ordered and timed: `standard`, as in Apache Mesos, or `adaptive`,
+        /// which keeps frameworks that decline or hold offers from starving the others. It
+        /// may rescind offers, but never kills a task.
+        offer_policy: OfferPolicy = OfferPolicy::Standard, Implemented, shown_when_given true;
         /// Time after which an unused offer is rescinded. By default, offers do not
         /// expire.
         offer_timeout: Option<Duration>, Implemented;
@@ -64,7 +68,35 @@ pub enum Sorter {
     Random,
 }
 
+/// The values of `--offer_policy`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OfferPolicy {
+    Standard,
+    Adaptive,
+}
+
+impl FlagValue for OfferPolicy {
+    fn parse(text: &str, _: &mut Context<'_>) -> Result<Self, String> {
+        match text {
+            "standard" => Ok(Self::Standard),
+            "adaptive" => Ok(Self::Adaptive),
+            _ => Err("Expecting 'standard' or 'adaptive'".to_owned()),
+        }
+    }
+
+    fn stringify(&self) -> String {
+        match self {
+            Self::Standard => "standard".to_owned(),
+            Self::Adaptive => "adaptive".to_owned(),
+        }
+    }
+}
+
 impl AllocationFlags {
+    pub fn has_adaptive_offers(&self) -> bool {
+        self.offer_policy == OfferPolicy::Adaptive
+    }
+
     /// The module that `--allocator` names, unless that is the built-in allocator.
     pub fn policy_module(&self) -> Option<&str> {
         Some(self.allocator.as_str()).filter(|name| !["hierarchical", "HierarchicalDRF"].contains(name))

@@ -103,6 +103,7 @@ impl CorePlan {
             .as_ref()
             .map(|names| names.0.clone())
             .unwrap_or_default();
+        config.adaptive_offers = flags.allocation.has_adaptive_offers();
         let random = sorter == Sorter::Random;
         config.random_role_sorter = random;
         config.random_framework_sorter = random;

@@ -1,0 +1,179 @@
+//! `--offer_policy=adaptive`: changes to the order and timing of offers that keep frameworks from starving.
+//!
+//! | Rule | Where |
+//! |---|---|
+//! | Freed and declined resources are offered at once, in *prompt* rounds | here |
+//! | Frameworks that keep declining are served last, in turn | [`habit`] |
+//! | Offers are rescinded for a framework that is waiting | [`reclaim`] |
+//! | Headroom is kept on the emptiest agents | [`headroom`] |
+//! | Quota cuts offers from intact agents first, and full agents are listed first | `round` |
+//! | A role's quota applies to its subroles | `quota` |
+
+mod habit;
+mod headroom;
+mod reclaim;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use resources::{ResourceQuantities, Resources};
+
+pub use reclaim::HeldOffer;
+
+use self::habit::Habit;
+use self::headroom::Headroom;
+use crate::allocator::Allocator;
+use crate::ids::{AgentKey, FrameworkKey, RoleKey};
+use crate::{AgentId, FrameworkId};
+
+/// No prompt round begins after this many prompt offers in one interval, plus one for each task that has ended.
+/// Without a bound, every framework would see every declined agent in every interval.
+const PROMPT_OFFERS: usize = 500;
+
+/// A framework in one of its roles.
+pub(crate) type Client = (RoleKey, FrameworkKey);
+
+/// What a framework did with an offer.
+#[derive(Clone, Copy, Debug)]
+pub enum Response<'a> {
+    /// It launched a task or applied another operation.
+    Used,
+    /// It declined the resources or let them expire, after holding them for this time.
+    Unused(&'a Resources, Duration),
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Adaptive {
+    habits: BTreeMap<Client, Habit>,
+    headroom: Headroom,
+    /// The agents of the next prompt round.
+    prompt: BTreeSet<AgentKey>,
+    /// Who returned what is left of an agent in this interval. Prompt rounds pass them over, even if they set no filter.
+    returned: BTreeMap<AgentKey, Vec<FrameworkKey>>,
+    prompt_offers: usize,
+    ended_tasks: usize,
+    /// Numbers the offers.
+    offers: u64,
+}
+
+/// Whether an ordinary task could run on this.
+fn is_usable(quantities: &ResourceQuantities) -> bool {
+    ["cpus", "mem"]
+        .iter()
+        .all(|name| !quantities.get(name).is_zero())
+}
+
+impl Adaptive {
+    pub(crate) fn is_prompt_round_due(&self) -> bool {
+        !self.prompt.is_empty() && self.prompt_offers < PROMPT_OFFERS + self.ended_tasks
+    }
+
+    /// The client has subscribed, revived or launched.
+    pub(crate) fn record_demand(&mut self, client: Client) {
+        self.habits.entry(client).or_default().record_demand();
+    }
+
+    pub(crate) fn record_offer(&mut self, client: Client, resources: &Resources, is_prompt: bool) {
+        self.offers += 1;
+        self.prompt_offers += usize::from(is_prompt);
+        self.habits
+            .entry(client)
+            .or_default()
+            .record_offer(resources, self.offers);
+    }
+
+    /// If the client is served last for these resources: its place among such clients.
+    pub(crate) fn place_at_end(&self, client: Client, resources: &Resources) -> Option<u64> {
+        self.habits.get(&client)?.place_at_end(resources)
+    }
+
+    pub(crate) fn is_left_out_of_prompt_round(
+        &self,
+        client: Client,
+        agent: AgentKey,
+        resources: &Resources,
+    ) -> bool {
+        self.returned
+            .get(&agent)
+            .is_some_and(|frameworks| frameworks.contains(&client.1))
+            || self.place_at_end(client, resources).is_some()
+    }
+}
+
+impl Allocator {
+    fn client(&self, framework: &FrameworkId, role: &str) -> Option<Client> {
+        Some((
+            *self.role_keys.get(role)?,
+            *self.framework_keys.get(framework)?,
+        ))
+    }
+
+    /// Reports the end of an offer, in addition to [`Allocator::recover_resources`]. Only the adaptive policy uses it.
+    pub fn record_response(
+        &mut self,
+        framework: &FrameworkId,
+        role: &str,
+        agent: &AgentId,
+        response: Response<'_>,
+        now: Duration,
+    ) {
+        let keys = self.adaptive.as_ref().and_then(|_| {
+            self.client(framework, role)
+                .zip(self.agent_keys.get(agent).copied())
+        });
+        let (Some(adaptive), Some((client, agent))) = (&mut self.adaptive, keys) else {
+            return;
+        };
+        adaptive.prompt.insert(agent);
+        adaptive.returned.entry(agent).or_default().push(client.1);
+        let habit = adaptive.habits.entry(client).or_default();
+        match response {
+            Response::Used => habit.record_demand(),
+            Response::Unused(resources, held) => {
+                habit.record_decline(resources, held, self.frameworks.len(), now)
+            }
+        }
+    }
+
+    /// Reports that a task or an executor has ended, in addition to [`Allocator::recover_resources`].
+    pub fn record_freed(&mut self, agent: &AgentId) {
+        if let Some(adaptive) = &mut self.adaptive
+            && let Some(agent) = self.agent_keys.get(agent)
+        {
+            adaptive.prompt.insert(*agent);
+            adaptive.returned.remove(agent);
+            adaptive.ended_tasks += 1;
+        }
+    }
+
+    /// The agents of a prompt round. Remnants that no ordinary task can use wait for the interval.
+    pub(crate) fn take_prompt_agents(&mut self) -> Vec<AgentKey> {
+        let agents = self
+            .adaptive
+            .as_mut()
+            .map(|adaptive| std::mem::take(&mut adaptive.prompt));
+        let has_room = |key: &AgentKey| {
+            self.agents
+                .get_mut(key)
+                .is_some_and(|agent| is_usable(&agent.available().scalar_quantities()))
+        };
+        agents.into_iter().flatten().filter(has_room).collect()
+    }
+
+    pub(crate) fn begin_adaptive_interval(&mut self, now: Duration) {
+        let Some(adaptive) = &mut self.adaptive else {
+            return;
+        };
+        adaptive.prompt.clear();
+        adaptive.returned.clear();
+        (adaptive.prompt_offers, adaptive.ended_tasks) = (0, 0);
+        adaptive.habits.retain(|(role, framework), habit| {
+            let role = self
+                .roles
+                .get(role)
+                .filter(|role| role.frameworks.contains(framework));
+            role.inspect(|role| habit.begin_interval(role.sorter.is_active(*framework), now))
+                .is_some()
+        });
+    }
+}

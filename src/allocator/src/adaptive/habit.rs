@@ -1,0 +1,120 @@
+//! What a framework's recent calls say about its need for offers in one role.
+
+use std::time::Duration;
+
+use resources::{ResourceQuantities, Resources};
+
+use super::is_usable;
+use super::reclaim::Backoff;
+
+/// A client is served last once the offers that it declined were with it for this long in total.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// A quicker decline counts as this time, so 20 declines use up the patience.
+const QUICKEST_DECLINE: Duration = Duration::from_millis(50);
+
+/// How long a client is served last. Then it gets its place back, because many frameworks do not revive when they get work.
+const SHORTEST_DEMOTION: Duration = Duration::from_secs(10);
+const LONGEST_DEMOTION: Duration = Duration::from_secs(60);
+
+/// How long a subscription, revive or launch counts as demand after the client has had a usable offer.
+const DEMAND_LASTS: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Habit {
+    declines: Declines,
+    /// The number of its latest offer.
+    last_offer: u64,
+    /// The most of each resource in one offer since its latest demand.
+    offered: ResourceQuantities,
+    /// Whether it has shown demand in the current interval.
+    has_new_demand: bool,
+    /// The end of the latest interval in which it did.
+    demand: Option<Duration>,
+    /// Whether its demand has lasted for a whole interval.
+    pub(super) is_waiting: bool,
+    /// When offers were last examined on its behalf.
+    pub(super) examined: Duration,
+    pub(super) backoff: Backoff,
+}
+
+/// The declines since the latest demand or demotion.
+#[derive(Clone, Debug, Default)]
+struct Declines {
+    /// The most of each resource in one offer.
+    largest: ResourceQuantities,
+    time: Duration,
+    demoted_until: Option<Duration>,
+}
+
+fn raise(most: &mut ResourceQuantities, resources: &Resources) {
+    *most += &(resources.quantities() - most);
+}
+
+impl Habit {
+    pub(super) fn record_demand(&mut self) {
+        self.declines = Declines::default();
+        self.offered = ResourceQuantities::new();
+        self.has_new_demand = true;
+    }
+
+    pub(super) fn record_offer(&mut self, resources: &Resources, number: u64) {
+        self.last_offer = number;
+        raise(&mut self.offered, resources);
+    }
+
+    pub(super) fn record_decline(
+        &mut self,
+        resources: &Resources,
+        held: Duration,
+        frameworks: usize,
+        now: Duration,
+    ) {
+        raise(&mut self.declines.largest, resources);
+        self.declines.time = self
+            .declines
+            .time
+            .saturating_add(held.max(QUICKEST_DECLINE));
+        if self.declines.time >= PATIENCE {
+            // If all frameworks were this slow, their regular turns would occupy a free agent for a quarter of the time.
+            let turns = held.saturating_mul(u32::try_from(4 * frameworks).unwrap_or(u32::MAX));
+            self.declines
+                .demoted_until
+                .get_or_insert(now + turns.clamp(SHORTEST_DEMOTION, LONGEST_DEMOTION));
+        }
+    }
+
+    pub(super) fn begin_interval(&mut self, wants_offers: bool, now: Duration) {
+        if self
+            .declines
+            .demoted_until
+            .is_some_and(|until| until <= now)
+        {
+            self.declines = Declines::default();
+        }
+        let lasts = |at: &Duration| now < *at + DEMAND_LASTS || !self.has_had_usable_offer();
+        self.demand = self.demand.filter(|at| wants_offers && lasts(at));
+        self.is_waiting = self.demand.is_some();
+        if std::mem::take(&mut self.has_new_demand) && wants_offers {
+            self.demand = Some(now);
+        }
+    }
+
+    /// A demoted client keeps its place for more than it has declined: it may be waiting for a larger offer.
+    pub(super) fn place_at_end(&self, resources: &Resources) -> Option<u64> {
+        self.declines.demoted_until?;
+        self.declines
+            .largest
+            .contains(&resources.quantities())
+            .then_some(self.last_offer)
+    }
+
+    pub(super) fn has_had_usable_offer(&self) -> bool {
+        is_usable(&self.offered)
+    }
+
+    /// Whether it has been offered at least half of each of these amounts since its latest demand.
+    pub(super) fn has_seen_the_like(&self, quantities: &ResourceQuantities) -> bool {
+        (self.offered.clone() + &self.offered).contains(quantities)
+    }
+}
