@@ -16,6 +16,7 @@ pub(crate) mod probe;
 pub mod report;
 mod scene;
 mod silence;
+mod starvation;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,6 +37,7 @@ use tokio::sync::{Mutex, watch};
 pub(crate) use self::overdue::kill_times;
 use self::silence::Silence;
 use crate::election::Leader;
+use crate::flags::MasterFlags;
 use crate::membership::{Members, Membership};
 use crate::shell::Handle;
 
@@ -53,6 +55,7 @@ pub struct Survey {
     vitals: BTreeMap<Address, Vitals>,
     /// Of some of the daemons that did not reply.
     silences: BTreeMap<Address, Silence>,
+    starved: Option<Vec<starvation::Starved>>,
     /// When it began, in seconds since 1970.
     time: f64,
     expires: Instant,
@@ -64,6 +67,7 @@ pub struct Doctor {
     leader: Leader,
     membership: Membership,
     ping_timeout: Duration,
+    adaptive_offers: bool,
     outages: Outages,
     survey: Mutex<Option<Arc<Survey>>>,
     /// Host names from earlier leaders, by agent ID.
@@ -90,7 +94,7 @@ impl Doctor {
         handle: Handle,
         leader: Leader,
         membership: Membership,
-        ping_timeout: Duration,
+        flags: &MasterFlags,
         work_dir: Option<PathBuf>,
         (plugins, metrics): (&plugins::Host, &Metrics),
     ) -> Result<Arc<Self>, SpawnError> {
@@ -99,7 +103,8 @@ impl Doctor {
             handle,
             leader,
             membership,
-            ping_timeout,
+            ping_timeout: flags.agents.agent_ping_timeout.to_std(),
+            adaptive_offers: flags.allocation.has_adaptive_offers(),
             outages: Outages::watch(plugins, metrics),
             survey: Mutex::default(),
             inherited: watch::Sender::default(),
@@ -177,7 +182,8 @@ impl Doctor {
             .agents
             .values()
             .filter_map(|agent| agent_address(agent));
-        let (replicas, vitals) = tokio::join!(
+        let (starved, replicas, vitals) = tokio::join!(
+            starvation::examine(self),
             probe::replicas(&self.node, &members.replicas),
             probe::vitals(&self.node, agents.chain(masters.clone()).collect())
         );
@@ -199,6 +205,7 @@ impl Doctor {
                 replicas,
                 vitals,
                 silences,
+                starved,
                 time,
                 expires,
             }))

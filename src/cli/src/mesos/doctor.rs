@@ -31,7 +31,7 @@ pub struct Doctor {
         "masters_unreachable", "master_behind", "clock_skew", "disk_read_only", "plugins_down",
         "agents_refused", "agents_unresponsive", "agents_flapping", "launches_failing",
         "frameworks_disconnected", "kills_overdue", "launches_overdue", "drains_overdue",
-        "maintenance_due", "containers_stuck",
+        "maintenance_due", "containers_stuck", "frameworks_starved", "subroles_outside_quota",
     ])]
     ignore: Vec<String>,
 }

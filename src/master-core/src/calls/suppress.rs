@@ -51,6 +51,7 @@ impl Master {
                 framework.suppressed_roles.remove(role);
             }
         }
+        self.update_waits(id, &roles);
         let done = if suppressed { "Suppressed offers" } else { "Unsuppressed offers and cleared filters" };
         info!(self, in ALLOCATOR, [id], "{done} for roles {{ {} }} of framework {id}", words::list(&roles));
         let counters = self.state.counters.framework(id);

@@ -126,6 +126,7 @@ impl Master {
         info!(self, in ALLOCATOR, [id], "Added framework {id}");
         self.note_roles(&framework);
         self.state.frameworks.insert(id.clone(), Arc::new(framework));
+        self.update_waits(&id, &roles);
         for role in roles {
             self.track_under_role(&id, &role);
         }
@@ -201,6 +202,8 @@ impl Master {
         let Some(framework) = self.framework_mut(id) else { return };
         if !framework.active {
             framework.active = true;
+            framework.waits.clear();
+            self.update_waits(id, &Default::default());
             self.allocator.activate_framework(id);
             info!(self, in ALLOCATOR, [id], "Activated framework {id}");
         }

@@ -38,6 +38,7 @@ impl Master {
             self.allocator.update_framework(id, allocator_options(&updated));
             self.note_roles(&updated);
         }
+        self.update_waits(id, &Default::default());
         self.hint_on_capabilities(id);
         for offer in &left {
             self.rescind_offer(offer);

@@ -9,9 +9,13 @@ use crate::master::Master;
 impl Master {
     /// To be called before the offer is removed.
     pub(crate) fn record_response(&mut self, id: &OfferId, is_used: bool) {
-        if self.config.adaptive_offers
-            && let Some(offer) = self.state.offers.get(id)
-        {
+        let (Some(offer), now) = (self.state.offers.get(id).cloned(), self.now.instant) else {
+            return;
+        };
+        if let Some(framework) = self.framework_mut(&offer.framework_id) {
+            framework.record_response(&offer, is_used, now);
+        }
+        if self.config.adaptive_offers {
             let response = if is_used {
                 Response::Used
             } else {

@@ -99,6 +99,7 @@ impl Master {
             self.timers.set(deadline, Timer::Offer(id.clone()));
         }
         if let Some(framework) = self.framework_mut(&offer.framework_id) {
+            framework.end_wait(&offer);
             framework.offers.insert(id.clone());
             framework.total_offered_resources += &offer.resources;
         }

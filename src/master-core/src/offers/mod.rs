@@ -6,6 +6,7 @@ mod end;
 mod inverse;
 mod make;
 mod message;
+mod waits;
 
 pub use message::Offers;
 

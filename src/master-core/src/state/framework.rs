@@ -120,6 +120,10 @@ pub struct Framework {
     pub tasks: OrdMap<TaskId, Arc<Task>>,
     /// Tasks whose latest update an agent had to repeat, until it is acknowledged.
     pub unacknowledged: OrdSet<TaskId>,
+    /// By role; see [`super::State::offer_waits`].
+    pub waits: OrdMap<String, Instant>,
+    /// When it last left an offer of CPUs and memory unused.
+    pub last_decline: Option<Instant>,
     pub unreachable_tasks: BoundedMap<TaskId, Arc<Task>>,
     pub completed_tasks: BoundedVec<Arc<Task>>,
     pub executors: OrdMap<AgentId, OrdMap<ExecutorId, Arc<ExecutorInfo>>>,
@@ -158,6 +162,8 @@ impl Framework {
             unregistered_time: None,
             tasks: OrdMap::new(),
             unacknowledged: OrdSet::new(),
+            waits: OrdMap::new(),
+            last_decline: None,
             unreachable_tasks: BoundedMap::new(config.max_unreachable_tasks_per_framework),
             completed_tasks: BoundedVec::new(config.max_completed_tasks_per_framework),
             executors: OrdMap::new(),

@@ -1,10 +1,12 @@
-//! The findings that need no survey, as series for Prometheus.
+//! The findings that need no survey, and the waits for offers, as series for Prometheus.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use authorizer::{Authorizer, Subject};
 use libprocess::metrics::Metrics;
-use libprocess::metrics::exposition::{Kind, Labels};
+use libprocess::metrics::exposition::{Exposition, Kind, Labels};
+use master_core::{Instant, State};
 
 use super::Doctor;
 use super::machines;
@@ -25,6 +27,7 @@ pub(super) fn install(metrics: &Metrics, doctor: &Arc<Doctor>) {
             shows_messages: false,
         };
         let (mut report, state) = (Report::default(), doctor.handle.state());
+        offer_waits(all, &state, doctor.handle.delays().clock().instant());
         machines::master_behind(&mut report, &doctor);
         check_history(
             &mut report,
@@ -36,4 +39,19 @@ pub(super) fn install(metrics: &Metrics, doctor: &Arc<Doctor>) {
                 .set(Labels::new([("finding", id)]), count as f64);
         }
     });
+}
+
+fn offer_waits(all: &mut Exposition, state: &State, now: Instant) {
+    let help = "The longest time that a framework of the role has been without an offer of CPUs and memory since it subscribed, revived or launched.";
+    let mut earliest: BTreeMap<&str, Instant> =
+        state.roles.keys().map(|role| (&**role, now)).collect();
+    for (_, role, since) in state.offer_waits() {
+        earliest
+            .entry(role)
+            .and_modify(|earliest| *earliest = since.min(*earliest));
+    }
+    for (role, since) in earliest {
+        all.family("mesos_master_offer_wait_seconds", Kind::Gauge, help)
+            .set(Labels::new([("role", role)]), (now - since).as_secs_f64());
+    }
 }

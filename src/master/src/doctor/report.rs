@@ -5,7 +5,9 @@ use serde::Serialize;
 
 use super::evidence::Evidence;
 use super::scene::Scene;
-use super::{Doctor, Survey, contact, countdowns, failures, machines, masters, overdue, workload};
+use super::{
+    Doctor, Survey, contact, countdowns, failures, machines, masters, overdue, starvation, workload,
+};
 use crate::views::viewer::Viewer;
 
 /// Lines of evidence for one finding; the rest are counted.
@@ -147,6 +149,10 @@ impl Doctor {
         if state.is_leading() {
             check_history(&mut report, self, &scene);
             workload::hoarded_offers(&mut report, &visible, scene.time(), self.ping_timeout * 2);
+            starvation::check(&mut report, &scene, survey.starved.as_deref());
+            if !self.adaptive_offers {
+                starvation::subroles(&mut report, &scene);
+            }
             if state.recovered_agents.is_empty() {
                 workload::quota(&mut report, &state, viewer);
             } else {

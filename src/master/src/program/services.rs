@@ -99,14 +99,13 @@ impl Services<'_> {
             Registry::ReplicatedLog { work_dir, .. } => Some(work_dir.into()),
             Registry::InMemory => None,
         };
-        let ping_timeout = flags.agents.agent_ping_timeout.to_std();
         let context = Context {
             doctor: Doctor::start(
                 node,
                 handle.clone(),
                 leader.clone(),
                 membership.clone(),
-                ping_timeout,
+                flags,
                 work_dir,
                 (plugins, &metrics),
             )?,

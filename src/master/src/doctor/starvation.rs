@@ -1,0 +1,216 @@
+//! Findings about frameworks that do not get their part of the cluster.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use master_core::dispatch::Source;
+use master_core::explain::{Cause, Explainer, Reason};
+use master_core::ids::FrameworkId;
+use master_core::state::Framework;
+use master_core::{Instant, Resources};
+use resources::{Resource, Scalar};
+use tokio::sync::oneshot;
+
+use super::Doctor;
+use super::evidence::Object;
+use super::report::Report;
+use super::report::Severity::Warning;
+use super::scene::{Scene, counted, named};
+use crate::shell::PeerInput;
+
+/// How long a survey waits for the core.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// How many pairs of a waiting framework and an agent are examined. Beyond that, each framework gets a sample of the agents.
+const MOST_PAIRS: usize = 100_000;
+
+const MOST_NAMED: usize = 3;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Conduct {
+    Holds,
+    Declines,
+}
+
+/// A framework that waits for resources which others are offered and do not use.
+pub(super) struct Starved {
+    framework: FrameworkId,
+    role: String,
+    since: Instant,
+    /// With the number of agents, most first.
+    rivals: Vec<((Conduct, FrameworkId), usize)>,
+}
+
+/// Returns `None` if the core is too busy to be asked.
+pub(super) async fn examine(doctor: &Doctor) -> Option<Vec<Starved>> {
+    let (handle, limit) = (&doctor.handle, doctor.ping_timeout * 2);
+    let now = handle.delays().clock().instant();
+    if handle
+        .state()
+        .offer_waits()
+        .all(|(.., since)| now - since < limit)
+    {
+        return Some(Vec::new());
+    }
+    let (sender, extract) = oneshot::channel();
+    let asking = async {
+        handle
+            .submit(Source::Master, 0, PeerInput::Explain(sender))
+            .await;
+        extract.await.ok()
+    };
+    let extract = tokio::time::timeout(PATIENCE, asking).await.ok()??;
+    tokio::task::spawn_blocking(move || starved(&Explainer::new(extract), limit))
+        .await
+        .ok()
+}
+
+fn starved(explainer: &Explainer, limit: Duration) -> Vec<Starved> {
+    let (state, now) = (&explainer.state, explainer.now.instant);
+    let mut waits: Vec<_> = state
+        .offer_waits()
+        .filter(|(.., since)| now - *since >= limit)
+        .collect();
+    waits.retain(|(framework, ..)| explainer.cause_for_all(framework).is_none());
+    waits.sort_by_key(|(.., since)| *since);
+    let agents: Vec<_> = state
+        .agents
+        .values()
+        .step_by(
+            (waits.len() * state.agents.len())
+                .div_ceil(MOST_PAIRS)
+                .max(1),
+        )
+        .collect();
+    let mut smallest_task = Resources::new();
+    for (name, amount) in [("cpus", 0.1), ("mem", 32.0)] {
+        smallest_task += &Resource::scalar(name, Scalar::from_f64(amount));
+    }
+    let examine = |(framework, role, since): (&Framework, &str, Instant)| {
+        let question = explainer.ask(framework, role, &smallest_task)?;
+        let mut counts = BTreeMap::new();
+        for rival in agents
+            .iter()
+            .filter_map(|agent| idle_rival(explainer, explainer.cause(&question, agent), limit))
+        {
+            *counts.entry(rival).or_insert(0) += 1;
+        }
+        let mut rivals: Vec<_> = counts
+            .into_iter()
+            .filter(|((_, id), _)| *id != framework.id)
+            .collect();
+        rivals.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+        (!rivals.is_empty()).then(|| Starved {
+            framework: framework.id.clone(),
+            role: role.to_owned(),
+            since,
+            rivals,
+        })
+    };
+    waits.into_iter().filter_map(examine).collect()
+}
+
+/// The framework that is in the way, if it has declined a usable offer within `period`, or has held this one for half of it.
+fn idle_rival(
+    explainer: &Explainer,
+    cause: Cause,
+    period: Duration,
+) -> Option<(Conduct, FrameworkId)> {
+    let now = explainer.now.instant;
+    let rival = match cause {
+        Cause::Allocator(Reason::Behind(rival)) => rival.framework,
+        Cause::Allocator(Reason::OfferedElsewhere { offer }) => match explainer.offer(offer)? {
+            offer if now - offer.since >= period / 2 => {
+                return Some((Conduct::Holds, offer.framework_id.clone()));
+            }
+            offer => offer.framework_id.clone(),
+        },
+        _ => return None,
+    };
+    let declined = explainer.state.frameworks.get(&rival)?.last_decline?;
+    (now - declined < period).then_some((Conduct::Declines, rival))
+}
+
+pub(super) fn check(report: &mut Report, scene: &Scene<'_>, starved: Option<&[Starved]>) {
+    let Some(starved) = starved else {
+        return report
+            .not_checked
+            .push("Starvation: the master's core did not respond in time.".to_owned());
+    };
+    let frameworks = &scene.visible.frameworks;
+    let evidence = starved.iter().filter_map(
+        |Starved {
+             framework,
+             role,
+             since,
+             rivals,
+         }| {
+            // The survey may be older than an offer that has ended the wait.
+            let framework = frameworks
+                .get(framework)
+                .filter(|framework| framework.waits.get(role) == Some(since))?;
+            let describe = |((conduct, id), agents): &((Conduct, FrameworkId), usize)| {
+                let rival = frameworks
+                    .get(id)
+                    .map_or("another framework".to_owned(), |rival| named(rival));
+                let verb = if *conduct == Conduct::Holds {
+                    "holds"
+                } else {
+                    "is offered first, and declines,"
+                };
+                format!("{rival} {verb} {}", counted(*agents, "agent"))
+            };
+            let mut parts: Vec<_> = rivals.iter().take(MOST_NAMED).map(describe).collect();
+            if rivals.len() > MOST_NAMED {
+                parts.push(format!("and {} more", rivals.len() - MOST_NAMED));
+            }
+            let text = format!(
+                "{} in role {role} has waited {} for an offer: {}",
+                named(framework),
+                scene.ago(*since),
+                parts.join("; ")
+            );
+            Some(Object::framework(framework).with(text))
+        },
+    );
+    report.add(
+        "frameworks_starved",
+        Warning,
+        "Frameworks get no offers, while others hold or decline the free resources.",
+        evidence,
+        "Make the other schedulers decline what they hold and SUPPRESS when they have no work, give the role a guarantee, \
+        or run the masters with --offer_policy=adaptive. 'mesos explain offers FRAMEWORK' has the details.",
+    );
+}
+
+/// Only the adaptive policy applies a role's quota to the offers of its subroles.
+pub(super) fn subroles(report: &mut Report, scene: &Scene<'_>) {
+    let configs = scene
+        .state
+        .quota_configs
+        .iter()
+        .filter(|config| !config.guarantees.is_empty() || !config.limits.is_empty());
+    let parents: std::collections::BTreeSet<_> =
+        configs.map(|config| config.role.as_str()).collect();
+    let roles = scene
+        .visible
+        .frameworks
+        .values()
+        .flat_map(|framework| framework.roles.iter().map(move |role| (framework, role)));
+    let evidence = roles.filter_map(|(framework, role)| {
+        let (parent, _) = role.split_once('/').filter(|(parent, _)| {
+            parents.contains(parent) && scene.reader.viewer.sees_role(parent)
+        })?;
+        Some(Object::framework(framework).with(format!(
+            "{} uses role {role}, and the quota is on {parent}",
+            named(framework)
+        )))
+    });
+    report.add(
+        "subroles_outside_quota",
+        Warning,
+        "Subroles can exceed their parent's limit, and are not offered its guarantee.",
+        evidence,
+        "Subscribe these frameworks with the parent role, or run the masters with --offer_policy=adaptive.",
+    );
+}
