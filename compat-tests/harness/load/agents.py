@@ -13,60 +13,25 @@ import sys
 import time
 import uuid
 from collections.abc import Callable
+from typing import Any
 
 from .. import messages
 from . import PATIENCE, payloads
+from .endpoint import Endpoint
 from .payloads import Json
 from .stalls import Stalls
 
 
-class Inbound(asyncio.Protocol):
-    """A connection from the master. Each message has no body, or a body of one chunk."""
-
-    def __init__(self, agent: "Agent") -> None:
-        self.agent, self.unread = agent, b""
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        assert isinstance(transport, asyncio.Transport)
-        self.transport = transport
-        self.agent.transports.append(transport)
-
-    def data_received(self, data: bytes) -> None:
-        data, position = self.unread + data, 0
-        while (blank := data.find(b"\r\n\r\n", position)) >= 0:
-            head = data[position:blank]
-            start = end = following = blank + 4
-            if head.endswith(b"chunked"):
-                if (size_end := data.find(b"\r\n", start)) < 0:
-                    break
-                start, end = size_end + 2, size_end + 2 + int(data[start:size_end], 16)
-                if (following := end + len(b"\r\n0\r\n\r\n")) > len(data):
-                    break
-            if head.startswith(b"GET "):
-                self.agent.serve_page(head, self.transport)
-            else:
-                self.agent.receive(head[: head.find(b" HTTP/")].rpartition(b".")[2], head, data[start:end])
-            position = following
-        self.unread = data[position:]
-
-
-class Agent(asyncio.Protocol):
-    """One agent with its own port. As a protocol, it is the agent's connection to the master."""
+class Agent(Endpoint):
+    """One agent. It finishes each task as soon as it is launched."""
 
     def __init__(self, agents: "Agents", group: str, number: int, template: bytes) -> None:
         self.agents, self.group, self.id = agents, group, payloads.agent_id(group, number)
+        super().__init__(f"slave({self.id})", agents.master_port)
         self.registration = template.replace(payloads.NUMBER.encode(), self.id.rpartition("-")[2].encode())
-        self.transports: list[asyncio.BaseTransport] = []
         self.ping_due: float | None = None
         self.asked = self.waited = 0.0
         self.registered = self.framework_shut_down = self.leaving = self.disconnected = False
-
-    async def connect(self) -> None:
-        loop = asyncio.get_running_loop()
-        self.server = await loop.create_server(lambda: Inbound(self), "127.0.0.1", 0)
-        self.pid = f"slave({self.id})@127.0.0.1:{self.server.sockets[0].getsockname()[1]}"
-        self.link, _ = await loop.create_connection(lambda: self, "127.0.0.1", self.agents.master_port)
-        self.transports.append(self.link)
 
     def connection_lost(self, error: Exception | None) -> None:
         self.disconnected = True
@@ -99,7 +64,7 @@ class Agent(asyncio.Protocol):
             self.id = messages.decode("mesos.internal.SlaveRegisteredMessage", body).slave_id.value
             self.registered, self.waited = True, self.agents.stalls.waited_since(self.asked)
         elif name == b"RunTaskMessage":
-            self.finish_task(body)
+            self.run_task(messages.decode("mesos.internal.RunTaskMessage", body))
         elif name in (b"ShutdownMessage", b"KillTaskMessage", b"ShutdownExecutorMessage"):
             self.note_harm(name.decode())
 
@@ -118,10 +83,12 @@ class Agent(asyncio.Protocol):
         if self.ping_due is not None and not self.leaving:
             self.agents.ping_lateness = max(self.agents.ping_lateness, self.agents.stalls.waited_since(self.ping_due))
 
-    def finish_task(self, body: bytes) -> None:
-        run = messages.decode("mesos.internal.RunTaskMessage", body)
+    def run_task(self, run: Any) -> None:
+        self.send_update(run, "TASK_FINISHED")
+
+    def send_update(self, run: Any, state: str) -> None:
         common = dict(slave_id={"value": self.id}, timestamp=time.time(), uuid=uuid.uuid4().bytes)
-        status = dict(common, task_id=run.task.task_id, state="TASK_FINISHED", source="SOURCE_EXECUTOR")
+        status = dict(common, task_id=run.task.task_id, state=state, source="SOURCE_EXECUTOR")
         update = messages.internal("StatusUpdateMessage", pid=self.pid, update=dict(common, framework_id=run.framework.id, status=status))
         self.send("StatusUpdateMessage", messages.encode(update))
 

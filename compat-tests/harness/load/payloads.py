@@ -45,13 +45,13 @@ def v1_call(framework_id: str, kind: str, **fields: Any) -> bytes:
     return bytes(messages.encode(messages.make("mesos.v1.scheduler.Call", type=kind, framework_id={"value": framework_id}, **fields)))
 
 
-def registration(group: str) -> bytes:
+def registration(group: str, **overrides: Any) -> bytes:
     """The template of a RegisterSlaveMessage. The resources of the group QUIET are reserved for that role."""
     info = _agent_info(f"{group}-{NUMBER}")
     if group == QUIET:
         info["resources"] = [resource | {"reservations": [{"type": "STATIC", "role": QUIET}]} for resource in messages.resources(1, 128)]
         info["attributes"] = [{"name": QUIET, "type": "TEXT", "text": {"value": "yes"}}]
-    return _agent_message("RegisterSlaveMessage", slave=info)
+    return _agent_message("RegisterSlaveMessage", slave=info | overrides)
 
 
 def reregistration(group: str, owners: list[str], stateful: bool) -> bytes:
