@@ -119,6 +119,8 @@ where
     let content_type = negotiate::content_type(request.header(header::CONTENT_TYPE))?;
     let call = reinterpret(&parse_call::<V1>(content_type, &request.body)?);
     let accept = match subscribes(&call) {
+        // A late one would replace the stream of the client's next attempt.
+        true if request.client_has_left() => return Err(Rejection::bad_request("The subscriber has closed its connection")),
         true => negotiate::accept(|media_type| request.accepts(media_type))?,
         false => ContentType::Json,
     };

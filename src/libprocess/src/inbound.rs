@@ -13,7 +13,7 @@ use std::future::poll_fn;
 use std::io;
 use std::mem::MaybeUninit;
 use std::net::{IpAddr, SocketAddr};
-use std::os::fd::AsFd as _;
+use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -25,6 +25,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::account::Account;
 use crate::answers::{Answer, Answers};
+use crate::barrier::{Caller, Position};
 use crate::budget::{Charge, SMALL};
 use crate::decode::{self, DecodeError, Decoded, Decoder, Incoming, Limits, Sender};
 use crate::descriptors::{self, Refusals};
@@ -34,7 +35,7 @@ use crate::message::Message;
 use crate::node::{Behind, Delivery, NodeInner};
 use crate::spare::{self, Spares};
 use crate::stream::Stream;
-use crate::upid::Upid;
+use crate::upid::{Address, Upid};
 
 /// Bytes that are read at once.
 const READ: usize = 64 * 1024;
@@ -111,7 +112,7 @@ struct Connection {
     answers: Answers,
     account: Account,
     /// Set from a pause until all that was sent meanwhile has been read.
-    behind: Option<Behind>,
+    behind: Option<(Behind, Position)>,
     has_delivered: bool,
     /// The last sender whose host name was resolved.
     resolved: Option<(String, Upid)>,
@@ -140,7 +141,7 @@ impl Connection {
             Ok(true) => {
                 self.behind = None;
                 decode::answer_in_chunks(&mut self.buffer);
-                Box::pin(serve(self.node, self.stream, self.buffer.freeze(), self.peer)).await;
+                Box::pin(serve(self.node, self.stream, self.buffer, self.peer)).await;
             }
             Ok(false) => {}
             Err(error) => tracing::debug!("connection of {} ended: {error}", self.peer),
@@ -150,7 +151,7 @@ impl Connection {
     /// Takes messages off the connection. True: the next request is one for the HTTP server.
     async fn messages(&mut self) -> io::Result<bool> {
         loop {
-            match self.read().await {
+            match self.read_in_order().await {
                 Ok(0) => return Ok(false),
                 Ok(_) => match self.decode().await? {
                     Next::Read => {}
@@ -183,16 +184,38 @@ impl Connection {
         }
     }
 
+    /// Notes that the connection is not read although it has messages from `peer`.
+    fn fall_behind(&mut self, peer: Address) {
+        self.behind.get_or_insert_with(|| {
+            let position = Position::new(&self.node.callers, self.stream.as_raw_fd());
+            position.set_buffered(self.stream.buffered());
+            position.set_caller(Some(Caller::Node(peer)));
+            (self.node.fall_behind(peer), position)
+        });
+    }
+
+    /// Like [`Self::read`]. A connection that is behind observes the barriers for its peer.
+    async fn read_in_order(&mut self) -> io::Result<usize> {
+        let limit = self.behind.as_ref().map_or(usize::MAX, |(_, position)| position.before_read());
+        let read = self.read(limit).await;
+        if let Some((_, position)) = &self.behind {
+            position.after_read(*read.as_ref().unwrap_or(&0), self.stream.buffered());
+            position.pass_barriers().await;
+        }
+        read
+    }
+
     /// Reads what is there, without waiting. When that was all, later bytes are read when they are announced: it may be the turn of
     /// another connection before.
-    async fn read(&mut self) -> io::Result<usize> {
+    async fn read(&mut self, limit: usize) -> io::Result<usize> {
         if self.buffer.is_empty() {
-            return poll_fn(|cx| Poll::Ready(self.read_first(cx))).await;
+            return poll_fn(|cx| Poll::Ready(self.read_first(cx, limit))).await;
         }
         if self.buffer.capacity() - self.buffer.len() < READ / 4 {
             self.buffer.reserve(READ);
         }
-        let mut read = pin!(self.stream.read_buf(&mut self.buffer));
+        let mut buffer = bytes::BufMut::limit(&mut self.buffer, limit);
+        let mut read = pin!(self.stream.read_buf(&mut buffer));
         poll_fn(|cx| match read.as_mut().poll(cx) {
             Poll::Ready(read) => Poll::Ready(read),
             Poll::Pending => Poll::Ready(Err(io::ErrorKind::WouldBlock.into())),
@@ -200,9 +223,9 @@ impl Connection {
         .await
     }
 
-    fn read_first(&mut self, cx: &mut Context<'_>) -> io::Result<usize> {
+    fn read_first(&mut self, cx: &mut Context<'_>, limit: usize) -> io::Result<usize> {
         let mut bytes = [const { MaybeUninit::uninit() }; FIRST_READ];
-        let mut first = ReadBuf::uninit(&mut bytes);
+        let mut first = ReadBuf::uninit(bytes.get_mut(..limit.min(FIRST_READ)).unwrap_or_default());
         if Pin::new(&mut self.stream).poll_read(cx, &mut first)?.is_pending() {
             return Err(io::ErrorKind::WouldBlock.into());
         }
@@ -326,7 +349,7 @@ impl Connection {
             if !self.account.try_allow(&message, &mut charge) {
                 together.deliver();
                 self.try_flush();
-                self.behind.get_or_insert_with(|| self.node.fall_behind(message.from.address));
+                self.fall_behind(message.from.address);
                 let _paused = budget.pause_for_own(message.from.address);
                 self.account.allow(&message, &mut charge).await;
             }
@@ -337,7 +360,7 @@ impl Connection {
             Delivery::Full(mailbox, message) => {
                 // The process is behind: read no more from this peer until it has caught up.
                 self.try_flush();
-                self.behind.get_or_insert_with(|| self.node.fall_behind(message.from.address));
+                self.fall_behind(message.from.address);
                 let _paused = budget.as_ref().map(|budget| budget.pause(message.from.address));
                 mailbox.deliver(message, charge).await;
                 Answer::Accepted

@@ -69,7 +69,7 @@
 //! [`Upid`] and [`Message`] are values; [`decode`] cuts bytes into messages without I/O. `inbound` reads
 //! connections (`reading` says on which thread) and hands those that carry HTTP to `http::serve`; `outbound` owns the sockets to other
 //! nodes and the links; [`Node`] is the registry between them. [`http`] is what handlers see. All of them read and write a
-//! [`Stream`], which is plain or encrypted ([`tls`]).
+//! [`Stream`], which is plain or encrypted ([`tls`]). A [`Barrier`] waits for the calls that have arrived from one caller.
 //!
 //! # Invariants
 //!
@@ -82,6 +82,7 @@
 
 mod account;
 mod answers;
+mod barrier;
 mod bind;
 mod budget;
 mod config;
@@ -105,6 +106,7 @@ pub mod threads;
 pub mod tls;
 mod upid;
 
+pub use barrier::{Barrier, Caller};
 pub use bind::BindError;
 pub use budget::{Budget, Charge};
 pub use config::{Config, ConfigError};

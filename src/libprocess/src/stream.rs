@@ -55,6 +55,14 @@ impl Stream {
             .is_some_and(|session| !session.unsent().is_empty())
     }
 
+    /// An upper bound for the bytes that have left the kernel and were not read.
+    pub(crate) fn buffered(&self) -> usize {
+        match &self.session {
+            Some(session) if session.has_input() => 2 * READ,
+            _ => 0,
+        }
+    }
+
     /// Waits until a read or a write may make progress.
     pub(crate) async fn ready(&self, interest: Interest) -> io::Result<()> {
         if interest.is_readable()
@@ -143,6 +151,12 @@ pub(crate) fn poll_receive(
     ready!(Pin::new(socket).poll_read(cx, &mut bytes))?;
     session.add_input(bytes.filled());
     Poll::Ready(Ok(!bytes.filled().is_empty()))
+}
+
+impl std::os::fd::AsRawFd for Stream {
+    fn as_raw_fd(&self) -> std::os::fd::RawFd {
+        self.socket.as_raw_fd()
+    }
 }
 
 impl AsyncRead for Stream {

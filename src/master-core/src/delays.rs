@@ -53,6 +53,9 @@ impl Master {
 
     /// The later time for a timer that would act against a peer which the master has delayed.
     pub(crate) fn extended(&self, timer: &Timer) -> Option<Instant> {
+        if matches!(timer, Timer::Failover(id) if self.taken_over.contains(id)) {
+            return Some(self.now.instant + RESOLUTION);
+        }
         let (deadline, timeout) = self.peer_deadline(timer)?;
         if timeout.is_zero() {
             return None;
@@ -80,11 +83,7 @@ impl Master {
 
     pub(crate) fn first_held_call_of(&self, id: &FrameworkId) -> Option<Instant> {
         self.held_back.first_key_value()?;
-        let framework = self.framework(id)?;
-        let source = match framework.http() {
-            Some(http) => Source::Stream(http.stream_id.as_str().into()),
-            None => Source::Process(framework.pid()?.clone()),
-        };
+        let source = Source::of(self.framework(id)?)?;
         self.held_back.get(&source).copied()
     }
 

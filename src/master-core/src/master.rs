@@ -39,6 +39,8 @@ pub struct Master {
     pub(crate) delays: Delays,
     /// See `Inbox::held_back`. Only with `--offer_timeout` or the adaptive policy.
     pub(crate) held_back: BTreeMap<crate::dispatch::Source, Instant>,
+    /// The frameworks for which a SUBSCRIBE waits behind the calls of its predecessor.
+    pub(crate) taken_over: BTreeSet<FrameworkId>,
     pub(crate) now: Now,
     effects: Vec<Effect>,
     /// The number of `effects`, where a reconciliation counts as its updates.
@@ -97,6 +99,7 @@ impl Master {
             timers: Timers::default(),
             delays: Delays::default(),
             held_back: BTreeMap::new(),
+            taken_over: BTreeSet::new(),
             now: Now::default(),
             effects: Vec::new(),
             output: 0,

@@ -32,6 +32,20 @@ proto::message_set! {
     }
 }
 
+impl IncomingMessage {
+    /// The framework that an encoded message subscribes again, if it does. This reads only the first fields.
+    pub fn resubscribed_framework(name: &str, body: &[u8]) -> Option<crate::ids::FrameworkId> {
+        use proto::numbers::mesos::{framework_id, framework_info, internal::reregister_framework_message, scheduler::call};
+        let mut fields = crate::Fields::new(body);
+        let mut id = match name {
+            "mesos.scheduler.Call" => fields.message(call::FRAMEWORK_ID).filter(|_| fields.integer(call::TYPE) == Some(scheduler::call::Type::Subscribe as i32))?,
+            "mesos.internal.ReregisterFrameworkMessage" => fields.message(reregister_framework_message::FRAMEWORK)?.message(framework_info::ID)?,
+            _ => return None,
+        };
+        id.string(framework_id::VALUE).map(Into::into)
+    }
+}
+
 /// A message that has to wait. Decoded, it could take a thousand times as much memory.
 #[derive(Debug, PartialEq)]
 pub(crate) struct EncodedMessage {

@@ -124,6 +124,11 @@ impl Throttle {
         self.queues().find_map(|queue| queue.grant(now))
     }
 
+    pub(crate) fn has_messages_of(&self, source: &Source) -> bool {
+        let mut queues = self.of_principals.values().flatten().chain(&self.shared);
+        matches!(source, Source::Process(pid) if queues.any(|queue| queue.bytes.contains_key(pid)))
+    }
+
     /// When the next arrival has its turn.
     pub(crate) fn next(&self) -> Option<Instant> {
         self.of_principals.values().flatten().chain(&self.shared).filter_map(|queue| queue.limiter.next()).min()
@@ -137,7 +142,7 @@ impl Master {
     }
 
     /// The drivers whose messages must stay in the inbox, because so much of theirs waits for `--rate_limits`.
-    pub fn throttled_sources(&self) -> impl Iterator<Item = Source> {
+    pub(crate) fn throttled_sources(&self) -> impl Iterator<Item = Source> {
         let senders = self.throttle.of_principals.values().flatten().chain(&self.throttle.shared).flat_map(|queue| &queue.bytes);
         senders.filter(|(_, bytes)| **bytes > MOST_BYTES).map(|(pid, _)| Source::Process(pid.clone()))
     }

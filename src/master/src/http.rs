@@ -160,6 +160,7 @@ pub fn install(node: &Node, context: Arc<Context>, webui: &Path) {
         Endpoint::new(move |request| scheduler::api(c.clone(), request))
             .realm(SCHEDULER)
             .in_order()
+            .stream_header(scheduler::STREAM_ID)
             .help(HelpText::new("The scheduler API, version 1: calls in JSON or protobuf, events as RecordIO.").authenticated()),
     );
     let c = with(&context);

@@ -6,7 +6,7 @@ use master_core::ids::{ObserverId, Pid, Principal};
 use master_core::{Event, IncomingMessage};
 use security::Authenticator;
 
-use crate::shell::{Handle, PeerInput};
+use crate::shell::{Handle, Origin, PeerInput};
 
 /// A core pid from a UPID.
 pub fn pid_of(upid: &Upid) -> Pid {
@@ -91,12 +91,14 @@ pub fn forward(node: &Node, mut mailbox: Mailbox, shell: Handle, authenticator: 
             observed.deliver(Source::Process(pid_of(peer)), PeerInput::Event(event));
         }
     });
-    node.network_thread().spawn(async move {
+    // Each run empties the mailbox, which `Handle::after_calls_of` relies on.
+    node.network_thread().spawn(tokio::task::unconstrained(async move {
         while let Some((arrival, charge)) = mailbox.recv_charged().await {
+            let resubscribes = if let Arrival::Message(message) = &arrival { IncomingMessage::resubscribed_framework(&message.name, &message.body) } else { None };
             let (sender, input) = identified(arrival, charge, &authenticator);
-            if !shell.deliver(Source::Process(sender), input) {
+            if !shell.deliver(Origin { source: Source::Process(sender), resubscribes }, input) {
                 return;
             }
         }
-    });
+    }));
 }

@@ -25,7 +25,7 @@ use record::Sink as _;
 use security::Authenticator;
 use tokio::sync::{Notify, mpsc, oneshot};
 
-pub use self::handle::{Handle, Input, Inputs, PeerInput};
+pub use self::handle::{Handle, Input, Inputs, Origin, PeerInput};
 use self::pulse::Pulse;
 use self::snapshots::Publisher;
 use crate::clock::Clock;
@@ -125,7 +125,7 @@ impl Shell {
         let clock = delays.clock();
         let master = Master::new(config.clone(), clock.now().wall);
         let (publisher, snapshots) = snapshots::channel(&master);
-        let (handle, arrivals) = Handle::new(snapshots, delays);
+        let (handle, arrivals) = Handle::new(parts.node.clone(), snapshots, delays);
         let shell = Self {
             master,
             pulse: Pulse::start(&config, &parts.node, &handle),
@@ -161,7 +161,7 @@ impl Shell {
                 self.enqueue(input);
             }
             let now = self.clock.instant();
-            self.inbox.hold(now, self.streams.held().into_iter().chain(self.master.throttled_sources()).collect());
+            self.master.hold_inputs(&mut self.inbox, now, self.streams.held());
             self.handle.shared.waiting.store(self.inbox.waiting(), Ordering::Relaxed);
             let timer = self.master.next_timeout();
             if self.inbox.is_ready() || timer.is_some_and(|at| at <= now) {
@@ -177,11 +177,12 @@ impl Shell {
     }
 
     fn enqueue(&mut self, input: Input) {
-        let (source, arrived) = match &input {
-            Input::Peer(source, arrived, ..) => (source.clone(), *arrived),
-            _ => (Source::Master, self.clock.instant()),
-        };
-        self.inbox.push(source, arrived, input);
+        let (source, arrived) = input.arrival().unwrap_or_else(|| (Source::Master, self.clock.instant()));
+        match input {
+            Input::Takeover(id, takeover) => self.inbox.push_takeover(id, takeover.0, arrived, takeover.1),
+            Input::Cut(id) => self.inbox.cut(id),
+            input => self.inbox.push(source, arrived, input),
+        }
     }
 
     /// Handles some inputs, then shows readers the result, then lets the effects out: who gets an answer sees
@@ -236,6 +237,8 @@ impl Shell {
             let (step, _charge) = match input {
                 Input::Event(event) => (Step::Take(event), None),
                 Input::Peer(_, _, input, charge) => (Self::decode(master, *input, answers, handle), charge),
+                // `enqueue` has consumed these.
+                Input::Takeover(..) | Input::Cut(_) => (Step::Skip, None),
                 Input::Probe(probe) => (Step::Confirm(probe), None),
                 Input::Failed(reason) => (Step::Interrupt(Interruption::Failed(reason)), None),
                 Input::Demoted { config, forgotten } => (Step::Interrupt(Interruption::Demoted(config, forgotten)), None),

@@ -46,7 +46,9 @@ impl Streams {
         let shell = shell.clone();
         tokio::spawn(async move {
             tokio::select! {
-                () = outlet.ended() => { shell.deliver(source, PeerInput::Event(Event::StreamClosed { connection })); }
+                () = outlet.ended() => shell.after_calls_of(&source.clone(), move |shell| {
+                    shell.deliver(source, PeerInput::Event(Event::StreamClosed { connection }));
+                }),
                 _ = ended => {}
             }
         });

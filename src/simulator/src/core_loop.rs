@@ -4,9 +4,10 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use master_core::dispatch::{Inbox, Next, Source};
+use master_core::dispatch::{Inbox, Next, Source, Takeover};
+use master_core::ids::FrameworkId;
 use master_core::state::Leadership;
-use master_core::{Config, Effect, Event, Instant, Now, WallTime};
+use master_core::{Config, Effect, Event, IncomingMessage, Instant, Now, WallTime};
 
 use crate::hooks::HookHistory;
 use crate::network::address;
@@ -25,10 +26,23 @@ pub enum Input {
     Demoted(Box<Config>),
 }
 
+impl Input {
+    fn resubscribed_framework(&self) -> Option<FrameworkId> {
+        match self {
+            Self::Event(Event::SchedulerCall { call, stream: Some(_), .. }) => call.framework_id.as_ref().map(FrameworkId::from),
+            Self::Event(Event::Message { message: message @ (IncomingMessage::Call(_) | IncomingMessage::ReregisterFramework(_)), .. }) => {
+                IncomingMessage::resubscribed_framework(message.name(), &message.encode_to_vec())
+            }
+            _ => None,
+        }
+    }
+}
+
 /// The loop of one process.
 #[derive(Default)]
 pub struct CoreLoop {
     inbox: Inbox<Input>,
+    takeovers: u64,
     /// A batch has begun, and its effects have not left yet.
     pub busy: bool,
     /// A planned slow input: how many inputs and allocations come before it, and how long it takes.
@@ -100,8 +114,15 @@ impl World {
 
     /// [`Self::run_core`] must follow.
     pub fn queue_input(&mut self, master: usize, source: Source, input: Input) {
-        let inbox = &mut self.masters[master].core_loop.inbox;
-        inbox.push(source, Instant(self.now), input);
+        let (host, now) = (&mut self.masters[master], Instant(self.now));
+        let CoreLoop { inbox, takeovers, .. } = &mut host.core_loop;
+        let Some((core, framework)) = host.core.as_ref().zip(input.resubscribed_framework()) else {
+            return inbox.push(source, now, input);
+        };
+        *takeovers += 1;
+        inbox.push_takeover(*takeovers, Takeover::new(core.state(), framework, source), now, input);
+        // No call waits on a simulated connection.
+        inbox.cut(*takeovers);
     }
 
     /// The step `busy`.
@@ -140,13 +161,11 @@ impl World {
 
     fn core_has_work(&mut self, master: usize) -> bool {
         let (host, now) = (&mut self.masters[master], Instant(self.now));
-        let Some(core) = host.core.as_ref().filter(|_| !host.core_loop.busy) else {
+        let Some(core) = host.core.as_mut().filter(|_| !host.core_loop.busy) else {
             return false;
         };
         let inbox = &mut host.core_loop.inbox;
-        let mut held = host.outlets.held(now);
-        held.extend(core.throttled_sources());
-        inbox.hold(now, held);
+        core.hold_inputs(inbox, now, host.outlets.held(now));
         inbox.is_ready() || core.next_timeout().is_some_and(|due| due <= now)
     }
 

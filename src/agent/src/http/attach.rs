@@ -103,6 +103,7 @@ pub async fn session(
     order: Order,
     types: &MediaTypes,
 ) -> Response {
+    request.cancel_on_close();
     let container = order.container.clone();
     let launched = if context.containerizer.is_in_docker(&container) {
         super::docker_session::launch(&context, request, order).await

@@ -54,10 +54,14 @@ fn is_foreign(headers: &HeaderMap) -> bool {
     }
 }
 
+/// Whether a request may change something.
+pub(super) fn changes(method: &Method, endpoint: &str) -> bool {
+    !method.is_safe() || CHANGED_BY_GET.contains(&endpoint)
+}
+
 /// Why a request is refused, if it is.
 pub(super) fn refusal(method: &Method, endpoint: &str, headers: &HeaderMap) -> Option<String> {
-    let changes = !method.is_safe() || CHANGED_BY_GET.contains(&endpoint);
-    (changes && Guard::BrowserOrigin.is_on() && is_foreign(headers))
+    (changes(method, endpoint) && Guard::BrowserOrigin.is_on() && is_foreign(headers))
         .then(|| Guard::BrowserOrigin.refusal("The request comes from a page of another origin"))
 }
 

@@ -15,7 +15,6 @@ use tokio::net::TcpStream;
 use tokio::sync::{Mutex, mpsc, watch};
 
 use super::request::{BodyError, BodyReader};
-use super::rewind::Rewind;
 use crate::stream::Stream;
 use crate::tls::Tls;
 
@@ -109,7 +108,7 @@ impl Connection {
     /// Speaks HTTP on a stream that is already connected to `authority`.
     pub async fn over(stream: Stream, peer: SocketAddr, authority: &str) -> Result<Connection, ClientError> {
         stream.disable_nagle();
-        let io = Rewind::new(Bytes::new(), stream);
+        let io = hyper_util::rt::TokioIo::new(stream);
         let (sender, connection) =
             hyper::client::conn::http1::Builder::new().title_case_headers(true).handshake(io).await?;
         let (closing, closed) = watch::channel(false);

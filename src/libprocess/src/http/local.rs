@@ -8,7 +8,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixListener as StdUnixListener;
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::BytesMut;
 use tokio::net::{TcpStream, UnixListener};
 
 use super::serve::serve_only;
@@ -56,7 +56,7 @@ fn as_tcp(stream: std::os::unix::net::UnixStream) -> io::Result<TcpStream> {
 async fn serve(node: Arc<NodeInner>, stream: TcpStream, paths: Arc<[String]>) {
     let mut stop = node.stop.subscribe();
     tokio::select! {
-        () = serve_only(node, stream.into(), Bytes::new(), NOWHERE, Some(paths)) => {}
+        () = serve_only(node, stream.into(), BytesMut::new(), NOWHERE, Some(paths)) => {}
         _ = stop.wait_for(|stop| *stop) => {}
     }
 }

@@ -10,6 +10,7 @@ use std::time::Instant;
 use ::http::request::Parts;
 use ::http::{Method, Uri};
 use record::Fields;
+use tokio::sync::Notify;
 
 use super::authentication::Principal;
 use super::{Request, Response};
@@ -48,6 +49,10 @@ pub struct Exchange {
     pub call: OnceLock<(Purpose, Fields)>,
     observer: Option<Arc<dyn Observer>>,
     ended: AtomicBool,
+    /// Whether the client has closed the connection.
+    closed: Arc<AtomicBool>,
+    /// Notified once the request is known to be of no use without its client.
+    pub(super) cancelable: Notify,
 }
 
 impl Exchange {
@@ -56,6 +61,7 @@ impl Exchange {
         observer: Option<Arc<dyn Observer>>,
         head: &mut Parts,
         client: SocketAddr,
+        closed: Arc<AtomicBool>,
     ) -> Arc<Self> {
         let exchange = Arc::new(Self {
             method: head.method.clone(),
@@ -67,7 +73,12 @@ impl Exchange {
             call: OnceLock::new(),
             observer,
             ended: AtomicBool::new(false),
+            closed,
+            cancelable: Notify::new(),
         });
+        if !super::browser::changes(&head.method, head.uri.path()) {
+            exchange.cancelable.notify_one();
+        }
         head.extensions.insert(exchange.clone());
         exchange
     }
@@ -111,5 +122,23 @@ impl Request {
         if let Some(exchange) = &self.exchange {
             exchange.call.get_or_init(|| (purpose, Fields::of(about)));
         }
+        if purpose == Purpose::Read {
+            self.cancel_on_close();
+        }
+    }
+
+    /// Lets the server drop the handler if the client closes its connection. That is implied for GET and for [`Purpose::Read`].
+    /// Any other request is carried out.
+    pub fn cancel_on_close(&self) {
+        if let Some(exchange) = &self.exchange {
+            exchange.cancelable.notify_one();
+        }
+    }
+
+    /// Whether the client has closed its connection.
+    pub fn client_has_left(&self) -> bool {
+        self.exchange
+            .as_ref()
+            .is_some_and(|exchange| exchange.closed.load(Ordering::Relaxed))
     }
 }

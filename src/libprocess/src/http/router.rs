@@ -22,7 +22,7 @@ pub type EndpointHelp = (String, Option<String>);
 
 /// Answers the HTTP requests to one process.
 pub trait HttpHandler: Send + Sync + 'static {
-    /// Answers one request. Dropping the future means that the client has gone.
+    /// Answers one request. If the client leaves, the future is dropped only as [`Request::cancel_on_close`] describes.
     fn handle(&self, request: Request) -> ResponseFuture;
 
     /// How requests to this path (below the process) are prepared. `None`: there is no such endpoint,
@@ -53,6 +53,9 @@ pub struct EndpointOptions {
     pub in_order: bool,
     /// Some POST requests only read. The handler calls [`Request::foreign_origin_refusal`] for the others.
     pub checks_origin: bool,
+    /// The header in which calls name their event stream, for [`crate::Node::barrier`]. A request without it asks for a stream, and is
+    /// canceled if its client leaves.
+    pub stream_header: Option<&'static str>,
 }
 
 /// One endpoint of a [`Router`].
@@ -99,6 +102,13 @@ impl Endpoint {
     #[must_use]
     pub fn checks_origin(mut self) -> Endpoint {
         self.options.checks_origin = true;
+        self
+    }
+
+    /// See [`EndpointOptions::stream_header`].
+    #[must_use]
+    pub fn stream_header(mut self, name: &'static str) -> Endpoint {
+        self.options.stream_header = Some(name);
         self
     }
 

@@ -1,5 +1,8 @@
 //! The HTTP server: which process a request is for, who may ask, and how the answer is sent.
 //!
+//! The requests of a connection are handled one at a time. Those that have arrived whole are carried out even if the client closes the
+//! connection, except for reads and streams: see [`Request::cancel_on_close`].
+//!
 //! A HEAD request is answered with the headers of the GET and without a body, as HTTP wants it; upstream
 //! sends the body too.
 //!
@@ -7,24 +10,29 @@
 //! `3rdparty/libprocess/src/process.cpp`; `http_proxy.cpp`; `HttpResponseEncoder` in `encoder.hpp`.
 
 use std::convert::Infallible;
+use std::future::poll_fn;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Poll, ready};
 
 use ::http::request::Parts;
 use ::http::{Method, StatusCode, header};
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use tokio::sync::Notify;
 
 use super::authentication::{Authentication, Principal, RequestHead};
 use super::observe::Exchange;
-use super::rewind::Rewind;
+use super::socket::Socket;
 use super::spelling::spell;
 use super::router::{EndpointOptions, HttpHandler};
 use super::{BodyReader, Query, Request, Response, percent_decode};
 use crate::account::Account;
 use crate::answers::Answer;
+use crate::barrier::Caller;
 use crate::budget::Charge;
 use crate::decode;
 use crate::http::send::Sent;
@@ -37,43 +45,15 @@ use crate::stream::Stream;
 const MAX_HEADERS: usize = 512;
 
 /// Serves a connection whose next request is not a message. `prefix` was read from it already.
-pub(crate) async fn serve(node: Arc<NodeInner>, stream: Stream, prefix: Bytes, peer: SocketAddr) {
+pub(crate) async fn serve(node: Arc<NodeInner>, stream: Stream, prefix: BytesMut, peer: SocketAddr) {
     serve_only(node, stream, prefix, peer, None).await;
 }
 
 /// Like [`serve`], with 403 for any path but these.
-pub(super) async fn serve_only(node: Arc<NodeInner>, stream: Stream, prefix: Bytes, peer: SocketAddr, paths: Option<Arc<[String]>>) {
+pub(super) async fn serve_only(node: Arc<NodeInner>, stream: Stream, prefix: BytesMut, peer: SocketAddr, paths: Option<Arc<[String]>>) {
     let max_header = node.config.max_header.max(8192);
-    let (account, close) = (Arc::new(Account::new()), Arc::new(Notify::new()));
-    let service = service_fn(|request: hyper::Request<Incoming>| {
-        if request.method() != hyper::Method::GET {
-            crate::spare::keep();
-        }
-        let (node, paths, account, close) = (Arc::clone(&node), paths.clone(), account.clone(), close.clone());
-        async move {
-            let (mut parts, body) = request.into_parts();
-            let exchange = Exchange::begin(node.observer.get().cloned(), &mut parts, peer);
-            let gzip = super::accepts_encoding(&parts.headers, "gzip");
-            let browser = super::browser::asks(&parts.headers);
-            let path = parts.uri.path();
-            let answer = if paths.is_none_or(|paths| paths.iter().any(|known| known == path)) {
-                answer(&node, peer, account, parts, body).await
-            } else {
-                tracing::info!("Blocking request for {path} over a local socket");
-                Response::forbidden().into()
-            };
-            let mut sent = match answer {
-                Answered::Now(response) => Sent::of(exchange.end(response).await, gzip).await,
-                Answered::By(handler, request) => handle(&node, handler, *request, exchange, gzip).await,
-            };
-            super::browser::instruct(sent.headers_mut(), browser);
-            spell(&mut sent);
-            if let Sent::Pieces { connection, .. } = sent.body() {
-                connection.get_or_init(|| close);
-            }
-            Ok::<_, Infallible>(sent)
-        }
-    });
+    let socket = Socket::new(&node.callers, prefix, stream);
+    let client = Client { node, peer, paths, socket, account: Account::new(), close: Arc::default(), streams: AtomicBool::new(false) };
     // Answers are flushed one by one, not together with those of later requests: what a client does
     // not read must hold it back instead of piling up here.
     let served = hyper::server::conn::http1::Builder::new()
@@ -81,20 +61,98 @@ pub(super) async fn serve_only(node: Arc<NodeInner>, stream: Stream, prefix: Byt
         .header_read_timeout(None)
         .max_buf_size(max_header)
         .max_headers(MAX_HEADERS)
-        .serve_connection(Rewind::new(prefix, stream), service);
+        .half_close(true)
+        // Boxed, because hyper would move the large future several times.
+        .serve_connection(&client.socket, service_fn(|request| Box::pin(client.respond(request))));
+    let mut served = pin!(served);
+    let served = poll_fn(|cx| loop {
+        let was_closed = client.socket.is_closed();
+        if let Poll::Ready(result) = served.as_mut().poll(cx) {
+            return Poll::Ready(result);
+        }
+        ready!(client.socket.poll_close(cx));
+        if client.streams.load(Ordering::Relaxed) {
+            return Poll::Ready(Ok(()));
+        }
+        // Otherwise the current request has yet to see the close.
+        if was_closed {
+            return Poll::Pending;
+        }
+    });
     tokio::select! {
         biased;
-        () = close.notified() => {}
+        () = client.close.notified() => {}
         served = served => if let Err(error) = served {
             tracing::debug!("connection of {peer} ended: {error}");
         },
     }
 }
 
+/// What the requests of one connection share.
+struct Client {
+    node: Arc<NodeInner>,
+    peer: SocketAddr,
+    paths: Option<Arc<[String]>>,
+    socket: Socket,
+    account: Account,
+    close: Arc<Notify>,
+    /// Whether the latest response is a stream or a file.
+    streams: AtomicBool,
+}
+
+impl Client {
+    async fn respond(&self, request: hyper::Request<Incoming>) -> Result<hyper::Response<Sent>, Infallible> {
+        if request.method() != hyper::Method::GET {
+            crate::spare::keep();
+        }
+        self.streams.store(false, Ordering::Relaxed);
+        let (mut parts, body) = request.into_parts();
+        let exchange = Exchange::begin(self.node.observer.get().cloned(), &mut parts, self.peer, self.socket.closed.clone());
+        let gzip = super::accepts_encoding(&parts.headers, "gzip");
+        let browser = super::browser::asks(&parts.headers);
+        let answered = async {
+            match answer(self, parts, body).await {
+                Answered::Now(response) => Sent::of(exchange.end(response).await, gzip).await,
+                Answered::By { handler, request, in_order } => handle(&self.node, handler, request, in_order, exchange.clone(), gzip).await,
+            }
+        };
+        let canceled = async {
+            // `serve_only` polls again when this changes.
+            poll_fn(|_| if self.socket.is_closed() { Poll::Ready(()) } else { Poll::Pending }).await;
+            exchange.cancelable.notified().await;
+        };
+        let mut sent = tokio::select! {
+            biased;
+            sent = answered => sent,
+            () = canceled => {
+                // hyper goes on to the next request only after a response.
+                self.socket.mute();
+                hyper::Response::new(Sent::Bytes(Bytes::new()))
+            }
+        };
+        super::browser::instruct(sent.headers_mut(), browser);
+        spell(&mut sent);
+        if let Sent::Pieces { connection, .. } = sent.body() {
+            connection.get_or_init(|| self.close.clone());
+        }
+        self.streams.store(matches!(sent.body(), Sent::Pieces { .. } | Sent::File { .. }), Ordering::Relaxed);
+        Ok(sent)
+    }
+
+    /// See [`EndpointOptions::stream_header`].
+    fn identify(&self, stream_header: Option<&str>, parts: &Parts) {
+        let stream = stream_header.and_then(|name| parts.headers.get(name)?.to_str().ok());
+        self.socket.position.set_caller(stream.map(|id| Caller::Stream(id.into())));
+        if let (Some(_), None, Some(exchange)) = (stream_header, stream, Exchange::of(parts)) {
+            exchange.cancelable.notify_one();
+        }
+    }
+}
+
 /// What a request leads to.
 enum Answered {
     Now(Response),
-    By(Arc<dyn HttpHandler>, Box<Request>),
+    By { handler: Arc<dyn HttpHandler>, request: Box<Request>, in_order: bool },
 }
 
 impl From<Response> for Answered {
@@ -103,13 +161,17 @@ impl From<Response> for Answered {
     }
 }
 
-async fn answer(node: &Arc<NodeInner>, peer: SocketAddr, account: Arc<Account>, parts: Parts, body: Incoming) -> Answered {
-    let path = parts.uri.path();
+async fn answer(client: &Client, parts: Parts, body: Incoming) -> Answered {
+    let (node, path) = (&client.node, parts.uri.path());
+    if client.paths.as_ref().is_some_and(|paths| paths.iter().all(|known| known != path)) {
+        tracing::info!("Blocking request for {path} over a local socket");
+        return Response::forbidden().into();
+    }
     if !path.starts_with('/') {
         return Response::bad_request("Request URL path must start with '/'").into();
     }
     if let Some(from) = sender(&parts) {
-        return message(node, peer, account, from, &parts, body).await.into();
+        return Box::pin(message(client, from, &parts, body)).await.into();
     }
     if path.contains("/..") {
         return Response::not_found().into();
@@ -128,25 +190,26 @@ async fn answer(node: &Arc<NodeInner>, peer: SocketAddr, account: Arc<Account>, 
     // What the request reaches, however it is spelled.
     let options = handler.options(&target.path);
     let checks_origin = options.as_ref().is_some_and(|options| options.checks_origin);
-    let found = options.map(|options| options.name).filter(|name| !name.is_empty());
-    let endpoint = format!("/{}{}", target.id, found.as_ref().unwrap_or(&target.path));
+    let in_order = options.as_ref().is_some_and(|options| options.in_order);
+    let found = options.as_ref().map(|options| &options.name).filter(|name| !name.is_empty());
+    let endpoint = ["/", &target.id, found.unwrap_or(&target.path)].concat();
     if node.is_disabled(&target.id, &endpoint) {
         return Response::text(StatusCode::FORBIDDEN, format!("Endpoint '{endpoint}' is disabled")).into();
     }
     if !checks_origin && let Some(text) = super::browser::refusal(&parts.method, &endpoint, &parts.headers) {
         return Response::text(StatusCode::FORBIDDEN, text).into();
     }
-    match request(node, peer, &target, handler.as_ref(), parts, body).await {
-        Ok(request) => Answered::By(handler, Box::new(request)),
+    client.identify(options.as_ref().and_then(|options| options.stream_header), &parts);
+    match request(client, target, options, parts, body).await {
+        Ok(request) => Answered::By { handler, request: Box::new(request), in_order },
         Err(response) => (*response).into(),
     }
 }
 
 /// Has a request answered: on the thread that read it if its place among others counts, else on the program's own threads.
-async fn handle(node: &NodeInner, handler: Arc<dyn HttpHandler>, request: Request, exchange: Arc<Exchange>, gzip: bool) -> hyper::Response<Sent> {
-    let in_order = handler.options(&request.path).is_some_and(|options| options.in_order);
+async fn handle(node: &NodeInner, handler: Arc<dyn HttpHandler>, request: Box<Request>, in_order: bool, exchange: Arc<Exchange>, gzip: bool) -> hyper::Response<Sent> {
     exchange.admitted(&request);
-    let answered = async move { Sent::of(exchange.end(handler.handle(request).await).await, gzip).await };
+    let answered = async move { Sent::of(exchange.end(handler.handle(*request).await).await, gzip).await };
     if !node.config.in_order_of_arrival {
         return answered.await;
     }
@@ -169,31 +232,29 @@ fn sender(parts: &Parts) -> Option<&[u8]> {
 }
 
 /// Delivers a message that came on a connection with other requests.
-async fn message(node: &Arc<NodeInner>, peer: SocketAddr, account: Arc<Account>, from: &[u8], parts: &Parts, body: Incoming) -> Response {
+async fn message(client: &Client, from: &[u8], parts: &Parts, body: Incoming) -> Response {
+    let Client { node, peer, account, socket, .. } = client;
     let body = match BodyReader::decompressed(body, &parts.headers).receive(node.config.max_body).await {
         Ok(body) => body,
         Err(error) => return error.response(),
     };
     let (to, name) = decode::receiver(parts.uri.path());
     let incoming = decode::Incoming { from: decode::sender(from), to, name, body, close: false };
-    let message = match crate::inbound::prepare(incoming, peer, node).await {
+    let message = match crate::inbound::prepare(incoming, *peer, node).await {
         Ok(message) => message,
         Err(Answer::Text("400 Bad Request", text)) => return Response::bad_request(text),
         Err(Answer::Text(_, text)) => return Response::internal_server_error(text),
         Err(Answer::Accepted | Answer::NotFound) => return Response::not_found(),
     };
-    let mut charge = Charge::default();
-    let Some(budget) = node.own_budget(&message.to).filter(|_| !account.try_allow(&message, &mut charge)).cloned() else {
+    let (mut charge, sender) = (Charge::default(), message.from.address);
+    socket.position.set_caller(Some(Caller::Node(sender)));
+    socket.position.pass_barriers().await;
+    let Some(budget) = node.own_budget(&message.to).filter(|_| !account.try_allow(&message, &mut charge)) else {
         return deliver(node, message, charge).await;
     };
-    // On a task of its own, so that the message is not lost if the peer closes the connection meanwhile.
-    let (node, behind) = (node.clone(), node.fall_behind(message.from.address));
-    let delivered = tokio::spawn(async move {
-        let _waiting = (behind, budget.pause_for_own(message.from.address));
-        account.allow(&message, &mut charge).await;
-        deliver(&node, message, charge).await
-    });
-    delivered.await.unwrap_or_else(|_| Response::plain(StatusCode::INTERNAL_SERVER_ERROR))
+    let _waiting = (node.fall_behind(sender), budget.pause_for_own(sender));
+    account.allow(&message, &mut charge).await;
+    deliver(node, message, charge).await
 }
 
 async fn deliver(node: &NodeInner, message: Message, mut charge: Charge) -> Response {
@@ -224,23 +285,16 @@ fn target(node: &NodeInner, path: &str) -> Option<Target> {
         return Some(Target { full_path: path.to_owned(), id, path: rest.to_owned() });
     }
     let id = node.delegate()?;
-    let full_path = if first.is_empty() { format!("/{id}") } else { format!("/{id}{path}") };
+    let full_path = if first.is_empty() { format!("/{id}") } else { ["/", &id, path].concat() };
     Some(Target { id, path: path.to_owned(), full_path })
 }
 
 /// Prepares a request for its handler, or the answer that refuses it.
-async fn request(
-    node: &NodeInner,
-    peer: SocketAddr,
-    target: &Target,
-    handler: &dyn HttpHandler,
-    parts: Parts,
-    body: Incoming,
-) -> Result<Request, Box<Response>> {
+async fn request(client: &Client, target: Target, options: Option<EndpointOptions>, parts: Parts, body: Incoming) -> Result<Request, Box<Response>> {
+    let node = &client.node;
     let raw_query = parts.uri.query().map(str::to_owned);
     let query = Query::parse(raw_query.as_deref().unwrap_or_default())
         .map_err(|error| Box::new(Response::bad_request(error.to_string())))?;
-    let options = handler.options(&target.path);
     let exchange = Exchange::of(&parts).cloned();
     if let (Some(exchange), Some(options)) = (&exchange, &options) {
         exchange.endpoint.get_or_init(|| (["/", &target.id, &options.name].concat(), target.full_path.clone()));
@@ -253,20 +307,21 @@ async fn request(
         let body = BodyReader::decompressed(body, &parts.headers).receive(limit).await.map_err(|error| Box::new(error.response()))?;
         (body, None)
     };
+    client.socket.position.pass_barriers().await;
     let principal = match options {
-        Some(options) => admit(node, target, &options, &parts).await?,
+        Some(options) => admit(node, &target, &options, &parts).await?,
         None => None,
     };
     Ok(Request {
         method: parts.method,
-        path: target.path.clone(),
-        full_path: target.full_path.clone(),
+        path: target.path,
+        full_path: target.full_path,
         query,
         raw_query,
         headers: parts.headers,
         body,
         reader,
-        client: peer,
+        client: client.peer,
         principal,
         exchange,
     })
@@ -298,7 +353,7 @@ async fn admit(
     if let Some(admission) = options.realm.as_ref().and_then(|realm| node.admission(realm)) {
         principal = admission(principal.map(Arc::unwrap_or_clone)).await?.map(Arc::new);
     }
-    if let Some(callback) = node.authorization(&format!("/{}{}", target.id, options.name))
+    if let Some(callback) = node.authorization(&["/", &target.id, &options.name].concat())
         && !callback(head(), principal.clone()).await
     {
         return Err(Box::new(Response::forbidden()));

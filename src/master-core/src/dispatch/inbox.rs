@@ -2,14 +2,16 @@
 //!
 //! They are handled in order of arrival, with three exceptions. The leader's own inputs come first. A source that has used its time
 //! slice moves behind everything that is waiting, so that a flood delays only its sender. A source that is held is passed over.
-//! The inputs of one source always stay in order.
+//! The inputs of one source always stay in order, and [`super::takeover`] orders those of a framework that changes its source.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::takeover::Queued;
 use crate::ids::Pid;
+use crate::state::Framework;
 use crate::time::Instant;
 
 /// The core's time that a source may use while others wait.
@@ -26,6 +28,16 @@ pub enum Source {
     Stream(Arc<str>),
     /// An HTTP connection without a stream.
     Client(SocketAddr),
+}
+
+impl Source {
+    /// Where a framework's calls come from.
+    pub(crate) fn of(framework: &Framework) -> Option<Self> {
+        Some(match framework.http() {
+            Some(http) => Self::Stream(http.stream_id.as_str().into()),
+            None => Self::Process(framework.pid()?.clone()),
+        })
+    }
 }
 
 #[derive(Debug)]
@@ -45,6 +57,10 @@ impl<T> Queue<T> {
         let (number, arrived, _) = self.inputs.front()?;
         Some((self.place.max(*number), self.released.max(*arrived)))
     }
+
+    fn is_held(&self, from: Option<&u64>) -> bool {
+        from.zip(self.inputs.front()).is_some_and(|(from, (number, ..))| number >= from)
+    }
 }
 
 /// See the module's documentation.
@@ -57,7 +73,9 @@ pub struct Inbox<T> {
     line: BTreeMap<u64, Source>,
     /// The heads of the same sources, by age.
     ages: BTreeSet<(Instant, u64)>,
-    held: BTreeSet<Source>,
+    /// Each with the number from which its inputs are held.
+    held: BTreeMap<Source, u64>,
+    pub(super) takeovers: BTreeMap<u64, Queued>,
     next_number: u64,
     len: usize,
     /// The master does not lead yet. Its election must not overtake older messages, which were meant for an earlier term.
@@ -71,7 +89,8 @@ impl<T> Default for Inbox<T> {
             queues: BTreeMap::new(),
             line: BTreeMap::new(),
             ages: BTreeSet::new(),
-            held: BTreeSet::new(),
+            held: BTreeMap::new(),
+            takeovers: BTreeMap::new(),
             next_number: 0,
             len: 0,
             follows: false,
@@ -100,16 +119,30 @@ impl<T> Inbox<T> {
         self.line_up(source, queue);
     }
 
-    /// Holds exactly these sources from now on.
-    pub fn hold(&mut self, now: Instant, sources: BTreeSet<Source>) {
+    /// Inputs that are pushed from now on have at least this number.
+    pub(super) fn upcoming_number(&self) -> u64 {
+        self.next_number + 1
+    }
+
+    pub(super) fn has_input_before(&self, source: &Source, number: u64) -> bool {
+        let first = self.queues.get(source).and_then(|queue| queue.inputs.front());
+        first.is_some_and(|(first, ..)| *first < number)
+    }
+
+    /// Holds exactly these sources from now on, each from the input with that number.
+    pub(super) fn hold(&mut self, now: Instant, sources: BTreeMap<Source, u64>) {
+        if sources == self.held {
+            return;
+        }
         let before = std::mem::replace(&mut self.held, sources);
-        let changed: Vec<Source> = before.symmetric_difference(&self.held).cloned().collect();
+        let all = before.keys().chain(self.held.keys());
+        let changed: BTreeSet<Source> = all.filter(|source| before.get(source) != self.held.get(source)).cloned().collect();
         for source in changed {
             let Some(mut queue) = self.queues.remove(&source) else {
                 continue;
             };
             match queue.head() {
-                Some(head) if self.held.contains(&source) => self.leave_line(head),
+                Some(head) if !queue.is_held(before.get(&source)) => self.leave_line(head),
                 _ => queue.released = now,
             }
             self.line_up(source, queue);
@@ -137,7 +170,7 @@ impl<T> Inbox<T> {
     pub(super) fn held_back(&self) -> BTreeMap<Source, Instant> {
         let held_back = |(source, queue): (&Source, &Queue<T>)| {
             let (_, arrived, _) = queue.inputs.front()?;
-            (self.held.contains(source) || *arrived < queue.released)
+            (queue.is_held(self.held.get(source)) || *arrived < queue.released)
                 .then(|| (source.clone(), *arrived))
         };
         self.queues.iter().filter_map(held_back).collect()
@@ -184,7 +217,7 @@ impl<T> Inbox<T> {
         let Some((place, since)) = queue.head() else {
             return;
         };
-        if !self.held.contains(&source) {
+        if !queue.is_held(self.held.get(&source)) {
             self.line.insert(place, source.clone());
             self.ages.insert((since, place));
         }
@@ -250,11 +283,11 @@ mod tests {
     #[test]
     fn the_wait_of_a_held_source_is_not_the_masters_delay() {
         let mut inbox = inbox("aba");
-        inbox.hold(Instant(5), [source('a')].into());
+        inbox.hold(Instant(5), [(source('a'), 0)].into());
         assert_eq!(inbox.oldest(), Some(Instant(2)));
         assert_eq!(handled(&mut inbox, Duration::ZERO), "b");
         assert_eq!((inbox.is_ready(), inbox.waiting()), (false, 2));
-        inbox.hold(Instant(9), BTreeSet::new());
+        inbox.hold(Instant(9), BTreeMap::new());
         assert_eq!(inbox.oldest(), Some(Instant(9)));
         assert_eq!(handled(&mut inbox, Duration::ZERO), "aa");
         assert_eq!((inbox.oldest(), inbox.waiting()), (None, 0));

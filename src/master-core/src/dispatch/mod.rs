@@ -12,9 +12,11 @@ mod inbox;
 mod keepalive;
 mod outbox;
 mod pacing;
+mod takeover;
 
 pub use batch::{Batch, Next};
 pub use inbox::{Inbox, Source};
 pub use keepalive::Keepalive;
 pub use outbox::{Outbox, Outgoing, WINDOW};
 pub(crate) use pacing::Pacing;
+pub use takeover::Takeover;

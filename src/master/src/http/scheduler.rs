@@ -16,6 +16,10 @@ use proto::mesos::{FrameworkId, FrameworkInfo, v1};
 use record::Field;
 
 use super::{Context, decoding, posted, recovered, refused};
+use crate::shell::Origin;
+
+/// The header in which a call names its subscription.
+pub const STREAM_ID: &str = "mesos-stream-id";
 
 /// Answers one call.
 pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
@@ -26,9 +30,10 @@ pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
         Ok(content_type) => content_type,
         Err(rejection) => return refused(rejection),
     };
+    let stream_id = request.header(STREAM_ID).map(str::to_owned);
     // A scheduler's calls stay in the order in which they came, on however many connections.
-    let allowance = context.allowances.take(request.header("Mesos-Stream-Id"), request.body.len()).await;
-    let turn = context.turns.next(request.header("Mesos-Stream-Id").unwrap_or_default()).await;
+    let allowance = context.allowances.take(stream_id.as_deref(), request.body.len()).await;
+    let turn = context.turns.next(stream_id.as_deref().unwrap_or_default()).await;
     let parsing = context.decoding.scheduler_turn(&request.body, context.handle.delays()).await;
     let parsed = decoding::run(&request.body, move |body| {
         let _parsing = parsing;
@@ -56,7 +61,6 @@ pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
         },
         claims: request.principal.as_ref().map(|principal| principal.claims.clone().into()).unwrap_or_default(),
     });
-    let stream_id = request.header("Mesos-Stream-Id").map(str::to_owned);
     let principal = request.principal.as_ref().map(|principal| Principal { value: principal.value.clone() });
     request.describe(Purpose::HandedOn, &[&(Field::Call, call.r#type().as_str_name()), &call.framework_id]);
     if content_type == ContentType::Json {
@@ -66,6 +70,7 @@ pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
     request.body = bytes::Bytes::new();
     let client = request.client;
     let source = stream_id.as_deref().map_or(Source::Client(client), |id| Source::Stream(id.into()));
+    let resubscribes = call.framework_id.as_ref().filter(|_| subscribes && stream_id.is_none()).map(Into::into);
     let size = wire.len() + 2 * stream_id.as_ref().map_or(0, String::len);
     let event = move |request| {
         drop(allowance);
@@ -73,7 +78,7 @@ pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
         let call = Box::new(Call::decode(wire.as_slice()).unwrap_or_default());
         Event::SchedulerCall { client, request, call, stream_id, stream, principal }
     };
-    context.handle.request(source, size, turn, event).await
+    context.handle.request(Origin { source, resubscribes }, size, turn, event).await
 }
 
 /// The fields of a call that are needed before its turn, and the whole call in v0's encoding.

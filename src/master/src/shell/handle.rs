@@ -8,15 +8,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use libprocess::http::Response;
-use master_core::dispatch::Source;
+use libprocess::{Caller, Node};
+use master_core::dispatch::{Source, Takeover};
 use master_core::explain::Extract;
-use master_core::ids::{ConnectionId, RequestId};
+use master_core::ids::{ConnectionId, FrameworkId, RequestId};
 use master_core::{Event, Instant, State};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
 use super::snapshots::Snapshots;
 use crate::delays::Delays;
-use crate::intake::Received;
+use crate::intake::{Received, upid_of};
 use crate::subscribers::NewSubscriber;
 use crate::views::building::Bodies;
 
@@ -38,6 +39,10 @@ pub enum Input {
         Box<PeerInput>,
         Option<OwnedSemaphorePermit>,
     ),
+    /// A peer's input that subscribes a framework again, with an ID.
+    Takeover(u64, Box<(Takeover, Input)>),
+    /// The calls that the takeover with this ID must wait for are all queued.
+    Cut(u64),
     /// Is confirmed as soon as the loop runs, and causes a snapshot.
     Probe(oneshot::Sender<()>),
     /// The registry cannot be read or written: the master ends.
@@ -50,6 +55,15 @@ pub enum Input {
 }
 
 impl Input {
+    /// Whose it is and when it arrived, unless it is the master's own.
+    pub(super) fn arrival(&self) -> Option<(Source, Instant)> {
+        match self {
+            Input::Peer(source, arrived, ..) => Some((source.clone(), *arrived)),
+            Input::Takeover(_, takeover) => takeover.1.arrival(),
+            _ => None,
+        }
+    }
+
     /// Whether decoding it may take long.
     pub(super) fn is_large(&self) -> bool {
         let Input::Peer(_, _, input, charge) = self else {
@@ -79,6 +93,19 @@ pub enum PeerInput {
     Explain(oneshot::Sender<Extract>),
 }
 
+/// What decides an input's place in the order.
+pub struct Origin {
+    pub source: Source,
+    /// The framework that a SUBSCRIBE names.
+    pub resubscribes: Option<FrameworkId>,
+}
+
+impl From<Source> for Origin {
+    fn from(source: Source) -> Self {
+        Self { source, resubscribes: None }
+    }
+}
+
 /// The way into the loop.
 pub type Inputs = mpsc::Sender<Input>;
 
@@ -103,6 +130,7 @@ pub struct Lag {
 /// What HTTP handlers need: the way into the loop, the latest snapshot, and fresh ids.
 #[derive(Clone)]
 pub struct Handle {
+    node: Node,
     inputs: Inputs,
     snapshots: Snapshots,
     pub(super) shared: Arc<Shared>,
@@ -114,11 +142,12 @@ pub struct Handle {
 
 impl Handle {
     /// A handle, and the loop's end of its channel.
-    pub(super) fn new(snapshots: Snapshots, delays: Delays) -> (Self, mpsc::Receiver<Input>) {
+    pub(super) fn new(node: Node, snapshots: Snapshots, delays: Delays) -> (Self, mpsc::Receiver<Input>) {
         let (inputs, receiver) = mpsc::channel(Semaphore::MAX_PERMITS);
         let budgets = BUDGETS.map(|bytes| Arc::new(Semaphore::new(bytes)));
         (
             Self {
+                node,
                 inputs,
                 snapshots,
                 shared: Arc::default(),
@@ -189,12 +218,29 @@ impl Handle {
     }
 
     /// Queues an input that is charged already, or of which there are few. Returns false if the loop has ended.
-    pub fn deliver(&self, source: Source, input: PeerInput) -> bool {
-        self.queue(source, input, None)
+    pub fn deliver(&self, origin: impl Into<Origin>, input: PeerInput) -> bool {
+        self.queue(origin.into(), input, None)
+    }
+
+    /// Runs `act` when the calls that have arrived from `source` are queued, and before its later ones are.
+    pub fn after_calls_of(&self, source: &Source, act: impl FnOnce(&Self) + Send + 'static) {
+        let caller = match source {
+            Source::Stream(id) => Some(Caller::Stream(id.clone())),
+            Source::Process(pid) => upid_of(pid).map(|upid| Caller::Node(upid.address)),
+            Source::Master | Source::Client(_) => None,
+        };
+        let Some(caller) = caller else { return act(self) };
+        let handle = self.clone();
+        self.node.network_thread().spawn(async move {
+            let _barrier = handle.node.barrier(caller).await;
+            // Lets `intake::forward` empty the mailbox.
+            tokio::task::yield_now().await;
+            act(&handle);
+        });
     }
 
     /// Queues an input that takes `size` bytes, as soon as the budget allows it. Returns false if the loop has ended.
-    pub async fn submit(&self, source: Source, size: usize, input: PeerInput) -> bool {
+    pub async fn submit(&self, origin: impl Into<Origin>, size: usize, input: PeerInput) -> bool {
         let class = usize::from(size > SMALL);
         let bytes =
             u32::try_from(size.saturating_add(OVERHEAD).min(BUDGETS[class])).unwrap_or(u32::MAX);
@@ -206,32 +252,40 @@ impl Handle {
                 budget.clone().acquire_many_owned(bytes).await.ok()
             }
         };
-        self.queue(source, input, charge)
+        self.queue(origin.into(), input, charge)
     }
 
     fn queue(
         &self,
-        source: Source,
+        Origin { source, resubscribes }: Origin,
         input: PeerInput,
         charge: Option<OwnedSemaphorePermit>,
     ) -> bool {
         let now = self.delays.clock().instant();
-        self.inputs
-            .try_send(Input::Peer(source, now, Box::new(input), charge))
-            .is_ok()
+        let takeover = resubscribes.map(|id| Takeover::new(&self.state(), id, source.clone()));
+        let input = Input::Peer(source, now, Box::new(input), charge);
+        let Some(takeover) = takeover else {
+            return self.inputs.try_send(input).is_ok();
+        };
+        let (id, predecessor) = (self.next_id(), takeover.predecessor().cloned());
+        let queued = self.inputs.try_send(Input::Takeover(id, Box::new((takeover, input))));
+        if let Some(predecessor) = predecessor {
+            self.after_calls_of(&predecessor, move |handle| _ = handle.inputs.try_send(Input::Cut(id)));
+        }
+        queued.is_ok()
     }
 
     /// Hands a request of `size` bytes to the core and waits for the response. `event` runs on the core's thread. `turn` is dropped
     /// once the request is queued.
     pub async fn request<T>(
         &self,
-        source: Source,
+        origin: impl Into<Origin>,
         size: usize,
         turn: T,
         event: impl FnOnce(RequestId) -> Event + Send + 'static,
     ) -> Response {
         let (respond, response) = oneshot::channel();
-        self.submit(source, size, PeerInput::Request(Box::new(event), respond))
+        self.submit(origin, size, PeerInput::Request(Box::new(event), respond))
             .await;
         drop(turn);
         response
