@@ -3,16 +3,13 @@
 import concurrent.futures
 import contextlib
 import json
-import os
-import signal
 import threading
-import time
 
 import pytest
 
 from harness import http, messages
 from harness.load import PATIENCE, payloads
-from harness.load.clients import JSON, PROTOBUF, SCHEDULER_API, Driver, HttpScheduler, metrics, peak_mib
+from harness.load.clients import JSON, PROTOBUF, SCHEDULER_API, Driver, HttpScheduler, metrics, peak_mib, stopped
 from harness.load.encodings import Sender
 from harness.load.fleet import Fleet
 from harness.long import long
@@ -79,18 +76,6 @@ def subscribing(master, info):
 
 def wait_for_metric(master, name, value):
     eventually(lambda: metrics(master.address)[name] == value, PATIENCE, f"{name} is {value}", interval=0.1)
-
-
-@contextlib.contextmanager
-def stopped(master, seconds=0):
-    """The master does not run during the block, nor for `seconds` after it."""
-    master.signal(signal.SIGSTOP)
-    try:
-        os.waitid(os.P_PID, master.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
-        yield
-        time.sleep(seconds)
-    finally:
-        master.signal(signal.SIGCONT)
 
 
 # Floods of calls

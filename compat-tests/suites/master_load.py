@@ -1,6 +1,6 @@
 """Three masters under a seeded mix of heavy ordinary loads (harness/load). The mix runs once, and each test checks one property of that run.
 
-COMPAT_LOAD_SECONDS=600 selects the long form: 2,000 agents of 50 tasks with default timeouts, and limits on time and memory.
+COMPAT_LOAD_SECONDS=600 selects the long form: 2,000 agents of 50 tasks and 500 quota roles with default timeouts, and limits on time and memory.
 """
 
 import resource
@@ -92,8 +92,17 @@ def test_operators_that_read_keep_their_streams(outcome):
     assert errors_of(outcome, ["operator subscribers"]) == {}
 
 
+def test_roles_get_offers_up_to_their_quota_limits(outcome):
+    assert errors_of(outcome, ["quota roles"]) == {}
+
+
+def test_pipelined_calls_are_all_carried_out_in_order(outcome):
+    assert errors_of(outcome, ["pipelined calls"]) == {}
+
+
 def test_every_registration_teardown_and_poll_completes(outcome):
-    others = (set(outcome.rounds) | set(outcome.errors)) - {*RECONCILIATIONS, "quiet launches", "operator subscribers"}
+    checked = {*RECONCILIATIONS, "quiet launches", "operator subscribers", "quota roles", "pipelined calls"}
+    others = (set(outcome.rounds) | set(outcome.errors)) - checked
     assert errors_of(outcome, others) == {}
 
 

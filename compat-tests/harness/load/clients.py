@@ -2,7 +2,9 @@
 
 import contextlib
 import json
+import os
 import pathlib
+import signal
 import socket
 import threading
 import time
@@ -30,6 +32,18 @@ def metrics(master: str) -> dict[str, float]:
 def peak_mib(master: Daemon) -> int:
     """The most memory that the master has had."""
     return int(pathlib.Path(f"/proc/{master.process.pid}/status").read_text().partition("VmHWM:")[2].split()[0]) >> 10
+
+
+@contextlib.contextmanager
+def stopped(master: Daemon, seconds: float = 0) -> Iterator[None]:
+    """The master does not run during the block, nor for `seconds` after it."""
+    master.signal(signal.SIGSTOP)
+    try:
+        os.waitid(os.P_PID, master.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        yield
+        time.sleep(seconds)
+    finally:
+        master.signal(signal.SIGCONT)
 
 
 def download(master: str, path: str) -> None:
@@ -138,6 +152,12 @@ class HttpScheduler(Stream):
         headers = self.stream_id | {"Content-Type": PROTOBUF}
         return int(http.request(self.master, "POST", SCHEDULER_API, headers, body, PATIENCE).status)
 
+    def pipeline(self, bodies: list[bytes]) -> http.Connection:
+        """Writes calls to a new connection, and reads no response."""
+        connection, headers = http.Connection(self.master, PATIENCE), self.stream_id | {"Content-Type": PROTOBUF}
+        connection.send_raw(b"".join(http.encode_request("POST", SCHEDULER_API, headers, body, self.master) for body in bodies))
+        return connection
+
     def send(self, body: bytes, times: int = 1) -> None:
         """Each call waits for the response to the previous one."""
         for number in range(times):
@@ -158,8 +178,9 @@ class Driver:
         self.link = socket.create_connection(http.host_and_port(master))
         self.sockets = [self.listener, self.link]
         self.updates, self.subscribed = Tally(b"StatusUpdateMessage HTTP"), Tally(b"egisteredMessage HTTP")
+        self.confirmed = Tally(b"HTTP/1.1 202")
         threading.Thread(target=self._accept, daemon=True).start()
-        threading.Thread(target=self._discard_responses, daemon=True).start()
+        threading.Thread(target=self._count_responses, daemon=True).start()
         self.call("SUBSCRIBE", subscribe=dict(framework_info=info, force=True, suppressed_roles=info["roles"]))
         self.subscribed.wait(1)
 
@@ -193,9 +214,10 @@ class Driver:
                     self.subscribed.feed(piece)
         self.updates.end()
 
-    def _discard_responses(self) -> None:
+    def _count_responses(self) -> None:
         with contextlib.suppress(OSError):
-            while self.link.recv(READ_SIZE):
-                pass
+            while piece := self.link.recv(READ_SIZE):
+                self.confirmed.feed(piece)
+        self.confirmed.end()
         self.updates.end()
         self.subscribed.end()

@@ -36,6 +36,8 @@ def schedules(loads: Workloads, pause: float) -> dict[str, Schedule]:
         "stateful teardown": Schedule(lambda chance: loads.tear_down(True, chance), 2 * pause),
         "reregistration": Schedule(loads.reregister, 2 * pause),
         "many frameworks": Schedule(loads.run_many_frameworks, 3 * pause),
+        "quota roles": Schedule(loads.quota_roles.free_quota, 0.5),
+        "pipelined calls": Schedule(loads.pipeline_calls, pause),
         "new agents": Schedule(loads.add_agents, 0.5, least_rounds=2, probe=True),
         "state": Schedule(lambda _: loads.poll_state(), pause),
         "metrics": Schedule(lambda _: loads.poll_metrics(), 1, probe=True),

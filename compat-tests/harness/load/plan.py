@@ -14,6 +14,9 @@ class Plan:
     pause: float
     #: The most reconciliation calls in one round.
     burst: int
+    quota_roles: int
+    #: The most calls that a scheduler writes before it reads a response.
+    pipeline: int
     ping_seconds: float
     master_flags: dict[str, str]
 
@@ -26,6 +29,8 @@ SHORT = Plan(
     tasks_per_agent=20,
     pause=1,
     burst=4,
+    quota_roles=200,
+    pipeline=40,
     ping_seconds=1,
     master_flags=dict(
         agent_ping_timeout="1secs",
@@ -48,6 +53,8 @@ def from_environment() -> Plan:
         tasks_per_agent=int(os.environ.get("COMPAT_LOAD_TASKS", 50)),
         pause=15,
         burst=10,
+        quota_roles=500,
+        pipeline=500,
         ping_seconds=15,
         # This is the default of Mesos, which the harness would shorten.
         master_flags=dict(zk_session_timeout="10secs"),

@@ -13,12 +13,14 @@ from .fleet import Fleet
 from .outcome import Outcome
 from .payloads import QUIET, Json
 from .plan import Plan
+from .quota import QuotaRoles
 
 #: The group of the agents that stay for the whole run.
 STANDING = "standing"
 #: The frameworks that own their tasks, in these proportions.
 OWNERS = ["v1"] * 4 + ["v0"] * 4 + ["slow", "never-reads"]
 SLOW_BYTES_PER_SECOND = 2 << 20
+PIPELINING_SCHEDULERS = 3
 LAST_TASK = "last-task"
 
 
@@ -29,6 +31,7 @@ class Workloads:
         self.owners = list(itertools.islice(itertools.cycle(OWNERS), plan.tasks_per_agent))
         fleet.join(STANDING, plan.agents, self.owners)
         fleet.register(QUIET, 1)
+        self.quota_roles = cleanup.enter_context(contextlib.closing(QuotaRoles(master, plan.quota_roles)))
 
         self.schedulers: dict[str, HttpScheduler | Driver] = {}
         self.updates: dict[str, clients.Tally] = {}
@@ -105,6 +108,27 @@ class Workloads:
         infos = [payloads.framework(self._new_name("many"), f"team-{chance.randrange(10)}") for _ in range(count)]
         with concurrent.futures.ThreadPoolExecutor(count) as pool:
             list(pool.map(live, infos, [chance.uniform(0, self.plan.pause) for _ in infos]))
+
+    def pipeline_calls(self, chance: random.Random) -> None:
+        """Schedulers write KILLs of unknown tasks without waiting. Each must get its response and its update, in order."""
+
+        def kill(name: str, count: int) -> None:
+            with contextlib.closing(HttpScheduler(self.master, payloads.framework(name))) as scheduler:
+                tasks, began = [{"value": str(number)} for number in range(count)], time.monotonic()
+                with scheduler.pipeline([scheduler.encode("KILL", kill={"task_id": task}) for task in tasks]) as connection:
+                    assert {connection.receive().status for _ in tasks} == {202}
+                self.outcome.measure("mean time for a pipelined call", (time.monotonic() - began) / count)
+                self.outcome.torn_down.add(name)
+                began = time.monotonic()
+                while tasks:
+                    assert time.monotonic() - began < PATIENCE, f"{len(tasks)} KILLs got no update"
+                    if update := scheduler.event().get("update"):
+                        assert update["status"]["task_id"] == tasks.pop(0), update
+                scheduler.call("TEARDOWN")
+
+        names = [self._new_name("pipelining") for _ in range(PIPELINING_SCHEDULERS)]
+        with concurrent.futures.ThreadPoolExecutor(len(names)) as pool:
+            list(pool.map(kill, names, [chance.randint(self.plan.pipeline // 2, self.plan.pipeline) for _ in names]))
 
     def poll_state(self) -> None:
         for path in ("/state", "/state-summary"):

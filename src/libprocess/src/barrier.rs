@@ -73,7 +73,8 @@ pub struct Barrier {
 
 impl Drop for Barrier {
     fn drop(&mut self) {
-        self.callers.change(&self.caller, |entry| _ = entry.gates.remove(&self.id));
+        self.callers
+            .change(&self.caller, |entry| _ = entry.gates.remove(&self.id));
     }
 }
 
@@ -99,8 +100,13 @@ impl Node {
             }
         });
         drop(unreached);
-        if tokio::time::timeout(LONGEST_WAIT, reached.recv()).await.is_err() {
-            tracing::warn!("Stopped waiting for a scheduler's earlier calls after {LONGEST_WAIT:?}");
+        if tokio::time::timeout(LONGEST_WAIT, reached.recv())
+            .await
+            .is_err()
+        {
+            tracing::warn!(
+                "Stopped waiting for a scheduler's earlier calls after {LONGEST_WAIT:?}"
+            );
         }
         barrier
     }
@@ -138,7 +144,13 @@ impl Progress {
     fn mark(&mut self, barrier: u64, unreached: &mpsc::Sender<()>) {
         let distance = self.buffered + self.bytes_in_kernel();
         if !self.stalled && (distance > 0 || !self.idle) {
-            self.marks.insert(barrier, Mark { distance, _unreached: unreached.clone() });
+            self.marks.insert(
+                barrier,
+                Mark {
+                    distance,
+                    _unreached: unreached.clone(),
+                },
+            );
         }
     }
 }
@@ -156,7 +168,10 @@ impl Position {
         Self {
             callers: callers.clone(),
             id: callers.next_id.fetch_add(1, Ordering::Relaxed),
-            progress: Arc::new(Mutex::new(Progress { socket, ..Progress::default() })),
+            progress: Arc::new(Mutex::new(Progress {
+                socket,
+                ..Progress::default()
+            })),
         }
     }
 
@@ -170,10 +185,13 @@ impl Position {
         let previous = std::mem::replace(&mut progress.caller, caller.clone());
         drop(progress);
         if let Some(previous) = previous {
-            self.callers.change(&previous, |entry| _ = entry.connections.remove(&self.id));
+            self.callers
+                .change(&previous, |entry| _ = entry.connections.remove(&self.id));
         }
         if let Some(caller) = caller {
-            self.callers.change(&caller, |entry| _ = entry.connections.insert(self.id, self.progress.clone()));
+            self.callers.change(&caller, |entry| {
+                _ = entry.connections.insert(self.id, self.progress.clone())
+            });
         }
     }
 
@@ -181,7 +199,11 @@ impl Position {
     pub(crate) fn before_read(&self) -> usize {
         let marks = &mut lock(&self.progress).marks;
         marks.retain(|_, mark| mark.distance > 0);
-        marks.values().map(|mark| mark.distance).min().unwrap_or(usize::MAX)
+        marks
+            .values()
+            .map(|mark| mark.distance)
+            .min()
+            .unwrap_or(usize::MAX)
     }
 
     /// Records the length of a read, which is 0 if it found nothing, and the bytes that are still buffered.
@@ -221,7 +243,12 @@ impl Position {
         let (entries, progress) = (lock(&self.callers.entries), lock(&self.progress));
         let gates = &entries.get(progress.caller.as_ref()?)?.gates;
         let first_unreached = progress.marks.keys().next().copied().unwrap_or(u64::MAX);
-        Some(gates.range(..first_unreached).map(|(_, gate)| gate.clone()).collect())
+        Some(
+            gates
+                .range(..first_unreached)
+                .map(|(_, gate)| gate.clone())
+                .collect(),
+        )
     }
 }
 

@@ -29,10 +29,16 @@ pub enum Input {
 impl Input {
     fn resubscribed_framework(&self) -> Option<FrameworkId> {
         match self {
-            Self::Event(Event::SchedulerCall { call, stream: Some(_), .. }) => call.framework_id.as_ref().map(FrameworkId::from),
-            Self::Event(Event::Message { message: message @ (IncomingMessage::Call(_) | IncomingMessage::ReregisterFramework(_)), .. }) => {
-                IncomingMessage::resubscribed_framework(message.name(), &message.encode_to_vec())
-            }
+            Self::Event(Event::SchedulerCall {
+                call,
+                stream: Some(_),
+                ..
+            }) => call.framework_id.as_ref().map(FrameworkId::from),
+            Self::Event(Event::Message {
+                message:
+                    message @ (IncomingMessage::Call(_) | IncomingMessage::ReregisterFramework(_)),
+                ..
+            }) => IncomingMessage::resubscribed_framework(message.name(), &message.encode_to_vec()),
             _ => None,
         }
     }
@@ -115,12 +121,19 @@ impl World {
     /// [`Self::run_core`] must follow.
     pub fn queue_input(&mut self, master: usize, source: Source, input: Input) {
         let (host, now) = (&mut self.masters[master], Instant(self.now));
-        let CoreLoop { inbox, takeovers, .. } = &mut host.core_loop;
+        let CoreLoop {
+            inbox, takeovers, ..
+        } = &mut host.core_loop;
         let Some((core, framework)) = host.core.as_ref().zip(input.resubscribed_framework()) else {
             return inbox.push(source, now, input);
         };
         *takeovers += 1;
-        inbox.push_takeover(*takeovers, Takeover::new(core.state(), framework, source), now, input);
+        inbox.push_takeover(
+            *takeovers,
+            Takeover::new(core.state(), framework, source),
+            now,
+            input,
+        );
         // No call waits on a simulated connection.
         inbox.cut(*takeovers);
     }

@@ -57,7 +57,13 @@ impl Socket {
         Self {
             position: Position::new(callers, stream.as_raw_fd()),
             closed: Arc::default(),
-            state: Mutex::new(State { stream, ahead, awaited: false, muted: false, written: 0 }),
+            state: Mutex::new(State {
+                stream,
+                ahead,
+                awaited: false,
+                muted: false,
+                written: 0,
+            }),
         }
     }
 
@@ -81,14 +87,22 @@ impl Socket {
             if state.awaited || state.ahead.len() >= READ {
                 return Poll::Pending;
             }
-            ready!(self.receive(&mut state.stream, cx, READ, |bytes| state.ahead.extend_from_slice(bytes)));
+            ready!(self.receive(&mut state.stream, cx, READ, |bytes| {
+                state.ahead.extend_from_slice(bytes)
+            }));
             self.position.set_buffered(state.buffered());
         }
         Poll::Ready(())
     }
 
     /// Passes up to `limit` bytes to `take`, and returns their number. An error counts as the end of the input.
-    fn receive(&self, stream: &mut Stream, cx: &mut Context<'_>, limit: usize, take: impl FnOnce(&[u8])) -> Poll<usize> {
+    fn receive(
+        &self,
+        stream: &mut Stream,
+        cx: &mut Context<'_>,
+        limit: usize,
+        take: impl FnOnce(&[u8]),
+    ) -> Poll<usize> {
         let mut bytes = [const { MaybeUninit::uninit() }; READ];
         let mut buffer = ReadBuf::uninit(bytes.get_mut(..limit.min(READ)).unwrap_or_default());
         if let Err(error) = ready!(Pin::new(stream).poll_read(cx, &mut buffer)) {
@@ -102,10 +116,20 @@ impl Socket {
     }
 
     /// Runs a write or a flush. If output is discarded, the result is `discarded`.
-    fn send<T>(&self, state: &mut State, discarded: T, send: impl FnOnce(Pin<&mut Stream>) -> Poll<io::Result<T>>) -> Poll<T> {
-        let sent = if state.muted { Poll::Ready(None) } else { send(Pin::new(&mut state.stream)).map(Result::ok) };
+    fn send<T>(
+        &self,
+        state: &mut State,
+        discarded: T,
+        send: impl FnOnce(Pin<&mut Stream>) -> Poll<io::Result<T>>,
+    ) -> Poll<T> {
+        let sent = if state.muted {
+            Poll::Ready(None)
+        } else {
+            send(Pin::new(&mut state.stream)).map(Result::ok)
+        };
         // Without a budget, tokio only makes the task yield.
-        self.position.set_stalled(sent.is_pending() && has_budget_remaining());
+        self.position
+            .set_stalled(sent.is_pending() && has_budget_remaining());
         Poll::Ready(ready!(sent).unwrap_or_else(|| {
             state.muted = true;
             self.closed.store(true, Ordering::Relaxed);
@@ -115,11 +139,17 @@ impl Socket {
 }
 
 impl Read for &Socket {
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, mut cursor: ReadBufCursor<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        mut cursor: ReadBufCursor<'_>,
+    ) -> Poll<io::Result<()>> {
         let state = &mut *self.state();
         let limit = self.position.before_read().min(cursor.remaining());
         let read = if state.ahead.is_empty() {
-            self.receive(&mut state.stream, cx, limit, |bytes| cursor.put_slice(bytes))
+            self.receive(&mut state.stream, cx, limit, |bytes| {
+                cursor.put_slice(bytes)
+            })
         } else {
             let count = state.ahead.len().min(limit);
             cursor.put_slice(state.ahead.get(..count).unwrap_or_default());
@@ -127,30 +157,44 @@ impl Read for &Socket {
             Poll::Ready(count)
         };
         state.awaited = read.is_pending();
-        let count = if let Poll::Ready(count) = read { count } else { 0 };
+        let count = if let Poll::Ready(count) = read {
+            count
+        } else {
+            0
+        };
         self.position.after_read(count, state.buffered());
         read.map(|_| Ok(()))
     }
 }
 
 impl Write for &Socket {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         self.poll_write_vectored(cx, &[io::IoSlice::new(bytes)])
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.send(&mut self.state(), (), |stream| stream.poll_flush(cx)).map(Ok)
+        self.send(&mut self.state(), (), |stream| stream.poll_flush(cx))
+            .map(Ok)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.send(&mut self.state(), (), |stream| stream.poll_shutdown(cx)).map(Ok)
+        self.send(&mut self.state(), (), |stream| stream.poll_shutdown(cx))
+            .map(Ok)
     }
 
     fn is_write_vectored(&self) -> bool {
         true
     }
 
-    fn poll_write_vectored(self: Pin<&mut Self>, cx: &mut Context<'_>, slices: &[io::IoSlice<'_>]) -> Poll<io::Result<usize>> {
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
         let state = &mut *self.state();
         let before = std::mem::take(&mut state.written);
         if before >= TURN {
@@ -158,10 +202,14 @@ impl Write for &Socket {
             return Poll::Pending;
         }
         let length = slices.iter().map(|slice| slice.len()).sum();
-        let count = ready!(self.send(state, length, |stream| match slices.iter().find(|slice| !slice.is_empty()) {
-            // A plain write is cheaper than a vectored one.
-            Some(first) if length > TURN || length == first.len() => stream.poll_write(cx, first.get(..TURN).unwrap_or(first)),
-            _ => stream.poll_write_vectored(cx, slices),
+        let count = ready!(self.send(state, length, |stream| {
+            match slices.iter().find(|slice| !slice.is_empty()) {
+                // A plain write is cheaper than a vectored one.
+                Some(first) if length > TURN || length == first.len() => {
+                    stream.poll_write(cx, first.get(..TURN).unwrap_or(first))
+                }
+                _ => stream.poll_write_vectored(cx, slices),
+            }
         }));
         state.written = before + count;
         Poll::Ready(Ok(count))

@@ -59,7 +59,8 @@ impl<T> Queue<T> {
     }
 
     fn is_held(&self, from: Option<&u64>) -> bool {
-        from.zip(self.inputs.front()).is_some_and(|(from, (number, ..))| number >= from)
+        from.zip(self.inputs.front())
+            .is_some_and(|(from, (number, ..))| number >= from)
     }
 }
 
@@ -125,7 +126,10 @@ impl<T> Inbox<T> {
     }
 
     pub(super) fn has_input_before(&self, source: &Source, number: u64) -> bool {
-        let first = self.queues.get(source).and_then(|queue| queue.inputs.front());
+        let first = self
+            .queues
+            .get(source)
+            .and_then(|queue| queue.inputs.front());
         first.is_some_and(|(first, ..)| *first < number)
     }
 
@@ -136,7 +140,10 @@ impl<T> Inbox<T> {
         }
         let before = std::mem::replace(&mut self.held, sources);
         let all = before.keys().chain(self.held.keys());
-        let changed: BTreeSet<Source> = all.filter(|source| before.get(source) != self.held.get(source)).cloned().collect();
+        let changed: BTreeSet<Source> = all
+            .filter(|source| before.get(source) != self.held.get(source))
+            .cloned()
+            .collect();
         for source in changed {
             let Some(mut queue) = self.queues.remove(&source) else {
                 continue;

@@ -29,9 +29,18 @@ pub struct Takeover {
 impl Takeover {
     /// `state` is that at the SUBSCRIBE's arrival.
     pub fn new(state: &State, framework: FrameworkId, successor: Source) -> Self {
-        let connected = state.frameworks.get(&framework).filter(|framework| framework.connected());
-        let predecessor = connected.and_then(|framework| Source::of(framework)).filter(|source| *source != successor);
-        Self { framework, successor, predecessor }
+        let connected = state
+            .frameworks
+            .get(&framework)
+            .filter(|framework| framework.connected());
+        let predecessor = connected
+            .and_then(|framework| Source::of(framework))
+            .filter(|source| *source != successor);
+        Self {
+            framework,
+            successor,
+            predecessor,
+        }
     }
 
     /// The scheduler that is replaced. If there is one, the shell must call [`Inbox::cut`].
@@ -56,33 +65,57 @@ impl<T> Inbox<T> {
         let (number, source) = (self.upcoming_number(), &takeover.successor);
         self.push(source.clone(), arrived, input);
         let others = || self.takeovers.values().map(|queued| &queued.takeover);
-        let waits = takeover.predecessor.is_some() || others().any(|other| other.framework == takeover.framework);
+        let waits = takeover.predecessor.is_some()
+            || others().any(|other| other.framework == takeover.framework);
         // Such a source has its place in the order already. A second one could make takeovers wait for each other.
-        let is_involved = || others().any(|other| other.successor == *source || other.predecessor() == Some(source));
+        let is_involved = || {
+            others().any(|other| other.successor == *source || other.predecessor() == Some(source))
+        };
         if waits && !is_involved() {
-            self.takeovers.insert(id, Queued { takeover, number, cut: None });
+            self.takeovers.insert(
+                id,
+                Queued {
+                    takeover,
+                    number,
+                    cut: None,
+                },
+            );
         }
     }
 
     /// Reports that all calls which had arrived from the predecessor before this takeover have been pushed.
     pub fn cut(&mut self, id: u64) {
         let number = self.upcoming_number();
-        self.takeovers.entry(id).and_modify(|queued| _ = queued.cut.get_or_insert(number));
+        self.takeovers
+            .entry(id)
+            .and_modify(|queued| _ = queued.cut.get_or_insert(number));
     }
 }
 
 impl Master {
     /// Decides which inputs the next batch passes over. `slow_readers` are the schedulers with too many unwritten events.
-    pub fn hold_inputs<T>(&mut self, inbox: &mut Inbox<T>, now: Instant, mut slow_readers: BTreeSet<Source>) {
+    pub fn hold_inputs<T>(
+        &mut self,
+        inbox: &mut Inbox<T>,
+        now: Instant,
+        mut slow_readers: BTreeSet<Source>,
+    ) {
         let mut takeovers = std::mem::take(&mut inbox.takeovers);
-        takeovers.retain(|_, queued| inbox.has_input_before(&queued.takeover.successor, queued.number + 1));
+        takeovers.retain(|_, queued| {
+            inbox.has_input_before(&queued.takeover.successor, queued.number + 1)
+        });
         let (mut held, mut blocked) = (BTreeMap::<Source, u64>::new(), BTreeSet::new());
         let mut hold = |source: &Source, from: u64| {
             let first = held.entry(source.clone()).or_insert(from);
             *first = from.min(*first);
         };
         self.taken_over.clear();
-        for Queued { takeover, number, cut } in takeovers.values() {
+        for Queued {
+            takeover,
+            number,
+            cut,
+        } in takeovers.values()
+        {
             let is_first = self.taken_over.insert(takeover.framework.clone());
             if let Some(predecessor) = &takeover.predecessor {
                 // A scheduler is often replaced because it hangs.
@@ -90,7 +123,9 @@ impl Master {
                 if let (true, Some(cut)) = (is_first, cut) {
                     hold(predecessor, *cut);
                 }
-                if cut.is_none_or(|cut| inbox.has_input_before(predecessor, cut)) || self.throttle.has_messages_of(predecessor) {
+                if cut.is_none_or(|cut| inbox.has_input_before(predecessor, cut))
+                    || self.throttle.has_messages_of(predecessor)
+                {
                     blocked.insert(&takeover.framework);
                 }
             }
@@ -123,15 +158,24 @@ mod tests {
 
     impl Loop {
         fn new() -> Self {
-            Self(Master::new(Config::new(Default::default()), WallTime(0)), Inbox::default())
+            Self(
+                Master::new(Config::new(Default::default()), WallTime(0)),
+                Inbox::default(),
+            )
         }
 
         fn push(&mut self, inputs: &str) {
-            inputs.chars().for_each(|input| self.1.push(source(input), Instant(0), input));
+            inputs
+                .chars()
+                .for_each(|input| self.1.push(source(input), Instant(0), input));
         }
 
         fn subscribe(&mut self, id: u64, framework: &str, successor: char, predecessor: char) {
-            let takeover = Takeover { framework: framework.into(), successor: source(successor), predecessor: Some(source(predecessor)) };
+            let takeover = Takeover {
+                framework: framework.into(),
+                successor: source(successor),
+                predecessor: Some(source(predecessor)),
+            };
             self.1.push_takeover(id, takeover, Instant(0), successor);
         }
 
@@ -139,7 +183,11 @@ mod tests {
         fn run(&mut self, slow_readers: &str) -> String {
             let mut order = String::new();
             loop {
-                self.0.hold_inputs(&mut self.1, Instant(0), slow_readers.chars().map(source).collect());
+                self.0.hold_inputs(
+                    &mut self.1,
+                    Instant(0),
+                    slow_readers.chars().map(source).collect(),
+                );
                 if !self.1.is_ready() {
                     return order;
                 }
@@ -183,14 +231,17 @@ mod tests {
     fn takeovers_never_wait_for_each_other() {
         let mut seed = 1u64;
         let mut below = |limit: u64| {
-            seed = seed.wrapping_mul(6364136223846793005).wrapping_add(1442695040888963407);
+            seed = seed
+                .wrapping_mul(6364136223846793005)
+                .wrapping_add(1442695040888963407);
             (seed >> 33) % limit
         };
         for _ in 0..3000 {
             let mut shell = Loop::new();
             for id in 0..20 {
                 let (sender, offset) = (below(5), 1 + below(4));
-                let [sender, other] = [sender, (sender + offset) % 5].map(|index| char::from(b'a' + index as u8));
+                let [sender, other] =
+                    [sender, (sender + offset) % 5].map(|index| char::from(b'a' + index as u8));
                 match below(7) {
                     0..2 => shell.push(&sender.to_string()),
                     2..4 => shell.subscribe(id, &below(3).to_string(), sender, other),
@@ -200,7 +251,11 @@ mod tests {
             }
             (0..20).for_each(|id| shell.1.cut(id));
             shell.run("");
-            assert!(shell.1.waiting() == 0 && shell.1.takeovers.is_empty(), "{:?}", shell.1);
+            assert!(
+                shell.1.waiting() == 0 && shell.1.takeovers.is_empty(),
+                "{:?}",
+                shell.1
+            );
         }
     }
 }

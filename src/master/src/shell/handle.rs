@@ -102,7 +102,10 @@ pub struct Origin {
 
 impl From<Source> for Origin {
     fn from(source: Source) -> Self {
-        Self { source, resubscribes: None }
+        Self {
+            source,
+            resubscribes: None,
+        }
     }
 }
 
@@ -142,7 +145,11 @@ pub struct Handle {
 
 impl Handle {
     /// A handle, and the loop's end of its channel.
-    pub(super) fn new(node: Node, snapshots: Snapshots, delays: Delays) -> (Self, mpsc::Receiver<Input>) {
+    pub(super) fn new(
+        node: Node,
+        snapshots: Snapshots,
+        delays: Delays,
+    ) -> (Self, mpsc::Receiver<Input>) {
         let (inputs, receiver) = mpsc::channel(Semaphore::MAX_PERMITS);
         let budgets = BUDGETS.map(|bytes| Arc::new(Semaphore::new(bytes)));
         (
@@ -229,7 +236,9 @@ impl Handle {
             Source::Process(pid) => upid_of(pid).map(|upid| Caller::Node(upid.address)),
             Source::Master | Source::Client(_) => None,
         };
-        let Some(caller) = caller else { return act(self) };
+        let Some(caller) = caller else {
+            return act(self);
+        };
         let handle = self.clone();
         self.node.network_thread().spawn(async move {
             let _barrier = handle.node.barrier(caller).await;
@@ -257,7 +266,10 @@ impl Handle {
 
     fn queue(
         &self,
-        Origin { source, resubscribes }: Origin,
+        Origin {
+            source,
+            resubscribes,
+        }: Origin,
         input: PeerInput,
         charge: Option<OwnedSemaphorePermit>,
     ) -> bool {
@@ -268,9 +280,13 @@ impl Handle {
             return self.inputs.try_send(input).is_ok();
         };
         let (id, predecessor) = (self.next_id(), takeover.predecessor().cloned());
-        let queued = self.inputs.try_send(Input::Takeover(id, Box::new((takeover, input))));
+        let queued = self
+            .inputs
+            .try_send(Input::Takeover(id, Box::new((takeover, input))));
         if let Some(predecessor) = predecessor {
-            self.after_calls_of(&predecessor, move |handle| _ = handle.inputs.try_send(Input::Cut(id)));
+            self.after_calls_of(&predecessor, move |handle| {
+                _ = handle.inputs.try_send(Input::Cut(id))
+            });
         }
         queued.is_ok()
     }
