@@ -81,7 +81,8 @@ async def short_tasks(cluster: Cluster) -> Result:
     busy = await teams(cluster, 3, endless=2)
     await asyncio.sleep(15 + WINDOW)
     used = sum(team.average_cpus(WINDOW) for team in busy) / cluster.cpus
-    return Result(f"{100 * used:.1f} % of the CPUs are busy", used >= 0.95, used)
+    offers = sum(team.offered for team in busy) / max(1, len(cluster.launches))
+    return Result(f"{100 * used:.1f} % of the CPUs are busy, {offers:.1f} offers per task", used >= 0.95, used)
 
 
 async def beside(cluster: Cluster, seconds: float, **others: Any) -> Result:

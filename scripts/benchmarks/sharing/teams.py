@@ -160,9 +160,10 @@ class Blocking(Slow):
 
 
 class Gang(Team):
-    """Holds offers until all queued tasks can start at once, each on its own agent."""
+    """Holds offers with CPUs until all queued tasks can start at once, each on its own agent."""
 
     def on_offers(self, offers: list[Any]) -> None:
+        self.decline([offer for offer in offers if not usable_cpus([offer])])
         by_agent = collections.defaultdict(list)
         for offer in self.held.values():
             by_agent[offer.slave_id.value].append(offer)
