@@ -72,15 +72,15 @@ def test_doctor_names_a_decliner_in_the_same_role(own_master, agents, schedulers
 
 
 @ours
-def test_held_offers_are_rescinded_for_a_waiting_framework_up_to_equal_shares(own_master, agents, schedulers):
+def test_one_held_offer_is_rescinded_for_a_waiting_framework(own_master, agents, schedulers):
     master = own_master(offer_policy="adaptive")
     for _ in range(4):
         agents(of=master)
     began, holder = time.monotonic(), team(schedulers, master, "holder")
     assert len(holder.offers()) == 4
-    assert len(team(schedulers, master, "web").offers(seconds=60)) == 2
+    assert len(team(schedulers, master, "web").offers(seconds=60)) == 1
     assert time.monotonic() - began > 6
-    eventually(lambda: len(holder.of_type("RESCIND")) == 2)
+    eventually(lambda: len(holder.of_type("RESCIND")) == 1)
 
 
 @ours

@@ -4,11 +4,12 @@
 //! |---|---|
 //! | Freed and declined resources are offered at once, in *prompt* rounds | here |
 //! | Frameworks that keep declining are served last, in turn | [`habit`] |
-//! | Offers are rescinded for a framework that is waiting | [`reclaim`] |
+//! | Offers are rescinded for a framework that is waiting | [`reclaim`], [`backoff`] |
 //! | Headroom is kept on the emptiest agents | [`headroom`] |
 //! | Quota cuts offers from intact agents first, and full agents are listed first | `round` |
 //! | A role's quota applies to its subroles | `quota` |
 
+mod backoff;
 mod habit;
 mod headroom;
 mod reclaim;
@@ -48,8 +49,12 @@ pub(crate) struct Adaptive {
     headroom: Headroom,
     /// The agents of the next prompt round.
     prompt: BTreeSet<AgentKey>,
-    /// Who returned what is left of an agent in this interval. Prompt rounds pass them over, even if they set no filter.
+    /// Who declined what is left of an agent in this interval. Prompt rounds pass them over, even if they set no filter.
     returned: BTreeMap<AgentKey, Vec<FrameworkKey>>,
+    /// The agents on which a task has ended in this interval.
+    freed: BTreeSet<AgentKey>,
+    /// For whom an agent's offers were rescinded in this interval, until it responds.
+    earmarked: BTreeMap<AgentKey, Client>,
     prompt_offers: usize,
     ended_tasks: usize,
     /// Numbers the offers.
@@ -87,16 +92,22 @@ impl Adaptive {
         self.habits.get(&client)?.place_at_end(resources)
     }
 
-    pub(crate) fn is_left_out_of_prompt_round(
+    pub(crate) fn is_left_out(
         &self,
         client: Client,
         agent: AgentKey,
         resources: &Resources,
+        is_prompt: bool,
     ) -> bool {
-        self.returned
-            .get(&agent)
-            .is_some_and(|frameworks| frameworks.contains(&client.1))
-            || self.place_at_end(client, resources).is_some()
+        let has_declined = || {
+            self.returned
+                .get(&agent)
+                .is_some_and(|frameworks| frameworks.contains(&client.1))
+        };
+        match self.earmarked.get(&agent) {
+            Some(waiting) => *waiting != client,
+            None => is_prompt && (has_declined() || self.place_at_end(client, resources).is_some()),
+        }
     }
 }
 
@@ -125,11 +136,12 @@ impl Allocator {
             return;
         };
         adaptive.prompt.insert(agent);
-        adaptive.returned.entry(agent).or_default().push(client.1);
+        adaptive.earmarked.remove(&agent);
         let habit = adaptive.habits.entry(client).or_default();
         match response {
-            Response::Used => habit.record_demand(),
+            Response::Used => habit.record_launch(now),
             Response::Unused(resources, held) => {
+                adaptive.returned.entry(agent).or_default().push(client.1);
                 habit.record_decline(resources, held, self.frameworks.len(), now)
             }
         }
@@ -142,6 +154,7 @@ impl Allocator {
         {
             adaptive.prompt.insert(*agent);
             adaptive.returned.remove(agent);
+            adaptive.freed.insert(*agent);
             adaptive.ended_tasks += 1;
         }
     }
@@ -157,7 +170,23 @@ impl Allocator {
                 .get_mut(key)
                 .is_some_and(|agent| is_usable(&agent.available().scalar_quantities()))
         };
-        agents.into_iter().flatten().filter(has_room).collect()
+        let agents: Vec<_> = agents.into_iter().flatten().filter(has_room).collect();
+        // A prompt round leaves frameworks out, so the next interval must look at its agents again.
+        self.changed.extend(&agents);
+        agents
+    }
+
+    /// Whether a prompt round stops at this client, so that what tasks free on the agent adds up until the interval.
+    /// Small tasks would otherwise use every fragment, and a client with larger ones would never get its share.
+    pub(crate) fn saves_up_for(&self, client: Client, key: AgentKey, free: &Resources) -> bool {
+        let adaptive = self
+            .adaptive
+            .as_ref()
+            .filter(|adaptive| adaptive.freed.contains(&key));
+        let habit = adaptive.and_then(|adaptive| adaptive.habits.get(&client));
+        habit
+            .zip(self.agents.get(&key))
+            .is_some_and(|(habit, agent)| habit.awaits_more(free, &agent.total))
     }
 
     pub(crate) fn begin_adaptive_interval(&mut self, now: Duration) {
@@ -166,6 +195,10 @@ impl Allocator {
         };
         adaptive.prompt.clear();
         adaptive.returned.clear();
+        adaptive.freed.clear();
+        let earmarked = std::mem::take(&mut adaptive.earmarked).into_keys();
+        self.changed
+            .extend(earmarked.filter(|key| self.agents.contains_key(key)));
         (adaptive.prompt_offers, adaptive.ended_tasks) = (0, 0);
         adaptive.habits.retain(|(role, framework), habit| {
             let role = self

@@ -147,6 +147,9 @@ impl Allocator {
             }
             pass.work += Work::matching(&usable);
             let client = (role_key, *framework);
+            if pass.round.trigger == Trigger::Prompt && self.saves_up_for(client, key, &usable) {
+                return None;
+            }
             if let Some(place) = self.adaptive.as_ref().and_then(|adaptive| adaptive.place_at_end(client, &usable)) {
                 demoted.push((place, client));
             } else if self.offer_to(key, client, &usable, pass) {
@@ -178,7 +181,7 @@ impl Allocator {
         let Some(resources) = self.offer(key, client.0, client.1, usable, &mut part) else { return false };
         let mut fullness = 0;
         if let Some(adaptive) = &mut self.adaptive {
-            if is_prompt && adaptive.is_left_out_of_prompt_round(client, key, &resources) {
+            if adaptive.is_left_out(client, key, &resources, is_prompt) {
                 return false;
             }
             adaptive.record_offer(client, &resources, is_prompt);

@@ -215,7 +215,6 @@ impl Allocator {
             Candidates::All => (self.agents_to_ask(), std::mem::take(&mut self.eager)),
         };
         keys.retain(|key| self.is_offerable(*key));
-        // A prompt round leaves frameworks out, so its agents stay marked as changed.
         let ask = |key| match trigger == Trigger::Prompt
             || self.changed.remove(&key)
             || self.consumption.held_back.contains(&key)
@@ -229,7 +228,9 @@ impl Allocator {
         }
         let mut stages = STAGES;
         if self.adaptive.is_some() && !self.quotas.is_empty() {
-            agents.sort_by_cached_key(|(key, _)| !self.holds_headroom(*key));
+            agents.sort_by_cached_key(|(key, _)| {
+                self.holds_headroom(*key) == self.is_headroom_open()
+            });
             stages = ADAPTIVE_QUOTA_STAGES;
         }
         Round {

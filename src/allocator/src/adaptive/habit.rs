@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use resources::{ResourceQuantities, Resources};
 
+use super::backoff::{Backoff, Claims};
 use super::is_usable;
-use super::reclaim::Backoff;
+use crate::ids::AgentKey;
 
 /// A client is served last once the offers that it declined were with it for this long in total.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -20,8 +21,15 @@ const LONGEST_DEMOTION: Duration = Duration::from_secs(60);
 /// How long a subscription, revive or launch counts as demand after the client has had a usable offer.
 const DEMAND_LASTS: Duration = Duration::from_secs(60);
 
+/// A client that revives in this many intervals without launching may need a particular agent.
+const INSISTENT: u32 = 3;
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Habit {
+    last_launch: Option<Duration>,
+    /// In how many intervals it has shown demand, beginning with that of its latest launch.
+    demands: u32,
+    pub(super) claims: Claims,
     declines: Declines,
     /// The number of its latest offer.
     last_offer: u64,
@@ -47,8 +55,16 @@ struct Declines {
     demoted_until: Option<Duration>,
 }
 
-fn raise(most: &mut ResourceQuantities, resources: &Resources) {
-    *most += &(resources.quantities() - most);
+/// Without the resources that only some frameworks are offered.
+fn amounts(resources: &Resources) -> ResourceQuantities {
+    resources
+        .iter()
+        .filter(|resource| !resource.is_revocable() && !resource.is_shared())
+        .collect()
+}
+
+fn raise(most: &mut ResourceQuantities, amounts: ResourceQuantities) {
+    *most += &(amounts - most);
 }
 
 impl Habit {
@@ -60,7 +76,17 @@ impl Habit {
 
     pub(super) fn record_offer(&mut self, resources: &Resources, number: u64) {
         self.last_offer = number;
-        raise(&mut self.offered, resources);
+        self.record_seen(resources);
+    }
+
+    pub(super) fn record_seen(&mut self, resources: &Resources) {
+        raise(&mut self.offered, resources.quantities());
+    }
+
+    pub(super) fn record_launch(&mut self, now: Duration) {
+        self.record_demand();
+        (self.last_launch, self.demands) = (Some(now), 0);
+        self.claims.agents.clear();
     }
 
     pub(super) fn record_decline(
@@ -70,7 +96,18 @@ impl Habit {
         frameworks: usize,
         now: Duration,
     ) {
-        raise(&mut self.declines.largest, resources);
+        let declined = amounts(resources);
+        if !is_usable(&declined) {
+            return;
+        }
+        raise(&mut self.declines.largest, declined);
+        // Choosing one of several offers is not a habit of declining.
+        if self
+            .last_launch
+            .is_some_and(|launch| now <= launch + held + QUICKEST_DECLINE)
+        {
+            return;
+        }
         self.declines.time = self
             .declines
             .time
@@ -96,8 +133,12 @@ impl Habit {
         self.demand = self.demand.filter(|at| wants_offers && lasts(at));
         self.is_waiting = self.demand.is_some();
         if std::mem::take(&mut self.has_new_demand) && wants_offers {
-            self.demand = Some(now);
+            (self.demand, self.demands) = (Some(now), self.demands.saturating_add(1));
         }
+        if self.demand.is_none() {
+            (self.claims, self.demands) = Default::default();
+        }
+        self.backoff.expire(now);
     }
 
     /// A demoted client keeps its place for more than it has declined: it may be waiting for a larger offer.
@@ -105,7 +146,7 @@ impl Habit {
         self.declines.demoted_until?;
         self.declines
             .largest
-            .contains(&resources.quantities())
+            .contains(&amounts(resources))
             .then_some(self.last_offer)
     }
 
@@ -113,8 +154,22 @@ impl Habit {
         is_usable(&self.offered)
     }
 
-    /// Whether it has been offered at least half of each of these amounts since its latest demand.
-    pub(super) fn has_seen_the_like(&self, quantities: &ResourceQuantities) -> bool {
-        (self.offered.clone() + &self.offered).contains(quantities)
+    /// Whether it has demand, and has declined at least the agent's `free` resources, but never as much as its `total`.
+    pub(super) fn awaits_more(&self, free: &Resources, total: &Resources) -> bool {
+        let covers = |resources: &Resources| {
+            ["cpus", "mem"].iter().all(|name| {
+                self.declines.largest.get(name) >= resources.scalar(name).unwrap_or_default()
+            })
+        };
+        (self.has_new_demand || self.demand.is_some())
+            && !self.declines.largest.is_empty()
+            && covers(free)
+            && !covers(total)
+    }
+
+    /// Whether this is more than twice what it has been offered since its latest demand, or it insists and has not tried the agent.
+    pub(super) fn may_want(&self, agent: AgentKey, quantities: &ResourceQuantities) -> bool {
+        !(self.offered.clone() + &self.offered).contains(quantities)
+            || (self.demands >= INSISTENT && !self.claims.agents.contains(&agent))
     }
 }

@@ -13,8 +13,15 @@ use crate::chance::Chance;
 use crate::ids::AgentKey;
 use crate::quota::{Ledger, counted_quantities, counts, shrink};
 
+/// In one of this many intervals, the agents are offered after all others, because a task may need a particular one.
+const OPEN_EVERY: u64 = 16;
+
+/// Keeping an agent for other resources would leave its CPUs idle.
+const PLACED: [&str; 2] = ["cpus", "gpus"];
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Headroom {
+    is_open: bool,
     /// What guarantees lacked when the agents were chosen.
     required: ResourceQuantities,
     kept: BTreeMap<AgentKey, ResourceQuantities>,
@@ -27,9 +34,16 @@ impl Allocator {
             .is_some_and(|adaptive| adaptive.headroom.kept.contains_key(&agent))
     }
 
+    pub(crate) fn is_headroom_open(&self) -> bool {
+        self.adaptive
+            .as_ref()
+            .is_some_and(|adaptive| adaptive.headroom.is_open)
+    }
+
     /// Chooses among all agents.
     pub(crate) fn review_headroom(&mut self) {
-        if self.adaptive.is_some() {
+        if let Some(adaptive) = &mut self.adaptive {
+            adaptive.headroom.is_open = (self.intervals + 1).is_multiple_of(OPEN_EVERY);
             let required = self.open_ledger().unwrap_or_default().required;
             let agents = if required.is_empty() {
                 Vec::new()
@@ -59,6 +73,7 @@ impl Allocator {
             .adaptive
             .as_ref()
             .and_then(|adaptive| adaptive.headroom.kept.get(&agent))
+            .filter(|_| !self.is_headroom_open())
         else {
             return available;
         };
@@ -93,7 +108,10 @@ impl Allocator {
                 .filter_map(|key| Some((self.rank_for_headroom(key, required)?, key)))
                 .collect();
             ranked.sort_unstable();
-            let mut left = required.clone();
+            let mut left = ResourceQuantities::new();
+            PLACED
+                .iter()
+                .for_each(|name| left.add_amount(&(*name).into(), required.get(name)));
             for (_, key) in ranked {
                 let Some(agent) = self.agents.get(&key).filter(|_| !left.is_empty()) else {
                     break;
@@ -105,19 +123,21 @@ impl Allocator {
                 }
             }
         }
-        let released = before
-            .iter()
-            .filter(|(key, amount)| kept.get(key) != Some(amount) && self.agents.contains_key(key));
+        let is_open = self.is_headroom_open();
+        let released = before.iter().filter(|(key, amount)| {
+            (is_open || kept.get(key) != Some(amount)) && self.agents.contains_key(key)
+        });
         self.changed.extend(released.map(|(key, _)| *key));
         if let Some(adaptive) = &mut self.adaptive {
             adaptive.headroom = Headroom {
+                is_open,
                 required: required.clone(),
                 kept,
             };
         }
     }
 
-    /// Lower is better. Agents that some tasks cannot do without go last. Equals take turns, because a task may need a particular one.
+    /// Lower is better. Agents that some tasks cannot do without go last. Equals take turns.
     fn rank_for_headroom(
         &mut self,
         key: AgentKey,

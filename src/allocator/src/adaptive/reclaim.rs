@@ -3,34 +3,25 @@
 //! Some frameworks hold offers by design, are slow, or gather several agents. So a holder first loses only its newest agents, and only
 //! until it and the waiting framework have equal shares. It loses the others after a longer time, which doubles whenever that happens.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use resources::{ResourceQuantities, Resources};
 
-use super::{Client, is_usable};
+use super::backoff::GRACE;
+use super::{Adaptive, Client, is_usable};
 use crate::allocation::strip_incapable;
 use crate::allocator::Allocator;
 use crate::ids::AgentKey;
 use crate::quota::{Ledger, counts};
 use crate::{AgentId, FrameworkId};
 
-/// No younger offer is rescinded.
-const GRACE: Duration = Duration::from_secs(6);
-
-/// The first grace for offers within the holder's fair share.
-const FAIR_GRACE: Duration = Duration::from_secs(30);
-
-const MOST_DOUBLINGS: u32 = 4;
-
-/// Rescinds within this time of the first one double the grace only once.
-const EPISODE: Duration = Duration::from_secs(10);
-
 /// Each waiting client costs a pass over all offers, so only this many are examined in an interval, in turn.
 const EXAMINED: usize = 3;
 
-/// An interval frees a tenth of the agents at most, or this many.
-const AGENTS_AT_ONCE: usize = 8;
+/// The most agents that one interval frees.
+const MOST_AGENTS: usize = 512;
 
 /// An outstanding offer.
 #[derive(Clone, Copy, Debug)]
@@ -41,37 +32,6 @@ pub struct HeldOffer<'a> {
     pub resources: &'a Resources,
     /// How long the framework has had to respond.
     pub age: Duration,
-}
-
-/// How often a holder's graces have doubled.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Backoff {
-    /// Because it tried to use a rescinded offer.
-    late: u32,
-    has_lost_offers: bool,
-    /// Because it lost offers within its share.
-    episodes: u32,
-    episode_ends: Duration,
-}
-
-impl Backoff {
-    fn grace(&self, within_share: bool, now: Duration) -> Duration {
-        let doubled = |grace: Duration, times: u32| grace * (1 << times.min(MOST_DOUBLINGS));
-        let grace = doubled(GRACE, self.late);
-        let past_episodes = self.episodes - u32::from(now < self.episode_ends);
-        if within_share {
-            grace.max(doubled(FAIR_GRACE, past_episodes))
-        } else {
-            grace
-        }
-    }
-
-    fn record_rescind(&mut self, within_share: bool, now: Duration) {
-        self.has_lost_offers = true;
-        if within_share && now >= self.episode_ends {
-            (self.episodes, self.episode_ends) = (self.episodes + 1, now + EPISODE);
-        }
-    }
 }
 
 /// One client's offers on one agent.
@@ -109,7 +69,7 @@ impl Allocator {
             .flat_map(|framework| framework.tracked.keys())
         {
             if let Some(habit) = adaptive.habits.get_mut(&(*role, *key)) {
-                habit.backoff.late += u32::from(std::mem::take(&mut habit.backoff.has_lost_offers));
+                habit.backoff.record_late_accept();
             }
         }
     }
@@ -140,21 +100,87 @@ impl Allocator {
             .collect();
         waiting.sort_unstable();
         for (.., client) in waiting.into_iter().take(EXAMINED) {
-            self.adaptive.as_mut()?.habits.get_mut(&client)?.examined = now;
-            let wanted: Vec<_> = holdings
+            let (framework, role) = (
+                self.frameworks.get(&client.1)?.id.clone(),
+                &self.roles.get(&client.0)?.name,
+            );
+            let habit = self.adaptive.as_mut()?.habits.get_mut(&client)?;
+            habit.examined = now;
+            for own in offers
                 .iter()
-                .filter(|holding| self.would_help(client, holding, ledger.as_ref()) == Some(true))
-                .collect();
-            let excess = self.beyond_fair_shares(client, &wanted, ledger.as_ref());
-            let positions = match excess.is_empty() {
-                true => self.expired(&wanted, true, offers, now),
-                false => self.expired(&excess, false, offers, now),
-            };
-            if !positions.is_empty() {
-                return Some((self.frameworks.get(&client.1)?.id.clone(), positions));
+                .filter(|offer| *offer.framework == framework && *offer.role == **role)
+            {
+                habit.record_seen(own.resources);
+            }
+            let chosen = self.choose(client, &holdings, ledger.as_ref(), now)?;
+            if !chosen.is_empty() {
+                return Some((
+                    framework,
+                    self.adaptive
+                        .as_mut()?
+                        .reclaim(client, &chosen, offers, now),
+                ));
             }
         }
         None
+    }
+
+    /// The holdings that the client gets now, each with whether it is within its holder's share.
+    fn choose<'a>(
+        &self,
+        client: Client,
+        holdings: &'a [Holding],
+        ledger: Option<&Ledger>,
+        now: Duration,
+    ) -> Option<Vec<(&'a Holding, bool)>> {
+        let habits = &self.adaptive.as_ref()?.habits;
+        let claims = &habits.get(&client)?.claims;
+        let mut wanted: Vec<_> = holdings
+            .iter()
+            .filter(|holding| self.would_help(client, holding, ledger) == Some(true))
+            .collect();
+        wanted.sort_by_key(|holding| claims.agents.contains(&holding.agent));
+        let mut excess = self.beyond_fair_shares(client, &wanted, ledger);
+        if excess.is_empty() && self.hold_more_together(client, &wanted) {
+            excess.extend(wanted.first());
+        }
+        let with_excess: BTreeSet<_> = excess.iter().map(|holding| holding.holder).collect();
+        let fair = wanted
+            .into_iter()
+            .filter(|holding| !with_excess.contains(&holding.holder));
+        let candidates = excess
+            .into_iter()
+            .map(|holding| (holding, false))
+            .chain(fair.map(|holding| (holding, true)));
+        let is_expired = |(holding, within_share): &(&Holding, bool)| {
+            habits
+                .get(&holding.holder)
+                .is_some_and(|habit| holding.age >= habit.backoff.grace(*within_share, now))
+        };
+        Some(
+            candidates
+                .filter(is_expired)
+                .take(claims.allowed(now).min(MOST_AGENTS))
+                .collect(),
+        )
+    }
+
+    /// Whether several holders keep more CPUs idle than the client has.
+    fn hold_more_together(&self, client: Client, wanted: &[&Holding]) -> bool {
+        let own = self
+            .roles
+            .get(&client.0)
+            .and_then(|role| role.sorter.allocation(client.1));
+        wanted
+            .windows(2)
+            .any(|pair| pair[0].holder.1 != pair[1].holder.1)
+            && own.is_some_and(|own| {
+                own.get("cpus")
+                    < wanted
+                        .iter()
+                        .filter_map(|holding| holding.resources.cpus())
+                        .sum()
+            })
     }
 
     /// Those of the clients that have held any offer for the shortest grace, newest first.
@@ -186,11 +212,12 @@ impl Allocator {
             holding.age = holding.age.max(offer.age);
         }
         let mut holdings: Vec<_> = holdings.into_values().collect();
-        holdings.sort_by_key(|holding| holding.age);
+        // A scheduler works through a message from its start.
+        holdings.sort_by_key(|holding| (holding.age, Reverse(holding.agent)));
         holdings
     }
 
-    /// Whether the client would be offered the agent, and that would be much more than it has been offered since its demand.
+    /// Whether the client would be offered the agent, and may want it.
     fn would_help(
         &self,
         client: Client,
@@ -209,7 +236,7 @@ impl Allocator {
         let may_get =
             role.sorter.is_active(client.1) && holding.holder.1 != client.1 && !held.is_empty();
         if !may_get
-            || habit.has_seen_the_like(&held.quantities())
+            || !habit.may_want(holding.agent, &held.quantities())
             || !self.is_offerable(holding.agent)
         {
             return Some(false);
@@ -230,7 +257,7 @@ impl Allocator {
         let quantities = offer.quantities();
         Some(
             is_usable(&quantities)
-                && !habit.has_seen_the_like(&quantities)
+                && habit.may_want(holding.agent, &quantities)
                 && self.is_worthwhile(&offer, role, framework)
                 && self.mismatch(framework, role, agent).is_none()
                 && !agent.is_refused(client.1, client.0, &offer),
@@ -265,38 +292,35 @@ impl Allocator {
         };
         wanted.iter().copied().filter(is_excess).collect()
     }
+}
 
-    /// The positions of the offers whose grace is over. Their holders' backoff assumes that they are rescinded.
-    fn expired(
+impl Adaptive {
+    /// Earmarks the agents for the client, and returns the positions of the offers to rescind.
+    fn reclaim(
         &mut self,
-        holdings: &[&Holding],
-        within_share: bool,
+        client: Client,
+        chosen: &[(&Holding, bool)],
         offers: &[HeldOffer<'_>],
         now: Duration,
     ) -> Vec<usize> {
-        let Some(adaptive) = &mut self.adaptive else {
-            return Vec::new();
-        };
-        let expire = |holding: &&Holding| {
-            let backoff = &mut adaptive.habits.entry(holding.holder).or_default().backoff;
-            if holding.age < backoff.grace(within_share, now) {
-                return None;
-            }
-            backoff.record_rescind(within_share, now);
-            let grace = backoff.grace(false, now);
-            Some(
+        self.habits
+            .entry(client)
+            .or_default()
+            .claims
+            .record(chosen.iter().map(|(holding, _)| holding.agent), now);
+        let mut positions = Vec::new();
+        for (holding, within_share) in chosen {
+            let backoff = &mut self.habits.entry(holding.holder).or_default().backoff;
+            backoff.record_rescind(*within_share, now);
+            positions.extend(
                 holding
                     .positions
-                    .clone()
-                    .into_iter()
-                    .filter(move |position| offers[*position].age >= grace),
-            )
-        };
-        holdings
-            .iter()
-            .filter_map(expire)
-            .take(AGENTS_AT_ONCE.max(self.agents.len() / 10))
-            .flatten()
-            .collect()
+                    .iter()
+                    .filter(|position| offers[**position].age >= backoff.grace(false, now)),
+            );
+            self.earmarked.insert(holding.agent, client);
+            self.prompt.insert(holding.agent);
+        }
+        positions
     }
 }

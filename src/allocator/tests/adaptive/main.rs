@@ -63,8 +63,9 @@ fn a_team_launches_beside_quick_and_slow_decliners() {
 }
 
 #[test]
-fn a_team_launches_beside_a_hoarder() {
+fn a_team_launches_beside_hoarders() {
     assert_eq!(punctual_beside(1, HOARDER, 9.0), [0, 10]);
+    assert!(punctual_beside(3, HOARDER, 9.0)[1] >= 8);
 }
 
 #[test]
@@ -327,4 +328,58 @@ fn quota_applies_to_subroles() {
             .running("web/a")
     });
     assert_eq!((limited, guaranteed), ([20, 6], [0, 6]));
+}
+
+#[test]
+fn larger_tasks_are_not_crowded_out_by_small_ones() {
+    let launched = both(12, &[], |model| {
+        model
+            .add(
+                "small",
+                Team {
+                    seconds: 2,
+                    ..BATCH
+                },
+            )
+            .pass(5.0)
+            .add("large", Team { cpus: 3, ..BATCH });
+        model.pass(40.0).team("large").launched
+    });
+    assert!(10 * launched[1] >= 9 * launched[0], "{launched:?}");
+}
+
+#[test]
+fn a_framework_that_keeps_reviving_is_shown_every_held_agent() {
+    let mut model = adaptive(8);
+    model
+        .add("holder", HOARDER)
+        .pass(7.0)
+        .add("picky", DECLINER)
+        .pass(10.0);
+    assert_eq!(model.team("holder").rescinded, 1);
+    let offered = (0..20).flat_map(|_| model.want("picky", 0).pass(1.0).offers.clone());
+    let agents = offered
+        .filter(|(_, offer)| &*offer.role == "picky")
+        .map(|(_, offer)| offer.agent);
+    assert!(agents.collect::<std::collections::BTreeSet<_>>().len() >= 7);
+}
+
+#[test]
+fn the_only_empty_agent_is_offered_despite_an_unused_guarantee() {
+    let mut model = Model::new(
+        "adaptive",
+        1,
+        &[
+            "agent busy cpus:16;mem:4096 used=other@x@cpus:1",
+            "quota absent guarantees=cpus:4",
+        ],
+    );
+    model.add("pinned", DECLINER);
+    assert!((0..20).any(|_| {
+        model
+            .pass(1.0)
+            .offers
+            .iter()
+            .any(|(_, offer)| offer.agent.as_str() == "0")
+    }));
 }

@@ -242,7 +242,7 @@ impl Model {
         positions.sort_unstable();
         for position in positions.into_iter().rev() {
             let (
-                made,
+                _,
                 Allocation {
                     framework,
                     role,
@@ -250,13 +250,6 @@ impl Model {
                     resources,
                 },
             ) = self.offers.remove(position);
-            self.run.allocator.record_response(
-                &framework,
-                &role,
-                &agent,
-                Response::Unused(&resources, now - made),
-                now,
-            );
             self.run
                 .allocator
                 .recover_resources(&framework, &agent, &resources, None, now);

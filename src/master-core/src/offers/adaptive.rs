@@ -71,7 +71,6 @@ impl Master {
             self.framework_name(&waiting)
         );
         for id in &chosen {
-            self.record_response(id, false);
             self.rescind_offer(id);
         }
     }
