@@ -83,11 +83,13 @@ class Machine:
 class Network:
     """With a ZooKeeper server at `url`."""
 
-    def __init__(self, stack: contextlib.ExitStack) -> None:
+    def __init__(self, stack: contextlib.ExitStack, with_zookeeper: bool = True) -> None:
         stack.enter_context(own_network())
         # A bridge would otherwise change its hardware address as machines join.
         subprocess.run(["ip", "link", "set", BRIDGE, "address", "02:00:00:00:00:01"], check=True)
         self.stack, self.machines = stack, 0
+        if not with_zookeeper:
+            return
         self.zookeeper = ZooKeeper(more="clientPortAddress=0.0.0.0\n")
         stack.callback(self.zookeeper.remove)
         self.url = f"zk://{GATEWAY}:{self.zookeeper.start().port}/mesos"

@@ -139,6 +139,7 @@ impl Connection {
         match self.messages().await {
             // Boxed, so that the many connections that only carry messages stay small.
             Ok(true) => {
+                self.node.watch_client(&self.stream);
                 self.behind = None;
                 decode::answer_in_chunks(&mut self.buffer);
                 Box::pin(serve(self.node, self.stream, self.buffer, self.peer)).await;
@@ -336,6 +337,7 @@ impl Connection {
         }
         if let (false, Sender::Known(from)) = (std::mem::replace(&mut self.has_delivered, true), &incoming.from) {
             self.node.peer_connected(from.address);
+            self.node.watch_sender(&self.stream);
         }
         let message = match prepare(incoming, self.peer, &self.node).await {
             Ok(message) => message,

@@ -76,7 +76,8 @@
 //! - Input from the network never panics, and memory is bounded: heads and bodies have limits, mailboxes and
 //!   the [`Budget`] count bytes and hold their connections back, owed answers are counts, queues to peers have a limit.
 //! - An inbound connection is never closed for being idle, and never used to send a message.
-//! - Sending never blocks and never fails visibly: delivery is at most once.
+//! - Sending never blocks and never fails visibly: delivery is at most once, except for the messages that
+//!   `outbound/resend.rs` allows to be sent again when a stalled connection is replaced.
 //! - What a program does not name is not linked into it: small programs use [`http::client`] or a
 //!   [`Node`] without `processes`. Everything works on a current-thread runtime.
 
@@ -102,6 +103,7 @@ pub mod processes;
 mod reading;
 mod spare;
 mod stream;
+mod tcp;
 pub mod threads;
 pub mod tls;
 mod upid;
@@ -113,6 +115,7 @@ pub use config::{Config, ConfigError};
 pub use mailbox::{DEFAULT_CAPACITY, Event, Mailbox, SharedMailbox};
 pub use message::{BODY_END, Message, encode, encode_head};
 pub use node::{Challenge, HeldLink, LinkMode, Node, Sending, SpawnError, Verification};
+pub use outbound::Reset;
 pub use pauses::Pause;
 pub use stream::Stream;
 pub use upid::{Address, ParseAddressError, ParseUpidError, Upid};

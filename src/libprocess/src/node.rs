@@ -6,6 +6,7 @@ mod aliases;
 mod challenges;
 mod flow;
 mod held_link;
+mod links;
 mod senders;
 mod sending;
 mod unread;
@@ -17,7 +18,7 @@ pub(crate) use unread::Behind;
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::Bytes;
@@ -32,7 +33,7 @@ use crate::http::authentication::{Admission, AuthorizationCallback, Authenticato
 use crate::http::observe::Observer;
 use crate::mailbox::{DEFAULT_CAPACITY, Event, Mailbox, MailboxSender, SharedMailbox, Together, mailbox};
 use crate::message::Message;
-use crate::outbound::{Outbound, Wake};
+use crate::outbound::{Outbound, PROBE, Wake};
 use crate::tls::Tls;
 use crate::upid::{Address, Upid};
 
@@ -51,6 +52,7 @@ pub(crate) struct NodeInner {
     pub(crate) outbound: Outbound,
     pub(crate) tls: Option<Tls>,
     pub(crate) stop: watch::Sender<bool>,
+    expires_accepted: AtomicBool,
     listening: SocketAddr,
     processes: RwLock<HashMap<Arc<str>, Process>>,
     /// Who is told when a process of this node ends.
@@ -137,6 +139,7 @@ impl Node {
             handle: Handle::current(),
             reading,
             stop,
+            expires_accepted: AtomicBool::new(false),
             listening,
             processes: RwLock::default(),
             local_links: Mutex::default(),
@@ -346,7 +349,7 @@ impl NodeInner {
     pub(crate) fn deliver_together(&self, message: Message, charge: &mut Charge, together: &mut Together) -> Delivery {
         let processes = read(&self.processes);
         let Some(process) = processes.get(&message.to) else { return Delivery::NoProcess };
-        let Some(mailbox) = &process.mailbox else { return Delivery::Done };
+        let Some(mailbox) = process.mailbox.as_ref().filter(|_| message.name != PROBE) else { return Delivery::Done };
         match together.add(mailbox, message, charge) {
             Ok(()) => Delivery::Done,
             Err(message) => Delivery::Full(mailbox.clone(), message),

@@ -2,40 +2,41 @@
 //!
 //! A link makes the persistent socket; it stays open, carries every later message, and its end is
 //! reported to all who linked anything at that address. A message without it goes over a temporary
-//! socket that is shut down as soon as nothing waits. Answers are read and thrown away.
+//! socket that is shut down as soon as nothing waits. A persistent socket can outlive its TCP [`connection`].
 //!
 //! Upstream: `SocketManager` in `3rdparty/libprocess/src/process.cpp`.
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
-use std::future::poll_fn;
-use std::io::{self, IoSlice};
-use std::mem::MaybeUninit;
-use std::net::SocketAddr;
-use std::pin::Pin;
+mod batch;
+mod connection;
+mod dial;
+mod resend;
+
+use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, ready};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use bytes::{Buf, Bytes, BytesMut};
-use tokio::io::{AsyncRead as _, AsyncWrite as _, AsyncWriteExt as _, ReadBuf};
-use tokio::net::TcpStream;
-use tokio::sync::Notify;
+use bytes::Bytes;
+use tokio::sync::{Notify, Semaphore};
 
-use crate::message::{BODY_END, COPY_LIMIT, encode, encode_head};
+use self::batch::Batch;
 use crate::node::{LinkMode, NodeInner};
-use crate::stream::Stream;
 use crate::upid::{Address, Upid};
 
-/// How long a socket that was shut down waits for the peer to close it. Closing it ourselves while
-/// answers are on their way could destroy what the peer has not read yet.
-const LINGER: Duration = Duration::from_secs(30);
+/// The name and sender of the message that tests a new connection. Recipients ignore unknown messages.
+pub(crate) const PROBE: &str = "__probe__";
 
-/// How long a replaced socket may go on with what it was writing.
-const SUPERSEDED: Duration = Duration::from_secs(5);
+/// Concurrent extra attempts to reach silent peers. This bounds the cost of a large partition.
+const ATTEMPTS: usize = 512;
 
-/// Pieces that are given to the kernel at once.
-const SLICES: usize = 64;
+/// When [`Node::reset`](crate::Node::reset) closes a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reset {
+    /// If the peer's machine has not received everything. Otherwise the connection stays, and with it the order of messages.
+    IfPending,
+    /// In any case.
+    Always,
+}
 
 pub(crate) struct Outbound {
     max_queue: usize,
@@ -43,6 +44,7 @@ pub(crate) struct Outbound {
     /// The processes that have ever linked: the end of any other needs no look at the peers.
     linkers: Mutex<BTreeSet<String>>,
     idle: Notify,
+    attempts: Semaphore,
 }
 
 #[derive(Default)]
@@ -76,45 +78,24 @@ impl Drop for Wake {
     }
 }
 
-/// What waits to be written. Small messages are put together, large bodies stay as they are.
+/// What waits to be written, and requests to the socket's task.
 #[derive(Default)]
 struct Queue {
-    pieces: VecDeque<Bytes>,
-    tail: BytesMut,
-    /// Bytes that wait, with those which are being written.
-    bytes: usize,
-    superseded: bool,
+    waiting: Batch,
+    /// Bytes that the task has taken and not written yet.
+    writing: usize,
+    superseded: Option<Instant>,
+    reset: Option<Reset>,
+    renewed: bool,
+    /// The program is about to exit, so even a stalled connection gets what waits.
+    flushed: bool,
     /// Whether something was dropped since the queue was last empty.
     dropping: bool,
 }
 
 impl Queue {
-    fn push(&mut self, from: &Upid, to: &Upid, name: &str, body: Bytes) {
-        let before = self.tail.len();
-        if body.len() < COPY_LIMIT {
-            encode(from, &to.id, name, &body, &mut self.tail);
-            self.bytes += self.tail.len() - before;
-        } else {
-            encode_head(from, &to.id, name, body.len(), &mut self.tail);
-            self.bytes += self.tail.len() - before + body.len() + BODY_END.len();
-            self.pieces.push_back(self.tail.split().freeze());
-            self.pieces.push_back(body);
-            self.tail.extend_from_slice(BODY_END);
-        }
-        if self.tail.len() >= 256 * 1024 {
-            self.pieces.push_back(std::mem::take(&mut self.tail).freeze());
-        }
-    }
-
-    fn take(&mut self) -> VecDeque<Bytes> {
-        if !self.tail.is_empty() {
-            self.pieces.push_back(std::mem::take(&mut self.tail).freeze());
-        }
-        std::mem::take(&mut self.pieces)
-    }
-
-    fn is_empty(&self) -> bool {
-        self.pieces.is_empty() && self.tail.is_empty()
+    fn bytes(&self) -> usize {
+        self.waiting.bytes + self.writing
     }
 }
 
@@ -126,11 +107,16 @@ impl Socket {
     fn new(persistent: bool) -> Arc<Socket> {
         Arc::new(Socket { persistent, queue: Mutex::default(), wake: Notify::new(), abort: Notify::new() })
     }
+
+    fn request(&self, change: impl FnOnce(&mut Queue)) {
+        change(&mut lock(&self.queue));
+        self.wake.notify_one();
+    }
 }
 
 impl Outbound {
     pub(crate) fn new(max_queue: usize) -> Outbound {
-        Outbound { max_queue, peers: Mutex::default(), linkers: Mutex::default(), idle: Notify::new() }
+        Outbound { max_queue, peers: Mutex::default(), linkers: Mutex::default(), idle: Notify::new(), attempts: Semaphore::new(ATTEMPTS) }
     }
 
     /// Queues a message on the persistent socket, or else on the temporary one.
@@ -142,16 +128,16 @@ impl Outbound {
             (None, None) => Arc::clone(peer.temporary.insert(start(node, to.address, false))),
         };
         let mut queue = lock(&socket.queue);
-        if queue.bytes.saturating_add(body.len()) > self.max_queue {
+        if queue.bytes().saturating_add(body.len()) > self.max_queue {
             if !queue.dropping {
-                tracing::warn!("dropping messages to {}: {} bytes wait already", to.address, queue.bytes);
+                tracing::warn!("dropping messages to {}: {} bytes wait already", to.address, queue.bytes());
             }
             queue.dropping = true;
             node.counters().dropped_messages.fetch_add(1, Ordering::Relaxed);
             return None;
         }
-        let first = queue.is_empty();
-        queue.push(from, to, name, body);
+        let first = queue.waiting.is_empty();
+        queue.waiting.push(from, to, name, body);
         drop(queue);
         drop(peers);
         first.then(|| Wake(socket))
@@ -171,17 +157,51 @@ impl Outbound {
         }
         let fresh = start(node, to.address, true);
         if let Some(old) = peer.persistent.replace(Arc::clone(&fresh)) {
-            let mut from = lock(&old.queue);
-            from.superseded = true;
-            let pieces = from.take();
-            let bytes = pieces.iter().map(Bytes::len).sum::<usize>();
-            from.bytes = from.bytes.saturating_sub(bytes);
-            drop(from);
-            old.wake.notify_one();
-            let mut queue = lock(&fresh.queue);
-            queue.bytes += bytes;
-            queue.pieces = pieces;
+            old.request(|old| {
+                old.superseded = Some(Instant::now());
+                fresh.request(|fresh| fresh.waiting = std::mem::take(&mut old.waiting));
+            });
         }
+    }
+
+    pub(crate) fn renew(&self, to: &Upid) {
+        let peers = lock(&self.peers);
+        let linked = peers.get(&to.address).filter(|peer| peer.links.contains_key(to));
+        if let Some(socket) = linked.and_then(|peer| peer.persistent.as_ref()) {
+            // The next message or check wakes the task.
+            lock(&socket.queue).renewed = true;
+        }
+    }
+
+    pub(crate) fn reset(&self, address: Address, when: Reset) {
+        let mut peers = lock(&self.peers);
+        let Some(peer) = peers.get_mut(&address).filter(|peer| self.lasting_links(peer).next().is_none()) else { return };
+        if let Some(socket) = peer.temporary.take() {
+            socket.abort.notify_one();
+        }
+        if let Some(socket) = &peer.persistent {
+            socket.request(|queue| (queue.waiting, queue.reset) = (Batch::default(), Some(when)));
+        }
+    }
+
+    /// The linked processes of a peer, without those that only have a `HeldLink`.
+    fn lasting_links<'a>(&'a self, peer: &'a Peer) -> impl Iterator<Item = &'a Upid> {
+        let lasting = lock(&self.linkers);
+        peer.links.iter().filter(move |(_, linkers)| linkers.iter().any(|linker| lasting.contains(linker))).map(|(to, _)| to)
+    }
+
+    fn linked_processes(&self, address: Address) -> Vec<String> {
+        lock(&self.peers).get(&address).into_iter().flat_map(|peer| self.lasting_links(peer)).map(|to| to.id.clone()).collect()
+    }
+
+    pub(crate) fn has_link(&self, linker: &str, to: &Upid) -> bool {
+        lock(&self.peers).get(&to.address).and_then(|peer| peer.links.get(to)).into_iter().flatten().any(|known| known == linker)
+    }
+
+    pub(crate) fn links_of(&self, linker: &str) -> Vec<Upid> {
+        let peers = lock(&self.peers);
+        let links = peers.values().flat_map(|peer| &peer.links);
+        links.filter(|(_, linkers)| linkers.iter().any(|known| known == linker)).map(|(to, _)| to.clone()).collect()
     }
 
     /// Lets the links of a process outlast it, until [`Outbound::unlink`].
@@ -223,13 +243,16 @@ impl Outbound {
 
     /// Waits until no socket has anything to write.
     pub(crate) async fn flush(&self) {
+        for socket in lock(&self.peers).values().filter_map(|peer| peer.persistent.as_ref()) {
+            socket.request(|queue| queue.flushed = !queue.waiting.is_empty());
+        }
         loop {
             let idle = self.idle.notified();
             let busy = lock(&self.peers)
                 .values()
                 .flat_map(|peer| [&peer.persistent, &peer.temporary])
                 .flatten()
-                .any(|socket| lock(&socket.queue).bytes > 0);
+                .any(|socket| lock(&socket.queue).bytes() > 0);
             if !busy {
                 return;
             }
@@ -242,7 +265,7 @@ impl Outbound {
     pub(crate) fn unwritten(&self, address: Address) -> usize {
         let peers = lock(&self.peers);
         let sockets = peers.get(&address).into_iter().flat_map(|peer| [&peer.persistent, &peer.temporary]).flatten();
-        sockets.map(|socket| lock(&socket.queue).bytes).sum()
+        sockets.map(|socket| lock(&socket.queue).bytes()).sum()
     }
 
     /// Waits until fewer than this many bytes wait for this address.
@@ -257,10 +280,20 @@ impl Outbound {
         }
     }
 
+    /// The kernel has accepted so many bytes.
+    fn written(&self, socket: &Socket, count: usize) {
+        let mut queue = lock(&socket.queue);
+        queue.writing = queue.writing.saturating_sub(count);
+        if count > 0 && queue.bytes() == 0 {
+            queue.dropping = false;
+            self.idle.notify_waiters();
+        }
+    }
+
     /// Gives up a temporary socket on which nothing waits.
     fn release(&self, address: Address, socket: &Arc<Socket>) -> bool {
         let mut peers = lock(&self.peers);
-        if !lock(&socket.queue).is_empty() {
+        if !lock(&socket.queue).waiting.is_empty() {
             return false;
         }
         if let Some(peer) = peers.get_mut(&address) {
@@ -286,13 +319,10 @@ impl Outbound {
             }
         }
         drop(peers);
-        let mut queue = lock(&socket.queue);
-        let dropped = queue.take();
-        if !dropped.is_empty() {
-            tracing::warn!("dropped {} bytes of messages to {address}", queue.bytes);
+        let dropped = std::mem::take(&mut *lock(&socket.queue));
+        if !dropped.waiting.is_empty() {
+            tracing::warn!("dropped {} bytes of messages to {address}", dropped.bytes());
         }
-        queue.bytes = 0;
-        drop(queue);
         self.idle.notify_waiters();
         for (upid, linkers) in links {
             for linker in linkers {
@@ -309,7 +339,7 @@ fn start(node: &Arc<NodeInner>, address: Address, persistent: bool) -> Arc<Socke
     node.reading.clone().spawn(async move {
         let mut stop = node.stop.subscribe();
         let result = tokio::select! {
-            result = run(&node, address, &task) => result,
+            result = connection::run(&node, address, &task) => result,
             _ = stop.wait_for(|stop| *stop) => Ok(()),
             () = task.abort.notified() => Ok(()),
         };
@@ -321,115 +351,4 @@ fn start(node: &Arc<NodeInner>, address: Address, persistent: bool) -> Arc<Socke
         node.outbound.ended(&node, address, &task);
     });
     socket
-}
-
-async fn run(node: &Arc<NodeInner>, address: Address, socket: &Arc<Socket>) -> io::Result<()> {
-    let mut stream = match &node.tls {
-        // Boxed, so that established connections do not keep the memory.
-        Some(tls) => Box::pin(tls.connect(SocketAddr::from(address), None)).await?,
-        None => TcpStream::connect(SocketAddr::from(address)).await?.into(),
-    };
-    stream.disable_nagle();
-    loop {
-        let (mut batch, superseded) = {
-            let mut queue = lock(&socket.queue);
-            (queue.take(), queue.superseded)
-        };
-        if !batch.is_empty() {
-            write(node, &mut stream, socket, &mut batch).await?;
-        } else if superseded || (!socket.persistent && node.outbound.release(address, socket)) {
-            return finish(stream).await;
-        } else {
-            tokio::select! {
-                () = socket.wake.notified() => {}
-                error = poll_fn(|cx| discard(&mut stream, cx)) => return Err(error),
-            }
-        }
-    }
-}
-
-/// Ends our half and waits for the peer to end its own.
-async fn finish(mut stream: Stream) -> io::Result<()> {
-    let closed = async {
-        stream.shutdown().await?;
-        poll_fn(|cx| discard(&mut stream, cx)).await;
-        Ok(())
-    };
-    tokio::time::timeout(LINGER, closed).await.unwrap_or(Ok(()))
-}
-
-/// Writes all pieces while answers are thrown away.
-async fn write(node: &NodeInner, stream: &mut Stream, socket: &Socket, batch: &mut VecDeque<Bytes>) -> io::Result<()> {
-    while !batch.is_empty() {
-        let mut accepted = None;
-        let written = poll_fn(|cx| {
-            let written = write_some(stream, batch, &mut accepted, cx)?;
-            match discard(stream, cx) {
-                Poll::Ready(error) => Poll::Ready(Err(error)),
-                Poll::Pending => written.map(Ok),
-            }
-        });
-        let count = tokio::select! {
-            biased;
-            count = written => count?,
-            () = superseded(socket) => return Err(io::ErrorKind::TimedOut.into()),
-        };
-        let mut queue = lock(&socket.queue);
-        queue.bytes = queue.bytes.saturating_sub(count);
-        if queue.bytes == 0 {
-            queue.dropping = false;
-            node.outbound.idle.notify_waiters();
-        }
-    }
-    Ok(())
-}
-
-/// Completes when a socket that was replaced has had its time.
-async fn superseded(socket: &Socket) {
-    while !lock(&socket.queue).superseded {
-        socket.wake.notified().await;
-    }
-    tokio::time::sleep(SUPERSEDED).await;
-}
-
-/// Gives the first bytes of the batch to the kernel, and returns their number. `accepted` keeps it while the stream is flushed.
-fn write_some(stream: &mut Stream, batch: &mut VecDeque<Bytes>, accepted: &mut Option<usize>, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
-    if accepted.is_none() {
-        let mut slices = [IoSlice::new(&[]); SLICES];
-        let mut used = 0;
-        for (slice, piece) in slices.iter_mut().zip(batch.iter()) {
-            *slice = IoSlice::new(piece);
-            used += 1;
-        }
-        let count = ready!(Pin::new(&mut *stream).poll_write_vectored(cx, slices.get(..used).unwrap_or_default()))?;
-        advance(batch, count);
-        *accepted = Some(count);
-    }
-    Pin::new(stream).poll_flush(cx).map_ok(|()| accepted.unwrap_or_default())
-}
-
-fn advance(batch: &mut VecDeque<Bytes>, mut left: usize) {
-    while left > 0 {
-        let Some(piece) = batch.front_mut() else { break };
-        let step = left.min(piece.len());
-        piece.advance(step);
-        left -= step;
-        if piece.is_empty() {
-            batch.pop_front();
-        }
-    }
-}
-
-/// Throws answers away until the connection ends, and returns the cause.
-fn discard(stream: &mut Stream, cx: &mut Context<'_>) -> Poll<io::Error> {
-    let mut bytes = [const { MaybeUninit::uninit() }; 8192];
-    loop {
-        let mut answers = ReadBuf::uninit(&mut bytes);
-        if let Err(error) = ready!(Pin::new(&mut *stream).poll_read(cx, &mut answers)) {
-            return Poll::Ready(error);
-        }
-        if answers.filled().is_empty() {
-            return Poll::Ready(io::Error::new(io::ErrorKind::UnexpectedEof, "the peer closed the connection"));
-        }
-    }
 }

@@ -42,6 +42,10 @@ impl Stream {
         }
     }
 
+    pub(crate) fn socket(&self) -> &TcpStream {
+        &self.socket
+    }
+
     /// Sends small writes without waiting for more.
     pub(crate) fn disable_nagle(&self) {
         // Local sockets do not have the option.

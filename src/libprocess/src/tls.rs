@@ -170,7 +170,12 @@ impl Tls {
 
     /// Connects to a server; `host` is the name by which it was asked for, if it was not an address.
     pub async fn connect(&self, address: SocketAddr, host: Option<&str>) -> io::Result<Stream> {
-        match self.handshake(address, host).await {
+        self.connect_over(TcpStream::connect(address).await?, address, host).await
+    }
+
+    /// The same on a socket that is already connected to `address`.
+    pub(crate) async fn connect_over(&self, socket: TcpStream, address: SocketAddr, host: Option<&str>) -> io::Result<Stream> {
+        match self.handshake(socket, address, host).await {
             Err(error) if self.config.support_downgrade => {
                 tracing::debug!("calling {address} without TLS: {error}");
                 TcpStream::connect(address).await.map(Stream::from)
@@ -179,8 +184,7 @@ impl Tls {
         }
     }
 
-    async fn handshake(&self, address: SocketAddr, host: Option<&str>) -> io::Result<Stream> {
-        let mut stream = TcpStream::connect(address).await?;
+    async fn handshake(&self, mut stream: TcpStream, address: SocketAddr, host: Option<&str>) -> io::Result<Stream> {
         let _ = stream.set_nodelay(true);
         let mut ssl = Ssl::new(&lock(&self.context))?;
         if let Some(host) = host {

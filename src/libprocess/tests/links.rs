@@ -4,7 +4,7 @@ mod wire;
 
 use std::time::Duration;
 
-use libprocess::{Address, Config, LinkMode, Node, Upid};
+use libprocess::{Address, Config, LinkMode, Node, Reset, Upid};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use wire::*;
@@ -236,4 +236,39 @@ async fn what_waits_when_a_peer_is_linked_anew_goes_over_the_new_socket() {
     let mut fresh = peer.accept().await;
     let seen = read_until(&mut fresh, b"Host: \r\n\r\n").await;
     assert!(seen.starts_with("POST /x/waits "), "{seen}");
+}
+
+#[tokio::test]
+async fn a_reset_discards_what_is_stuck_and_refused_connections_then_break_no_link() {
+    let (node, peer) = (node().await, Peer::new().await);
+    let (mut inbox, to) = (node.spawn_process("a").unwrap(), peer.upid("x"));
+    let _held = node.hold_link("holder", &to);
+    let mut old = peer.accept().await;
+    node.send("a", &to, "large", vec![b'x'; 64 << 20]);
+    soon(old.read_u8()).await.unwrap();
+    node.send("a", &to, "stuck", "");
+    drop(peer);
+    node.reset(to.address, Reset::IfPending);
+    node.link("a", &to, LinkMode::Reuse);
+    node.send("a", &to, "later", "");
+    assert_eq!(soon(old.read_to_end(&mut Vec::new())).await.unwrap_err().kind(), std::io::ErrorKind::ConnectionReset);
+    assert!(tokio::time::timeout(Duration::from_millis(200), inbox.recv()).await.is_err());
+    let listener = TcpListener::bind(to.address.to_string()).await.unwrap();
+    let seen = read_until(&mut soon(listener.accept()).await.unwrap().0, b"Host: \r\n\r\n").await;
+    assert!(seen.starts_with("POST /x/later "), "{seen}");
+    assert_eq!(exited(&mut inbox).await, to);
+}
+
+#[tokio::test]
+async fn a_link_to_a_new_leader_closes_the_connection_to_the_former_one() {
+    let (node, former, leader) = (node().await, Peer::new().await, Peer::new().await);
+    let inbox = node.spawn_process("a").unwrap();
+    node.link_to_leader("a", &former.upid("master"));
+    let mut old = former.accept().await;
+    node.link_to_leader("a", &former.upid("master"));
+    assert!(is_open(&mut old).await);
+    node.link_to_leader("a", &leader.upid("master"));
+    assert_eq!(soon(old.read(&mut [0; 8])).await.unwrap(), 0);
+    assert_eq!(node.links_of("a"), [leader.upid("master")]);
+    assert!(inbox.is_empty());
 }

@@ -67,7 +67,10 @@ pub enum Effect {
     Authenticate { client: Pid, pid: String },
     /// Hold a connection to the process and report `Event::Exited` when it breaks. `reconnect`: open
     /// a fresh one in place of the present one, whose end is then not reported.
+    /// A repeated link allows the loss of earlier messages on a stalled connection, so only a registration may cause it.
     Link { pid: Pid, reconnect: bool },
+    /// End a link without an `Event::Exited`. `reset`: discard the messages that have not arrived.
+    Unlink { pid: Pid, reset: bool },
     /// Answer an HTTP request.
     Respond { request: RequestId, response: Response },
     /// Answer a SUBSCRIBE request with 200 and an event stream.

@@ -421,6 +421,13 @@ impl Master {
         }
     }
 
+    /// Ends the link to a process, unless an agent or a framework is still registered there.
+    pub(crate) fn unlink(&mut self, pid: &Pid, reset: bool) {
+        if !self.agent_pids.contains_key(pid) && !self.framework_pids.contains_key(pid) {
+            self.emit(Effect::Unlink { pid: pid.clone(), reset });
+        }
+    }
+
     pub(crate) fn new_agent_id(&mut self) -> AgentId {
         let id = format!("{}-S{}", self.config.info.id, self.next_agent);
         self.next_agent += 1;

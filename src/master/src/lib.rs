@@ -27,6 +27,7 @@ pub mod hooks;
 pub mod http;
 mod identity;
 pub mod intake;
+mod links;
 pub mod membership;
 mod memory;
 pub mod metrics;

@@ -14,7 +14,7 @@ use std::time::Duration;
 use daemon::authorizer_plugin::AuthorizerPlugin;
 use libprocess::http::{Response, StatusCode};
 use libprocess::metrics::Timer;
-use libprocess::{LinkMode, Node, Sending};
+use libprocess::{LinkMode, Node, Reset, Sending};
 use logging::Log;
 use master_core::dispatch::{Batch, Inbox, Next, Source};
 use master_core::explain::Extract;
@@ -32,6 +32,7 @@ use crate::clock::Clock;
 use crate::delays::Delays;
 use crate::hooks::Hooks;
 use crate::intake::{self, observer_id};
+use crate::links::Links;
 use crate::registrar::Registrar;
 use crate::streams::Streams;
 use crate::subscribers::{NewSubscriber, Subscribers};
@@ -93,6 +94,7 @@ pub(crate) struct Shell {
     streams: Streams,
     answers: Answers,
     pulse: Pulse,
+    links: Arc<Links>,
 }
 
 /// What the loop executes effects with.
@@ -129,6 +131,7 @@ impl Shell {
         let shell = Self {
             master,
             pulse: Pulse::start(&config, &parts.node, &handle),
+            links: Links::start(&parts.node, &parts.authenticator),
             parts,
             handle: handle.clone(),
             clock,
@@ -292,6 +295,7 @@ impl Shell {
         self.pulse.reset(&config);
         self.master = self.master.successor(config, self.clock.now());
         self.streams = Streams::default();
+        self.links.end_term();
         self.parts.subscribers.disconnect();
         self.answers.clear();
     }
@@ -315,7 +319,7 @@ impl Shell {
             Effect::StartHeartbeats(connection) => self.pulse.follow(&effect, self.streams.outlet(connection)),
             Effect::Authenticate { client, pid } => {
                 if let (Some(client), Ok(peer)) = (intake::upid_of(&client), pid.parse()) {
-                    self.parts.authenticator.begin(&self.parts.node, client, peer);
+                    self.links.authenticate(client, peer);
                 }
             }
             Effect::FetchPermissions { principal } => {
@@ -325,7 +329,12 @@ impl Shell {
             Effect::Link { pid, reconnect } => {
                 if let Some(upid) = intake::upid_of(&pid) {
                     let mode = if reconnect { LinkMode::Reconnect } else { LinkMode::Reuse };
-                    self.parts.node.link("master", &upid, mode);
+                    self.links.link(&upid, mode);
+                }
+            }
+            Effect::Unlink { pid, reset } => {
+                if let Some(upid) = intake::upid_of(&pid) {
+                    self.links.release(&upid, reset.then_some(Reset::IfPending));
                 }
             }
             Effect::Respond { request, response } => {

@@ -12,8 +12,14 @@ use proto::mesos::internal as m;
 use crate::sessions::{self, Closed, SessionId, Sessions};
 use crate::{MECHANISM, digest, timeout};
 
-/// Peers that may be authenticating or authenticated at once; more are turned away.
+/// Peers that may be authenticating or authenticated at once. At this limit, the oldest that are not registered are forgotten.
 const MOST: usize = 200_000;
+
+/// The process that links to registered peers, and reports their exits to [`Authenticator::forget`].
+const MASTER: &str = "master";
+
+/// How long a peer can still register after the connection to it has ended.
+const LAST_MESSAGES: Duration = Duration::from_secs(5);
 
 /// How long the connection to an authenticated peer stays open for its registration, which links to it.
 const REGISTRATION: Duration = Duration::from_secs(60);
@@ -41,7 +47,7 @@ type FailureObserver = Box<dyn Fn(&Upid, &dyn std::error::Error) + Send + Sync>;
 enum Peer {
     /// The number of its latest session.
     Authenticating(SessionId),
-    Authenticated(String),
+    Authenticated(SessionId, String),
 }
 
 /// One exchange with a peer.
@@ -99,7 +105,7 @@ impl Authenticator {
     /// As whom the peer has authenticated.
     pub fn principal(&self, peer: &Upid) -> Option<String> {
         match self.peers().get(peer) {
-            Some(Peer::Authenticated(principal)) => Some(principal.clone()),
+            Some(Peer::Authenticated(_, principal)) => Some(principal.clone()),
             Some(Peer::Authenticating(_)) | None => None,
         }
     }
@@ -108,15 +114,23 @@ impl Authenticator {
     /// the caller may be reporting an earlier one.
     pub fn forget(&self, peer: &Upid) {
         let mut peers = self.peers();
-        if matches!(peers.get(peer), Some(Peer::Authenticated(_))) {
+        if matches!(peers.get(peer), Some(Peer::Authenticated(..))) {
             peers.remove(peer);
         }
+    }
+
+    /// Everybody has to authenticate again.
+    pub fn forget_all(&self) {
+        self.peers().clear();
     }
 
     /// Begins a session with the process `client`, which speaks for `peer`. One that is under way for the same peer
     /// does not count any more. The session runs on the node's network thread and does not depend on the caller's.
     pub fn begin(&self, node: &Node, client: Upid, peer: Upid) {
         let mut peers = self.peers();
+        if peers.len() >= MOST {
+            evict_unregistered(&mut peers, node);
+        }
         if peers.len() >= MOST && !peers.contains_key(&peer) {
             tracing::warn!("Not authenticating {peer}: there are too many others");
             return;
@@ -154,7 +168,7 @@ impl Authenticator {
             Ok(_) if current => {
                 send(node, id, client, &m::AuthenticationCompletedMessage {});
                 let _link = self.sessions().close(*number);
-                return tokio::time::sleep(REGISTRATION).await;
+                return self.await_registration(&session).await;
             }
             Err(Failure::Credentials) => send(node, id, client, &m::AuthenticationFailedMessage {}),
             Err(Failure::Protocol(error)) => send(node, id, client, &m::AuthenticationErrorMessage { error: Some(error.to_owned()) }),
@@ -162,6 +176,24 @@ impl Authenticator {
         }
         let _ = tokio::time::timeout(REFUSAL, closed).await;
         self.sessions().close(*number);
+    }
+
+    /// Forgets a peer that exits without having registered, for example because it was refused.
+    async fn await_registration(&self, Session { node, number, id, client, peer }: &Session) {
+        let deadline = tokio::time::Instant::now() + REGISTRATION;
+        while tokio::time::Instant::now() < deadline {
+            let exited = !node.has_link(id, client);
+            tokio::time::sleep(LAST_MESSAGES).await;
+            let mut peers = self.peers();
+            if node.has_link(MASTER, peer) || !matches!(peers.get(peer), Some(Peer::Authenticated(latest, _)) if latest == number) {
+                return;
+            }
+            // Links within a node are not listed.
+            if exited && client.address != node.address() {
+                peers.remove(peer);
+                return;
+            }
+        }
     }
 
     /// Stores and logs the result of a session. Returns false, and does neither, if a later session has replaced it.
@@ -173,7 +205,7 @@ impl Authenticator {
         match result {
             Ok(principal) => {
                 tracing::info!(%principal, address = %peer.address, "Successfully authenticated principal '{principal}' at {peer}");
-                peers.insert(peer.clone(), Peer::Authenticated(principal.clone()));
+                peers.insert(peer.clone(), Peer::Authenticated(session, principal.clone()));
             }
             Err(why) => {
                 tracing::warn!(call = "AUTHENTICATE", address = %peer.address, outcome = "refused", reason = %why, "Failed to authenticate {peer}: {why}");
@@ -217,6 +249,19 @@ impl Authenticator {
         let secret = credentials.get(principal)?;
         let expected = digest::response(principal, secret, challenge);
         digest::same(expected.as_bytes(), answer).then(|| principal.to_owned())
+    }
+}
+
+/// Forgets the older half of the peers that have authenticated and are not registered.
+fn evict_unregistered(peers: &mut HashMap<Upid, Peer>, node: &Node) {
+    let unregistered = |pid: &Upid, peer: &Peer| match peer {
+        Peer::Authenticated(session, _) if !node.has_link(MASTER, pid) => Some(*session),
+        _ => None,
+    };
+    let mut sessions: Vec<_> = peers.iter().filter_map(|(pid, peer)| unregistered(pid, peer)).collect();
+    sessions.sort_unstable();
+    if let Some(median) = sessions.get(sessions.len().saturating_sub(1) / 2) {
+        peers.retain(|pid, peer| unregistered(pid, peer).is_none_or(|session| session > *median));
     }
 }
 
@@ -281,6 +326,17 @@ mod tests {
 
     async fn until_closed(mut connection: TcpStream) {
         let _ = connection.read_to_end(&mut Vec::new()).await;
+    }
+
+    #[tokio::test]
+    async fn a_full_table_admits_a_new_peer_and_keeps_registered_ones() {
+        let (master, other) = (Node::bind(Config::loopback()).await.unwrap(), Node::bind(Config::loopback()).await.unwrap());
+        let authenticator = Authenticator::new(BTreeMap::new(), Duration::from_secs(3600));
+        let driver = |number: usize| other.upid(&number.to_string());
+        authenticator.peers().extend((0..MOST).map(|number| (driver(number), Peer::Authenticated(SessionId::default(), "p".to_owned()))));
+        master.link(MASTER, &driver(0), libprocess::LinkMode::Reuse);
+        authenticator.begin(&master, driver(MOST), driver(MOST));
+        assert_eq!([0, 1, MOST].map(|number| authenticator.peers().contains_key(&driver(number))), [true, false, true]);
     }
 
     #[tokio::test]

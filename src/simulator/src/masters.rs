@@ -286,6 +286,7 @@ impl World {
                 let pid = pid.to_string();
                 self.link(node, node_of(&pid), Link::Process(pid));
             }
+            Effect::Unlink { pid, reset } => self.unlink(node, pid.to_string(), reset),
             Effect::Respond { request, response } => self.responded(request.0, response),
             Effect::OpenStream { stream, .. } => self.open_outlet(master, stream.connection),
             Effect::StreamEvent { connection, .. } => {

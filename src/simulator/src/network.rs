@@ -1,7 +1,7 @@
 //! TCP as libprocess uses it: one ordered connection for each direction between two machines.
 //!
-//! A partition holds packets back. They are lost only if the connection is reset, and a sender that has linked to its
-//! peer is then told.
+//! A partition holds packets back. They are lost if the connection is reset, and a sender that has linked to its peer is then
+//! told. Nobody is told of those that are lost when a stalled connection is replaced.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -16,6 +16,8 @@ use crate::world::{Action, MILLISECOND, Node, World};
 pub enum Link {
     /// The sender linked to this PID.
     Process(String),
+    /// The master has unlinked this PID. Only its authentication ends with the connection.
+    Released(String),
     /// Both ends of a scheduler's event stream.
     Stream(u64),
     /// A master's authentication session with this process.
@@ -24,8 +26,8 @@ pub enum Link {
 
 #[derive(Default)]
 pub struct Connection {
-    /// Packets with their times of arrival.
-    packets: VecDeque<(u64, Action)>,
+    /// Packets with their times of arrival, and what a renewal of the link does to them.
+    packets: VecDeque<(u64, OnRenewal, Action)>,
     links: BTreeSet<Link>,
     /// The life of the process that accepted the connection.
     peer: Option<u64>,
@@ -42,6 +44,27 @@ pub struct Message {
     pub to: String,
     pub name: String,
     pub body: Bytes,
+}
+
+/// Mirrors `libprocess/src/outbound/resend.rs`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OnRenewal {
+    Arrives,
+    IsLost,
+    KeepsConnection,
+}
+
+impl OnRenewal {
+    fn of(message: &Message) -> Self {
+        match message.name.trim_start_matches("mesos.internal.") {
+            "PingSlaveMessage"
+            | "PongSlaveMessage"
+            | "StatusUpdateMessage"
+            | "StatusUpdateAcknowledgementMessage" => Self::Arrives,
+            "ApplyOperationMessage" => Self::KeepsConnection,
+            _ => Self::IsLost,
+        }
+    }
 }
 
 /// Executors use their number as their port, above this one.
@@ -85,9 +108,11 @@ impl World {
         let (now, latency) = (self.now, self.chance(from, to.slot(), self.latency));
         let connection = self.connection(from, to);
         let (extra, until) = connection.delay;
-        let previous = connection.packets.back().map_or(0, |(at, _)| *at);
+        let previous = connection.packets.back().map_or(0, |(at, ..)| *at);
         let at = previous.max(now + latency + if now < until { extra } else { 0 });
-        connection.packets.push_back((at, Box::new(arrive)));
+        connection
+            .packets
+            .push_back((at, OnRenewal::Arrives, Box::new(arrive)));
         self.after(Node::Outside, at - now, move |world| {
             world.deliver_next(from, to)
         });
@@ -96,7 +121,7 @@ impl World {
     fn deliver_next(&mut self, from: Node, to: Node) {
         let (now, receiver) = (self.now, self.process(to).clone());
         let connection = self.connection(from, to);
-        let Some((at, _)) = connection.packets.front() else {
+        let Some((at, ..)) = connection.packets.front() else {
             return;
         };
         let due = connection.blocked_until.max(receiver.paused_until).max(*at);
@@ -124,13 +149,14 @@ impl World {
         }
         connection.reset_after = connection.reset_after.map(|count| count - 1);
         connection.peer = (!connection.links.is_empty()).then_some(receiver.life);
-        if let Some((_, arrive)) = connection.packets.pop_front() {
+        if let Some((.., arrive)) = connection.packets.pop_front() {
             arrive(self);
         }
     }
 
     pub fn send(&mut self, from: Node, message: Message) {
         let to = node_of(&message.to);
+        let on_renewal = OnRenewal::of(&message);
         let arrive = move |world: &mut World| {
             if !message.name.ends_with("ngSlaveMessage") {
                 world.note(Tracing::Everything, to, || {
@@ -147,13 +173,68 @@ impl World {
         };
         match (from, to) {
             (Node::Executor(_), _) | (_, Node::Executor(_)) => self.after(to, MILLISECOND, arrive),
-            _ => self.transmit(from, to, arrive),
+            _ => {
+                self.transmit(from, to, arrive);
+                if let Some(packet) = self.connection(from, to).packets.back_mut() {
+                    packet.1 = on_renewal;
+                }
+            }
         }
     }
 
     pub fn link(&mut self, from: Node, to: Node, link: Link) {
+        if let (Node::Master(_), Link::Process(pid)) = (from, &link) {
+            let links = &mut self.connection(from, to).links;
+            if links.remove(&Link::Released(pid.clone())) {
+                links.insert(link.clone());
+            }
+        }
+        if matches!(
+            (from, to),
+            (Node::Master(_), Node::Agent(_)) | (Node::Agent(_), Node::Master(_))
+        ) && self.connection(from, to).links.contains(&link)
+        {
+            self.renew(from, to);
+        }
         if !matches!(to, Node::Executor(_)) && self.connection(from, to).links.insert(link) {
             self.transmit(from, to, |_| {});
+        }
+    }
+
+    /// A repeated link gives up what was written before the sender noticed a partition that lasts long enough for a replacement.
+    fn renew(&mut self, from: Node, to: Node) {
+        let now = self.now;
+        let connection = self.connection(from, to);
+        let Some(&(first, ..)) = connection.packets.front() else {
+            return;
+        };
+        let packets = connection.packets.iter_mut();
+        let written: Vec<_> = packets
+            .take_while(|packet| packet.0 < first + 500 * MILLISECOND)
+            .collect();
+        if connection.blocked_until > now.max(first + 1500 * MILLISECOND)
+            && written
+                .iter()
+                .all(|packet| packet.1 != OnRenewal::KeepsConnection)
+        {
+            for packet in written
+                .into_iter()
+                .filter(|packet| packet.1 == OnRenewal::IsLost)
+            {
+                packet.2 = Box::new(|_| {});
+            }
+        }
+    }
+
+    /// Ends a master's link. A reset drops the packets in flight, and the next packet opens a new connection.
+    pub fn unlink(&mut self, from: Node, pid: String, reset: bool) {
+        let connection = self.connection(from, node_of(&pid));
+        if connection.links.remove(&Link::Process(pid.clone())) {
+            connection.links.insert(Link::Released(pid));
+        }
+        if reset && !connection.packets.is_empty() {
+            connection.packets.clear();
+            connection.peer = None;
         }
     }
 
@@ -173,11 +254,13 @@ impl World {
                 Link::Process(pid) => {
                     self.after(from, 0, move |world| world.link_broke(from, &pid))
                 }
-                Link::Session(client) => self.after(from, 0, move |world| {
-                    if let Node::Master(master) = from {
-                        world.masters[master].authenticator.forget(&client);
-                    }
-                }),
+                Link::Session(client) | Link::Released(client) => {
+                    self.after(from, 0, move |world| {
+                        if let Node::Master(master) = from {
+                            world.masters[master].authenticator.forget(&client);
+                        }
+                    })
+                }
                 Link::Stream(stream) => {
                     for end in [from, to] {
                         let delay = self.chance(end, 0, self.latency);

@@ -26,8 +26,10 @@ impl Shell {
             Effect::Send { to, message } => self.send(&to, &message),
             Effect::Link { to, reconnect } => {
                 let mode = if reconnect { LinkMode::Reconnect } else { LinkMode::Reuse };
-                if let Some(upid) = upid_of(&to) {
-                    self.node.link(PROCESS_ID, &upid, mode);
+                match upid_of(&to) {
+                    Some(upid) if upid.id == "master" && !reconnect => self.node.link_to_leader(PROCESS_ID, &upid),
+                    Some(upid) => self.node.link(PROCESS_ID, &upid, mode),
+                    None => {}
                 }
             }
             Effect::Respond { request, response } => self.respond(request, response),

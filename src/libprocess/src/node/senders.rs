@@ -168,6 +168,7 @@ impl NodeInner {
     ) -> Result<(), String> {
         if self.config.delegate.is_none()
             || !Guard::MessageSenders.is_on()
+            || message.name == crate::outbound::PROBE
             || self.accept_reply(message, source)
         {
             return Ok(());

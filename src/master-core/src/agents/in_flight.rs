@@ -18,7 +18,7 @@ use crate::master::Master;
 use crate::state::{Agent, Framework, Origin, Task, is_final, is_terminal};
 use crate::tasks::MasterUpdate;
 
-/// Whether everything sent to the agent has arrived or still will: neither the connection nor the process has changed.
+/// Whether launches may still arrive, and operations will: neither the link nor the process has changed.
 pub(super) fn is_uninterrupted(agent: &Agent, told: &NewAgent) -> bool {
     agent.connected
         && told.resource_version.is_some()

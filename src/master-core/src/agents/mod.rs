@@ -29,6 +29,7 @@ mod returned;
 mod senders;
 mod status_update;
 mod strays;
+mod successor;
 mod trouble;
 mod unlisted_ends;
 mod unreachable;

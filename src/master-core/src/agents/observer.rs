@@ -7,6 +7,7 @@ use proto::mesos::internal as m;
 use record::info;
 
 use super::RemovalRequest;
+use super::successor::Succession;
 use crate::effect::{Effect, Sender};
 use crate::ids::{AgentId, ObserverId, OfferId};
 use crate::master::Master;
@@ -21,11 +22,12 @@ pub(crate) struct Observer {
     pinged: bool,
     /// The offers of the agent at the last ping, and at how many pings before they were out.
     offers: BTreeMap<OfferId, u8>,
+    pub(super) succession: Succession,
 }
 
 impl Observer {
     pub(crate) fn new(agent: AgentId) -> Self {
-        Self { agent, timeouts: 0, pinged: true, offers: BTreeMap::new() }
+        Self { agent, timeouts: 0, pinged: true, offers: BTreeMap::new(), succession: Succession::default() }
     }
 }
 
@@ -98,6 +100,7 @@ impl Master {
         let Some(observer) = self.observers.get_mut(&id) else { return };
         observer.timeouts = 0;
         observer.pinged = false;
+        observer.succession.has_ponged = true;
         let agent = observer.agent.clone();
         self.note_response(&agent);
         if self.removals.withdraw(&RemovalRequest::Unhealthy(agent.clone())) {

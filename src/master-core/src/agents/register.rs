@@ -63,6 +63,9 @@ impl Master {
             return;
         }
         let present = self.agent_pids.get(&from).cloned().unwrap_or_default();
+        if present.iter().any(|id| self.doubts_successor(id, message.resource_version_uuid.as_ref())) {
+            return;
+        }
         let connected = present.iter().find(|id| self.agent(id).is_some_and(|agent| agent.connected));
         if let Some(id) = connected {
             info!(self, [id], "Agent {} already registered, resending acknowledgement", self.agent_name(id));

@@ -96,6 +96,8 @@ impl Master {
         self.observers.remove(&agent.observer);
         self.emit(crate::effect::Effect::StopObserving(agent.observer));
         self.remove_agent_pid(&agent.pid, id);
+        // Frameworks may now reuse the IDs of launches that are stuck in a partition.
+        self.unlink(&agent.pid, self.state.unreachable_agents.contains_key(id));
     }
 
     /// Every connected framework is told, whether it had anything there or not. The hooks are called after that.

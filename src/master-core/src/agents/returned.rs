@@ -278,6 +278,7 @@ impl Master {
     fn move_agent(&mut self, id: &AgentId, old: &Pid, new: &Pid) {
         self.remove_agent_pid(old, id);
         self.add_agent_pid(new, id);
+        self.unlink(old, true);
         if let Some(agent) = self.agent_mut(id) {
             agent.pid = new.clone();
         }

@@ -173,6 +173,7 @@ impl Master {
             Connection::Pid(pid) => {
                 if self.framework_pids.get(&pid) == Some(id) {
                     self.framework_pids.remove(&pid);
+                    self.unlink(&pid, false);
                 }
             }
             Connection::Http(http) => {

@@ -117,6 +117,7 @@ impl Harness {
                 | Effect::AgentLost(_)
                 | Effect::Authenticate { .. }
                 | Effect::Link { .. }
+                | Effect::Unlink { .. }
                 | Effect::FetchPermissions { .. }
                 | Effect::Respond { .. }
                 | Effect::StreamEvent { .. }

@@ -28,7 +28,7 @@ fn effect(effect: &Effect) -> String {
             format!("-> {to} {} from observer {}", self::message(message), n.0)
         }
         Effect::Reconcile { .. } => unreachable!("the harness expands it"),
-        Effect::Observe { .. } | Effect::StopObserving(_) | Effect::StartHeartbeats(_) => String::new(),
+        Effect::Observe { .. } | Effect::StopObserving(_) | Effect::StartHeartbeats(_) | Effect::Unlink { .. } => String::new(),
         Effect::Authenticate { client, pid } => format!("authenticate {pid} through {client}"),
         Effect::FetchPermissions { principal } => {
             let claims: String = principal.claims.iter().map(|(key, value)| format!(" {key}={value}")).collect();
@@ -273,7 +273,7 @@ pub fn register(words: &Words) -> m::RegisterSlaveMessage {
         slave: slave_info(words, 2),
         version: Some(words.key("version").unwrap_or("1.11.0").into()),
         agent_capabilities: capabilities(words),
-        resource_version_uuid: Some(Uuid { value: build::uuid("99") }),
+        resource_version_uuid: Some(Uuid { value: build::uuid(words.key("process").unwrap_or("99")) }),
         ..m::RegisterSlaveMessage::default()
     }
 }

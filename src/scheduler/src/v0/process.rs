@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use libprocess::{Event, LinkMode, Mailbox, SpawnError, Upid};
+use libprocess::{Event, Mailbox, SpawnError, Upid};
 use proto::mesos::{Credential, FrameworkInfo, Status};
 use stout::flags::FlagsError;
 use tokio::sync::mpsc;
@@ -185,7 +185,7 @@ impl Process {
         let now = Now { instant: Instant::now(), random: (high >> 16) as f64 / (1u64 << 48) as f64 };
         for effect in self.core.handle(now, input) {
             match effect {
-                Effect::Link(to) => self.program.node.link(&self.id, &to, LinkMode::Reuse),
+                Effect::Link(to) => self.program.node.link_to_leader(&self.id, &to),
                 Effect::Authenticate(master, attempt, timeout) => self.authenticate(master, attempt, timeout),
                 Effect::SendIfRunning(..) if !self.running() => {}
                 Effect::Send(to, message) | Effect::SendIfRunning(to, message) => {

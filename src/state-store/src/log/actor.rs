@@ -315,6 +315,7 @@ impl Actor {
                 self.node.link(&self.network, peer, LinkMode::Reconnect);
             }
         }
+        self.members.difference(&members).for_each(|former| self.node.unlink(&self.network, former));
         let numbers = members.iter().map(|peer| Peer(self.peers.number(peer))).collect();
         self.members = members;
         self.publish();
@@ -374,6 +375,10 @@ impl Actor {
     /// A process for one question to one member.
     fn ask(&mut self, to: Peer, request: RequestId, message: &replicated_log::Request) {
         let Some(address) = self.peers.address(to.0).cloned() else { return };
+        if self.members.contains(&address) {
+            // The link may have broken, and only a link's connection is replaced when it stalls.
+            self.node.link(&self.network, &address, LinkMode::Reuse);
+        }
         let Some((asking, mailbox)) = Asking::start(&self.node, &address, message) else { return };
         let answers = self.answers.clone();
         let task = tokio::spawn(async move {

@@ -11,7 +11,7 @@ use crate::effect::{Effect, Response, Write};
 use crate::ids::{RequestId, ResourceProviderId};
 use crate::state::resource_provider::{ResourceProvider, entry};
 
-/// Providers that are ever given an id; they are remembered for good.
+/// Providers that have an ID and are not marked gone.
 const MAX_PROVIDERS: usize = 10_000;
 
 impl Agent {
@@ -19,7 +19,7 @@ impl Agent {
     pub(super) fn subscribe_provider(&mut self, request: RequestId, mut info: mesos::ResourceProviderInfo) {
         self.note(format!("Subscribing resource provider '{}' of type {}", info.name, info.r#type));
         let registry = &self.providers.registry;
-        if info.id.is_none() && registry.resource_providers.len() + registry.removed_resource_providers.len() >= MAX_PROVIDERS {
+        if info.id.is_none() && registry.resource_providers.len() >= MAX_PROVIDERS {
             let response = Response::ServiceUnavailable("Too many resource providers were given an id".to_owned());
             self.effects.push(Effect::Respond { request, response });
         } else if info.id.is_none() {

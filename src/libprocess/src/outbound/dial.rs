@@ -1,0 +1,116 @@
+//! Opens connections, without waiting for TCP's exponential backoff after a partition.
+
+use std::io;
+use std::net::SocketAddr;
+use std::os::fd::AsFd as _;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpSocket, TcpStream};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::PROBE;
+use super::batch::StatusLines;
+use crate::node::NodeInner;
+use crate::stream::Stream;
+use crate::upid::{Address, Upid};
+use crate::{descriptors, encode};
+
+/// The kernel repeats its SYN after a second, so attempts of this length send one every second.
+const ATTEMPT: Duration = Duration::from_secs(2);
+
+/// The shortest time between the starts of two attempts.
+pub(super) const INTERVAL: Duration = Duration::from_secs(1);
+
+/// For the TLS handshake of a replacement and the answers to its probes.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Longer than the kernel retransmits on an established connection.
+const REDIAL_TIMEOUT: Duration = Duration::from_secs(20 * 60);
+
+/// Fails only when a single `connect` would.
+pub(super) async fn connect(node: &NodeInner, address: Address) -> io::Result<Stream> {
+    let further = async {
+        sleep(ATTEMPT).await;
+        loop {
+            let next = Instant::now() + INTERVAL;
+            match attempt(node, address).await {
+                Some(socket) => return socket,
+                None => sleep_until(next).await,
+            }
+        }
+    };
+    let socket = tokio::select! {
+        biased;
+        socket = TcpStream::connect(SocketAddr::from(address)) => socket?,
+        socket = further => socket,
+    };
+    establish(node, socket, address).await
+}
+
+/// Connects after this node has reset a connection. That one would have outlived a partition, even one in which a firewall
+/// refuses new connections, so errors do not count.
+pub(super) async fn reconnect(node: &NodeInner, address: Address) -> io::Result<Stream> {
+    let deadline = Instant::now() + REDIAL_TIMEOUT;
+    loop {
+        match connect(node, address).await {
+            Err(_) if Instant::now() < deadline => sleep(INTERVAL).await,
+            result => return result,
+        }
+    }
+}
+
+/// A connection on which all linked processes have accepted a message. A handshake alone could be with a proxy, with a peer that
+/// is about to reject our certificate, or with another driver on the same port.
+pub(super) async fn replacement(node: &NodeInner, address: Address) -> Option<Stream> {
+    let socket = attempt(node, address).await?;
+    let probe = async {
+        let mut stream = establish(node, socket, address).await.ok()?;
+        let (processes, mut bytes) = (node.outbound.linked_processes(address), BytesMut::new());
+        for process in &processes {
+            encode(
+                &Upid::new(PROBE, node.address),
+                process,
+                PROBE,
+                &[],
+                &mut bytes,
+            );
+        }
+        stream.write_all_buf(&mut bytes).await.ok()?;
+        stream.flush().await.ok()?;
+        let (mut lines, mut answers) = (StatusLines::default(), Vec::new());
+        while answers.len() < processes.len() {
+            bytes.clear();
+            stream
+                .read_buf(&mut bytes)
+                .await
+                .ok()
+                .filter(|count| *count > 0)?;
+            lines.scan(&bytes, |success| answers.push(success));
+        }
+        (!answers.contains(&false)).then_some(stream)
+    };
+    timeout(PROBE_TIMEOUT, probe).await.ok()?
+}
+
+/// An optional attempt, which never takes the last file descriptors.
+async fn attempt(node: &NodeInner, address: Address) -> Option<TcpStream> {
+    let _permit = node.outbound.attempts.acquire().await.ok()?;
+    let socket = TcpSocket::new_v4()
+        .ok()
+        .filter(|socket| !descriptors::run_short(socket.as_fd()))?;
+    timeout(ATTEMPT, socket.connect(address.into()))
+        .await
+        .ok()?
+        .ok()
+}
+
+async fn establish(node: &NodeInner, socket: TcpStream, address: Address) -> io::Result<Stream> {
+    let stream = match &node.tls {
+        Some(tls) => Box::pin(tls.connect_over(socket, address.into(), None)).await?,
+        None => socket.into(),
+    };
+    stream.disable_nagle();
+    Ok(stream)
+}

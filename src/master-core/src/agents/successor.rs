@@ -1,0 +1,63 @@
+//! A new agent registers at the address of a connected one.
+//!
+//! Usually the link breaks first. But after a power cut, its stalled connection can be replaced by one to the new process, which
+//! must not inherit the ID and the tasks of the old one. Each process has its own resource version.
+
+use std::time::Duration;
+
+use proto::mesos::Uuid;
+use record::info;
+
+use crate::ids::AgentId;
+use crate::master::Master;
+use crate::time::Instant;
+
+/// Delayed registrations of an earlier process arrive together, while a live one keeps trying.
+const PERSISTENCE: Duration = Duration::from_secs(2);
+
+/// What is known about another process at an agent's address.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Succession {
+    /// Until then, the process that is registering may be about to receive this agent's ID.
+    pub(super) has_ponged: bool,
+    /// Its resource version, and when it first registered.
+    candidate: Option<Box<(Uuid, Instant)>>,
+}
+
+impl Master {
+    /// Whether a registration at this agent's address must be ignored for now. Disconnects the agent once its successor is certain.
+    pub(super) fn doubts_successor(&mut self, id: &AgentId, version: Option<&Uuid>) -> bool {
+        let other = self
+            .agent(id)
+            .filter(|agent| agent.connected && agent.resource_version.as_ref() != version);
+        let observer = other
+            .map(|agent| agent.observer)
+            .and_then(|observer| self.observers.get_mut(&observer));
+        let succession = observer
+            .map(|observer| &mut observer.succession)
+            .filter(|succession| succession.has_ponged);
+        let (Some(succession), Some(version)) = (succession, version) else {
+            return false;
+        };
+        let now = self.now.instant;
+        succession
+            .candidate
+            .take_if(|candidate| candidate.0 != *version);
+        let since = succession
+            .candidate
+            .get_or_insert_with(|| Box::new((version.clone(), now)))
+            .1;
+        if now - since >= PERSISTENCE {
+            self.agent_exited(id);
+            return false;
+        }
+        info!(
+            self,
+            [id],
+            "Ignoring a registration of another process at the address of agent {id} until it is repeated"
+        );
+        // If the connection is still the old one, this breaks it.
+        self.start_pings(id);
+        true
+    }
+}
