@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::ids::{AgentId, FrameworkId, OfferId};
+use crate::ids::{AgentId, FrameworkId, OfferId, TaskId};
 use crate::time::Instant;
 
 /// What a timer is for.
@@ -25,6 +25,8 @@ pub(crate) enum Timer {
     RegistryGc,
     /// The lifetime of a principal's permissions.
     Permissions(crate::Grantee),
+    /// Ask an agent again about a launch that it may have ignored.
+    Question((FrameworkId, TaskId)),
 }
 
 /// A set of timers in the order in which they are due.

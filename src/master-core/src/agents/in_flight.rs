@@ -1,21 +1,19 @@
 //! Messages between the master and an agent that cross on the wire.
 //!
-//! A re-registration can be older than a launch or an operation that the master has already sent, and a retried status
-//! update can be older than the task that now has its ID.
+//! A re-registration can be older than a launch or an operation that the master has already sent.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use proto::mesos::task_status::{Reason, Source};
+use proto::mesos::task_status::Reason;
 use proto::mesos::{TaskState, internal as m};
-use record::{info, warning, words};
+use record::warning;
 
 use super::add::NewAgent;
 use super::strays::last_uuid;
 use crate::Resources;
 use crate::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
 use crate::master::Master;
-use crate::state::{Agent, Framework, Origin, Task, is_final, is_terminal};
+use crate::state::{Agent, Framework, Task, is_final, is_terminal};
 use crate::tasks::MasterUpdate;
 
 /// Whether launches may still arrive, and operations will: neither the link nor the process has changed.
@@ -39,7 +37,7 @@ fn is_own_conversion(resource: &resources::Resource) -> bool {
     resource.provider_id().is_none() && resources::needs_checkpointing(resource)
 }
 
-fn is_launching(task: &Task) -> bool {
+pub(super) fn is_launching(task: &Task) -> bool {
     task.state == TaskState::TaskStaging && task.statuses().next().is_none()
 }
 
@@ -203,102 +201,6 @@ impl Master {
         unconfirmed.remove(&key);
         if refused {
             self.remove_executor(agent, &key.0, &key.1);
-        }
-    }
-
-    /// Whether the agent refused an earlier launch with this task's ID, perhaps under a former leader. It resends such an
-    /// update before it confirms its readmission. A confirmation can be lost and clocks can differ, so both must agree.
-    fn is_earlier_refusal(&self, task: &Task, update: &m::StatusUpdate) -> bool {
-        let confirmations = &self.pending.confirmations;
-        update.status.source() == Source::Slave
-            && update.latest_state.is_none()
-            && task.origin == Origin::Launched
-            && confirmations.awaits_first(self.now.instant, &task.agent_id)
-            && update.timestamp < task.launched.as_secs_f64()
-    }
-
-    /// Acknowledges a retry of an earlier task's terminal update, which would otherwise end the new task with that ID.
-    /// Returns whether the update is such a retry.
-    pub(super) fn take_update_of_earlier_task(
-        &mut self,
-        agent: &AgentId,
-        key: &(FrameworkId, TaskId),
-        update: &m::StatusUpdate,
-    ) -> bool {
-        let Some(framework) = self
-            .framework(&key.0)
-            .filter(|_| is_terminal(update.status.state()))
-        else {
-            return false;
-        };
-        let uuid = update.uuid.as_deref().unwrap_or_default();
-        if self.pending.crossed_ends.contains(self.now.instant, uuid) {
-            info!(
-                self,
-                [update],
-                "Ignoring status update {} of an earlier task with that ID",
-                words::update(update)
-            );
-            return true;
-        }
-        let Some(task) = framework
-            .tasks
-            .get(&key.1)
-            .filter(|task| is_launching(task))
-        else {
-            return false;
-        };
-        let same_agent = task.agent_id == *agent;
-        let refusal = same_agent && self.is_earlier_refusal(task, update);
-        let earlier = refusal
-            || was_acknowledged(framework, &key.1, update.uuid.as_deref())
-            || self.pending.unlisted_ends.is_settled(&key.1, uuid);
-        if refusal {
-            self.pending.unlisted_ends.remember(&key.1, update);
-        }
-        if earlier {
-            info!(
-                self,
-                [update],
-                "Acknowledging status update {} of an earlier task with that ID",
-                words::update(update)
-            );
-            self.acknowledge_stray(agent, key, uuid);
-            // The acknowledgement also discards an update for the new task that was queued behind this one.
-            if same_agent {
-                self.ask_about_task(key);
-            }
-        }
-        earlier
-    }
-
-    /// An agent that lost an acknowledgement has also lost, or refused, the launch that followed it. The earlier task's
-    /// update then has to end the new task after all. If the agent is `uninterrupted`, both [may still arrive](super::crossed_ends).
-    pub(super) fn forget_lost_acknowledgements(
-        &mut self,
-        reported: &[Arc<Task>],
-        uninterrupted: bool,
-    ) {
-        for task in reported.iter().filter(|task| is_terminal(task.state)) {
-            let unlisted = &mut self.pending.unlisted_ends;
-            let settled = last_uuid(task).is_some_and(|uuid| unlisted.is_settled(&task.id, uuid));
-            unlisted.forget_acknowledgements(&task.id);
-            if let Some(framework) = self.framework_mut(&task.framework_id)
-                && framework
-                    .tasks
-                    .get(&task.id)
-                    .is_some_and(|live| live.agent_id == task.agent_id && is_launching(live))
-            {
-                let crossed = last_uuid(task)
-                    .filter(|_| uninterrupted && (settled || is_acknowledged(framework, task)));
-                framework.completed_tasks.retain(|earlier| {
-                    earlier.id != task.id || last_uuid(earlier) != last_uuid(task)
-                });
-                if let Some(uuid) = crossed {
-                    let ends = &mut self.pending.crossed_ends;
-                    ends.add(self.now.instant, &task.agent_id, uuid);
-                }
-            }
         }
     }
 

@@ -10,9 +10,8 @@
 
 mod add;
 mod applied;
-mod confirmations;
-mod crossed_ends;
 mod duplicates;
+mod earlier_tasks;
 mod executors;
 mod exited;
 mod gc;
@@ -31,7 +30,6 @@ mod status_update;
 mod strays;
 mod successor;
 mod trouble;
-mod unlisted_ends;
 mod unreachable;
 mod update;
 
@@ -93,9 +91,7 @@ pub(crate) struct PendingAgents {
     pub(crate) marking_drained: BTreeSet<AgentId>,
     /// The latest operations whose final status a framework acknowledged. Their agents may not know that yet.
     pub(crate) acknowledged_operations: VecDeque<OperationUuid>,
-    pub(crate) unlisted_ends: unlisted_ends::UnlistedEnds,
-    confirmations: confirmations::Confirmations,
-    crossed_ends: crossed_ends::CrossedEnds,
+    earlier_tasks: earlier_tasks::EarlierTasks,
     /// Executors that an agent's last re-registration lacked while their launch was in flight.
     /// Each has the tasks of its framework that the agent did report.
     pub(crate) unconfirmed_executors: BTreeMap<AgentId, BTreeMap<(FrameworkId, ExecutorId), BTreeSet<TaskId>>>,

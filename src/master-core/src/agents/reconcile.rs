@@ -28,10 +28,6 @@ impl Master {
             connection: Some(self.agent_connection()),
         };
         self.send(&agent.pid, reregistered);
-        if !uninterrupted {
-            self.pending.confirmations.forget(id);
-        }
-        self.pending.confirmations.expect_another(self.now.instant, id);
         self.drop_unreported_executors(&agent, executors, uninterrupted.then_some(&reported));
         for task in tasks.iter().filter(|task| !is_terminal(task.state)) {
             let killed = agent.killed_tasks.get(&task.framework_id).is_some_and(|tasks| tasks.contains(&task.id));
@@ -68,7 +64,6 @@ impl Master {
             reconciliations: vec![reconciliation],
             connection: Some(self.agent_connection()),
         };
-        self.pending.confirmations.expect_another(self.now.instant, &AgentId::from(&question.slave_id));
         self.send(&pid, question);
     }
 

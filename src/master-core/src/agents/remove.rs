@@ -92,7 +92,7 @@ impl Master {
         self.state.agents.remove(id);
         self.state.removed_agents.set(id.clone(), ());
         self.pending.unconfirmed_executors.remove(id);
-        self.pending.confirmations.forget(id);
+        self.pending.earlier_tasks.stop_expecting(id);
         self.observers.remove(&agent.observer);
         self.emit(crate::effect::Effect::StopObserving(agent.observer));
         self.remove_agent_pid(&agent.pid, id);

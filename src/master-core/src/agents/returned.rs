@@ -59,6 +59,7 @@ impl Master {
         self.send_drain(&agent);
         self.note_registration(&id, &agent.pid.address);
         self.send_reregistered(&agent);
+        self.pending.earlier_tasks.expect_confirmation(&agent, self.now.wall);
         self.send_frameworks(&agent, &frameworks, &known);
         self.send_deferred_kills(&killed);
         for task in duplicates.refused.values() {
@@ -83,9 +84,6 @@ impl Master {
             connection: Some(self.agent_connection()),
         };
         self.send(&agent.pid, reregistered);
-        if agent.capabilities.has(AgentCapability::ResourceProvider) {
-            self.pending.confirmations.expect_first(self.now.instant, &agent.id);
-        }
     }
 
     /// Enters a task with its framework if it can be taken over: that lives, and has no other task with a better claim to the ID.
@@ -259,11 +257,14 @@ impl Master {
             agent.reregistered_time = Some(wall);
         }
         self.allocator.update_agent(&id, told.options, Some(total));
-        self.forget_lost_acknowledgements(&back.tasks, uninterrupted);
+        self.pending.earlier_tasks.remember_reported(&agent, &back.tasks);
         self.reconcile_known_agent(&id, &back.tasks, &back.executors, uninterrupted);
         self.reconnect_agent(&id);
         self.note_registration(&id, &from.address);
         let Some(agent) = self.agent(&id).cloned() else { return };
+        if !was_connected {
+            self.pending.earlier_tasks.expect_confirmation(&agent, wall);
+        }
         self.record_holders(&agent);
         self.send_drain(&agent);
         let known = self.known_frameworks(&back.frameworks);

@@ -29,7 +29,8 @@ impl Master {
         };
         let key = (FrameworkId::from(&update.framework_id), TaskId::from(&update.status.task_id));
         info!(self, [update], "Status update {} from agent {}", words::update(&update), self.agent_name(&agent));
-        if self.take_stray_update(&agent, &key, &update) || self.take_update_of_earlier_task(&agent, &key, &update) {
+        if self.take_update_of_earlier_task(&agent, &key, &update) || self.take_stray_update(&agent, &key, &update) {
+            self.pending.earlier_tasks.remember_update(&agent, &update);
             self.state.counters.invalid_status_updates += 1;
             return;
         }
@@ -48,7 +49,7 @@ impl Master {
                 self.agent_name(&agent)
             );
             self.record_task_end(&update);
-            self.pending.unlisted_ends.remember(&task, &update);
+            self.pending.earlier_tasks.remember_update(&agent, &update);
             self.shut_down_if_completed(&agent, &framework, &update);
             self.state.counters.invalid_status_updates += 1;
             return;

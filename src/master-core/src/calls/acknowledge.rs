@@ -41,8 +41,6 @@ impl Master {
                 self.remove_task(id, &task_id, false);
                 self.check_drained(&agent_id);
             }
-        } else {
-            self.pending.unlisted_ends.acknowledge(&task_id, &call.uuid);
         }
         let message = m::StatusUpdateAcknowledgementMessage {
             slave_id: call.slave_id,
