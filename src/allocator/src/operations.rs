@@ -72,9 +72,14 @@ impl Allocator {
         let apply = |resources: Resources| {
             operations.iter().try_fold(resources, |resources, operation| resources.apply_operation(operation))
         };
-        apply(record.compute_available())?;
-        let total = apply(record.total.clone())?;
-        self.set_total(key, total);
+        // Only a refusal walks the agent's total, which may have thousands of reservations.
+        let unused = &record.total - &record.total_allocated.non_shared().unallocated();
+        apply(unused).or_else(|_| apply(record.compute_available()))?;
+        // Operations change no quantity, so the cluster's totals stay.
+        record.total = apply(record.total.clone())?;
+        record.available = None;
+        self.count_anew(key);
+        self.changed.insert(key);
         Ok(())
     }
 }

@@ -214,12 +214,12 @@ impl World {
             )?;
             let reserved = Resources::from_proto(&own.checkpointed_resources);
             ensure(
-                reserved == known.checkpointed_resources,
+                reserved == known.checkpointed_resources(),
                 "master and agent agree on reservations and volumes",
                 || {
                     format!(
                         "a{number} has {reserved}, and the master lists {}",
-                        known.checkpointed_resources
+                        known.checkpointed_resources()
                     )
                 },
             )?;

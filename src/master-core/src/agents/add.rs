@@ -52,7 +52,6 @@ impl Master {
             observer,
             reregistration_deadline: None,
             total_resources: new.total,
-            checkpointed_resources: new.checkpointed,
             used_resources: LiteMap::new(),
             offered_resources: Resources::default(),
             resource_version: new.resource_version,

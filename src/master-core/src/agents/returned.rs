@@ -225,7 +225,8 @@ impl Master {
         let provides = agent.capabilities.has(AgentCapability::ResourceProvider);
         let uninterrupted = in_flight::is_uninterrupted(&agent, &told);
         let provides = provides && !(uninterrupted && in_flight::awaits_conversion(&agent));
-        let checkpointed = if provides { told.checkpointed } else { agent.checkpointed_resources.clone() };
+        let recorded = agent.checkpointed_resources();
+        let checkpointed = if provides { told.checkpointed } else { recorded.clone() };
         let total = match self.total_resources(&told.info, &checkpointed) {
             Ok(total) => total,
             Err(text) => {
@@ -236,12 +237,12 @@ impl Master {
             }
         };
         let allocated = || (agent.total_used_resources() + agent.offered_resources.clone()).unallocated();
-        if agent.info != told.info || (checkpointed != agent.checkpointed_resources && !total.contains(&allocated())) {
+        if agent.info != told.info || (checkpointed != recorded && !total.contains(&allocated())) {
             // It restarted unnoticed, or applied a forgotten operation. Each offer may fit its new resources while their sum does not.
             agent.offers.iter().for_each(|offer| self.rescind_offer(offer));
         }
         self.rescind_offers_beyond(&agent, &total);
-        if checkpointed != agent.checkpointed_resources {
+        if checkpointed != recorded {
             self.drop_launches_beyond(&agent, &total);
         }
         self.move_agent(&id, &agent.pid, &from);
@@ -250,7 +251,6 @@ impl Master {
             agent.info = told.info;
             agent.version = told.version.into();
             agent.capabilities = told.capabilities;
-            agent.checkpointed_resources = checkpointed;
             agent.resource_version = told.resource_version;
             agent.total_resources = total.clone();
             agent.resource_providers.clear();
@@ -309,7 +309,7 @@ impl Master {
         if agent.capabilities.has(AgentCapability::ResourceProvider) {
             return;
         }
-        let mut resources = agent.checkpointed_resources.to_proto();
+        let mut resources = agent.checkpointed_resources().to_proto();
         if !agent.capabilities.has(AgentCapability::ReservationRefinement)
             && let Err(text) = resources::downgrade_resources(&mut resources)
         {

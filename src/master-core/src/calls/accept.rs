@@ -26,8 +26,6 @@ pub(crate) struct Budget {
     /// For the allocator: what operations made of the offers, and additional copies of shared resources.
     conversions: Vec<ResourceConversion>,
     pub(crate) series: Series,
-    /// Whether an operation other than a launch was applied.
-    pub(crate) has_applied: bool,
 }
 
 impl Budget {
@@ -38,7 +36,6 @@ impl Budget {
             resized: Resources::new(),
             conversions: Vec::new(),
             series: Series::default(),
-            has_applied: false,
         }
     }
 
@@ -149,9 +146,6 @@ impl Master {
         let mut budget = Budget::new(&offered);
         for operation in operations {
             self.perform_operation(id, &first.agent_id, operation, &mut budget);
-        }
-        if budget.has_applied {
-            self.update_checkpointed_resources(&first.agent_id);
         }
         if !budget.conversions.is_empty()
             && let Err(text) = self.allocator.update_allocation(id, &first.agent_id, &offered, &budget.conversions)

@@ -42,10 +42,7 @@ impl Master {
                 .and_then(|conversions| budget.convert(kind, conversions, || self.total_after(agent, &operation))),
         };
         match converted {
-            Ok(total) => {
-                budget.has_applied = true;
-                self.apply_in_series(Some(id), agent, operation, total);
-            }
+            Ok(total) => self.apply_operation(Some(id), agent, operation, total),
             Err(text) => self.drop_operation(id, &operation, &text),
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use proto::mesos::offer::Operation as Info;
 use proto::mesos::{OperationState, OperationStatus, internal as m};
-use resources::{consumed_resources, each_resource, needs_checkpointing, resource_conversions, resource_provider};
+use resources::{consumed_resources, each_resource, resource_conversions, resource_provider};
 
 use crate::Resources;
 use crate::ids::{AgentId, FrameworkId, OperationUuid};
@@ -26,26 +26,7 @@ impl Master {
     }
 
     /// The agent has `total` now, and is told of the operation. The allocator is the caller's business.
-    pub(crate) fn apply_operation(
-        &mut self,
-        framework: Option<&FrameworkId>,
-        agent: &AgentId,
-        info: Info,
-        total: Resources,
-    ) {
-        self.apply_in_series(framework, agent, info, total);
-        self.update_checkpointed_resources(agent);
-    }
-
-    /// Derives the checkpointed resources from the agent's total. Walks all resources of the agent.
-    pub(crate) fn update_checkpointed_resources(&mut self, agent: &AgentId) {
-        if let Some(entry) = self.agent_mut(agent) {
-            entry.checkpointed_resources = entry.total_resources.filter(needs_checkpointing);
-        }
-    }
-
-    /// [`Master::apply_operation`] for an ACCEPT, which updates the checkpointed resources once, after its last operation.
-    pub(super) fn apply_in_series(&mut self, framework: Option<&FrameworkId>, agent: &AgentId, info: Info, total: Resources) {
+    pub(crate) fn apply_operation(&mut self, framework: Option<&FrameworkId>, agent: &AgentId, info: Info, total: Resources) {
         let Some(entry) = self.agent_mut(agent) else { return };
         entry.total_resources = total;
         if let Some(id) = framework {
@@ -54,7 +35,6 @@ impl Master {
         let Some(entry) = self.agent(agent).cloned() else { return };
         self.record_operation(framework, &entry, &info);
         if !entry.capabilities.has(AgentCapability::ResourceProvider) {
-            self.update_checkpointed_resources(agent);
             self.send_checkpointed_resources(agent);
         } else if let Some(version) = version(&entry, &info) {
             self.send_operation(framework, agent, info, version);

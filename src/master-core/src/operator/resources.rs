@@ -40,9 +40,11 @@ impl Master {
         let mut required = Resources::new();
         conversions.iter().for_each(|conversion| required += &conversion.consumed);
         self.take_back_offers(&agent, &operation, required);
-        let available = self.allocator.agent_available(id).unwrap_or_default();
-        available.apply_operation(&operation).map_err(|text| (409, text))?;
-        let total = self.total_after(id, &operation).map_err(|text| (409, text))?;
+        let total = self.total_after(id, &operation).map_err(|text| {
+            // The error of 1.11.0 lists what is available.
+            let available = self.allocator.agent_available(id).unwrap_or_default();
+            (409, available.apply_operation(&operation).err().unwrap_or(text))
+        })?;
         self.allocator.update_available(id, std::slice::from_ref(&operation)).map_err(|text| (409, text))?;
         self.apply_operation(None, id, operation, total);
         Ok(())

@@ -83,7 +83,6 @@ pub struct Agent {
 
     /// All it has, oversubscribed resources included.
     pub total_resources: Resources,
-    pub checkpointed_resources: Resources,
     /// Used by tasks and executors, by framework.
     pub used_resources: LiteMap<FrameworkId, Resources>,
     pub offered_resources: Resources,
@@ -146,6 +145,11 @@ impl Agent {
     pub fn resources_of_provider(&self, id: &str) -> Resources {
         let all = &self.total_resources + &crate::operations::hold::taken(self);
         all.filter(|resource| resource.provider_id().is_some_and(|provider| provider.value == id))
+    }
+
+    /// Its dynamic reservations and volumes. Walks all its resources.
+    pub fn checkpointed_resources(&self) -> Resources {
+        self.total_resources.filter(resources::needs_checkpointing)
     }
 
     /// All that tasks and executors use.

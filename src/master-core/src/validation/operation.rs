@@ -28,8 +28,7 @@ pub(crate) fn validate(
     validate_in_series(operation, agent, principal, framework, &mut Series::default())
 }
 
-/// The same for one of several operations. Reads the agent's total, because its checkpointed resources are
-/// updated only after the last one.
+/// The same for one of several operations.
 pub(crate) fn validate_in_series(
     operation: &Operation,
     agent: &Agent,

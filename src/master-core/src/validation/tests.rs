@@ -50,7 +50,6 @@ fn agent(capabilities: &[AgentCapability]) -> Agent {
         observer: ObserverId(1),
         reregistration_deadline: None,
         total_resources: Resources::new(),
-        checkpointed_resources: Resources::new(),
         used_resources: Default::default(),
         offered_resources: Resources::new(),
         resource_version: None,
