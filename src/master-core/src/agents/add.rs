@@ -61,6 +61,7 @@ impl Master {
             strays: LiteMap::new(),
             executors: OrdMap::new(),
             operations: OrdMap::new(),
+            absent_operations: Vec::new(),
             offers: OrdSet::new(),
             inverse_offers: OrdSet::new(),
             answers: OrdMap::new(),

@@ -14,7 +14,7 @@ impl Master {
         for operation in agent.operations.values() {
             self.count_operation(operation, state);
         }
-        for operation in agent.operations.values().filter(|operation| operation.wants_feedback()) {
+        for operation in agent.operations.values().chain(&agent.absent_operations).filter(|operation| operation.wants_feedback()) {
             let Some(framework) = &operation.framework_id else { continue };
             if self.framework(framework).is_none_or(|framework| framework.http().is_none()) {
                 continue;

@@ -6,6 +6,7 @@
 //!
 //! Upstream: src/master/master.cpp `_accept`, `_apply`, `updateOperationStatus`, `acknowledgeOperationStatus`.
 
+mod absent;
 mod acknowledge;
 mod convert;
 mod end;

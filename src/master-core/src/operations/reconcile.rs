@@ -73,7 +73,7 @@ impl Master {
     }
 
     /// UpdateSlaveMessage lists the operations of an agent and of its resource providers: unknown ones are taken over,
-    /// and the agent is asked about those that it left out. With a provider that is gone go its operations.
+    /// and the agent is asked about those that it left out. Those of an [absent](super::absent) provider wait for it.
     pub(crate) fn reconcile_agent_operations(&mut self, id: &AgentId, message: &m::UpdateSlaveMessage) {
         let own = message.operations.iter().flat_map(|list| &list.operations);
         let providers = message.resource_providers.as_ref().map(|list| &list.providers);
@@ -96,6 +96,9 @@ impl Master {
         let reported: Option<BTreeSet<&str>> = providers.map(|list| {
             list.iter().filter_map(|provider| Some(provider.info.as_ref()?.id.as_ref()?.value.as_str())).collect()
         });
+        if let Some(providers) = &reported {
+            self.restore_operations(id, providers);
+        }
         let Some(agent) = self.agent(id).cloned() else { return };
         let mut missing = Vec::new();
         for operation in agent.operations.values().filter(|operation| !named.contains(&operation.uuid)) {
@@ -103,8 +106,7 @@ impl Master {
             match (provider, &reported) {
                 (Some(_), None) => continue,
                 (Some(provider), Some(reported)) if !reported.contains(provider.value.as_str()) => {
-                    self.release(operation, None);
-                    self.remove_operation(id, &operation.uuid);
+                    self.set_aside(operation);
                     continue;
                 }
                 (Some(_), Some(_)) | (None, _) => {}

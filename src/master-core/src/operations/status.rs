@@ -39,6 +39,9 @@ impl Master {
             }
             // Answers to reconciliation, and operations that are over: only their framework can tell.
             None => {
+                if let Some(uuid) = uuid.filter(|_| is_final(message.status.state()) && message.framework_id.is_some()) {
+                    self.forget_absent(&agent, uuid);
+                }
                 self.state.counters.invalid_operation_status_updates += u64::from(message.operation_uuid.is_some());
                 if let Some(framework) = message.framework_id.as_ref().map(FrameworkId::from) {
                     self.notify_operation_status(&framework, message.status.clone());

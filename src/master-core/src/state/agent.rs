@@ -100,6 +100,8 @@ pub struct Agent {
     pub executors: OrdMap<FrameworkId, OrdMap<ExecutorId, Arc<ExecutorInfo>>>,
     /// Operations that it works on, or whose last status nobody has acknowledged.
     pub operations: OrdMap<OperationUuid, Arc<Operation>>,
+    /// Pending operations of resource providers that it does not report now.
+    pub(crate) absent_operations: Vec<Arc<Operation>>,
     /// Outstanding offers of its resources.
     pub offers: OrdSet<OfferId>,
     pub inverse_offers: OrdSet<OfferId>,

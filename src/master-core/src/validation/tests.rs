@@ -59,6 +59,7 @@ fn agent(capabilities: &[AgentCapability]) -> Agent {
         strays: Default::default(),
         executors: Default::default(),
         operations: Default::default(),
+        absent_operations: Vec::new(),
         offers: Default::default(),
         inverse_offers: Default::default(),
         answers: Default::default(),
