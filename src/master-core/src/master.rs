@@ -379,6 +379,13 @@ impl Master {
     }
 
     pub(crate) fn agent_mut(&mut self, id: &AgentId) -> Option<&mut Agent> {
+        let agent = self.agent_offers_mut(id)?;
+        agent.applied_report = None;
+        Some(agent)
+    }
+
+    /// Only for changing the agent's offers, of which the agent knows nothing.
+    pub(crate) fn agent_offers_mut(&mut self, id: &AgentId) -> Option<&mut Agent> {
         self.state.agents.get_mut(id).map(Arc::make_mut)
     }
 

@@ -3,7 +3,7 @@
 use libprocess::{Charge, Event as Arrival, Mailbox, Message, Node, Upid};
 use master_core::dispatch::Source;
 use master_core::ids::{ObserverId, Pid, Principal};
-use master_core::{Event, IncomingMessage};
+use master_core::{Event, Master};
 use security::Authenticator;
 
 use crate::shell::{Handle, Origin, PeerInput};
@@ -47,10 +47,11 @@ impl Received {
     }
 
     /// `None`: it is no valid message for a master.
-    pub fn decode(self) -> Option<Event> {
+    pub fn decode(self, master: &Master) -> Option<Event> {
         let Message { from, name, body, .. } = &self.message;
-        match IncomingMessage::decode(name, body) {
-            Some(Ok(message)) => Some(Event::Message { from: pid_of(from), message, principal: self.principal }),
+        let sender = pid_of(from);
+        match master.decode(&sender, name, body) {
+            Some(Ok(message)) => Some(Event::Message { from: sender, message, principal: self.principal }),
             Some(Err(error)) => {
                 tracing::error!("Failed to deserialize '{name}' from {from}: {error}");
                 None

@@ -22,6 +22,7 @@ mod reconcile;
 mod recover;
 mod register;
 mod remove;
+mod repetitions;
 mod reregister;
 mod reregistration;
 mod returned;
@@ -39,6 +40,7 @@ use proto::mesos::{DrainInfo, SlaveInfo, TimeInfo};
 
 use crate::ids::{AgentId, ExecutorId, FrameworkId, OperationUuid, Pid, RequestId, TaskId};
 
+pub(crate) use repetitions::AppliedReport;
 pub use reregistration::Reregistration;
 use reregistration::Returning;
 

@@ -8,7 +8,7 @@ use proto::mesos::{ExecutorInfo, SlaveInfo, Uuid, internal as m};
 use record::{info, warning};
 
 use super::add::NewAgent;
-use super::reregistration::upgrade;
+use super::reregistration::{Report, upgrade};
 use super::{Continuation, Reregistration, Returning};
 use crate::ids::{AgentId, ExecutorId, FrameworkId, Pid, Principal};
 use crate::master::Master;
@@ -41,8 +41,15 @@ impl Master {
         if self.agent_lacks_permissions(principal) {
             return self.await_permissions(Registration::ReturningAgent(from, Box::new(told), principal.cloned()));
         }
-        let message = &told.message;
         self.state.counters.messages_reregister_slave += 1;
+        if self.take_repetition(&from, told.digest, principal) {
+            return;
+        }
+        let told = match Report::read(told) {
+            Ok(told) => told,
+            Err(error) => return warning!(self, [from], "Dropping re-registration of agent at {from}: {error}"),
+        };
+        let message = &told.message;
         if self.config.authenticate_agents && principal.is_none() {
             warning!(
                 self,
@@ -97,7 +104,7 @@ impl Master {
         }
     }
 
-    fn is_leaving(&self, id: &AgentId) -> bool {
+    pub(super) fn is_leaving(&self, id: &AgentId) -> bool {
         let pending = &self.pending;
         [&pending.marking_unreachable, &pending.marking_gone, &pending.removing].into_iter().any(|agents| agents.contains(id))
     }
@@ -112,7 +119,7 @@ impl Master {
         }
     }
 
-    fn validated(&mut self, told: Reregistration, id: &AgentId, from: &Pid) -> Result<(SlaveInfo, Returning), String> {
+    fn validated(&mut self, told: Report, id: &AgentId, from: &Pid) -> Result<(SlaveInfo, Returning), String> {
         let [tasks, completed_tasks] = self.read_tasks(&told, id)?;
         let mut message = told.message;
         validation::agent::validate_reregister(&message, &tasks)?;
@@ -130,7 +137,7 @@ impl Master {
             capabilities: AgentCapabilities::new(&message.agent_capabilities),
             resource_version: message.resource_version_uuid,
         };
-        Ok((message.slave, Returning { agent, tasks, completed_tasks, executors: message.executor_infos, frameworks: message.frameworks }))
+        Ok((message.slave, Returning { agent, digest: told.digest, tasks, completed_tasks, executors: message.executor_infos, frameworks: message.frameworks }))
     }
 
     /// An agent that was marked gone must end.

@@ -1,5 +1,6 @@
 //! ReregisterSlaveMessage as it is taken in: its tasks are checked, but never decoded.
 
+use std::hash::{DefaultHasher, Hasher as _};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -17,26 +18,61 @@ use crate::ids::{AgentId, FrameworkId};
 use crate::master::Master;
 use crate::state::{Task, roles_of};
 
+/// Of a message as it arrived. It is compared only with that of the same sender, who gains nothing from a collision.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Digest(u64);
+
+/// The encoded message.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reregistration {
-    /// Without `tasks` and `completed_frameworks`.
-    pub(super) message: m::ReregisterSlaveMessage,
-    /// All of it.
-    pub(super) body: Bytes,
+    pub(super) digest: Digest,
+    body: Bytes,
+    /// False for a [repetition](super::repetitions), whose body is rarely needed.
+    is_checked: bool,
 }
 
 impl Reregistration {
-    fn new(body: Bytes) -> Self {
+    pub(super) fn unchecked(body: Bytes) -> Self {
+        let mut hasher = DefaultHasher::new();
+        hasher.write(&body);
+        Self {
+            digest: Digest(hasher.finish()),
+            body,
+            is_checked: false,
+        }
+    }
+
+    pub(super) fn checked(mut self) -> Result<Self, DecodeError> {
+        if !std::mem::replace(&mut self.is_checked, true) {
+            self.body = proto::canonical::<m::ReregisterSlaveMessage>(self.body)?;
+        }
+        Ok(self)
+    }
+}
+
+/// A reregistration that is decoded as far as the master needs it.
+pub(super) struct Report {
+    /// Without `tasks` and `completed_frameworks`.
+    pub(super) message: m::ReregisterSlaveMessage,
+    pub(super) digest: Digest,
+    /// All of it.
+    body: Bytes,
+}
+
+impl Report {
+    pub(super) fn read(told: Reregistration) -> Result<Self, DecodeError> {
+        let Reregistration { digest, body, .. } = told.checked()?;
         let (mut fields, mut rest) = (Fields::new(&body), Vec::with_capacity(512));
         for number in [TASKS, COMPLETED_FRAMEWORKS] {
             rest.extend(fields.below(number));
             fields.all(number);
         }
         rest.extend(fields.rest());
-        Self {
+        Ok(Self {
             message: Fields::new(&rest).decode(),
+            digest,
             body,
-        }
+        })
     }
 }
 
@@ -44,7 +80,7 @@ impl Member for Reregistration {
     type Wire = m::ReregisterSlaveMessage;
 
     fn from_body(body: Bytes) -> Result<Self, DecodeError> {
-        proto::canonical::<Self::Wire>(body).map(Self::new)
+        Self::unchecked(body).checked()
     }
 
     fn to_body(&self) -> Vec<u8> {
@@ -54,7 +90,7 @@ impl Member for Reregistration {
 
 impl From<m::ReregisterSlaveMessage> for IncomingMessage {
     fn from(message: m::ReregisterSlaveMessage) -> Self {
-        Reregistration::new(message.encode_to_vec().into()).into()
+        Reregistration::unchecked(message.encode_to_vec().into()).into()
     }
 }
 
@@ -62,6 +98,7 @@ impl From<m::ReregisterSlaveMessage> for IncomingMessage {
 #[derive(Debug)]
 pub(crate) struct Returning {
     pub(super) agent: NewAgent,
+    pub(super) digest: Digest,
     pub(super) tasks: Vec<Arc<Task>>,
     pub(super) completed_tasks: Vec<Arc<Task>>,
     pub(super) executors: Vec<ExecutorInfo>,
@@ -72,7 +109,7 @@ impl Master {
     /// The tasks of a re-registration, and its completed tasks but for those that are not valid.
     pub(super) fn read_tasks(
         &mut self,
-        told: &Reregistration,
+        told: &Report,
         agent: &AgentId,
     ) -> Result<[Vec<Arc<Task>>; 2], String> {
         let mut framework: Option<FrameworkId> = None;

@@ -10,7 +10,8 @@ use proto::mesos::{ExecutorInfo, FrameworkInfo, TaskState, task_status};
 use record::{info, warning};
 
 use super::duplicates::Duplicates;
-use super::{Returning, in_flight};
+use super::reregister::executor_ids;
+use super::{AppliedReport, Returning, in_flight, repetitions};
 use crate::Resources;
 use crate::effect::Effect;
 use crate::frameworks::update_message;
@@ -24,7 +25,7 @@ use crate::timers::Timer;
 impl Master {
     /// The registry has the agent: it enters the books with its tasks and executors.
     pub(super) fn readmitted(&mut self, back: Returning) {
-        let Returning { agent, mut tasks, completed_tasks, executors, frameworks } = back;
+        let Returning { agent, digest, mut tasks, completed_tasks, executors, frameworks } = back;
         let id = agent.id.clone();
         self.pending.reregistering.remove(&id);
         if self.refuse_gone(&agent.pid, &id) || self.agent(&id).is_some() {
@@ -38,7 +39,9 @@ impl Master {
             tasks.iter_mut().for_each(|task| Arc::make_mut(task).origin = Origin::Recovered);
         }
         let mut duplicates = Duplicates::default();
+        let reported = tasks.len();
         tasks.retain(|task| self.adopt_task(task, &mut duplicates));
+        agent.applied_report = (tasks.len() == reported).then(|| AppliedReport::new(digest, &frameworks));
         let killed = self.killed_while_unreachable(&tasks);
         self.announce_tasks(&id, if recovered { &duplicates.accepted } else { &tasks });
         self.forget_unreachable_tasks(&id);
@@ -77,7 +80,7 @@ impl Master {
         }
     }
 
-    fn send_reregistered(&mut self, agent: &Agent) {
+    pub(super) fn send_reregistered(&mut self, agent: &Agent) {
         let reregistered = m::SlaveReregisteredMessage {
             slave_id: agent.id.to_proto(),
             reconciliations: Vec::new(),
@@ -196,7 +199,7 @@ impl Master {
         }
     }
 
-    fn send_drain(&mut self, agent: &Agent) {
+    pub(super) fn send_drain(&mut self, agent: &Agent) {
         if let Some(drain) = &agent.drain_info {
             self.send(&agent.pid, m::DrainSlaveMessage { config: drain.config });
         }
@@ -274,6 +277,11 @@ impl Master {
         self.find_stray_executors(&id, &back.executors, was_connected);
         self.send_checkpointed_resources(&id);
         self.check_drained_on_return(&agent);
+        if repetitions::agrees(&agent, &back.tasks, &executor_ids(&back.executors))
+            && let Some(agent) = self.agent_mut(&id)
+        {
+            agent.applied_report = Some(AppliedReport::new(back.digest, &back.frameworks));
+        }
     }
 
     fn move_agent(&mut self, id: &AgentId, old: &Pid, new: &Pid) {

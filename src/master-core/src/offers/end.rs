@@ -96,7 +96,7 @@ impl Master {
             framework.offers.remove(id);
             framework.total_offered_resources -= &offer.resources;
         }
-        if let Some(agent) = self.agent_mut(&offer.agent_id) {
+        if let Some(agent) = self.agent_offers_mut(&offer.agent_id) {
             agent.offers.remove(id);
             agent.offered_resources -= &offer.resources;
         }

@@ -103,7 +103,7 @@ impl Master {
             framework.offers.insert(id.clone());
             framework.total_offered_resources += &offer.resources;
         }
-        if let Some(agent) = self.agent_mut(&offer.agent_id) {
+        if let Some(agent) = self.agent_offers_mut(&offer.agent_id) {
             agent.offers.insert(id.clone());
             agent.offered_resources += &offer.resources;
         }

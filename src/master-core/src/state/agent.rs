@@ -66,6 +66,8 @@ pub struct Agent {
     pub capabilities: AgentCapabilities,
     pub registered_time: WallTime,
     pub reregistered_time: Option<WallTime>,
+    /// Set while nothing but its offers has changed since that reregistration.
+    pub(crate) applied_report: Option<Arc<crate::agents::AppliedReport>>,
 
     /// False between the end of its link and its re-registration.
     pub connected: bool,
