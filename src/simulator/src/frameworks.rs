@@ -367,7 +367,7 @@ impl World {
         });
         if let Some(step) = wish.filter(|wish| wish.at(0) == "launch" && chosen.is_some()) {
             let agent = agent_number(&offer.hostname);
-            self.record_launches(node, &step, agent, &offer.slave_id);
+            self.record_launches(node, &step, agent, offer);
         }
         let operations = chosen.map(|(what, operations)| {
             self.count(what);

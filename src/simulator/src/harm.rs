@@ -4,7 +4,7 @@
 use agent_core::message::IncomingMessage;
 use master_core::state::is_terminal;
 use proto::mesos::task_status::{Reason, Source};
-use proto::mesos::{SlaveId, TaskState, TaskStatus};
+use proto::mesos::{Offer, SlaveId, TaskState, TaskStatus};
 
 use crate::causes::{Cause, ExecutorKey, Subject};
 use crate::checks::{Check, ensure};
@@ -25,6 +25,8 @@ pub struct Launch {
     group: String,
     executor: ExecutorKey,
     agent_id: SlaveId,
+    /// The offer was made to another framework ID than the scheduler has.
+    foreign_offer: bool,
     checkpoint: bool,
     accepted_at: u64,
     /// The framework had seen the end of every earlier task with this ID.
@@ -58,13 +60,7 @@ pub fn launch_of(name: &str) -> usize {
 
 impl World {
     /// Records the tasks of a `launch` step. Their launches get consecutive indexes.
-    pub fn record_launches(
-        &mut self,
-        scheduler: Node,
-        step: &Words,
-        agent: usize,
-        agent_id: &SlaveId,
-    ) {
+    pub fn record_launches(&mut self, scheduler: Node, step: &Words, agent: usize, offer: &Offer) {
         let (group, number) = (step.at(3), step.key("executor").unwrap_or("0"));
         let mut tasks = vec![group.to_owned()];
         let id = match step.at(4) {
@@ -90,7 +86,8 @@ impl World {
                 task,
                 group: group.to_owned(),
                 executor: executor.clone(),
-                agent_id: agent_id.clone(),
+                agent_id: offer.slave_id.clone(),
+                foreign_offer: offer.framework_id.value != executor.framework,
                 accepted_at: self.now,
                 id_was_free,
                 new_executor: None,
@@ -194,10 +191,11 @@ impl World {
         })
     }
 
-    /// The scheduler was behind with its events, and had not read yet that its framework was torn down.
+    /// The scheduler had not read yet that its framework was torn down. Or it is a driver, which is never told, and an old
+    /// retry of its first SUBSCRIBE has earned it the offers of a new framework.
     fn missed_teardown(&self, launch: &Launch) -> bool {
         let teardown = Subject::Teardown(launch.executor.framework.clone());
-        self.read_late(launch)
+        (self.read_late(launch) || launch.foreign_offer)
             && self.has_cause(0, launch.accepted_at, |cause| cause.subject == teardown)
     }
 
