@@ -21,6 +21,7 @@ mod executor_terminated;
 mod force;
 mod framework_message;
 mod garbage;
+mod held_resources;
 mod hooks;
 mod kill_task;
 mod launch_container;
@@ -167,6 +168,7 @@ pub struct Agent {
     resource_version: Uuid,
     /// The latest write of them, until it is done.
     storing_resources: Option<Ticket>,
+    held_resources: Option<held_resources::HeldResources>,
 
     drain_config: Option<Arc<mesos::DrainConfig>>,
     /// Ended tasks that a drain does not wait for, because the master may not list them.
@@ -243,6 +245,7 @@ impl Agent {
             total_resources,
             resource_version,
             storing_resources: None,
+            held_resources: None,
             drain_config: None,
             possibly_forgotten: Default::default(),
             drain_start: None,

@@ -231,16 +231,16 @@ fn volume(id: &str, role: &str) -> mesos::Resource {
 }
 
 fn perform(world: &mut World, operation_info: mesos::offer::Operation) -> OperationState {
-    let operation_uuid = mesos::Uuid { value: (world.sent.len() as u128).to_be_bytes().to_vec().into() };
+    let operation_uuid = mesos::Uuid { value: (world.effects.len() as u128).to_be_bytes().to_vec().into() };
     let before = world.sent.len();
     world.master_says(m::ApplyOperationMessage { operation_info, operation_uuid, ..reserve(1.0) });
-    statuses(world, before).pop().expect("a status").state()
+    statuses(world, before).pop().map_or(OperationState::OperationPending, |status| status.state())
 }
 
 fn create(world: &mut World, volume: mesos::Resource) -> OperationState {
     let mut reservation = reserve(1.0).operation_info;
     reservation.reserve.as_mut().unwrap().resources = vec![mesos::Resource { disk: None, ..volume.clone() }];
-    assert_eq!(perform(world, reservation), OperationState::OperationFinished);
+    assert_ne!(perform(world, reservation), OperationState::OperationDropped);
     let create = Some(mesos::offer::operation::Create { volumes: vec![volume] });
     let r#type = Some(mesos::offer::operation::Type::Create as i32);
     perform(world, mesos::offer::Operation { r#type, create, ..Default::default() })
@@ -262,7 +262,7 @@ fn a_persistence_id_is_used_once_for_each_role() {
 }
 
 #[test]
-fn a_volume_cannot_be_destroyed_until_its_task_ends_or_its_framework_is_removed() {
+fn a_volume_cannot_be_destroyed_until_its_task_has_ended() {
     let mut world = World::registered(world::config());
     let framework_id = mesos::FrameworkId { value: "F".to_owned() };
     for id in ["a", "b"] {
@@ -286,7 +286,44 @@ fn a_volume_cannot_be_destroyed_until_its_task_ends_or_its_framework_is_removed(
 
     world.master_says(m::ShutdownFrameworkMessage { framework_id });
     assert_eq!(world.containers.len(), 1, "the executor has not exited yet");
-    assert_eq!(destroy(&mut world, volume("b", "r")), OperationState::OperationFinished);
+    assert_eq!(destroy(&mut world, volume("b", "r")), OperationState::OperationPending);
+    world.exit_container(&world.container_of("F", "both").unwrap(), 0);
+    assert_eq!(statuses(&world, 0).pop().unwrap().state(), OperationState::OperationFinished);
+}
+
+fn run_on_volume(framework: &str, id: &str) -> m::RunTaskMessage {
+    let mut launch = run(id);
+    launch.framework.id = Some(mesos::FrameworkId { value: framework.to_owned() });
+    launch.task.resources = vec![volume(id, "r")];
+    launch
+}
+
+#[test]
+fn the_volume_of_a_pending_launch_cannot_be_destroyed() {
+    let mut world = World::registered(agent_core::Config { hooks: true, ..world::config() });
+    create(&mut world, volume("a", "r"));
+    world.master_says(run_on_volume("F", "a"));
+    assert!(world.containers.is_empty());
+    assert_eq!(destroy(&mut world, volume("a", "r")), OperationState::OperationDropped);
+}
+
+#[test]
+fn a_held_deletion_delays_only_the_launches_that_need_a_later_operation() {
+    let mut world = World::registered(world::config());
+    create(&mut world, volume("a", "r"));
+    create(&mut world, volume("b", "r"));
+    world.master_says(run_on_volume("F", "a"));
+    world.master_says(m::ShutdownFrameworkMessage { framework_id: mesos::FrameworkId { value: "F".to_owned() } });
+    let stored = world.disk.operations.len();
+    destroy(&mut world, volume("a", "r"));
+    create(&mut world, volume("a", "r"));
+    world.master_says(run_on_volume("G", "a"));
+    world.master_says(run_on_volume("G", "b"));
+    assert_eq!(world.disk.operations.len(), stored);
+    assert!(world.container_of("G", "a").is_none() && world.container_of("G", "b").is_some());
+    world.exit_container(&world.container_of("F", "a").unwrap(), 0);
+    assert_eq!(world.disk.operations.len(), stored + 3);
+    assert!(world.container_of("G", "a").is_some());
 }
 
 #[test]

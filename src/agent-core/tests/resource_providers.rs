@@ -189,3 +189,30 @@ fn there_is_an_end_to_the_ids_that_an_agent_gives() {
     let (_, effects) = say(&mut world, call, None);
     assert!(effects.iter().any(|effect| matches!(effect, Effect::Respond { response: Response::ServiceUnavailable(_), .. })));
 }
+
+#[test]
+fn a_provided_volume_in_use_is_not_destroyed_and_is_reported_again() {
+    let mut world = World::registered(agent_core::Config { hooks: true, ..world::config() });
+    let provider = subscribe(&mut world, None).unwrap();
+    let mut volume = disk(&provider);
+    volume.reservations = resources::Resources::from_proto(&resources::Resources::parse("disk(r):1", "*").unwrap()).to_proto().remove(0).reservations;
+    let info = volume.disk.as_mut().unwrap();
+    info.source.as_mut().unwrap().r#type = mesos::resource::disk_info::source::Type::Mount as i32;
+    info.persistence = Some(mesos::resource::disk_info::Persistence { id: "v".to_owned(), principal: None });
+    report(&mut world, &provider, vec![volume.clone()]);
+    let mut destroy = create_disk(&provider);
+    let mut launch = m::RunTaskMessage::default();
+    (launch.framework.id, launch.task.task_id.value, launch.task.slave_id.value) = (destroy.framework_id.clone(), "t".to_owned(), "S0".to_owned());
+    (launch.task.command, launch.task.resources) = (Some(Default::default()), vec![volume.clone()]);
+    world.master_says(launch);
+
+    destroy.operation_info = mesos::offer::Operation {
+        r#type: Some(mesos::offer::operation::Type::Destroy as i32),
+        destroy: Some(mesos::offer::operation::Destroy { volumes: vec![volume.clone()] }),
+        ..Default::default()
+    };
+    world.sent.clear();
+    world.master_says(destroy);
+    assert!(matches!(&world.sent[0].1, OutgoingMessage::UpdateOperationStatus(update) if update.status.message() == "Persistent volume 'v' is in use"));
+    assert_eq!(reported(&world)[0].total_resources, [volume]);
+}

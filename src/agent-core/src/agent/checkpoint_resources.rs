@@ -3,7 +3,7 @@
 
 use proto::mesos;
 use record::error;
-use resources::{Resources, apply_checkpointed_resources};
+use resources::{Abridged, Resources, apply_checkpointed_resources};
 
 use super::{Agent, Continuation};
 use crate::effect::Write;
@@ -30,8 +30,9 @@ impl Agent {
         let changed = resources != self.checkpointed_resources;
         if changed {
             let old = &self.checkpointed_resources;
-            let text = format!("Updated checkpointed resources from {old} to {resources}");
+            let text = format!("Updated checkpointed resources from {} to {}", Abridged(old), Abridged(&resources));
             self.note(text);
+            self.hold_deletions(&resources);
             self.checkpointed_resources = resources;
             self.report_changed();
         }
@@ -46,8 +47,8 @@ impl Agent {
             resources: self.checkpointed_resources.to_proto(),
             operations: self.shared_resources.operations.to_vec(),
         };
-        self.store(vec![write], continuation);
-        self.storing_resources = Some(Ticket(self.next_ticket));
+        let ticket = self.ticket(continuation);
+        self.write_resources(ticket, write);
     }
 
     /// Lets the tasks go on that waited for this write, if it was one of resources.

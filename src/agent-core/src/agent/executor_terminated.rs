@@ -45,6 +45,7 @@ impl Agent {
         self.prepared_launches.remove(&executor.container);
         self.waiting_launches.remove(&executor.container);
         self.abandoned.container_exited(&executor.container);
+        self.release_deletions(&executor.container);
         self.end_turn(&executor.container);
         if let Some(executor) = self.executor_mut(framework_id, id) {
             executor.state = ExecutorState::Terminated;

@@ -37,9 +37,9 @@ struct Assignment {
 }
 
 impl Assignment {
-    fn uses_checkpointed_resources(&self) -> bool {
-        let mut lists = self.tasks.iter().map(|task| &task.resources).chain([&self.executor.resources]);
-        lists.any(|list| !Resources::from_proto(list).filter(needs_checkpointing).is_empty())
+    fn checkpointed_resources(&self) -> Resources {
+        let lists = self.tasks.iter().map(|task| &task.resources).chain([&self.executor.resources]);
+        lists.map(|list| Resources::from_proto(list).filter(needs_checkpointing).unallocated()).sum()
     }
 
     /// For log lines.
@@ -189,7 +189,7 @@ impl Agent {
             }
         }
         awaited.extend(acknowledgements);
-        awaited.extend(self.storing_resources.filter(|_| assignment.uses_checkpointed_resources()).map(Awaited::Resources));
+        awaited.extend(self.awaited_resources(|| assignment.checkpointed_resources()).map(Awaited::Resources));
         let mut pending = PendingLaunch {
             executor: Arc::new(assignment.executor),
             generated: assignment.generated,

@@ -3,20 +3,24 @@
 //! The master makes the same checks, but it forgets tasks and operations when it loses contact with the agent.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use proto::mesos::offer::{Operation, operation::Type};
 use resources::{Resource, Resources};
 
 use super::Agent;
-use crate::state::{ExecutorState, FrameworkState};
+use crate::state::{Executor, ExecutorState, FrameworkState};
 
-/// The persistence ID and the role, which together name a volume's directory.
-type Key<'a> = (&'a str, Option<&'a str>);
+/// The persistence ID, the role and the resource provider, which together name a volume's directory.
+type Key<'a> = (&'a str, Option<&'a str>, Option<&'a str>);
 
 fn key(volume: &Resource) -> Option<Key<'_>> {
-    let id = volume.persistence_id()?;
-    let is_own = volume.provider_id().is_none();
-    is_own.then(|| (id, volume.reservation_role()))
+    let provider = volume.provider_id().map(|id| id.value.as_str());
+    Some((
+        volume.persistence_id()?,
+        volume.reservation_role(),
+        provider,
+    ))
 }
 
 fn keys(volumes: &Resources) -> BTreeSet<Key<'_>> {
@@ -26,8 +30,20 @@ fn keys(volumes: &Resources) -> BTreeSet<Key<'_>> {
 /// The ID of a volume that is in both.
 fn common_volume(keys: &BTreeSet<Key<'_>>, others: &Resources) -> Option<String> {
     let mut others = others.iter().filter_map(key);
-    let (id, _) = others.find(|volume| keys.contains(volume))?;
+    let (id, ..) = others.find(|volume| keys.contains(volume))?;
     Some(id.to_owned())
+}
+
+/// Includes ended tasks, because one that the agent has given up runs until its executor exits.
+fn resources_until_exit(executor: &Executor) -> Resources {
+    let ended = executor
+        .terminated_tasks
+        .values()
+        .chain(&executor.completed_tasks);
+    let ended: Resources = ended
+        .map(|task| Resources::from_proto(&task.resources))
+        .sum();
+    ended + executor.allocated_resources()
 }
 
 impl Agent {
@@ -42,7 +58,11 @@ impl Agent {
             (Type::Destroy, _, Some(destroy)) => {
                 let volumes = Resources::from_proto(&destroy.volumes);
                 let destroyed = keys(&volumes);
+                // A resource provider deletes at once. The agent's own deletions are held for ending executors.
+                let provided = volumes.filter(|volume| volume.provider_id().is_some());
+                let ending = self.ending_users(&provided);
                 self.resources_in_use()
+                    .chain(ending.iter().map(|executor| resources_until_exit(executor)))
                     .find_map(|used| common_volume(&destroyed, &used))
                     .map(|id| format!("Persistent volume '{id}' is in use"))
             }
@@ -51,12 +71,27 @@ impl Agent {
         refusal.map_or(Ok(()), Err)
     }
 
-    /// Executors that are shutting down do not count: the master frees their volumes as soon as it removes their framework.
-    fn resources_in_use(&self) -> impl Iterator<Item = Resources> {
+    fn executors(&self) -> impl Iterator<Item = &Arc<Executor>> {
         self.frameworks
             .values()
-            .filter(|framework| framework.state == FrameworkState::Running)
             .flat_map(|framework| framework.executors.values())
+    }
+
+    /// The resources of pending launches, and of executors that are not shutting down.
+    fn resources_in_use(&self) -> impl Iterator<Item = Resources> {
+        let pending = self
+            .frameworks
+            .values()
+            .filter(|framework| framework.state == FrameworkState::Running)
+            .flat_map(|framework| &framework.pending)
+            .flat_map(|launch| {
+                launch
+                    .tasks
+                    .iter()
+                    .map(|task| &task.resources)
+                    .chain([&launch.executor.resources])
+            });
+        self.executors()
             .filter(|executor| {
                 matches!(
                     executor.state,
@@ -64,5 +99,16 @@ impl Agent {
                 )
             })
             .map(|executor| executor.allocated_resources())
+            .chain(pending.map(|list| Resources::from_proto(list)))
+    }
+
+    /// The executors that are shutting down and have one of these volumes.
+    pub(super) fn ending_users(&self, volumes: &Resources) -> Vec<Arc<Executor>> {
+        let volumes = keys(volumes);
+        self.executors()
+            .filter(|executor| !volumes.is_empty() && executor.state == ExecutorState::Terminating)
+            .filter(|executor| common_volume(&volumes, &resources_until_exit(executor)).is_some())
+            .cloned()
+            .collect()
     }
 }

@@ -24,7 +24,7 @@ impl Agent {
         let applied = if self.providers.operations.len() >= MAX_OPERATIONS {
             Err("too many unacknowledged operations".to_owned())
         } else {
-            self.expect_outcome(id, &message.operation_info)
+            self.check_volumes(&message.operation_info).and_then(|()| self.expect_outcome(id, &message.operation_info))
         };
         let status = mesos::OperationStatus {
             operation_id: message.operation_info.id.clone(),
@@ -36,6 +36,10 @@ impl Agent {
         if let Err(error) = applied {
             let status = mesos::OperationStatus { state: OperationState::OperationDropped as i32, message: Some(error), ..status };
             self.send_operation_status(message.framework_id, Some(message.operation_uuid), status);
+            // The master has applied a reservation or volume already.
+            if self.providers.subscribed.contains_key(id) {
+                self.report_providers();
+            }
             return;
         }
         let operation = mesos::Operation {
