@@ -41,6 +41,7 @@ fn effect(effect: &Effect) -> String {
         Effect::StreamClose { connection } => format!("close stream {}", connection.0),
         Effect::Publish(event) => format!("publish {}", operator_event(event)),
         Effect::ApplyRegistry { operation, .. } => format!("registry {}", operation.name()),
+        Effect::Log(record) if record.text.ends_with("again, resending acknowledgement") => "repetition".into(),
         Effect::Log(record) if record.level < record::Level::Warning => String::new(),
         Effect::Log(record) => format!("warn {}", record.text),
         Effect::Decorate(hooks) => format!("decorate for {}", hooks.framework.name),
@@ -377,7 +378,8 @@ pub fn status_update(words: &Words) -> m::StatusUpdateMessage {
         task_id: TaskId { value: words.at(4).into() },
         state: build::task_state(words.at(5)),
         slave_id: Some(agent.clone()),
-        source: Some(task_status::Source::Executor as i32),
+        source: Some(if words.has("refusal") { task_status::Source::Slave } else { task_status::Source::Executor } as i32),
+        timestamp: words.key("time").map(|time| time.parse().unwrap()),
         uuid: uuid.clone().filter(|_| !words.has("nostatusuuid")),
         ..TaskStatus::default()
     };
