@@ -176,6 +176,35 @@ def test_a_failover_during_a_teardown_leaves_no_task_and_a_working_master(daemon
     assert used == 0
 
 
+@pytest.mark.ours_only("a 1.11.0 agent aborts")
+@pytest.mark.parametrize("master_kind", ["ours", "upstream"])
+def test_a_dropped_operation_rescinds_wrong_offers_and_ends_no_task(daemons, proxy, tmp_path, master_kind):
+    master = daemons(clusters.start_master(master_kind, **MASTER_FLAGS))
+    agent = daemons(AGENTS["ours"](master.address, AGENT_FLAGS, environment={"LIBPROCESS_ADVERTISE_PORT": str(proxy.port)}))
+    # As after a partition, the agent applies another reservation than the master lists.
+    labels = [b"stale"]
+    proxy.to, proxy.change = agent.port, lambda data: data.replace(b"fresh", labels.pop()) if labels and b"fresh" in data else data
+    agent.start(wait=False).until(lambda: agent_entry(master, proxy.port), SECONDS, "registered")
+    framework = Framework(master, checkpoint=True)
+    framework.run("kept", tmp_path / "kept")
+
+    reservation = dict(type="DYNAMIC", role="r", labels={"labels": [{"key": "fresh"}]})
+    call = dict(agent_id={"value": agent.state()["id"]}, resources=[messages.scalar("cpus", 1.0, reservations=[reservation])])
+    for kind in ("RESERVE_RESOURCES", "UNRESERVE_RESOURCES"):
+        assert http.post_json(master.address, "/api/v1", {"type": kind, kind.lower(): call}).status == 202
+    framework.call("REVIVE")
+
+    def corrected():
+        entry = agent_entry(master, proxy.port)
+        return entry and "stale" in str(entry["reserved_resources_full"]) and entry
+
+    entry = eventually(corrected, SECONDS, "the master lists the agent's reservation")
+    assert entry["offered_resources"]["cpus"] <= entry["unreserved_resources"]["cpus"]
+    assert ("Disconnecting agent" in master.log()) == (master_kind == "upstream")
+    assert is_locked(tmp_path / "kept")
+    assert framework.reconciled("kept") == "TASK_RUNNING"
+
+
 def checkpoints(agent):
     return {path.name for path in agent.work_dir.glob("meta/slaves/latest/frameworks/*/executors/e/runs/latest/tasks/*")}
 

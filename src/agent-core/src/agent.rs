@@ -11,6 +11,7 @@ mod checkpoint_resources;
 mod continuation;
 pub(crate) mod deliver;
 mod detected;
+mod disputed_resources;
 mod drain;
 mod earlier_run;
 mod environment;
@@ -185,6 +186,8 @@ pub struct Agent {
     report: report::Report,
     /// A re-registration was sent since the last answer.
     report_unanswered: bool,
+    /// See [`disputed_resources`].
+    resources_disputed: bool,
     /// No report is repeated before this time.
     next_repeat: Time,
     proof: authenticate::Proof,
@@ -257,6 +260,7 @@ impl Agent {
             registration_timer: None,
             report: report::Report::Due,
             report_unanswered: false,
+            resources_disputed: false,
             next_repeat: Time::default(),
             proof: authenticate::Proof::default(),
             ping_timer: None,

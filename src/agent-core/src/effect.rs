@@ -201,6 +201,11 @@ pub enum Effect {
         /// Opens a fresh connection even if there is one.
         reconnect: bool,
     },
+    /// Closes the connections that a process has opened to this agent.
+    CloseAccepted {
+        /// Which process.
+        from: Pid,
+    },
     /// Answers a call.
     Respond {
         /// Which.

@@ -221,6 +221,55 @@ fn a_dropped_operation_makes_the_agent_report_its_resources_at_the_next_ping() {
     assert_eq!(reports(&world), 1);
 }
 
+fn from_apache(operation: m::ApplyOperationMessage) -> m::ApplyOperationMessage {
+    m::ApplyOperationMessage { operation_uuid: mesos::Uuid { value: [[0x41; 8], [0x81; 8]].concat().into() }, ..operation }
+}
+
+/// How often the agent closes the master's connection after a ping, and whether it reregisters.
+fn after_ping(world: &mut World, connected: bool) -> (usize, bool) {
+    world.effects.clear();
+    world.sent.clear();
+    world.master_says(m::PingSlaveMessage { connected });
+    world.advance(Duration::from_secs(3));
+    let closed = world.effects.iter().filter(|effect| matches!(effect, Effect::CloseAccepted { .. })).count();
+    (closed, world.sent.iter().any(|(_, sent)| matches!(sent, OutgoingMessage::ReregisterSlave(_))))
+}
+
+fn answer_report(world: &mut World) {
+    world.master_says(m::SlaveReregisteredMessage { slave_id: mesos::SlaveId { value: "S0".to_owned() }, ..Default::default() });
+}
+
+#[test]
+fn an_apache_master_learns_of_a_dropped_operation_by_a_disconnection_that_ends_no_task() {
+    let mut world = World::registered(world::config());
+    world.master_says(from_apache(reserve(2.0)));
+    world.master_says(m::AcknowledgeOperationStatusMessage { operation_uuid: from_apache(reserve(2.0)).operation_uuid, ..acknowledge(&statuses(&world, 0)[0]) });
+    assert_eq!(after_ping(&mut world, true), (0, false));
+    let mut checkpointed = run("kept");
+    (checkpointed.framework.id, checkpointed.framework.checkpoint) = (Some(mesos::FrameworkId { value: "G".to_owned() }), Some(true));
+    world.master_says(checkpointed);
+    world.master_says(run("t"));
+    world.master_says(from_apache(reserve(5.0)));
+    assert_eq!(after_ping(&mut world, true), (0, false));
+
+    world.master_says(m::ShutdownFrameworkMessage { framework_id: mesos::FrameworkId { value: "F".to_owned() } });
+    world.exit_container(&world.container_of("F", "t").unwrap(), 0);
+    assert_eq!(after_ping(&mut world, true), (1, false));
+    assert_eq!(after_ping(&mut world, false), (0, true));
+    answer_report(&mut world);
+    assert_eq!(after_ping(&mut world, true), (0, false));
+    assert!(world.container_of("G", "kept").is_some());
+}
+
+#[test]
+fn an_apache_master_is_disconnected_if_its_operation_has_crossed_a_reregistration() {
+    let mut world = World::registered(world::config());
+    assert_eq!(after_ping(&mut world, false), (0, true));
+    world.master_says(from_apache(reserve(1.0)));
+    answer_report(&mut world);
+    assert_eq!(after_ping(&mut world, true), (1, false));
+}
+
 fn volume(id: &str, role: &str) -> mesos::Resource {
     let mut disk = resources::Resources::parse("disk:8", "*").unwrap().remove(0);
     disk.reservations = reserved(1.0, role).reservations;

@@ -114,6 +114,7 @@ struct Connection {
     /// Set from a pause until all that was sent meanwhile has been read.
     behind: Option<(Behind, Position)>,
     has_delivered: bool,
+    _listing: Option<crate::accepted::Listing>,
     /// The last sender whose host name was resolved.
     resolved: Option<(String, Upid)>,
 }
@@ -130,7 +131,7 @@ impl Connection {
         let limits = Limits { max_header: node.config.max_header, max_body: node.config.max_body };
         let decoder = Decoder::new(limits);
         let (buffer, answers) = (BytesMut::new(), Answers::default());
-        Connection { node, stream, peer, buffer, decoder, answers, account: Account::new(), behind: None, has_delivered: false, resolved: None }
+        Connection { node, stream, peer, buffer, decoder, answers, account: Account::new(), behind: None, has_delivered: false, _listing: None, resolved: None }
     }
 
     async fn run(mut self) {
@@ -336,6 +337,7 @@ impl Connection {
             incoming.from = Sender::Known(upid);
         }
         if let (false, Sender::Known(from)) = (std::mem::replace(&mut self.has_delivered, true), &incoming.from) {
+            self._listing = self.node.accepted.list(from.address, self.peer);
             self.node.peer_connected(from.address);
             self.node.watch_sender(&self.stream);
         }

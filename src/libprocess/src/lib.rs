@@ -81,6 +81,7 @@
 //! - What a program does not name is not linked into it: small programs use [`http::client`] or a
 //!   [`Node`] without `processes`. Everything works on a current-thread runtime.
 
+mod accepted;
 mod account;
 mod answers;
 mod barrier;

@@ -53,6 +53,7 @@ pub(crate) struct NodeInner {
     pub(crate) tls: Option<Tls>,
     pub(crate) stop: watch::Sender<bool>,
     expires_accepted: AtomicBool,
+    pub(crate) accepted: crate::accepted::Accepted,
     listening: SocketAddr,
     processes: RwLock<HashMap<Arc<str>, Process>>,
     /// Who is told when a process of this node ends.
@@ -140,6 +141,7 @@ impl Node {
             reading,
             stop,
             expires_accepted: AtomicBool::new(false),
+            accepted: Default::default(),
             listening,
             processes: RwLock::default(),
             local_links: Mutex::default(),

@@ -42,6 +42,12 @@ impl Drop for Place {
 
 tokio::task_local! {
     static PLACE: std::cell::Cell<Option<Place>>;
+    static CLOSE: Arc<Notify>;
+}
+
+/// Closes the connection that the calling task serves, whether it is spare or not.
+pub(crate) fn close_signal() -> Option<Arc<Notify>> {
+    CLOSE.try_with(Arc::clone).ok()
 }
 
 /// The connection that the calling task serves must stay open.
@@ -65,6 +71,7 @@ impl Spares {
             table.connections.insert(number, Arc::clone(&closed));
             number
         };
+        let connection = CLOSE.scope(Arc::clone(&closed), connection);
         tokio::select! {
             biased;
             () = closed.notified() => {}

@@ -82,7 +82,7 @@ impl From<&proto::mesos::MachineId> for MachineId {
 pub struct OperationUuid([u8; 16]);
 
 impl OperationUuid {
-    /// The `number`th of the master whose id, a random UUID, is `master`.
+    /// The `number`th of the master whose id, a random UUID, is `master`. Agents tell it from Apache's by the missing variant bits.
     pub(crate) fn new(master: &str, number: u64) -> Self {
         let digits: Vec<u8> = master.bytes().filter(u8::is_ascii_hexdigit).collect();
         let mut bytes = [0; 16];

@@ -54,6 +54,9 @@ impl Agent {
                 let operation = self.finished(operation);
                 self.operations.insert(uuid, KeptOperation::new(operation));
                 self.store_resource_state(Continuation::OperationStored(uuid));
+                if self.report_unanswered {
+                    self.dispute_operation(uuid);
+                }
             }
             Err(error) => {
                 self.warn(format!("Dropping operation {uuid}: {error}"));
@@ -66,6 +69,7 @@ impl Agent {
                 };
                 self.send_operation_status(message.framework_id, Some(message.operation_uuid), status);
                 self.report_dropped_operation();
+                self.dispute_operation(uuid);
             }
         }
     }

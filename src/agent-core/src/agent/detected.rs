@@ -60,6 +60,8 @@ impl Agent {
         self.timers.cancel(self.registration_timer.take());
         self.forget_authentication();
         self.master = None;
+        // The next registration has the right resources, unless the master reads an earlier one in its place.
+        self.resources_disputed &= self.report_unanswered;
         self.report_lost();
     }
 

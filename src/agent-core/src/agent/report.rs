@@ -119,6 +119,9 @@ impl Agent {
         else {
             return;
         };
+        if self.resources_disputed {
+            return self.disconnect_if_harmless(&master.pid);
+        }
         // An old answer can make the agent registered before it has authenticated. The master would refuse the report.
         if !self.is_authenticated() {
             return;

@@ -346,6 +346,7 @@ impl World {
                 Vec::new()
             }
             Effect::Link { .. }
+            | Effect::CloseAccepted { .. }
             | Effect::Respond { .. }
             | Effect::OpenStream { .. }
             | Effect::StreamEvent { .. }

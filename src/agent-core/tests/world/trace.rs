@@ -54,6 +54,7 @@ pub fn line(effect: &Effect, names: &mut Names, log: bool) -> Option<String> {
     Some(match effect {
         Effect::Log(record::Record { level, text, .. }) => return log.then(|| format!("log {level:?}: {}", names.text(text))),
         Effect::Send { to, message } => format!("send {to} {}", message_text(message, names)),
+        Effect::CloseAccepted { from } => format!("close connections of {from}"),
         Effect::Link { to, reconnect } => format!("link {to}{}", if *reconnect { " anew" } else { "" }),
         Effect::Respond { request, response } => format!("respond r{} {response:?}", request.0),
         Effect::OpenStream { request, .. } => format!("open-stream r{}", request.0),

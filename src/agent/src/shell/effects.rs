@@ -32,6 +32,11 @@ impl Shell {
                     None => {}
                 }
             }
+            Effect::CloseAccepted { from } => {
+                if let Some(upid) = upid_of(&from) {
+                    self.node.close_accepted(upid.address);
+                }
+            }
             Effect::Respond { request, response } => self.respond(request, response),
             Effect::OpenStream { request, stream_id } => {
                 if let Some((accept, answer)) = self.requests.remove(&request) {
