@@ -16,7 +16,10 @@ impl Event {
             Event::SchedulerCall { call, .. } => is_brief(call),
             Event::Message { message, .. } => match message {
                 IncomingMessage::Call(call) => is_brief(call),
-                IncomingMessage::StatusUpdate(_) => true,
+                IncomingMessage::StatusUpdate(_)
+                | IncomingMessage::Authenticate(_)
+                | IncomingMessage::ReregisterSlave(_)
+                | IncomingMessage::UpdateSlave(_) => true,
                 _ => false,
             },
             _ => false,

@@ -166,7 +166,7 @@ impl Handle {
         )
     }
 
-    /// The latest snapshot. It never waits, and may lack the last second's offers and tasks unless [`Handle::catch_up`] came first.
+    /// The latest snapshot. It never waits, and may lack the last second's agents, offers and tasks unless [`Handle::catch_up`] came first.
     pub fn state(&self) -> Arc<State> {
         self.snapshots.latest.borrow().clone()
     }
