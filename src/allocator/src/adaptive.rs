@@ -59,6 +59,8 @@ pub(crate) struct Adaptive {
     ended_tasks: usize,
     /// Numbers the offers.
     offers: u64,
+    /// The time of the latest slice.
+    pub(crate) now: Duration,
 }
 
 /// Whether an ordinary task could run on this.
@@ -84,7 +86,7 @@ impl Adaptive {
         self.habits
             .entry(client)
             .or_default()
-            .record_offer(resources, self.offers);
+            .record_offer(resources, self.offers, self.now);
     }
 
     /// If the client is served last for these resources: its place among such clients.
@@ -104,9 +106,11 @@ impl Adaptive {
                 .get(&agent)
                 .is_some_and(|frameworks| frameworks.contains(&client.1))
         };
+        let can_wait =
+            |habit: &Habit| habit.has_backlog(self.now) || habit.place_at_end(resources).is_some();
         match self.earmarked.get(&agent) {
             Some(waiting) => *waiting != client,
-            None => is_prompt && (has_declined() || self.place_at_end(client, resources).is_some()),
+            None => is_prompt && (has_declined() || self.habits.get(&client).is_some_and(can_wait)),
         }
     }
 }
@@ -138,6 +142,7 @@ impl Allocator {
         adaptive.prompt.insert(agent);
         adaptive.earmarked.remove(&agent);
         let habit = adaptive.habits.entry(client).or_default();
+        habit.record_response(now);
         match response {
             Response::Used => habit.record_launch(now),
             Response::Unused(resources, held) => {
@@ -177,16 +182,23 @@ impl Allocator {
     }
 
     /// Whether a prompt round stops at this client, so that what tasks free on the agent adds up until the interval.
-    /// Small tasks would otherwise use every fragment, and a client with larger ones would never get its share.
+    /// Small tasks would otherwise use every fragment, and a client that is slow or has larger ones would never get its share.
     pub(crate) fn saves_up_for(&self, client: Client, key: AgentKey, free: &Resources) -> bool {
-        let adaptive = self
+        let Some(adaptive) = self
             .adaptive
             .as_ref()
-            .filter(|adaptive| adaptive.freed.contains(&key));
-        let habit = adaptive.and_then(|adaptive| adaptive.habits.get(&client));
-        habit
+            .filter(|adaptive| adaptive.freed.contains(&key))
+        else {
+            return false;
+        };
+        adaptive
+            .habits
+            .get(&client)
             .zip(self.agents.get(&key))
-            .is_some_and(|(habit, agent)| habit.awaits_more(free, &agent.total))
+            .is_some_and(|(habit, agent)| {
+                habit.awaits_more(free, &agent.total)
+                    || (habit.is_slow(adaptive.now) && habit.place_at_end(free).is_none())
+            })
     }
 
     pub(crate) fn begin_adaptive_interval(&mut self, now: Duration) {

@@ -167,6 +167,9 @@ impl Allocator {
 
     /// Continues the current round, or begins one. Stops after the first agent at which the work reaches `limit`.
     pub fn allocate_slice(&mut self, now: Duration, limit: Work) -> Slice {
+        if let Some(adaptive) = &mut self.adaptive {
+            adaptive.now = now;
+        }
         let mut round = self.round.take().unwrap_or_else(|| {
             self.expire_filters(now, false);
             if self.interval_due {

@@ -21,11 +21,17 @@ const LONGEST_DEMOTION: Duration = Duration::from_secs(60);
 /// How long a subscription, revive or launch counts as demand after the client has had a usable offer.
 const DEMAND_LASTS: Duration = Duration::from_secs(60);
 
+/// A client that takes longer to respond gets its offers once per interval. One message for each fragment would only lengthen its backlog.
+const SLOW: Duration = Duration::from_millis(250);
+
 /// A client that revives in this many intervals without launching may need a particular agent.
 const INSISTENT: u32 = 3;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Habit {
+    /// The time of the first offer after its latest response.
+    unanswered: Option<Duration>,
+    was_slow: bool,
     last_launch: Option<Duration>,
     /// In how many intervals it has shown demand, beginning with that of its latest launch.
     demands: u32,
@@ -74,9 +80,24 @@ impl Habit {
         self.has_new_demand = true;
     }
 
-    pub(super) fn record_offer(&mut self, resources: &Resources, number: u64) {
+    pub(super) fn record_offer(&mut self, resources: &Resources, number: u64, now: Duration) {
+        self.unanswered.get_or_insert(now);
         self.last_offer = number;
         self.record_seen(resources);
+    }
+
+    pub(super) fn record_response(&mut self, now: Duration) {
+        if let Some(since) = self.unanswered.take() {
+            self.was_slow = now > since + SLOW;
+        }
+    }
+
+    pub(super) fn is_slow(&self, now: Duration) -> bool {
+        self.was_slow || self.unanswered.is_some_and(|since| now > since + SLOW)
+    }
+
+    pub(super) fn has_backlog(&self, now: Duration) -> bool {
+        self.is_slow(now) && self.unanswered.is_some_and(|since| since < now)
     }
 
     pub(super) fn record_seen(&mut self, resources: &Resources) {

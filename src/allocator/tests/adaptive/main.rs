@@ -383,3 +383,29 @@ fn the_only_empty_agent_is_offered_despite_an_unused_guarantee() {
             .any(|(_, offer)| offer.agent.as_str() == "0")
     }));
 }
+
+#[test]
+fn a_slow_framework_gets_one_message_per_interval() {
+    let mut model = adaptive(20);
+    model
+        .add("batch", BATCH)
+        .pass(5.0)
+        .add(
+            "slow",
+            Team {
+                thinks: 5.0,
+                ..BATCH
+            },
+        )
+        .pass(8.0);
+    let times: Vec<_> = model
+        .offers
+        .iter()
+        .filter(|(_, offer)| &*offer.role == "slow")
+        .map(|(made, _)| *made)
+        .collect();
+    assert!(
+        !times.is_empty() && times.iter().all(|made| made.subsec_nanos() == 0),
+        "{times:?}"
+    );
+}
