@@ -55,10 +55,17 @@ impl Framework {
     }
 
     pub(super) fn record_response(&mut self, offer: &Offer, is_used: bool, now: Instant) {
+        if is_used {
+            self.last_launch = Some(now);
+        }
         if is_used && !self.suppressed_roles.contains(&offer.role) {
             self.waits.insert(offer.role.clone(), now);
         } else if !is_used && is_usable(&offer.resources) {
             self.last_decline = Some(now);
+            // It has not waited while it held this offer.
+            if let Some(since) = self.waits.get_mut(&offer.role) {
+                *since = now;
+            }
         }
     }
 }

@@ -124,6 +124,8 @@ pub struct Framework {
     pub waits: OrdMap<String, Instant>,
     /// When it last left an offer of CPUs and memory unused.
     pub last_decline: Option<Instant>,
+    /// When it last used an offer.
+    pub last_launch: Option<Instant>,
     pub unreachable_tasks: BoundedMap<TaskId, Arc<Task>>,
     pub completed_tasks: BoundedVec<Arc<Task>>,
     pub executors: OrdMap<AgentId, OrdMap<ExecutorId, Arc<ExecutorInfo>>>,
@@ -164,6 +166,7 @@ impl Framework {
             unacknowledged: OrdSet::new(),
             waits: OrdMap::new(),
             last_decline: None,
+            last_launch: None,
             unreachable_tasks: BoundedMap::new(config.max_unreachable_tasks_per_framework),
             completed_tasks: BoundedVec::new(config.max_completed_tasks_per_framework),
             executors: OrdMap::new(),

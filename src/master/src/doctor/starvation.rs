@@ -110,7 +110,7 @@ fn starved(explainer: &Explainer, limit: Duration) -> Vec<Starved> {
     waits.into_iter().filter_map(examine).collect()
 }
 
-/// The framework that is in the way, if it has declined a usable offer within `period`, or has held this one for half of it.
+/// The framework that is in the way, if it has declined a usable offer and used none within `period`, or has held this one for half of it.
 fn idle_rival(
     explainer: &Explainer,
     cause: Cause,
@@ -127,8 +127,10 @@ fn idle_rival(
         },
         _ => return None,
     };
-    let declined = explainer.state.frameworks.get(&rival)?.last_decline?;
-    (now - declined < period).then_some((Conduct::Declines, rival))
+    let framework = explainer.state.frameworks.get(&rival)?;
+    let is_recent = |time: Option<Instant>| time.is_some_and(|time| now - time < period);
+    (is_recent(framework.last_decline) && !is_recent(framework.last_launch))
+        .then_some((Conduct::Declines, rival))
 }
 
 pub(super) fn check(report: &mut Report, scene: &Scene<'_>, starved: Option<&[Starved]>) {
@@ -179,7 +181,7 @@ pub(super) fn check(report: &mut Report, scene: &Scene<'_>, starved: Option<&[St
         "Frameworks get no offers, while others hold or decline the free resources.",
         evidence,
         "Make the other schedulers decline what they hold and SUPPRESS when they have no work, give the role a guarantee, \
-        or run the masters with --offer_policy=adaptive. 'mesos explain offers FRAMEWORK' has the details.",
+        or run the masters with --offer_policy=adaptive if they lack it. 'mesos explain offers FRAMEWORK' has the details.",
     );
 }
 
