@@ -1,4 +1,4 @@
-"""Three masters under a seeded mix of heavy ordinary loads (harness/load). The mix runs once, and each test checks one property of that run.
+"""Three masters under a seeded mix of heavy ordinary loads (harness/load). The mix runs once under each offer policy, and each test checks one property of that run.
 
 COMPAT_LOAD_SECONDS=600 selects the long form: 2,000 agents of 50 tasks and 500 quota roles with default timeouts, and limits on time and memory.
 """
@@ -17,6 +17,7 @@ PLAN = plan.from_environment()
 # By default, the pollers would share two snapshots a second.
 ENVIRONMENT = {"LIBPROCESS_METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT": "1000/1secs"}
 RECONCILIATIONS = ["v1 reconciliation", "v0 reconciliation", "slow reconciliation"]
+ADAPTIVE = pytest.param({"offer_policy": "adaptive"}, marks=pytest.mark.ours_only("Apache Mesos has one offer policy"))
 
 long_form = pytest.mark.skipif(not PLAN.long, reason="needs COMPAT_LOAD_SECONDS: scripts/soak sets it")
 
@@ -32,9 +33,9 @@ def show(request, text):
         print(f"\n{text}")
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture(scope="module", params=[{}, ADAPTIVE], ids=["standard", "adaptive"])
 def outcome(request, target, zookeeper):  # noqa: F811
-    flags = dict(registry="replicated_log", quorum=2, **PLAN.master_flags)
+    flags = dict(registry="replicated_log", quorum=2, **PLAN.master_flags, **request.param)
     masters = [MASTERS[target](zookeeper.url(), flags, environment=ENVIRONMENT) for _ in range(3)]
     failures = request.session.testsfailed
     _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
