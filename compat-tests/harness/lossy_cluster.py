@@ -48,6 +48,15 @@ def forget_connections(source: Any, to: Any) -> None:
         block(to.machine, source.machine, f"--dport {port} -j DROP")
 
 
+def tls_environment(directory: pathlib.Path) -> dict[str, str]:
+    """Daemons encrypt their connections to each other, and still serve the tests without TLS."""
+    key, certificate = str(directory / "key.pem"), str(directory / "certificate.pem")
+    command = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=site".split()
+    subprocess.run([*command, "-keyout", key, "-out", certificate], check=True, capture_output=True)
+    settings = {"ENABLED": "true", "SUPPORT_DOWNGRADE": "true", "KEY_FILE": key, "CERT_FILE": certificate}
+    return {f"LIBPROCESS_SSL_{name}": value for name, value in settings.items()}
+
+
 class FragileDriver(Driver):
     """Its framework neither checkpoints nor fails over, so any broken link ends its tasks."""
 
@@ -67,7 +76,7 @@ class LossyCluster:
     """A master, an agent and a driver, with the running task `service`. The parts named in `apache` are those of 1.11.0.
     A cluster without such parts requires authentication."""
 
-    def __init__(self, stack: contextlib.ExitStack, daemons: Callable[[Any], Any], apache: str = "", **master_flags: Any) -> None:
+    def __init__(self, stack: contextlib.ExitStack, daemons: Callable[[Any], Any], apache: str = "", tls: bool = False, **master_flags: Any) -> None:
         self.network, self.daemons = Network(stack, with_zookeeper=False), daemons
         self.builds = {part: "upstream" if part in apache else "ours" for part in PORTS}
         self.used: set[str] = set()
@@ -75,6 +84,7 @@ class LossyCluster:
         flags = {"registry": "in_memory", "allocation_interval": "200ms"} | master_flags
         self.master: Any = (OracleMaster if "master" in apache else OurMaster)(flags=flags, port=PORTS["master"])
         self.directory: pathlib.Path = self.master.directory
+        self.environment = tls_environment(self.directory) if tls else {}
         if not apache:
             self.require_authentication()
         self.place(self.master, self.network.machine("plain")).start()
@@ -91,7 +101,7 @@ class LossyCluster:
         self.agent_flags["credential"] = self.directory / "one.json"
 
     def place(self, daemon: Any, machine: Machine) -> Any:
-        daemon.machine = machine
+        daemon.machine, daemon.extra = machine, self.environment
         return self.daemons(machine.place(daemon))
 
     def start_agent(self, machine: Machine) -> None:

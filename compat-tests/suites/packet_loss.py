@@ -59,8 +59,9 @@ def side_by_side(daemons):
     return run
 
 
-def test_forgotten_connections_between_master_and_agent_are_replaced_without_a_disconnection(start):
-    cluster = start(**PATIENT)
+@pytest.mark.parametrize("tls", [False, pytest.param(True, marks=long)])
+def test_forgotten_connections_between_master_and_agent_are_replaced_without_a_disconnection(start, tls):
+    cluster = start(tls=tls, **PATIENT)
     for ends in (cluster.master, cluster.agent), (cluster.agent, cluster.master):
         old = connections(*ends).keys()
         forget_connections(*ends)
@@ -113,7 +114,7 @@ def isolate(cluster, part, seconds):
     repair(*machines)
 
 
-def block_connections_to_agent(cluster, fate, seconds):
+def block_agent_port(cluster, fate, seconds):
     """The agent's own connections work, so it can reregister."""
     block(cluster.master.machine, cluster.agent.machine, f"--dport {cluster.agent.port} -j {fate}")
     time.sleep(seconds)
@@ -141,7 +142,7 @@ def survive(cluster, fault, *arguments):
 @long
 def test_tasks_without_checkpointing_survive_partitions_and_pauses(side_by_side):
     """These also pass on release 0.4.0, which never replaces a connection."""
-    of_agent = [(isolate, "agent", 200), (block_connections_to_agent, "DROP", 240), (block_connections_to_agent, "REJECT", 130), (pause, "agent", 100)]
+    of_agent = [(isolate, "agent", 200), (block_agent_port, "DROP", 240), (block_agent_port, "REJECT", 130), (pause, "agent", 100)]
     of_driver = [(isolate, "driver", 200), (pause, "driver", 100)]
     scenarios = [(apache, survive, *fault) for fault in of_agent for apache in PEERS if apache != "driver"]
     scenarios += [(apache, survive, *fault) for fault in of_driver for apache in PEERS if apache != "agent"]

@@ -143,7 +143,7 @@ mod tests {
             .unwrap();
         links.link(&peer, LinkMode::Reuse);
         let (mut connection, _) = listener.accept().await.unwrap();
-        links.release(&peer, Some(Reset::IfPending));
+        links.release(&peer, None);
         links.link(&peer, LinkMode::Reuse);
         links.expire(Instant::now() + GRACE);
         links.release(&peer, None);

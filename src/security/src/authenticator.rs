@@ -18,9 +18,6 @@ const MOST: usize = 200_000;
 /// The process that links to registered peers, and reports their exits to [`Authenticator::forget`].
 const MASTER: &str = "master";
 
-/// How long a peer can still register after the connection to it has ended.
-const LAST_MESSAGES: Duration = Duration::from_secs(5);
-
 /// How long the connection to an authenticated peer stays open for its registration, which links to it.
 const REGISTRATION: Duration = Duration::from_secs(60);
 
@@ -180,19 +177,13 @@ impl Authenticator {
 
     /// Forgets a peer that exits without having registered, for example because it was refused.
     async fn await_registration(&self, Session { node, number, id, client, peer }: &Session) {
-        let deadline = tokio::time::Instant::now() + REGISTRATION;
-        while tokio::time::Instant::now() < deadline {
-            let exited = !node.has_link(id, client);
-            tokio::time::sleep(LAST_MESSAGES).await;
-            let mut peers = self.peers();
-            if node.has_link(MASTER, peer) || !matches!(peers.get(peer), Some(Peer::Authenticated(latest, _)) if latest == number) {
-                return;
-            }
-            // Links within a node are not listed.
-            if exited && client.address != node.address() {
-                peers.remove(peer);
-                return;
-            }
+        tokio::time::sleep(REGISTRATION).await;
+        let mut peers = self.peers();
+        let is_current = matches!(peers.get(peer), Some(Peer::Authenticated(latest, _)) if latest == number);
+        // Links within a node are not listed.
+        let exited = !node.has_link(id, client) && client.address != node.address();
+        if is_current && exited && !node.is_linked(peer.address) {
+            peers.remove(peer);
         }
     }
 

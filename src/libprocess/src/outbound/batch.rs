@@ -26,7 +26,7 @@ pub(super) struct Batch {
 
 impl Batch {
     pub(super) fn push(&mut self, from: &Upid, to: &Upid, name: &str, body: Bytes) {
-        let (before, resend) = (self.tail.len(), Resend::of(name, &body));
+        let (before, resend) = (self.tail.len(), Resend::of(&from.id, name, &body));
         let length;
         if body.len() < COPY_LIMIT {
             encode(from, &to.id, name, &body, &mut self.tail);
@@ -47,6 +47,11 @@ impl Batch {
 
     pub(super) fn is_empty(&self) -> bool {
         self.messages.is_empty()
+    }
+
+    pub(super) fn strictest(&self) -> Resend {
+        let rules = self.messages.iter().map(|(_, resend)| *resend);
+        rules.max().unwrap_or(Resend::Obsolete)
     }
 
     fn seal(&mut self) {
@@ -139,8 +144,7 @@ impl Unanswered {
         if self.forgotten > 0 && !self.forgotten_are_obsolete {
             return Resend::Never;
         }
-        let rules = self.kept.messages.iter().map(|(_, resend)| *resend);
-        rules.max().unwrap_or(Resend::Obsolete)
+        self.kept.strictest()
     }
 
     /// What a replacement sends first.

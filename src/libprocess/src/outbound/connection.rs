@@ -177,6 +177,8 @@ impl Connection {
                     next_check = self.check(node, address, &mut stall).then(|| Instant::now() + CHECK);
                 }
                 fresh = Stall::outcome(&mut stall) => {
+                    // The agent may have restarted, and must not get the operations for its predecessor.
+                    let fresh = fresh.filter(|_| lock(&socket.queue).waiting.strictest() < Resend::Never);
                     if let Some(fresh) = stall.as_mut().and_then(|stall| self.judge(stall, fresh)) {
                         tracing::info!("Replacing the stalled connection to {address}");
                         self.replace(fresh, socket);

@@ -53,9 +53,15 @@ pub(super) async fn connect(node: &NodeInner, address: Address) -> io::Result<St
 /// refuses new connections, so errors do not count.
 pub(super) async fn reconnect(node: &NodeInner, address: Address) -> io::Result<Stream> {
     let deadline = Instant::now() + REDIAL_TIMEOUT;
+    let mut logged = false;
     loop {
         match connect(node, address).await {
-            Err(_) if Instant::now() < deadline => sleep(INTERVAL).await,
+            Err(error) if Instant::now() < deadline => {
+                if !std::mem::replace(&mut logged, true) {
+                    tracing::warn!("Failed to reconnect to {address}, retrying: {error}");
+                }
+                sleep(INTERVAL).await;
+            }
             result => return result,
         }
     }
@@ -64,10 +70,15 @@ pub(super) async fn reconnect(node: &NodeInner, address: Address) -> io::Result<
 /// A connection on which all linked processes have accepted a message. A handshake alone could be with a proxy, with a peer that
 /// is about to reject our certificate, or with another driver on the same port.
 pub(super) async fn replacement(node: &NodeInner, address: Address) -> Option<Stream> {
+    let processes = node.outbound.linked_processes(address);
+    // Last messages to a removed peer, such as a shutdown, are not for its successor.
+    if processes.is_empty() {
+        return None;
+    }
     let socket = attempt(node, address).await?;
     let probe = async {
         let mut stream = establish(node, socket, address).await.ok()?;
-        let (processes, mut bytes) = (node.outbound.linked_processes(address), BytesMut::new());
+        let mut bytes = BytesMut::new();
         for process in &processes {
             encode(
                 &Upid::new(PROBE, node.address),

@@ -21,15 +21,17 @@ pub(super) enum Resend {
 const CONNECTED: &[u8] = &[8, 1];
 
 impl Resend {
-    pub(super) fn of(name: &str, body: &[u8]) -> Self {
+    pub(super) fn of(sender: &str, name: &str, body: &[u8]) -> Self {
         match name.strip_prefix("mesos.internal.").unwrap_or(name) {
             "PingSlaveMessage" if body == CONNECTED => Self::Always,
+            // The master's own updates have no UUID by which a scheduler could recognize a copy.
+            "StatusUpdateMessage" if sender == "master" => Self::IfDead,
             "PongSlaveMessage"
             | "StatusUpdateMessage"
             | "StatusUpdateAcknowledgementMessage"
-            | "LostSlaveMessage"
             | "RescindResourceOfferMessage" => Self::Always,
             "ResourceOffersMessage"
+            | "LostSlaveMessage"
             | "ExitedExecutorMessage"
             | "FrameworkErrorMessage"
             | "UpdateSlaveMessage"
