@@ -3,7 +3,7 @@
 use libprocess::{Charge, Event as Arrival, Mailbox, Message, Node, Upid};
 use master_core::dispatch::Source;
 use master_core::ids::{ObserverId, Pid, Principal};
-use master_core::{Event, Master};
+use master_core::{Event, IncomingMessage, Master};
 use security::Authenticator;
 
 use crate::shell::{Handle, Origin, PeerInput};
