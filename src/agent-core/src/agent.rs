@@ -186,8 +186,8 @@ pub struct Agent {
     report: report::Report,
     /// A re-registration was sent since the last answer.
     report_unanswered: bool,
-    /// See [`disputed_resources`].
-    resources_disputed: bool,
+    /// The master with [`disputed_resources`].
+    disputing_master: Option<Arc<DetectedMaster>>,
     /// No report is repeated before this time.
     next_repeat: Time,
     proof: authenticate::Proof,
@@ -260,7 +260,7 @@ impl Agent {
             registration_timer: None,
             report: report::Report::Due,
             report_unanswered: false,
-            resources_disputed: false,
+            disputing_master: None,
             next_repeat: Time::default(),
             proof: authenticate::Proof::default(),
             ping_timer: None,

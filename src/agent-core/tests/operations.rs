@@ -270,6 +270,17 @@ fn an_apache_master_is_disconnected_if_its_operation_has_crossed_a_reregistratio
     assert_eq!(after_ping(&mut world, true), (1, false));
 }
 
+#[test]
+fn the_next_leader_is_not_disconnected() {
+    let mut world = World::registered(world::config());
+    after_ping(&mut world, false);
+    world.master_says(from_apache(reserve(5.0)));
+    world.detect(Some("master@10.0.0.8:5050"));
+    world.advance(Duration::from_secs(1));
+    answer_report(&mut world);
+    assert_eq!(after_ping(&mut world, true), (0, true));
+}
+
 fn volume(id: &str, role: &str) -> mesos::Resource {
     let mut disk = resources::Resources::parse("disk:8", "*").unwrap().remove(0);
     disk.reservations = reserved(1.0, role).reservations;

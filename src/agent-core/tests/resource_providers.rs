@@ -214,5 +214,15 @@ fn a_provided_volume_in_use_is_not_destroyed_and_is_reported_again() {
     world.sent.clear();
     world.master_says(destroy);
     assert!(matches!(&world.sent[0].1, OutgoingMessage::UpdateOperationStatus(update) if update.status.message() == "Persistent volume 'v' is in use"));
-    assert_eq!(reported(&world)[0].total_resources, [volume]);
+    assert_eq!(reported(&world)[0].total_resources, [volume.clone()]);
+
+    volume.disk.as_mut().unwrap().persistence = None;
+    let operation_info = mesos::offer::Operation {
+        r#type: Some(mesos::offer::operation::Type::DestroyDisk as i32),
+        destroy_disk: Some(mesos::offer::operation::DestroyDisk { source: volume }),
+        ..Default::default()
+    };
+    world.sent.clear();
+    world.master_says(m::ApplyOperationMessage { operation_info, ..create_disk(&provider) });
+    assert!(matches!(&world.sent[0].1, OutgoingMessage::UpdateOperationStatus(update) if update.status.state() == OperationState::OperationDropped));
 }

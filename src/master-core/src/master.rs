@@ -321,7 +321,7 @@ impl Master {
                 Timer::RecoveredAgents(_) => self.recovered_agents_timeout(),
                 Timer::Offer(offer) => self.offer_timeout(offer),
                 Timer::InverseOffer(offer) => self.rescind_inverse_offer(&offer),
-                Timer::Question(task) => self.repeat_question(&task),
+                Timer::Question(task) => self.question_launch(&task),
                 Timer::RegistryGc => self.collect_registry_garbage(),
             }
         }

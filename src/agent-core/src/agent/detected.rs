@@ -26,6 +26,7 @@ impl Agent {
         self.note(format!("New master detected at {}", master.pid));
         let agent_update = capability::Type::AgentUpdate as i32;
         let can_update = master.info.capabilities.iter().any(|c| c.r#type == Some(agent_update));
+        self.disputing_master.take_if(|earlier| earlier.info != master.info);
         self.master = Some(Arc::new(master));
         if self.state == AgentState::Terminating {
             self.note("Skipping registration because agent is terminating");
@@ -61,7 +62,7 @@ impl Agent {
         self.forget_authentication();
         self.master = None;
         // The next registration has the right resources, unless the master reads an earlier one in its place.
-        self.resources_disputed &= self.report_unanswered;
+        self.disputing_master.take_if(|_| !self.report_unanswered);
         self.report_lost();
     }
 

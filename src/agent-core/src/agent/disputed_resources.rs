@@ -14,7 +14,8 @@ impl Agent {
     pub(super) fn dispute_operation(&mut self, operation: Uuid) {
         // Apache's operation UUIDs are random. Our masters end theirs with a counter.
         let is_from_apache = operation.to_bytes()[8] & 0xc0 == 0x80;
-        if is_from_apache && !std::mem::replace(&mut self.resources_disputed, true) {
+        if is_from_apache && self.disputing_master.is_none() {
+            self.disputing_master = self.master.clone();
             self.warn(
                 "The Apache Mesos master may list wrong reservations or volumes for this agent. The agent will reconnect to \
                  correct them as soon as it runs no task of a framework without checkpointing",

@@ -119,7 +119,7 @@ impl Agent {
         else {
             return;
         };
-        if self.resources_disputed {
+        if self.disputing_master.is_some() {
             return self.disconnect_if_harmless(&master.pid);
         }
         // An old answer can make the agent registered before it has authenticated. The master would refuse the report.

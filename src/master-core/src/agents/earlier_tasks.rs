@@ -66,8 +66,8 @@ pub(super) struct EarlierTasks {
     unlisted: VecDeque<End>,
     /// The agents that have yet to confirm their return with an `UpdateSlaveMessage`, and when the master answered them.
     unconfirmed: BTreeMap<AgentId, WallTime>,
-    /// The launches that have a [`Timer::Question`].
-    questioned: BTreeSet<Key>,
+    /// The launches that each agent was asked about since its last confirmation.
+    questioned: BTreeMap<AgentId, BTreeSet<Key>>,
 }
 
 impl EarlierTasks {
@@ -111,9 +111,10 @@ impl EarlierTasks {
         }
     }
 
-    /// The agent has confirmed its return, or is removed.
-    pub(super) fn stop_expecting(&mut self, agent: &AgentId) {
+    /// The agent has sent a confirmation, or is removed. Returns the launches that it was asked about.
+    pub(super) fn stop_expecting(&mut self, agent: &AgentId) -> BTreeSet<Key> {
         self.unconfirmed.remove(agent);
+        self.questioned.remove(agent).unwrap_or_default()
     }
 
     /// An agent does not report a task that it refused, but resends that update before its confirmation. If only the
@@ -181,22 +182,22 @@ impl Master {
         true
     }
 
-    /// Asks the agent about a task that has no status yet, now and until it has one.
-    fn question_launch(&mut self, key: &Key) {
-        if self.launching_task(key).is_none() {
+    /// Asks the agent about a task, unless that has a status.
+    pub(crate) fn question_launch(&mut self, key: &Key) {
+        let Some(agent) = self.launching_task(key).map(|task| task.agent_id.clone()) else {
             return;
-        }
+        };
         self.ask_about_task(key);
-        if self.pending.earlier_tasks.questioned.insert(key.clone()) {
-            self.timers.set(
-                self.now.instant + QUESTION_INTERVAL,
-                Timer::Question(key.clone()),
-            );
-        }
+        let questioned = &mut self.pending.earlier_tasks.questioned;
+        questioned.entry(agent).or_default().insert(key.clone());
     }
 
-    pub(crate) fn repeat_question(&mut self, key: &Key) {
-        self.pending.earlier_tasks.questioned.remove(key);
-        self.question_launch(key);
+    /// A question is repeated only after a confirmation. An agent that has lost contact would take it for the answer to
+    /// its reregistration.
+    pub(super) fn agent_confirmed(&mut self, agent: &AgentId) {
+        for key in self.pending.earlier_tasks.stop_expecting(agent) {
+            self.timers
+                .set(self.now.instant + QUESTION_INTERVAL, Timer::Question(key));
+        }
     }
 }

@@ -22,7 +22,7 @@ impl Master {
             return;
         }
         self.note_response(&id);
-        self.pending.earlier_tasks.stop_expecting(&id);
+        self.agent_confirmed(&id);
         resources::upgrade_resources(&mut message.oversubscribed_resources);
         for provider in message.resource_providers.iter_mut().flat_map(|list| &mut list.providers) {
             resources::upgrade_resources(&mut provider.total_resources);

@@ -64,6 +64,11 @@ impl Agent {
     fn expect_outcome(&mut self, id: &ResourceProviderId, operation: &mesos::offer::Operation) -> Result<(), String> {
         let provider = self.providers.subscribed.get_mut(id);
         let provider = provider.ok_or_else(|| format!("Resource provider {id} is not subscribed"))?;
+        // The DESTROY before it may have been dropped, because the volume is in use.
+        let destroyed = consumed_resources(operation).filter(|_| operation.destroy_disk.is_some());
+        if let Some(disk) = destroyed.filter(|disk| !provider.total.contains(&disk.unallocated())) {
+            return Err(format!("Resource provider {id} does not have {disk}"));
+        }
         if consumed_resources(operation).is_none() {
             let mut operation = operation.clone();
             each_resource(&mut operation, |resource| resource.allocation_info = None);
