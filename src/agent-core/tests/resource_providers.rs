@@ -178,7 +178,7 @@ fn operations_of_a_provider_that_is_marked_gone_end_with_it() {
 #[test]
 fn there_is_an_end_to_the_ids_that_an_agent_gives() {
     let mut world = World::registered(world::config());
-    world.disk.resource_providers.removed_resource_providers = vec![Default::default(); 10_000];
+    world.disk.resource_providers.resource_providers = vec![Default::default(); 10_000];
     world.restart();
     world.recover(false);
     let call = Call {
