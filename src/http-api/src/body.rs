@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use http::StatusCode;
-use prost::{Message, Name};
+use prost::Name;
 use proto::DecodeError;
 use proto::descriptor::MessageDescriptor;
 use proto::json::{self, ParseError, Value};
@@ -56,40 +56,40 @@ fn decoded_size<M: Name>(wire: &[u8]) -> usize {
     MessageDescriptor::of::<M>().map_or(0, |descriptor| room::of_protobuf(descriptor, wire, MOST))
 }
 
-/// The message in a protobuf body, or what is wrong with it; the outer error is want of room.
-pub(crate) fn protobuf<M: Message + Name + Default>(
+/// What `read` makes of the message `M` in a protobuf body; the outer error is want of room.
+pub(crate) fn protobuf<M: Name, T>(
     body: &Bytes,
-) -> Result<Result<M, DecodeError>, Rejection> {
+    read: impl FnOnce(Bytes) -> Result<T, DecodeError>,
+) -> Result<Result<T, DecodeError>, Rejection> {
     let mut share = DECODING.share();
     reserve(&mut share, decoded_size::<M>(body), MOST)?;
-    Ok(proto::decode(body.clone()))
+    Ok(read(body.clone()))
 }
 
 /// As [`protobuf`], for JSON.
-pub(crate) fn json<M: Message + Name + Default>(
+pub(crate) fn json<M: Name, T>(
     body: &[u8],
-) -> Result<Result<M, ParseError>, Rejection> {
-    let text = stout::text::json_bytes(body);
-    let descriptor = if text.len() < SHORT {
-        None
-    } else {
-        MessageDescriptor::of::<M>()
+    read: impl FnOnce(Bytes) -> Result<T, DecodeError>,
+) -> Result<Result<T, ParseError>, Rejection> {
+    let Some(descriptor) = MessageDescriptor::of::<M>() else {
+        return Ok(Err(ParseError::Convert(
+            DecodeError::UnknownType(M::full_name()).to_string(),
+        )));
     };
-    let Some(descriptor) = descriptor else {
-        return Ok(json::from_str(&text));
-    };
-    let mut share = DECODING.share();
-    reserve(
-        &mut share,
-        room::of_json(&text, MOST_FOR_VALUES),
-        MOST_FOR_VALUES,
-    )?;
+    let (text, mut share) = (stout::text::json_bytes(body), DECODING.share());
+    if text.len() >= SHORT {
+        reserve(
+            &mut share,
+            room::of_json(&text, MOST_FOR_VALUES),
+            MOST_FOR_VALUES,
+        )?;
+    }
     let wire = match json::text_to_wire(descriptor, &text) {
         Ok(wire) => wire,
         Err(error) => return Ok(Err(error)),
     };
     reserve(&mut share, decoded_size::<M>(&wire), MOST)?;
-    Ok(proto::decode(wire).map_err(|error| match error {
+    Ok(read(wire.into()).map_err(|error| match error {
         DecodeError::MissingRequired(paths) => {
             ParseError::Convert(format!("Missing required fields: {paths}"))
         }
@@ -108,6 +108,7 @@ pub fn parse_value(body: &[u8]) -> Result<Value, String> {
 
 #[cfg(test)]
 mod tests {
+    use prost::Message as _;
     use proto::mesos::v1::scheduler::Call;
 
     use super::*;
@@ -123,7 +124,9 @@ mod tests {
             vec![format!(r#"{{"type":"LAUNCH","launch":{{"task_infos":[{task}]}}}}"#); 100]
                 .join(",");
         let text = format!(r#"{{"accept":{{"operations":[{launches}]}}}}"#);
-        let call: Call = json(text.as_bytes()).unwrap().unwrap();
+        let call: Call = json::<Call, _>(text.as_bytes(), proto::decode)
+            .unwrap()
+            .unwrap();
         assert_eq!(Ok(&call), json::from_str(text.as_bytes()).as_ref());
         assert!(200 * room::of_json(text.as_bytes(), MOST) < MOST_FOR_VALUES);
         assert!(200 * decoded_size::<Call>(&call.encode_to_vec()) < MOST);

@@ -16,7 +16,7 @@ mod rejection;
 pub mod streaming;
 
 pub use body::parse_value;
-pub use call::{deserialize, parse_answer, parse_call, serialize};
+pub use call::{check_call, deserialize, parse_answer, parse_call, serialize};
 pub use content_type::ContentType;
 pub use negotiate::negotiate;
 pub use proto::recordio;

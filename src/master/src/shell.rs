@@ -5,6 +5,7 @@ mod handle;
 mod pulse;
 mod snapshots;
 mod thread;
+mod wakeups;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use std::time::Duration;
 use daemon::authorizer_plugin::AuthorizerPlugin;
 use libprocess::http::{Response, StatusCode};
 use libprocess::metrics::Timer;
-use libprocess::{LinkMode, Node, Reset, Sending};
+use libprocess::{LinkMode, Node, Reset};
 use logging::Log;
 use master_core::dispatch::{Batch, Inbox, Next, Source};
 use master_core::explain::Extract;
@@ -28,6 +29,7 @@ use tokio::sync::{Notify, mpsc, oneshot};
 pub use self::handle::{Handle, Input, Inputs, Origin, PeerInput};
 use self::pulse::Pulse;
 use self::snapshots::Publisher;
+use self::wakeups::{Output, Sleeper};
 use crate::clock::Clock;
 use crate::delays::Delays;
 use crate::hooks::Hooks;
@@ -146,10 +148,12 @@ impl Shell {
     }
 
     /// Runs until the core aborts.
-    async fn run(&mut self) -> Ended {
+    fn run(&mut self) -> Ended {
+        let (workers, sleeper) = (self.workers.clone(), Sleeper::new());
+        let _entered = workers.enter();
         loop {
-            self.parts.subscribers.keep_pace().await;
-            self.wait().await;
+            self.parts.subscribers.keep_pace();
+            self.wait(&sleeper);
             if let Err(reason) = self.batch() {
                 return Ended::Aborted(reason);
             }
@@ -157,7 +161,7 @@ impl Shell {
     }
 
     /// Moves arrivals to the inbox until one of them can be handled, or a timer is due.
-    async fn wait(&mut self) {
+    fn wait(&mut self, sleeper: &Sleeper) {
         loop {
             for _ in 0..self.arrivals.len() {
                 let Ok(input) = self.arrivals.try_recv() else { break };
@@ -171,10 +175,7 @@ impl Shell {
                 return;
             }
             let recheck = (self.inbox.waiting() > 0).then(|| now + HOLD_INTERVAL);
-            let input = match timer.into_iter().chain(recheck).min() {
-                Some(at) => tokio::time::timeout_at(self.clock.to_std(at).into(), self.arrivals.recv()).await.ok().flatten(),
-                None => self.arrivals.recv().await,
-            };
+            let input = sleeper.receive(&mut self.arrivals, timer.into_iter().chain(recheck).min().map(|at| at - now));
             input.into_iter().for_each(|input| self.enqueue(input));
         }
     }
@@ -191,8 +192,6 @@ impl Shell {
     /// Handles some inputs, then shows readers the result, then lets the effects out: who gets an answer sees
     /// at least what it is about.
     fn batch(&mut self) -> Result<(), String> {
-        let workers = self.workers.clone();
-        let _entered = workers.enter();
         let (Batch { mut effects, began, allocation }, mut interruption) = self.decide();
         // Before any response, which waits for what the audit file has been given.
         Log.put_all(effects.iter().filter_map(|effect| if let Effect::Log(record) = effect { Some(record) } else { None }));
@@ -211,9 +210,9 @@ impl Shell {
         }
         let _previous = self.publisher.end_batch(&self.master);
         self.handle.shared.waiting.store(self.inbox.waiting(), Ordering::Relaxed);
-        let mut sending = self.parts.node.sending();
-        effects.into_iter().try_for_each(|effect| self.carry_out(effect, &mut sending))?;
-        drop(sending);
+        let mut output = Output::new(&self.parts.node);
+        effects.into_iter().try_for_each(|effect| self.carry_out(effect, &mut output))?;
+        output.release(&self.parts.node);
         match interruption {
             // The stream begins with this state: what was published before it is in there, and not told again.
             Some(Interruption::Subscribe(subscriber)) => self.parts.subscribers.add(subscriber, self.handle.state()),
@@ -300,7 +299,7 @@ impl Shell {
         self.answers.clear();
     }
 
-    fn carry_out(&mut self, effect: Effect, sending: &mut Sending) -> Result<(), String> {
+    fn carry_out(&mut self, effect: Effect, output: &mut Output) -> Result<(), String> {
         match effect {
             Effect::Send { from, to, message } => {
                 let from = match (from, self.streams.queue_of(&to)) {
@@ -312,7 +311,7 @@ impl Shell {
                     (Sender::Observer(observer), _) => observer_id(observer),
                 };
                 let Some(to) = intake::upid_of(&to) else { return Ok(()) };
-                sending.send(from, &to, message.name(), message.encode_to_vec());
+                output.sending.send(from, &to, message.name(), message.encode_to_vec());
             }
             Effect::Reconcile { to, updates } => self.streams.reconcile(to, updates, &self.parts.node, &self.handle),
             Effect::Observe { .. } | Effect::StopObserving(_) => self.pulse.follow(&effect, None),
@@ -340,11 +339,11 @@ impl Shell {
             Effect::Respond { request, response } => {
                 let status = StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
                 let answer = if response.body.is_empty() { Response::empty(status) } else { Response::text(status, response.body) };
-                self.answer(request, answer);
+                self.answer(request, answer, output);
             }
             Effect::OpenStream { request, stream } => {
                 let response = self.streams.open(stream, &self.handle);
-                self.answer(request, response);
+                self.answer(request, response, output);
             }
             Effect::StreamEvent { connection, .. } => self.streams.send(connection, &effect),
             Effect::StreamClose { connection } => {
@@ -366,9 +365,9 @@ impl Shell {
         Ok(())
     }
 
-    fn answer(&mut self, request: RequestId, response: Response) {
+    fn answer(&mut self, request: RequestId, response: Response, output: &mut Output) {
         if let Some(waiting) = self.answers.remove(&request) {
-            let _ = waiting.send(response);
+            output.respond(waiting, response);
         }
     }
 }

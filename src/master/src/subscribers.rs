@@ -78,10 +78,10 @@ impl Subscribers {
         }
     }
 
-    /// Waits until the hub is not far behind. It needs only CPU time for that, and never waits for a subscriber.
-    pub async fn keep_pace(&self) {
+    /// Blocks until the hub is not far behind. It needs only CPU time for that, and never waits for a subscriber.
+    pub fn keep_pace(&self) {
         while Arc::strong_count(&self.queued) > MOST_QUEUED && !self.commands.is_closed() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
+            std::thread::sleep(Duration::from_millis(1));
         }
     }
 
@@ -294,7 +294,8 @@ mod tests {
         let _listening = Arc::downgrade(&subscribers.audience);
         (0..2 * MOST_QUEUED).for_each(|_| subscribers.publish(OperatorEvent::AgentRemoved("agent".to_owned().into())));
         assert!(Arc::strong_count(&subscribers.queued) > 2 * MOST_QUEUED);
-        subscribers.keep_pace().await;
+        let waiting = subscribers.clone();
+        tokio::task::spawn_blocking(move || waiting.keep_pace()).await.unwrap();
         assert!(Arc::strong_count(&subscribers.queued) <= MOST_QUEUED);
     }
 }

@@ -11,6 +11,12 @@ use proto::json;
 
 use crate::backlog::Backlog;
 
+/// Few events are more than this many times as long in JSON as in protobuf.
+const JSON_EXPANSION: usize = 4;
+
+/// A record of this length is framed in place, because a copy would need new pages.
+const LARGE: usize = 64 << 10;
+
 /// An encoded event or message.
 #[derive(Clone, Debug)]
 pub struct Record {
@@ -79,14 +85,18 @@ impl Transport {
             return Some(recordio::encode(event).into());
         }
         // v0 and v1 events have the same bytes; JSON needs the v1 names.
-        let mut text = String::new();
+        let mut text = String::with_capacity(JSON_EXPANSION * event.len());
         json::print_wire(
             &mut text,
             MessageDescriptor::find("mesos.v1.scheduler.Event")?,
             event,
             false,
         );
-        Some(recordio::encode(text.as_bytes()).into())
+        if text.len() < LARGE {
+            return Some(recordio::encode(text.as_bytes()).into());
+        }
+        text.insert_str(0, &format!("{}\n", text.len()));
+        Some(Bytes::from(text.into_bytes().into_boxed_slice()).into())
     }
 
     /// Hands records to the network thread without waiting. Returns false if the client is gone.

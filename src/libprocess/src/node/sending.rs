@@ -27,6 +27,11 @@ impl Node {
 }
 
 impl Sending {
+    /// How many sockets wait for this to be dropped.
+    pub fn sockets(&self) -> usize {
+        self.held.len()
+    }
+
     /// Like [`Node::send`].
     pub fn send(&mut self, from_id: String, to: &Upid, name: &str, body: impl Into<Bytes>) {
         if self.held.len() == HELD {

@@ -1,7 +1,7 @@
 //! How much one HTTP scheduler may have waiting for the core, so that it cannot use up the budget of all requests.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -13,7 +13,7 @@ const OVERHEAD: usize = 2048;
 
 #[derive(Default)]
 struct Table {
-    by_stream: HashMap<String, Weak<Semaphore>>,
+    by_stream: HashMap<String, Arc<Semaphore>>,
     /// Unused entries are removed when there are more entries than this.
     sweep_at: usize,
 }
@@ -35,19 +35,19 @@ impl Allowances {
 
     fn of(&self, stream_id: &str) -> Arc<Semaphore> {
         let mut table = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(allowance) = table.by_stream.get(stream_id).and_then(Weak::upgrade) {
-            return allowance;
+        if let Some(allowance) = table.by_stream.get(stream_id) {
+            return allowance.clone();
         }
         if table.by_stream.len() > table.sweep_at {
             table
                 .by_stream
-                .retain(|_, allowance| allowance.strong_count() > 0);
+                .retain(|_, allowance| Arc::strong_count(allowance) > 1);
             table.sweep_at = 2 * table.by_stream.len() + 16;
         }
         let allowance = Arc::new(Semaphore::new(ALLOWANCE));
         table
             .by_stream
-            .insert(stream_id.to_owned(), Arc::downgrade(&allowance));
+            .insert(stream_id.to_owned(), allowance.clone());
         allowance
     }
 }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use http_api::{ContentType, negotiate, parse_call};
+use http_api::{ContentType, check_call, negotiate};
 use libprocess::http::observe::Purpose;
 use libprocess::http::{Request, Response, header};
 use master_core::dispatch::Source;
@@ -12,7 +12,7 @@ use master_core::{Event, NewStream};
 use prost::Message as _;
 use proto::evolve::devolve_scheduler_call;
 use proto::mesos::scheduler::{Call, call};
-use proto::mesos::{FrameworkId, FrameworkInfo, v1};
+use proto::mesos::{FrameworkId, v1};
 use record::Field;
 
 use super::{Context, decoding, posted, recovered, refused};
@@ -37,7 +37,7 @@ pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
     let parsing = context.decoding.scheduler_turn(&request.body, context.handle.delays()).await;
     let parsed = decoding::run(&request.body, move |body| {
         let _parsing = parsing;
-        parse_call(content_type, body).map(summarized)
+        check_call::<v1::scheduler::Call>(content_type, body).map(|wire| summarized(&wire))
     });
     let (call, wire) = match parsed.await {
         Ok(parsed) => parsed,
@@ -74,21 +74,34 @@ pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
     let size = wire.len() + 2 * stream_id.as_ref().map_or(0, String::len);
     let event = move |request| {
         drop(allowance);
-        // These bytes were encoded from a valid call.
-        let call = Box::new(Call::decode(wire.as_slice()).unwrap_or_default());
+        // These bytes are those of a valid call.
+        let mut call = Box::<Call>::default();
+        if call.merge(wire.as_slice()).is_err() {
+            call.clear();
+        }
         Event::SchedulerCall { client, request, call, stream_id, stream, principal }
     };
     context.handle.request(Origin { source, resubscribes }, size, turn, event).await
 }
 
-/// The fields of a call that are needed before its turn, and the whole call in v0's encoding.
-fn summarized(call: v1::scheduler::Call) -> (Call, Vec<u8>) {
-    let subscribe = call.subscribe.as_ref().map(|subscribe| call::Subscribe {
-        framework_info: FrameworkInfo { name: subscribe.framework_info.name.clone(), ..FrameworkInfo::default() },
-        ..call::Subscribe::default()
-    });
+/// The fields of a call that are needed before its turn, with their numbers in the schema.
+#[derive(prost::Message)]
+pub(super) struct Summary {
+    #[prost(message, optional, tag = "1")]
+    pub(super) framework_id: Option<FrameworkId>,
+    #[prost(enumeration = "call::Type", optional, tag = "2")]
+    pub(super) r#type: Option<i32>,
+    #[prost(message, optional, boxed, tag = "3")]
+    pub(super) subscribe: Option<Box<v1::scheduler::call::Subscribe>>,
+}
+
+/// The summary of a valid call, and a copy of the call in v0's encoding.
+fn summarized(wire: &[u8]) -> (Summary, Vec<u8>) {
+    let mut summary = Summary::decode(wire).unwrap_or_default();
     // Only a subscription is encoded differently in the two versions.
-    let wire = if subscribe.is_some() { devolve_scheduler_call(&call).encode_to_vec() } else { call.encode_to_vec() };
-    let framework_id = call.framework_id.map(|id| FrameworkId { value: id.value });
-    (Call { r#type: call.r#type, framework_id, subscribe, ..Call::default() }, wire)
+    let Some(subscribe) = &mut summary.subscribe else { return (summary, wire.to_vec()) };
+    // The rest can be large once it is decoded.
+    let name = std::mem::take(&mut **subscribe).framework_info.name;
+    subscribe.framework_info.name = name;
+    (summary, devolve_scheduler_call(&v1::scheduler::Call::decode(wire).unwrap_or_default()).encode_to_vec())
 }

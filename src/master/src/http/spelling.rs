@@ -9,8 +9,10 @@ use bytes::Bytes;
 use libprocess::http::Request;
 use logging::Log;
 use master_core::Allowance;
-use proto::mesos::scheduler::{Call, call};
+use proto::mesos::scheduler::call;
 use record::{Field, info};
+
+use super::scheduler::Summary;
 
 /// Larger calls are not checked.
 const LARGEST: usize = 32 * 1024;
@@ -34,7 +36,7 @@ impl Default for Spelling {
 
 impl Spelling {
     /// `call` is what was made of the request's JSON.
-    pub(super) fn check(&self, request: &Request, call: &Call, stream_id: Option<&String>) {
+    pub(super) fn check(&self, request: &Request, call: &Summary, stream_id: Option<&String>) {
         let kind = call.r#type();
         // All fields of an acknowledgement are required: the response names a mistyped one.
         if kind == call::Type::Acknowledge

@@ -53,18 +53,13 @@ impl Shell {
     ) -> std::io::Result<impl Future<Output = Ended> + use<>> {
         let (handle, stop) = (self.handle.clone(), Stop(self.handle.inputs().clone()));
         let (report, ended) = oneshot::channel();
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_time()
-            .build()?;
         std::thread::Builder::new()
             .name("master-core".to_owned())
             .stack_size(STACK)
             .spawn(move || {
                 // The state is freed only after the report, which takes long in a large cluster.
                 let mut shell = self;
-                let _ = report.send(
-                    catch_panic(|| runtime.block_on(shell.run())).unwrap_or_else(Ended::Panicked),
-                );
+                let _ = report.send(catch_panic(|| shell.run()).unwrap_or_else(Ended::Panicked));
             })?;
         Ok(async move {
             let _stop = stop;
