@@ -199,6 +199,8 @@ def test_one_call_launches_20000_tasks(leader, closing, encoding):
 
     def launch(number):
         task = dict(name="task", task_id={"value": str(number)}, agent_id={"value": agent.slave_id}, command={"value": "true"})
+        task["labels"] = {"labels": [{"key": f"LABEL_{n}", "value": "value"} for n in range(8)]}
+        task["command"]["environment"] = {"variables": [{"name": f"SETTING_{n}", "value": "value"} for n in range(25)]}
         return {"type": "LAUNCH", "launch": {"task_infos": [task | {"resources": messages.resources(0.1, 32, 1, ((number, number),), role="web")}]}}
 
     sender.send(sender.encode("ACCEPT", accept=dict(offer_ids=[{"value": offer["id"]}], operations=[launch(1 + n) for n in range(20_000)])))

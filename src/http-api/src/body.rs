@@ -17,7 +17,7 @@ const MIB: usize = 1 << 20;
 /// What the requests that are being decoded may take together, and so one of them.
 const MOST: usize = 1024 * MIB;
 
-/// What of that may be JSON values.
+/// What of that may be a tree of JSON values. Ordinary valid calls need none.
 const MOST_FOR_VALUES: usize = MOST / 2;
 
 /// A request that takes less never waits for room, whatever others send.
@@ -77,16 +77,20 @@ pub(crate) fn json<M: Name, T>(
         )));
     };
     let (text, mut share) = (stout::text::json_bytes(body), DECODING.share());
-    if text.len() >= SHORT {
-        reserve(
-            &mut share,
-            room::of_json(&text, MOST_FOR_VALUES),
-            MOST_FOR_VALUES,
-        )?;
-    }
-    let wire = match json::text_to_wire(descriptor, &text) {
-        Ok(wire) => wire,
-        Err(error) => return Ok(Err(error)),
+    reserve(&mut share, text.len(), MOST)?;
+    let wire = match json::text_to_wire_without_tree(descriptor, &text) {
+        Some(wire) => wire,
+        None => {
+            reserve(
+                &mut share,
+                room::of_json(&text, MOST_FOR_VALUES),
+                MOST_FOR_VALUES,
+            )?;
+            match json::text_to_wire(descriptor, &text) {
+                Ok(wire) => wire,
+                Err(error) => return Ok(Err(error)),
+            }
+        }
     };
     reserve(&mut share, decoded_size::<M>(&wire), MOST)?;
     Ok(read(wire.into()).map_err(|error| match error {
@@ -113,6 +117,30 @@ mod tests {
 
     use super::*;
 
+    fn status(text: String) -> Result<bool, u16> {
+        assert!(room::of_json(text.as_bytes(), MOST) > MOST_FOR_VALUES);
+        let read = json::<Call, Call>(text.as_bytes(), proto::decode);
+        read.map(|call| call.is_ok())
+            .map_err(|rejection| rejection.status.as_u16())
+    }
+
+    #[test]
+    fn only_json_that_needs_a_tree_is_refused_for_the_size_of_that_tree() {
+        let many = format!("[{}{{}}]", "{},".repeat(800_000));
+        let subscribe = |fields: String| {
+            status(format!(
+                r#"{{"subscribe":{{"framework_info":{{"user":"","name":"",{fields}}}}}}}"#
+            ))
+        };
+        assert_eq!(subscribe(format!(r#""capabilities":{many}"#)), Ok(true));
+        assert_eq!(subscribe(format!(r#""hostname":"{many}""#)), Ok(true));
+        assert_eq!(subscribe(format!(r#""unknown":{many}"#)), Err(413));
+        assert_eq!(
+            subscribe(format!(r#""failover_timeout":"{many}""#)),
+            Err(413)
+        );
+    }
+
     #[test]
     fn there_is_room_for_twenty_thousand_launches_in_one_call() {
         let resource = r#"{"name":"cpus","type":"SCALAR","scalar":{"value":1},"allocation_info":{"role":"r"}}"#;
@@ -128,7 +156,6 @@ mod tests {
             .unwrap()
             .unwrap();
         assert_eq!(Ok(&call), json::from_str(text.as_bytes()).as_ref());
-        assert!(200 * room::of_json(text.as_bytes(), MOST) < MOST_FOR_VALUES);
         assert!(200 * decoded_size::<Call>(&call.encode_to_vec()) < MOST);
     }
 }

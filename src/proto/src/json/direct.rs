@@ -7,10 +7,14 @@ use std::borrow::Cow;
 use super::parse::{put, put_string};
 use super::value::{MAX_DEPTH, Parser};
 use crate::Writer;
-use crate::descriptor::{FieldDescriptor, Label, MessageDescriptor};
+use crate::descriptor::{FieldDescriptor, Kind, Label, MessageDescriptor};
+
+/// The longest text of an unknown field, a map or a message with a `oneof`. These do become trees, of a few megabytes at most.
+const SMALL: usize = 64 << 10;
 
 /// Bytes that decode as those of [`super::message_to_wire`] do. Their fields are in the order of the text.
-pub(super) fn to_wire(descriptor: MessageDescriptor, text: &[u8]) -> Option<Vec<u8>> {
+/// `None` if that takes a large tree of values: [`super::text_to_wire`] then gives the bytes or the error.
+pub fn to_wire(descriptor: MessageDescriptor, text: &[u8]) -> Option<Vec<u8>> {
     let mut input = Input {
         text: str::from_utf8(text).ok()?,
         parser: Parser::new(text),
@@ -72,7 +76,7 @@ impl<'a> Input<'a> {
             let name = input.string()?;
             input.require(b':')?;
             let Some(field) = descriptor.field_by_name(&name) else {
-                return input.parser.value(depth).ok().map(drop);
+                return input.parser.small_value(depth, SMALL).map(drop);
             };
             let bit = 1 << descriptor.ordinal_of(field.number())?;
             if seen & bit != 0 {
@@ -88,7 +92,14 @@ impl<'a> Input<'a> {
             return None;
         }
         match (self.parser.next()?, field.message()) {
-            (b'"', _) => put_string(writer.buffer(), field, &self.string()?).ok(),
+            (b'"', _) => {
+                // A string that stands for a number is parsed as JSON.
+                let is_text = matches!(field.kind(), Kind::String | Kind::Bytes);
+                let text = self
+                    .string()
+                    .filter(|text| is_text || text.len() <= SMALL)?;
+                put_string(writer.buffer(), field, &text).ok()
+            }
             (b'{', Some(inner)) if is_unordered(inner) => {
                 let mut read = self.require(b'{');
                 writer.message(field.number(), |writer| {
@@ -100,7 +111,12 @@ impl<'a> Input<'a> {
                 self.require(b'[')?;
                 self.elements(b']', |input| input.value(writer, field, depth + 1))
             }
-            _ => put(writer.buffer(), field, &self.parser.value(depth).ok()?).ok(),
+            _ => put(
+                writer.buffer(),
+                field,
+                &self.parser.small_value(depth, SMALL)?,
+            )
+            .ok(),
         }
     }
 }

@@ -166,7 +166,16 @@ impl<'a> Parser<'a> {
         Ok(value)
     }
 
-    pub(super) fn value(&mut self, depth: usize) -> Result<Value, Fault> {
+    /// The next value, if it is valid and shorter than `most` bytes, and more text follows it.
+    pub(super) fn small_value(&mut self, depth: usize, most: usize) -> Option<Value> {
+        let whole = self.text;
+        self.text = whole.get(..self.at + most).unwrap_or(whole);
+        let value = self.value(depth).ok().filter(|_| self.at < self.text.len());
+        self.text = whole;
+        value
+    }
+
+    fn value(&mut self, depth: usize) -> Result<Value, Fault> {
         match self.next() {
             Some(b'n') => self.word("ull", Value::Null),
             Some(b't') => self.word("rue", Value::Boolean(true)),
