@@ -59,6 +59,11 @@ pub fn as_given(command: &mut Command) -> &mut Command {
     command
 }
 
+/// How many connections may stay open for their last calls after their clients have closed them.
+pub(crate) fn for_closed_clients() -> usize {
+    (limit() / 4).min(1024) as usize
+}
+
 fn limit() -> u64 {
     getrlimit(Resource::RLIMIT_NOFILE).map_or(u64::MAX, |(soft, _)| soft)
 }

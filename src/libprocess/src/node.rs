@@ -68,6 +68,8 @@ pub(crate) struct NodeInner {
     authorization: RwLock<HashMap<String, AuthorizationCallback>>,
     pub(crate) observer: std::sync::OnceLock<Arc<dyn Observer>>,
     pub(crate) callers: Arc<crate::barrier::Callers>,
+    /// One permit for each connection that outlives its client.
+    pub(crate) closed_clients: tokio::sync::Semaphore,
     counters: Counters,
     budgets: flow::Budgets,
     unread: unread::Unread,
@@ -154,6 +156,7 @@ impl Node {
             authorization: RwLock::default(),
             observer: std::sync::OnceLock::new(),
             callers: Arc::default(),
+            closed_clients: tokio::sync::Semaphore::new(crate::descriptors::for_closed_clients()),
             counters: Counters::default(),
             budgets: flow::Budgets::default(),
             unread: unread::Unread::default(),

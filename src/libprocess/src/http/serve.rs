@@ -64,7 +64,7 @@ pub(super) async fn serve_only(node: Arc<NodeInner>, stream: Stream, prefix: Byt
         .half_close(true)
         // Boxed, because hyper would move the large future several times.
         .serve_connection(&client.socket, service_fn(|request| Box::pin(client.respond(request))));
-    let mut served = pin!(served);
+    let (mut served, mut permit) = (pin!(served), None);
     let served = poll_fn(|cx| loop {
         let was_closed = client.socket.is_closed();
         if let Poll::Ready(result) = served.as_mut().poll(cx) {
@@ -74,10 +74,16 @@ pub(super) async fn serve_only(node: Arc<NodeInner>, stream: Stream, prefix: Byt
         if client.streams.load(Ordering::Relaxed) {
             return Poll::Ready(Ok(()));
         }
-        // Otherwise the current request has yet to see the close.
-        if was_closed {
+        if !was_closed {
+            // The current request has yet to see the close.
+            continue;
+        }
+        permit = permit.take().or_else(|| client.node.closed_clients.try_acquire().ok());
+        if permit.is_some() {
             return Poll::Pending;
         }
+        tracing::warn!("Canceling the requests of {peer}: too many closed connections have unfinished calls");
+        return Poll::Ready(Ok(()));
     });
     tokio::select! {
         biased;

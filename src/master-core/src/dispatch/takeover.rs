@@ -11,12 +11,18 @@
 //! it and the failover timeout wait for the SUBSCRIBE.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use record::warning;
 
 use super::{Inbox, Source};
 use crate::ids::FrameworkId;
 use crate::master::Master;
 use crate::state::State;
 use crate::time::Instant;
+
+/// A longer wait is logged.
+const LONG_WAIT: Duration = Duration::from_secs(10);
 
 /// A SUBSCRIBE that names a framework.
 #[derive(Clone, Debug)]
@@ -57,6 +63,7 @@ pub(super) struct Queued {
     number: u64,
     /// The first number behind the cut.
     cut: Option<u64>,
+    warn_at: Option<Instant>,
 }
 
 impl<T> Inbox<T> {
@@ -78,6 +85,7 @@ impl<T> Inbox<T> {
                     takeover,
                     number,
                     cut: None,
+                    warn_at: Some(arrived + LONG_WAIT),
                 },
             );
         }
@@ -114,23 +122,32 @@ impl Master {
             takeover,
             number,
             cut,
-        } in takeovers.values()
+            warn_at,
+        } in takeovers.values_mut()
         {
             let is_first = self.taken_over.insert(takeover.framework.clone());
             if let Some(predecessor) = &takeover.predecessor {
                 // A scheduler is often replaced because it hangs.
                 slow_readers.remove(predecessor);
-                if let (true, Some(cut)) = (is_first, cut) {
-                    hold(predecessor, *cut);
+                if let (true, Some(cut)) = (is_first, *cut) {
+                    hold(predecessor, cut);
                 }
                 if cut.is_none_or(|cut| inbox.has_input_before(predecessor, cut))
                     || self.throttle.has_messages_of(predecessor)
                 {
-                    blocked.insert(&takeover.framework);
+                    blocked.insert(takeover.framework.clone());
                 }
             }
             if blocked.contains(&takeover.framework) {
                 hold(&takeover.successor, *number);
+                if warn_at.take_if(|at| *at <= now).is_some() {
+                    let id = &takeover.framework;
+                    warning!(
+                        self,
+                        [id],
+                        "A SUBSCRIBE of framework {id} is still waiting for the calls of its previous scheduler; check --rate_limits"
+                    );
+                }
             }
         }
         for source in slow_readers.into_iter().chain(self.throttled_sources()) {
@@ -143,8 +160,6 @@ impl Master {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
     use crate::timers::Timer;
     use crate::{Config, WallTime};
