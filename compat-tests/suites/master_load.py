@@ -1,4 +1,6 @@
-"""Three masters under a seeded mix of heavy ordinary loads (harness/load). The mix runs once under each offer policy, and each test checks one property of that run.
+"""Three masters under a seeded mix of heavy ordinary loads (harness/load).
+
+The mix runs once under each offer policy, and each test checks one property of that run.
 
 COMPAT_LOAD_SECONDS=600 selects the long form: 2,000 agents of 50 tasks and 500 quota roles with default timeouts, and limits on time and memory.
 """

@@ -1,4 +1,4 @@
-"""Frameworks that hold or decline offers: what operators see, and what `--offer_policy=adaptive` does. The scenes over minutes are in src/allocator/tests/adaptive."""
+"""Frameworks that hold or decline offers: what operators see, and what `--offer_policy=adaptive` does."""
 
 import re
 import time
@@ -66,7 +66,7 @@ def test_doctor_names_a_decliner_in_the_same_role(own_master, agents, schedulers
         offers = idle.offers(marks[-1])
         marks.append(idle.mark())
         idle.decline(offers, **NO_FILTER)
-        return f"({idle.framework_id}) is offered first, and declines" in evidence(master, "frameworks_starved")
+        return f"({idle.framework_id}) declines its offers, and is first" in evidence(master, "frameworks_starved")
 
     eventually(is_named, 30)
 

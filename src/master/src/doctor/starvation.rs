@@ -158,7 +158,7 @@ pub(super) fn check(report: &mut Report, scene: &Scene<'_>, starved: Option<&[St
                 let verb = if *conduct == Conduct::Holds {
                     "holds"
                 } else {
-                    "is offered first, and declines,"
+                    "declines its offers, and is first in line for"
                 };
                 format!("{rival} {verb} {}", counted(*agents, "agent"))
             };
@@ -180,7 +180,7 @@ pub(super) fn check(report: &mut Report, scene: &Scene<'_>, starved: Option<&[St
         Warning,
         "Frameworks get no offers, while others hold or decline the free resources.",
         evidence,
-        "Make the other schedulers decline what they hold and SUPPRESS when they have no work, give the role a guarantee, \
+        "Make all schedulers, not only those named, decline what they hold and SUPPRESS when they have no work, give the role a guarantee, \
         or run the masters with --offer_policy=adaptive if they lack it. 'mesos explain offers FRAMEWORK' has the details.",
     );
 }

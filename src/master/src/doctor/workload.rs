@@ -34,7 +34,8 @@ pub(super) fn hoarded_offers(report: &mut Report, state: &State, now: f64, limit
             ))
         })
     });
-    let remedy = "Make the scheduler decline the offers it does not use. Or set --offer_timeout on the masters, longer than any scheduler needs to respond.";
+    let remedy = "Make the scheduler decline the offers it does not use. Or set --offer_timeout on the masters, longer than any scheduler needs to respond. \
+        With --offer_policy=adaptive, these offers are rescinded when another framework waits.";
     report.add(
         "offers_hoarded",
         Warning,
