@@ -183,6 +183,14 @@ def test_a_mandatory_hook_fails_launches_and_no_running_task(node_with, hook):
     node.kill("old")
 
 
+def test_a_launch_fails_without_a_required_method(node_with, tmp_path):
+    plugin = Plugin(tmp_path, "empty", ["HOOK"], "", {"plugin_mandatory": "true", "plugin_required_methods": "PostFetch"})
+    node = node_with([plugin.library()], hooks=plugin.name)
+    for name in ("first", "second"):
+        node.launch(name)
+        assert "does not implement PostFetch" in node.reaches(name, "TASK_FAILED")["message"]
+
+
 def test_secret_variables_of_hooks_and_isolators_are_delivered_or_reported(node_with, tmp_path):
     plugin = Plugin(tmp_path, "both", ["HOOK", "ISOLATOR"], """
         def secrets(name):

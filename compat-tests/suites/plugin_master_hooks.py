@@ -8,7 +8,9 @@ import sys
 import pytest
 
 from harness import http
+from harness.cli import Mesos
 from harness.cluster import BIN_DIR, Cluster, OurAgent, OurMaster
+from harness.ensemble import findings
 from harness.long import long
 from harness.messages import REPOSITORY, internal, resources
 from harness.pid_scheduler import PidScheduler
@@ -225,6 +227,34 @@ def test_a_mandatory_hook_that_fails_launches_nothing(master_with, agents, sched
     assert not agent.received("RunTaskMessage")
 
 
+def wait_for_finding(master, directory, text):
+    eventually(lambda: text in findings(Mesos(directory, master.address)).get("plugins_down", ""), SECONDS, interval=0.3)
+
+
+def test_no_task_is_launched_without_a_required_method(master_with, agents, schedulers, tmp_path):
+    parameters = {"plugin_mandatory": "true", "plugin_required_methods": "DecorateLaunchLabels, PostFetch"}
+    plugin = Plugin(tmp_path, "hook", ["HOOK"], "def DecorateLaunchResources(request, context): pass", parameters)
+    master = master_with(plugin)
+    agents(of=master, task_reply="TASK_RUNNING")
+    scheduler = dev(schedulers, of=master).subscribe()
+    offer, since = scheduler.offers(seconds=SECONDS)[0], scheduler.mark()
+    scheduler.launch([offer], [task("first", offer), task("second", offer)], filters=NO_FILTER)
+    for name in ("first", "second"):
+        assert "does not implement DecorateLaunchLabels" in scheduler.update(name, "TASK_DROPPED", seconds=SECONDS)["message"]
+    wait_for_finding(master, tmp_path, "the required method DecorateLaunchLabels")
+    plugin.replace(LABELS, master)
+    offer = scheduler.offers(since, SECONDS)[0]
+    scheduler.launch([offer], [task("checked", offer)])
+    scheduler.update("checked", "TASK_RUNNING", seconds=SECONDS)
+    eventually(lambda: "\nmesos_plugins_failing 0" in http.get(master.address, "/metrics/prometheus").text)
+
+
+@pytest.mark.parametrize("mandatory, methods, error", [("true", "DecorateLabels", "not one of DecorateLaunch"), ("false", "PostFetch", "requires 'plugin_mandatory'")])
+def test_required_methods_that_would_have_no_effect_are_refused(master_with, tmp_path, mandatory, methods, error):
+    with pytest.raises(AssertionError, match=error):
+        master_with(Plugin(tmp_path, "hook", ["HOOK"], "", {"plugin_mandatory": mandatory, "plugin_required_methods": methods}))
+
+
 def test_an_upgrade_that_loses_both_decorators_does_not_turn_a_mandatory_hook_off(master_with, agents, schedulers, tmp_path):
     plugin = Plugin(tmp_path, "hook", ["HOOK"], "", {"plugin_mandatory": "true", "plugin_overlap": "true"})
     master = master_with(plugin)
@@ -241,6 +271,7 @@ def test_an_upgrade_that_loses_both_decorators_does_not_turn_a_mandatory_hook_of
 
     launch("unchecked", "TASK_RUNNING")
     master.until(lambda: "The mandatory hook 'hook' checks no launch" in master.log(), SECONDS, "warns")
+    wait_for_finding(master, tmp_path, "is mandatory, but checks no launch")
     plugin.replace('def DecorateLaunchLabels(request, context): return dict(rejection="")', master)
     assert launch("rejected", "TASK_ERROR") == "Hook 'hook' rejected task 'rejected'"
     plugin.replace("", master)
@@ -248,6 +279,7 @@ def test_an_upgrade_that_loses_both_decorators_does_not_turn_a_mandatory_hook_of
         assert "implements neither" in launch(name, "TASK_DROPPED")
     plugin.replace("def DecorateLaunchResources(request, context): pass", master)
     launch("checked", "TASK_RUNNING")
+    wait_for_finding(master, tmp_path, "no longer implements DecorateLaunchLabels")
 
 
 class Site:

@@ -121,6 +121,13 @@ def test_a_missed_deadline_is_named(tmp_path):
     assert names(failure, "typical Correct", "did not answer Correct within 200ms")
 
 
+def test_a_missing_required_method_is_named(tmp_path):
+    plugin = Plugin(tmp_path, "rules", ["HOOK"], "def DecorateLaunchResources(request, context): pass")
+    options = "-pplugin_mandatory=true", "-pplugin_required_methods=DecorateLaunchLabels", "--daemon=master"
+    failure, = checks(report(plugin.path, *options, status=FAILED), result="failed")
+    assert names(failure, "typical DecorateLaunchLabels", "required, but not implemented")
+
+
 def test_a_mandatory_hooks_failure_fails_the_launch(tmp_path):
     plugin = Plugin(tmp_path, "rules", ["HOOK"], responds("DecorateLaunchLabels", "1 / 0"))
     failure, = checks(report(plugin.path, "-pplugin_mandatory=true", "--daemon=master", status=FAILED), result="failed")

@@ -136,8 +136,8 @@ impl Module {
 
     /// An upgrade that loses both decorators must not turn a mandatory rule off. A module that never had one may be meant for agents.
     fn check_decorators(&self) -> Result<(), Error> {
-        if !(self.plugin.is_mandatory() && self.resources.is_missing() && self.labels.is_missing())
-        {
+        let unspecified = self.plugin.is_mandatory() && self.plugin.required_methods().is_empty();
+        if !(unspecified && self.resources.is_missing() && self.labels.is_missing()) {
             return Ok(());
         }
         const NEITHER: &str = "implements neither DecorateLaunchResources nor DecorateLaunchLabels";

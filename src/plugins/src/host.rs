@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use crate::coverage::Coverage;
 use crate::metrics::Counters;
 use crate::supervisor::{State, Supervisor};
 use crate::{Daemon, Kind, Module, Observer, Plugin};
@@ -27,6 +28,7 @@ pub(crate) struct Hosted {
     pub(crate) module: Module,
     pub(crate) program: Arc<Supervisor>,
     pub(crate) counters: Counters,
+    coverage: Mutex<Coverage>,
     pub(crate) observer: OnceLock<Arc<dyn Observer>>,
     /// Later generations are reported as down. See [`Plugin::report_up_to`].
     pub(crate) up_to: AtomicU64,
@@ -35,6 +37,10 @@ pub(crate) struct Hosted {
 }
 
 impl Hosted {
+    pub(crate) fn coverage(&self) -> MutexGuard<'_, Coverage> {
+        self.coverage.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Whether the module can do all that the daemon uses it for.
     fn is_up(&self) -> bool {
         let State::Up(instance) = &*self.program.state.borrow() else {
@@ -76,6 +82,7 @@ impl Host {
                     module: module.clone(),
                     program: program.clone(),
                     counters: Counters::default(),
+                    coverage: Mutex::default(),
                     observer: OnceLock::new(),
                     up_to: AtomicU64::new(u64::MAX),
                     runtime: host.runtime.clone(),
@@ -115,6 +122,17 @@ impl Host {
         let hosted = self.modules.get(module)?;
         hosted.program.used().insert((module.to_owned(), kind));
         Some(Plugin::new(hosted.clone(), kind))
+    }
+
+    /// Describes the methods that a mandatory hook was found to lack, as a text that follows its name.
+    pub fn missing_methods(&self, module: &str) -> Option<String> {
+        let hosted = self.modules.get(module)?;
+        let generation = *hosted.program.generation.borrow();
+        hosted.coverage().gap(
+            hosted.program.daemon,
+            generation,
+            &hosted.module.settings.required_methods,
+        )
     }
 
     /// Names and values for `/metrics/snapshot`.

@@ -24,6 +24,7 @@
 //! | [`recovery`] | An isolator's `Recover` within a server's size limit |
 
 mod connection;
+mod coverage;
 mod error;
 mod exchange;
 pub mod grpc;

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::coverage::launch_methods;
 use crate::program_file::{self, FileError};
 
 // The parameters that the host reads itself.
@@ -10,6 +11,7 @@ const DEADLINE: &str = "plugin_deadline";
 const QUEUE_TIMEOUT: &str = "plugin_queue_timeout";
 const OVERLAP: &str = "plugin_overlap";
 const MANDATORY: &str = "plugin_mandatory";
+const REQUIRED_METHODS: &str = "plugin_required_methods";
 
 const DEFAULT_QUEUE_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -34,6 +36,8 @@ pub(crate) struct Settings {
     /// Two processes may run at once.
     pub(crate) overlap: bool,
     pub(crate) mandatory: bool,
+    /// The hook fails if it does not implement one of these.
+    pub(crate) required_methods: Vec<&'static str>,
 }
 
 impl Settings {
@@ -49,17 +53,24 @@ impl Settings {
         let queue_timeout = take(QUEUE_TIMEOUT).map(|text| {
             parse_duration(&text, Duration::ZERO).ok_or(ModuleError::QueueTimeout(text))
         });
+        let required_methods =
+            take(REQUIRED_METHODS).map_or(Ok(Vec::new()), |text| parse_methods(&text))?;
         let mut switch = |name| {
             take(name).map_or(Ok(false), |text| {
                 let value = text.trim().to_ascii_lowercase().parse();
                 value.map_err(|_| ModuleError::Switch(name, text))
             })
         };
+        let mandatory = switch(MANDATORY)?;
+        if !mandatory && !required_methods.is_empty() {
+            return Err(ModuleError::NotMandatory);
+        }
         Ok(Self {
             deadline: deadline.transpose()?,
             queue_timeout: queue_timeout.unwrap_or(Ok(DEFAULT_QUEUE_TIMEOUT))?,
             overlap: switch(OVERLAP)?,
-            mandatory: switch(MANDATORY)?,
+            mandatory,
+            required_methods,
         })
     }
 }
@@ -81,6 +92,10 @@ pub enum ModuleError {
     QueueTimeout(String),
     #[error("the parameter '{0}' must be 'true' or 'false', not '{1}'")]
     Switch(&'static str, String),
+    #[error("the parameter '{REQUIRED_METHODS}' names '{0}', which is not one of {known}", known = Vec::from_iter(launch_methods()).join(", "))]
+    Method(String),
+    #[error("the parameter '{REQUIRED_METHODS}' requires '{MANDATORY}' to be 'true'")]
+    NotMandatory,
 }
 
 impl Module {
@@ -116,6 +131,15 @@ impl Module {
     pub fn file(&self) -> &std::path::Path {
         &self.file
     }
+}
+
+fn parse_methods(text: &str) -> Result<Vec<&'static str>, ModuleError> {
+    let known = |name: &str| {
+        launch_methods()
+            .find(|method| *method == name)
+            .ok_or_else(|| ModuleError::Method(name.to_owned()))
+    };
+    text.split(',').map(str::trim).map(known).collect()
 }
 
 fn parse_duration(text: &str, least: Duration) -> Option<Duration> {

@@ -55,6 +55,11 @@ impl Plugin {
         self.hosted.module.settings.mandatory
     }
 
+    /// The parameter `plugin_required_methods`.
+    pub fn required_methods(&self) -> &[&'static str] {
+        &self.hosted.module.settings.required_methods
+    }
+
     /// Calls `method` once. [`Self::deadline`] bounds the wait for a program that is starting, and then the program's work. Time behind
     /// other calls does not count. The caller logs errors.
     pub async fn call<Q: Message, A: Message + Default>(
@@ -69,7 +74,8 @@ impl Plugin {
         self.decode(method, answer)
     }
 
-    /// [`Self::call`] for a method that a program need not implement. `None` if it does not, which is not counted as an error.
+    /// [`Self::call`] for a method that a program need not implement. `None` if it does not, which is an error only for
+    /// [`Self::required_methods`].
     pub async fn call_optional<Q: Message, A: Message + Default>(
         &self,
         method: Method<Q, A>,
@@ -77,10 +83,21 @@ impl Plugin {
         deadline: Duration,
     ) -> Result<Option<A>, Error> {
         let request = request.encode_to_vec().into();
-        match self.exchange(method.path, request, deadline).await {
-            Err(error) if error.kind() == ErrorKind::Unimplemented => Ok(None),
-            answer => self.decode(method, answer).map(Some),
+        let before = self.generation();
+        let answer = self.exchange(method.path, request, deadline).await;
+        let missing = matches!(&answer, Err(error) if error.kind() == ErrorKind::Unimplemented);
+        if self.is_mandatory()
+            && (missing || answer.is_ok())
+            && let Some(generation) = before.or_else(|| self.generation())
+        {
+            self.hosted
+                .coverage()
+                .record(method.name(), generation, !missing);
         }
+        if missing && !self.required_methods().contains(&method.name()) {
+            return Ok(None);
+        }
+        self.decode(method, answer).map(Some)
     }
 
     /// [`Self::call`] for a thread that may block.

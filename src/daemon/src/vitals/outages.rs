@@ -84,7 +84,7 @@ impl Outages {
         }
         let counted = outages.clone();
         metrics.collector(None, move |_, all| {
-            let help = "Plug-ins that are down, keep restarting or keep missing deadlines.";
+            let help = "Plug-ins that are down, keep restarting, keep missing deadlines or lack a mandatory method.";
             all.family("mesos_plugins_failing", Kind::Gauge, help)
                 .set(Labels::default(), counted.0.borrow().len() as f64);
         });
@@ -100,7 +100,8 @@ impl Outages {
         let mut histories = BTreeMap::<String, History>::new();
         loop {
             let failing = sample(&host).into_iter().filter_map(|(module, sample)| {
-                let outage = histories.entry(module.clone()).or_default().add(sample)?;
+                let outage = histories.entry(module.clone()).or_default().add(sample);
+                let outage = outage.or_else(|| host.missing_methods(&module))?;
                 Some((module, outage))
             });
             self.0.send_replace(failing.collect());

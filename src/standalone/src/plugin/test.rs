@@ -21,7 +21,7 @@ use super::machine::{self, Descendants, Scratch};
 use super::report::{Phase, Report};
 use super::run::{Loaded, Run};
 use super::sample::{Case, Sample};
-use super::verdict::{Check, Outcome, Verdict, judge};
+use super::verdict::{Check, Outcome, Verdict, judge, require};
 
 const START: &str = "Start";
 
@@ -318,7 +318,8 @@ impl Tester<'_> {
         outcomes: &[Outcome],
     ) -> Result<bool, Failure> {
         let plugin = loaded.plugin(Kind::Hook);
-        let checks = judge(outcomes, &loaded.journal.take(), plugin.is_mandatory());
+        let mut checks = judge(outcomes, &loaded.journal.take(), plugin.is_mandatory());
+        require(&mut checks, plugin.required_methods());
         let implemented = checks
             .iter()
             .any(|check| check.result != Verdict::Unimplemented);

@@ -151,7 +151,7 @@ pub(super) fn withdrawn(check: Check) -> Option<Check> {
         name if name.starts_with("Decorate")
             || ["PostFetch", "RemoveExecutor", "AgentLost"].contains(&name) =>
         {
-            "The daemon skips it for all tasks until the program restarts, even in a mandatory hook"
+            "The daemon skips it for all tasks until the program restarts, unless 'plugin_required_methods' names it"
         }
         name => consequence(name, false),
     };
@@ -160,6 +160,17 @@ pub(super) fn withdrawn(check: Check) -> Option<Check> {
         message: format!("The method returns UNIMPLEMENTED, but answered earlier calls. {effect}"),
         ..check
     })
+}
+
+/// Fails the checks of required methods that are not implemented.
+pub(super) fn require(checks: &mut [Check], methods: &[&str]) {
+    for check in checks {
+        if check.result == Verdict::Unimplemented && methods.contains(&check.name) {
+            check.result = Verdict::Failed;
+            check.message =
+                "The method is required, but not implemented. The launch fails".to_owned();
+        }
+    }
 }
 
 /// The verdict on calls that failed, if any did.
