@@ -1,16 +1,12 @@
 //! The HTTP authenticators of the agent's realms.
 
-use std::collections::BTreeMap;
-
 use daemon::Proofs;
 use libprocess::Node;
+use libprocess::http::passwords::Passwords;
 use plugins::Host;
 
 use crate::flags::SecurityFlags;
 use crate::http::{EXECUTOR, READONLY, READWRITE, RESOURCE_PROVIDER};
-
-/// Names and secrets for `basic`.
-type Credentials = BTreeMap<String, String>;
 
 /// The realms whose requests have to authenticate.
 pub(crate) struct Realms {
@@ -46,7 +42,7 @@ impl Realms {
         }
     }
 
-    fn proofs<'a>(&'a self, credentials: Option<&'a Credentials>) -> Proofs<'a> {
+    fn proofs<'a>(&'a self, credentials: Option<&'a Passwords>) -> Proofs<'a> {
         Proofs {
             names: &self.names,
             credentials,
@@ -56,15 +52,15 @@ impl Realms {
     }
 
     /// Everything that [`Self::protect`] would refuse.
-    pub(crate) fn errors(&self, credentials: Option<&Credentials>) -> Vec<String> {
+    pub(crate) fn errors(&self, credentials: Option<&Passwords>) -> Vec<String> {
         self.proofs(credentials).errors(&self.realms)
     }
 
-    /// Installs or replaces the authenticators.
+    /// Installs the authenticators.
     pub(crate) fn protect(
         &self,
         node: &Node,
-        credentials: Option<&Credentials>,
+        credentials: Option<&Passwords>,
     ) -> Result<(), String> {
         for realm in &self.realms {
             let mut proofs = self.proofs(credentials);

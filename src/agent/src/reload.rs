@@ -1,16 +1,14 @@
 //! What an agent does with the files that SIGHUP has it read again.
 
-use std::collections::BTreeMap;
-
 use agent_core::Event;
 use daemon::authorization::SharedAuthorizer;
 use daemon::reload::Reload;
+use libprocess::http::passwords::Passwords;
 use proto::mesos::Credential;
 use security::read_credential;
 use tokio::sync::watch;
 
 use crate::flags::SecurityFlags;
-use crate::realms::Realms;
 use crate::shell::{Input, Inputs};
 
 /// Follows `--credential`, whose file held `first`.
@@ -49,13 +47,9 @@ pub(crate) fn acls(
 pub(crate) fn http_credentials(
     reload: &mut Reload,
     flags: &SecurityFlags,
-    known: Option<BTreeMap<String, String>>,
-    realms: Realms,
+    passwords: Option<Passwords>,
 ) {
-    let (Some(path), Some(known)) = (&flags.http_credentials, known) else {
-        return;
-    };
-    reload.credentials(("http_credentials", &path.0), known, move |node, new| {
-        realms.protect(node, Some(new))
-    });
+    if let (Some(path), Some(passwords)) = (&flags.http_credentials, passwords) {
+        reload.credentials(("http_credentials", &path.0), passwords, |_, _| {});
+    }
 }

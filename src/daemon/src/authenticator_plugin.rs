@@ -119,7 +119,7 @@ fn decision(answer: AuthenticateResponse) -> Result<Authentication, &'static str
             let principal = Principal {
                 value: Some(principal.value),
                 claims: principal.claims,
-                attachment: None,
+                ..Principal::default()
             };
             return Ok(Authentication::Authenticated(principal));
         }

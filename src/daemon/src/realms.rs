@@ -1,9 +1,9 @@
 //! Realms whose HTTP requests have to authenticate (upstream: src/common/http.cpp `initializeHttpAuthenticators`).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use libprocess::http::authentication::{Authentication, AuthenticationFuture, Authenticator, BasicAuthenticator, RequestHead};
+use libprocess::http::passwords::Passwords;
 use plugins::{Host, Kind};
 use security::{BearerAuthenticator, CombinedAuthenticator};
 
@@ -17,7 +17,7 @@ pub struct Proofs<'a> {
     /// `basic`, `jwt` and plug-ins, with commas between them.
     pub names: &'a str,
     /// Names and secrets for `basic`.
-    pub credentials: Option<&'a BTreeMap<String, String>>,
+    pub credentials: Option<&'a Passwords>,
     /// The key of `jwt`.
     pub key: Option<&'a [u8]>,
     /// Provides the other names.

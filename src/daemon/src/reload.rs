@@ -9,6 +9,7 @@ use std::sync::{Mutex, PoisonError};
 
 use authorizer::Authorizer;
 use libprocess::Node;
+use libprocess::http::passwords::{Passwords, Secrets};
 use proto::json::{self, Value};
 use proto::mesos::AcLs;
 use proto::mesos::internal::Firewall;
@@ -43,9 +44,6 @@ pub fn in_force(at_start: &BTreeMap<String, String>) -> BTreeMap<String, String>
         .clone();
     at_start.clone().into_iter().chain(reloaded).collect()
 }
-
-/// Secrets by principal.
-type Secrets = BTreeMap<String, String>;
 
 /// What came of reading one thing again.
 enum Reread {
@@ -208,22 +206,23 @@ impl Reload {
         });
     }
 
-    /// A flag and the file with credentials that it names.
+    /// A flag and the file with credentials that it names. `changed` gets the old and the new secrets once those are in effect.
     pub fn credentials(
         &mut self,
         named: (&str, &str),
-        known: Secrets,
-        apply: impl Fn(&Node, &Secrets) -> Result<(), String> + Send + Sync + 'static,
+        passwords: Passwords,
+        changed: impl Fn(&Secrets, &Secrets) + Send + Sync + 'static,
     ) {
-        let node = self.node.clone();
         let read = |path: &str| {
             security::read_credentials(path.as_ref()).map_err(|error| error.to_string())
         };
-        self.file(named, known, read, move |old, new| {
+        self.file(named, passwords.current(), read, move |old, new| {
             if new.is_empty() {
                 return Err("it has no credentials, which would lock everybody out".to_owned());
             }
-            apply(&node, new).map(|()| changes(old, new))
+            passwords.replace(new.clone());
+            changed(old, new);
+            Ok(changes(old, new))
         });
     }
 

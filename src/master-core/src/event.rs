@@ -127,6 +127,8 @@ pub enum Event {
     Whitelist(Option<BTreeSet<String>>),
     /// The file of `--acls` was reloaded.
     Acls(authorizer::Authorizer),
+    /// The credential of a connected scheduler was revoked, or it has a valid one again.
+    CredentialChanged { scheduler: crate::reconciliation::Destination, valid: bool },
     /// The file of `--rate_limits` was read again.
     RateLimits(Box<proto::mesos::RateLimits>),
     /// The hooks of an [`Effect::Decorate`](crate::Effect::Decorate) were called.

@@ -157,6 +157,7 @@ impl Master {
             Event::SubscriptionDelayed { failed } => self.subscription_delayed(failed),
             Event::Whitelist(hosts) => self.update_whitelist(hosts),
             Event::Acls(authorizer) => self.config.authorizer = authorizer,
+            Event::CredentialChanged { scheduler, valid } => self.credential_changed(&scheduler, valid),
             Event::RateLimits(limits) => self.update_rate_limits(*limits),
             Event::Decorated(hooks) => self.decorated(*hooks),
             Event::AllocationOrder(order) => self.allocator.set_order(&order),

@@ -28,6 +28,7 @@ pub mod http;
 mod identity;
 pub mod intake;
 mod links;
+mod logins;
 pub mod membership;
 mod memory;
 pub mod metrics;

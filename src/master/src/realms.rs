@@ -1,6 +1,5 @@
 //! The HTTP authenticators of the master's realms.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +8,7 @@ use libprocess::Node;
 use libprocess::http::authentication::{
     Authentication, AuthenticationFuture, Authenticator, RequestHead,
 };
+use libprocess::http::passwords::Passwords;
 use libprocess::http::{StatusCode, Turns};
 use master_core::Event;
 use plugins::Host;
@@ -20,16 +20,11 @@ use crate::shell::{Input, Inputs};
 /// How often the core is told that a subscription still waits for a plug-in.
 const REPORT_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Names and secrets for `basic`.
-type Credentials = BTreeMap<String, String>;
-
 /// The realms whose requests have to authenticate.
 pub(crate) struct Realms {
     /// Each with the names of its authenticators.
     realms: Vec<(&'static str, String)>,
     plugins: Host,
-    /// Outlives the authenticators, which a reload replaces.
-    turns: Turns,
 }
 
 impl Realms {
@@ -61,11 +56,10 @@ impl Realms {
         Self {
             realms: realms.collect(),
             plugins: plugins.clone(),
-            turns: Turns::default(),
         }
     }
 
-    fn proofs<'a>(&'a self, names: &'a str, credentials: Option<&'a Credentials>) -> Proofs<'a> {
+    fn proofs<'a>(&'a self, names: &'a str, credentials: Option<&'a Passwords>) -> Proofs<'a> {
         Proofs {
             names,
             credentials,
@@ -75,7 +69,7 @@ impl Realms {
     }
 
     /// Everything that [`Self::protect`] would refuse.
-    pub(crate) fn errors(&self, credentials: Option<&Credentials>) -> Vec<String> {
+    pub(crate) fn errors(&self, credentials: Option<&Passwords>) -> Vec<String> {
         let mut errors: Vec<_> = self
             .realms
             .iter()
@@ -85,11 +79,11 @@ impl Realms {
         errors
     }
 
-    /// Installs or replaces the authenticators.
+    /// Installs the authenticators.
     pub(crate) fn protect(
         &self,
         node: &Node,
-        credentials: Option<&Credentials>,
+        credentials: Option<&Passwords>,
         inputs: &Inputs,
     ) -> Result<(), String> {
         for (realm, names) in &self.realms {
@@ -98,7 +92,7 @@ impl Realms {
             if *realm == SCHEDULER && proofs.has_plugins() {
                 authenticator = Arc::new(SchedulerAuthenticator {
                     inner: authenticator,
-                    turns: self.turns.clone(),
+                    turns: Turns::default(),
                     inputs: inputs.clone(),
                 });
             }

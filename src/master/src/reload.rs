@@ -4,29 +4,40 @@ use std::collections::BTreeMap;
 
 use daemon::authorization::SharedAuthorizer;
 use daemon::reload::{Reload, changes};
+use libprocess::http::passwords::Passwords;
 use master_core::Event;
+use master_core::reconciliation::Destination;
 use proto::mesos::RateLimits;
 use security::Authenticator;
 
 use crate::flags::{SecurityFlags, check_rates};
-use crate::realms::Realms;
+use crate::intake::pid_of;
 use crate::shell::{Input, Inputs};
 use crate::subscribers::Subscribers;
 
 /// `--credentials`, for HTTP and for agents and drivers.
+///
+/// A connected driver sends no password, so only the removal of its principal affects it. For HTTP schedulers, see [`crate::logins`].
 pub(crate) fn credentials(
     reload: &mut Reload,
     flags: &SecurityFlags,
-    known: BTreeMap<String, String>,
+    passwords: Passwords,
     authenticator: Authenticator,
-    (realms, inputs): (Realms, Inputs),
+    inputs: Inputs,
 ) {
     let Some(path) = &flags.credentials else {
         return;
     };
-    reload.credentials(("credentials", &path.0), known, move |node, new| {
-        authenticator.replace(new.clone());
-        realms.protect(node, Some(new), &inputs)
+    reload.credentials(("credentials", &path.0), passwords, move |old, new| {
+        for (peer, principal) in authenticator.authenticated() {
+            let valid = new.contains_key(&principal);
+            if valid != old.contains_key(&principal) {
+                let scheduler = Destination::Driver(pid_of(&peer));
+                // Fails only if the master is shutting down.
+                let _ = inputs
+                    .blocking_send(Input::Event(Event::CredentialChanged { scheduler, valid }));
+            }
+        }
     });
 }
 

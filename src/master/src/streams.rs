@@ -12,6 +12,7 @@ use master_core::{ContentType, Effect, Event, NewStream};
 use tokio::sync::oneshot;
 
 use crate::intake;
+use crate::logins::Followed;
 use crate::outlet::Outlet;
 use crate::shell::{Handle, PeerInput};
 use crate::transport::Transport;
@@ -21,6 +22,7 @@ struct Stream {
     source: Source,
     /// Dropped with the stream, which ends the task that watches the client.
     _watched: oneshot::Sender<()>,
+    _login: Followed,
 }
 
 /// The open streams.
@@ -40,9 +42,10 @@ impl Streams {
         });
         let response = response.with_header(libprocess::http::HeaderName::from_static("mesos-stream-id"), &stream.stream_id);
         let outlet = Outlet::new("an HTTP scheduler".to_owned(), transport, shell.delays().clone());
+        let login = shell.logins.follow(&stream, shell.inputs().clone());
         let (source, connection) = (Source::Stream(stream.stream_id.into()), stream.connection);
         let (watched, ended) = oneshot::channel();
-        self.open.insert(connection, Stream { outlet: outlet.clone(), source: source.clone(), _watched: watched });
+        self.open.insert(connection, Stream { outlet: outlet.clone(), source: source.clone(), _watched: watched, _login: login });
         let shell = shell.clone();
         tokio::spawn(async move {
             tokio::select! {

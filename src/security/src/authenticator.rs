@@ -1,10 +1,11 @@
 //! The master's side: a session for each peer that wants to prove who it is, and who has (upstream:
 //! `src/authentication/cram_md5/authenticator.cpp`; `Master::authenticate`).
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use libprocess::http::passwords::Passwords;
 use libprocess::{Event, Mailbox, Node, Upid};
 use prost::{Message, Name};
 use proto::mesos::internal as m;
@@ -29,8 +30,7 @@ const REFUSAL: Duration = Duration::from_secs(5);
 pub struct Authenticator(Arc<Inner>);
 
 struct Inner {
-    /// Secrets by principal.
-    credentials: Mutex<BTreeMap<String, String>>,
+    credentials: Passwords,
     /// How long a session may take.
     timeout: Duration,
     peers: Mutex<HashMap<Upid, Peer>>,
@@ -76,9 +76,9 @@ enum Failure {
 
 impl Authenticator {
     /// Knows these secrets by principal.
-    pub fn new(credentials: BTreeMap<String, String>, timeout: Duration) -> Self {
+    pub fn new(credentials: Passwords, timeout: Duration) -> Self {
         let sessions = Mutex::new(Sessions::new(sessions::default_limit()));
-        Self(Arc::new(Inner { credentials: Mutex::new(credentials), timeout, peers: Mutex::default(), sessions, on_failure: OnceLock::new() }))
+        Self(Arc::new(Inner { credentials, timeout, peers: Mutex::default(), sessions, on_failure: OnceLock::new() }))
     }
 
     /// Calls `observer` with the peer and the cause whenever a session fails. Only the first observer counts.
@@ -86,9 +86,10 @@ impl Authenticator {
         let _ = self.0.on_failure.set(Box::new(observer));
     }
 
-    /// Knows these secrets from now on. Who has authenticated stays so while connected.
-    pub fn replace(&self, credentials: BTreeMap<String, String>) {
-        *self.0.credentials.lock().unwrap_or_else(PoisonError::into_inner) = credentials;
+    /// The authenticated peers and their principals. A change of passwords does not affect them while they are connected.
+    pub fn authenticated(&self) -> Vec<(Upid, String)> {
+        let peers: Vec<_> = self.peers().keys().cloned().collect();
+        peers.into_iter().filter_map(|peer| self.principal(&peer).map(|principal| (peer, principal))).collect()
     }
 
     fn peers(&self) -> MutexGuard<'_, HashMap<Upid, Peer>> {
@@ -236,10 +237,8 @@ impl Authenticator {
     fn check(&self, answer: &[u8], challenge: &[u8]) -> Option<String> {
         let text = std::str::from_utf8(answer).ok()?;
         let (principal, _) = text.rsplit_once(' ')?;
-        let credentials = self.0.credentials.lock().unwrap_or_else(PoisonError::into_inner);
-        let secret = credentials.get(principal)?;
-        let expected = digest::response(principal, secret, challenge);
-        digest::same(expected.as_bytes(), answer).then(|| principal.to_owned())
+        let matches = |secret: &str| digest::same(digest::response(principal, secret, challenge).as_bytes(), answer);
+        self.0.credentials.any(principal, matches).then(|| principal.to_owned())
     }
 }
 
@@ -322,7 +321,7 @@ mod tests {
     #[tokio::test]
     async fn a_full_table_admits_a_new_peer_and_keeps_registered_ones() {
         let (master, other) = (Node::bind(Config::loopback()).await.unwrap(), Node::bind(Config::loopback()).await.unwrap());
-        let authenticator = Authenticator::new(BTreeMap::new(), Duration::from_secs(3600));
+        let authenticator = Authenticator::new(Passwords::default(), Duration::from_secs(3600));
         let driver = |number: usize| other.upid(&number.to_string());
         authenticator.peers().extend((0..MOST).map(|number| (driver(number), Peer::Authenticated(SessionId::default(), "p".to_owned()))));
         master.link(MASTER, &driver(0), libprocess::LinkMode::Reuse);
@@ -333,7 +332,7 @@ mod tests {
     #[tokio::test]
     async fn at_the_limit_the_oldest_session_loses_its_connection() {
         let master = Node::bind(Config::loopback()).await.unwrap();
-        let authenticator = Authenticator::new(BTreeMap::new(), Duration::from_secs(3600));
+        let authenticator = Authenticator::new(Passwords::default(), Duration::from_secs(3600));
         *authenticator.sessions() = Sessions::new(2);
         let (_, oldest) = silent_peer(&authenticator, &master).await;
         let later = [silent_peer(&authenticator, &master).await, silent_peer(&authenticator, &master).await];
@@ -345,7 +344,7 @@ mod tests {
     #[tokio::test]
     async fn the_timeout_closes_the_connection_unless_the_master_has_linked_to_the_peer() {
         let master = Node::bind(Config::loopback()).await.unwrap();
-        let authenticator = Authenticator::new(BTreeMap::new(), Duration::from_millis(16));
+        let authenticator = Authenticator::new(Passwords::default(), Duration::from_millis(16));
         let linked = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let agent = Upid::new("agent", linked.local_addr().unwrap().to_string().parse().unwrap());
         authenticator.begin(&master, Upid::new("authenticatee", agent.address), agent.clone());

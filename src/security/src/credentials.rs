@@ -1,11 +1,15 @@
 //! Principals and their secrets, read from files.
 
-use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use libprocess::http::passwords::Secrets;
 use prost::{Message, Name};
+use proto::json::Value;
 use proto::mesos::{Credential, Credentials};
+
+/// The key of a principal's second secret. It is not in the schema, so Apache Mesos ignores it.
+const PREVIOUS: &str = "previous_secret";
 
 /// Why a file of credentials is of no use; the texts are upstream's.
 #[derive(Debug, thiserror::Error)]
@@ -35,20 +39,48 @@ fn read(path: &Path) -> Result<Vec<u8>, CredentialsError> {
 }
 
 /// `{"credentials": [{"principal": ..., "secret": ...}]}`: secrets by principal.
-pub fn read_credentials(path: &Path) -> Result<BTreeMap<String, String>, CredentialsError> {
-    let all: Credentials = parse(path, r#"{"credentials": [{"principal": "...", "secret": "..."}]}"#)?;
-    Ok(all.credentials.into_iter().map(|one| (one.principal, one.secret.unwrap_or_default())).collect())
+pub fn read_credentials(path: &Path) -> Result<Secrets, CredentialsError> {
+    let file = read(path)?;
+    let all: Credentials = parse(path, &file, r#"{"credentials": [{"principal": "...", "secret": "..."}]}"#)?;
+    let json = stout::flags::json::parse_secret(&stout::text::decode(&file)).map_err(CredentialsError::Invalid)?;
+    let entries = match field(&json, "credentials") {
+        Some(Value::Array(entries)) => entries.as_slice(),
+        _ => &[],
+    };
+    let mut secrets: Secrets = all.credentials.into_iter().map(|one| (one.principal, vec![one.secret.unwrap_or_default()])).collect();
+    for entry in entries {
+        let Some(Value::String(principal)) = field(entry, "principal") else { continue };
+        let Some(own) = secrets.get_mut(principal) else { continue };
+        // Only the last entry of a principal counts.
+        own.truncate(1);
+        match field(entry, PREVIOUS) {
+            Some(Value::String(previous)) if !previous.is_empty() => own.push(previous.clone()),
+            // An unset variable in a template must not allow the empty password.
+            Some(Value::String(_) | Value::Null) | None => {}
+            Some(_) => return Err(CredentialsError::Invalid(format!("'{PREVIOUS}' must be a string"))),
+        }
+    }
+    Ok(secrets)
+}
+
+fn field<'a>(object: &'a Value, name: &str) -> Option<&'a Value> {
+    let Value::Object(fields) = object else { return None };
+    fields.get(name)
 }
 
 /// `{"principal": ..., "secret": ...}`
 pub fn read_credential(path: &Path) -> Result<Credential, CredentialsError> {
-    parse(path, r#"{"principal": "...", "secret": "..."}"#)
+    parse(path, &read(path)?, r#"{"principal": "...", "secret": "..."}"#)
 }
 
 /// The error shows no value of the file: that ends in logs.
-fn parse<T: Message + Default + Name>(path: &Path, wanted: &str) -> Result<T, CredentialsError> {
-    let warn = |remark| tracing::warn!("In credentials file '{}': {remark}", path.display());
-    stout::flags::json::message(&read(path)?, warn).map_err(|text| {
+fn parse<T: Message + Default + Name>(path: &Path, file: &[u8], wanted: &str) -> Result<T, CredentialsError> {
+    let warn = |remark: String| {
+        if !remark.contains(&format!("].{PREVIOUS}' is ignored")) {
+            tracing::warn!("In credentials file '{}': {remark}", path.display());
+        }
+    };
+    stout::flags::json::message(file, warn).map_err(|text| {
         let place = Some(text.as_str()).filter(|text| ["syntax error", "Missing required", "Not expecting"].iter().any(|safe| text.starts_with(safe)));
         CredentialsError::Invalid(format!("{}, expecting {wanted}", place.unwrap_or("not what was expected")))
     })

@@ -30,6 +30,14 @@ struct Stream {
 }
 
 impl Stream {
+    /// [`Self::copy`], which also ends when the client's password is revoked.
+    async fn copy_until(self, revoked: impl Future<Output = ()>) {
+        tokio::select! {
+            () = self.copy() => {}
+            () = revoked => {}
+        }
+    }
+
     /// Until either side ends it.
     async fn copy(mut self) {
         loop {
@@ -54,7 +62,7 @@ impl Stream {
 pub async fn output(context: &Context, request: &Request, container: &ContainerId, types: &MediaTypes) -> Response {
     match connect_output(context, request, container, types).await {
         Ok((response, stream)) => {
-            tokio::spawn(stream.copy());
+            tokio::spawn(stream.copy_until(request.password_revoked()));
             response
         }
         Err(response) => response,
@@ -115,8 +123,9 @@ pub async fn session(
     }
     match connect_output(&context, request, &container, types).await {
         Ok((response, stream)) => {
+            let revoked = request.password_revoked();
             tokio::spawn(async move {
-                stream.copy().await;
+                stream.copy_until(revoked).await;
                 context.containerizer.end(&container);
             });
             response
@@ -132,18 +141,23 @@ pub async fn session(
 /// Passes what the client writes to the container. `taken` is what was read of the request to find out what it is.
 pub async fn input(
     context: Arc<Context>,
+    request: &Request,
     container: ContainerId,
     taken: Bytes,
     rest: Option<BodyReader>,
     types: MediaTypes,
 ) -> Response {
+    let revoked = request.password_revoked();
     // On a task of its own, so that the end is heard of even if the client does not wait for it.
     let passed = tokio::spawn(async move {
         let socket = match context.containerizer.attach(&container).await {
             Ok(socket) => socket,
             Err(error) => return Response::internal_server_error(error),
         };
-        let result = pass_input(socket, taken, rest, &types).await;
+        let result = tokio::select! {
+            result = pass_input(socket, taken, rest, &types) => result,
+            () = revoked => Ok(Response::forbidden()),
+        };
         if let Err(error) = acknowledge(&context, &container).await {
             tracing::error!("Failed to send an acknowledgment to the IOSwitchboard for container '{container}': {error}");
         }

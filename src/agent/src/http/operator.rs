@@ -197,7 +197,7 @@ async fn answer(context: &Arc<Context>, call: AgentCall, types: MediaTypes, requ
         AgentCall::AttachInput(None) => Response::bad_request("Expecting 'attach_container_input.type' to be CONTAINER_ID"),
         AgentCall::AttachInput(Some(container)) if executor_of(&snapshot, &container).is_none() => nested::unknown(&container),
         AgentCall::AttachInput(Some(container)) if !context.may_attach(request, &container, Action::AttachContainerInput) => Response::forbidden(),
-        AgentCall::AttachInput(Some(container)) => attach::input(context.clone(), container, input.0, input.1, types).await,
+        AgentCall::AttachInput(Some(container)) => attach::input(context.clone(), request, container, input.0, input.1, types).await,
         AgentCall::PruneImages(_) if !context.may(request, Action::PruneImages, None) => Response::forbidden(),
         AgentCall::PruneImages(mut kept) => {
             kept.extend(context.image_gc.iter().flat_map(|config| &config.excluded_images).cloned());

@@ -1,12 +1,12 @@
 //! Credentials, keys, HTTP authenticators and the authorizer.
 
-use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;
 
 use authorizer::Authorizer;
 use containerizer::Machine;
 use daemon::authorization;
 use daemon::authorizer_plugin::AuthorizerPlugin;
+use libprocess::http::passwords::Passwords;
 use proto::mesos::Credential;
 
 use super::error::{ErrorKind, Errors, PlanError};
@@ -18,7 +18,7 @@ pub(crate) struct SecurityPlan {
     /// `--credential`
     pub credential: Option<Credential>,
     /// `--http_credentials`
-    pub http_credentials: Option<BTreeMap<String, String>>,
+    pub http_credentials: Option<Passwords>,
     /// `--jwt_secret_key`, which signs the tokens of executors.
     pub executor_key: Option<Vec<u8>>,
     pub realms: Realms,
@@ -46,7 +46,9 @@ pub(super) fn plan(
     }));
     let http_credentials = given.http_credentials.as_ref().map(|path| path.0.as_str());
     let http_credentials = errors.keep(read(http_credentials, machine, |path| {
-        security::read_credentials(path.as_ref()).map_err(see("http_credentials"))
+        security::read_credentials(path.as_ref())
+            .map(Passwords::new)
+            .map_err(see("http_credentials"))
     }));
     let executor_key = errors.keep(read(
         given.jwt_secret_key.as_ref().map(|path| path.0.as_str()),

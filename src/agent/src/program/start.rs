@@ -191,7 +191,7 @@ fn protect(
     plan.realms
         .protect(node, plan.http_credentials.as_ref())
         .map_err(StartError::Authentication)?;
-    reload::http_credentials(reload, &flags.security, plan.http_credentials, plan.realms);
+    reload::http_credentials(reload, &flags.security, plan.http_credentials);
     reload.firewall(flags.security.firewall_rules.as_ref());
     let authorizer = SharedAuthorizer::new(plan.authorizer, plan.authorizer_plugin);
     authorizer.fetch_before(

@@ -13,12 +13,15 @@ use base64::Engine as _;
 use proto::json;
 
 use super::Response;
+use super::passwords::{Login, Passwords};
 
 /// Who was authenticated: a name, or claims, or both.
 #[derive(Clone, Debug, Default)]
 pub struct Principal {
     pub value: Option<String>,
     pub claims: BTreeMap<String, String>,
+    /// Set by [`BasicAuthenticator`].
+    pub login: Option<Login>,
     /// What the realm's [`Admission`] has found out about the principal.
     pub attachment: Option<Arc<dyn std::any::Any + Send + Sync>>,
 }
@@ -73,15 +76,15 @@ pub type AuthorizationFuture = Pin<Box<dyn Future<Output = bool> + Send>>;
 pub type AuthorizationCallback =
     Arc<dyn Fn(RequestHead, Option<Arc<Principal>>) -> AuthorizationFuture + Send + Sync>;
 
-/// HTTP basic authentication against a fixed list.
+/// HTTP basic authentication.
 #[derive(Clone, Debug)]
 pub struct BasicAuthenticator {
     realm: String,
-    credentials: BTreeMap<String, String>,
+    credentials: Passwords,
 }
 
 impl BasicAuthenticator {
-    pub fn new(realm: impl Into<String>, credentials: BTreeMap<String, String>) -> BasicAuthenticator {
+    pub fn new(realm: impl Into<String>, credentials: Passwords) -> BasicAuthenticator {
         BasicAuthenticator { realm: realm.into(), credentials }
     }
 
@@ -91,14 +94,9 @@ impl BasicAuthenticator {
         let decoded = base64::engine::general_purpose::STANDARD.decode(encoded).ok()?;
         let text = String::from_utf8(decoded).ok()?;
         let (name, secret) = text.split_once(':')?;
-        let expected = self.credentials.get(name)?;
-        constant_time_eq(expected.as_bytes(), secret.as_bytes())
-            .then(|| Principal { value: Some(name.to_owned()), ..Principal::default() })
+        let login = self.credentials.log_in(name, secret)?;
+        Some(Principal { value: Some(name.to_owned()), login: Some(login), ..Principal::default() })
     }
-}
-
-fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
-    a.len() == b.len() && a.iter().zip(b).fold(0, |difference, (x, y)| difference | (x ^ y)) == 0
 }
 
 impl Authenticator for BasicAuthenticator {

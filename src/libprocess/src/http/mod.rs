@@ -9,6 +9,7 @@ pub mod client;
 mod local;
 pub mod observe;
 mod parts;
+pub mod passwords;
 mod query;
 mod request;
 mod response;

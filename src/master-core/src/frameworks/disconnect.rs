@@ -67,6 +67,7 @@ impl Master {
     /// No offers any more; those it has are rescinded, or taken back without a word.
     pub(super) fn deactivate_framework(&mut self, id: &FrameworkId, rescind: bool) {
         let Some(framework) = self.framework_mut(id) else { return };
+        framework.revoked = false;
         if !framework.active {
             return;
         }

@@ -7,6 +7,7 @@ mod message;
 mod principals;
 mod recover;
 mod remove;
+mod revoke;
 mod roles;
 mod subscribe;
 mod subscribe_http;

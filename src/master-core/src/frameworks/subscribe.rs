@@ -201,6 +201,7 @@ impl Master {
     /// Lets the allocator offer to the framework again.
     pub(super) fn activate_framework(&mut self, id: &FrameworkId) {
         let Some(framework) = self.framework_mut(id) else { return };
+        framework.revoked = false;
         if !framework.active {
             framework.active = true;
             framework.waits.clear();

@@ -106,6 +106,8 @@ pub struct Framework {
     pub state: FrameworkState,
     /// Whether it may get offers.
     pub active: bool,
+    /// It is inactive only because its credential was revoked.
+    pub revoked: bool,
     pub connection: Connection,
     /// While disconnected: when it is removed.
     pub failover_deadline: Option<Instant>,
@@ -157,6 +159,7 @@ impl Framework {
             offer_constraints: None,
             state: FrameworkState::Recovered,
             active: false,
+            revoked: false,
             connection: Connection::None,
             failover_deadline: None,
             registered_time: WallTime::default(),

@@ -84,8 +84,8 @@ impl Kind {
         match reason {
             Reason::Inactive => blocking(
                 "inactive",
-                "The scheduler's driver was aborted.",
-                "Restart the scheduler with the same framework ID.",
+                "The scheduler's driver was aborted, or its credential was revoked.",
+                "Restore the credential, or restart the scheduler with a valid one and the same framework ID.",
             ),
             Reason::Suppressed => blocking(
                 "suppressed",

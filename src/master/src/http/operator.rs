@@ -111,7 +111,7 @@ async fn answer(context: &Arc<Context>, call: MasterCall, accepted: ContentType,
         MasterCall::Read(part) => read(context, state, part, accepted, &asker).await,
         MasterCall::GetWeights => message(accepted, weights(&state, &asker.viewer())),
         MasterCall::GetMaster => message(accepted, master(&state)),
-        MasterCall::Subscribe => subscribe(&context.handle, request.client, accepted, &asker).await,
+        MasterCall::Subscribe => subscribe(&context.handle, request, accepted, &asker).await,
         MasterCall::GetMaintenanceStatus => message(accepted, Answer {
             r#type: Some(Answered::GetMaintenanceStatus as i32),
             get_maintenance_status: Some(response::GetMaintenanceStatus { status: asker.shown(Action::GetMaintenanceStatus, || maintenance::status(&state)) }),
@@ -203,8 +203,15 @@ fn master(state: &State) -> Answer {
     }
 }
 
-async fn subscribe(handle: &Handle, client: std::net::SocketAddr, accepted: ContentType, asker: &super::Asker) -> Response {
-    let (outdated, viewer) = (Box::pin(asker.permissions_withdrawn()), asker.viewer());
+async fn subscribe(handle: &Handle, request: &Request, accepted: ContentType, asker: &super::Asker) -> Response {
+    let (withdrawn, revoked) = (asker.permissions_withdrawn(), request.password_revoked());
+    let outdated = Box::pin(async move {
+        tokio::select! {
+            () = withdrawn => {}
+            () = revoked => {}
+        }
+    });
+    let (client, viewer) = (request.client, asker.viewer());
     let (transport, response) = Transport::stream(accepted);
     let outlet = Outlet::waiting(format!("the operator at {client}"), transport);
     if handle.submit(Source::Client(client), 0, PeerInput::Subscribe(NewSubscriber { outlet, content_type: accepted, viewer, outdated })).await {

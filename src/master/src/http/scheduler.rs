@@ -72,6 +72,7 @@ pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
     let source = stream_id.as_deref().map_or(Source::Client(client), |id| Source::Stream(id.into()));
     let resubscribes = call.framework_id.as_ref().filter(|_| subscribes && stream_id.is_none()).map(Into::into);
     let size = wire.len() + 2 * stream_id.as_ref().map_or(0, String::len);
+    let own_stream = stream.as_ref().map(|stream| &stream.stream_id).or(stream_id.as_ref()).cloned();
     let event = move |request| {
         drop(allowance);
         // These bytes are those of a valid call.
@@ -81,7 +82,11 @@ pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
         }
         Event::SchedulerCall { client, request, call, stream_id, stream, principal }
     };
-    context.handle.request(Origin { source, resubscribes }, size, turn, event).await
+    let response = context.handle.request(Origin { source, resubscribes }, size, turn, event).await;
+    if let Some(stream_id) = own_stream.filter(|_| response.status.is_success()) {
+        context.handle.logins.record(&stream_id, request.login());
+    }
+    response
 }
 
 /// The fields of a call that are needed before its turn, with their numbers in the schema.

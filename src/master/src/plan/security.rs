@@ -6,6 +6,7 @@ use authorizer::Authorizer;
 use daemon::authorization;
 use daemon::authorizer_plugin::AuthorizerPlugin;
 use daemon::plan::{ErrorKind, Errors, PlanError};
+use libprocess::http::passwords::Passwords;
 
 use super::Machine;
 use crate::flags::{SecurityFlags, principals};
@@ -17,7 +18,7 @@ const NO_CREDENTIALS: &str = "Failed to start master with authentication enabled
 /// What the shell and the HTTP server authenticate and authorize with.
 pub(crate) struct SecurityPlan {
     /// The content of `--credentials`.
-    pub credentials: Option<BTreeMap<String, String>>,
+    pub credentials: Option<Passwords>,
     pub realms: Realms,
     pub authorizer_plugin: Option<AuthorizerPlugin>,
 }
@@ -44,7 +45,9 @@ pub(super) fn plan(
     let authorizer_plugin = errors.keep(plugin.map_err(PlanError::module));
 
     let credentials = errors.keep(credentials(flags, machine));
-    if credentials == Some(None) && (flags.authenticate_frameworks || flags.authenticate_agents) {
+    if matches!(credentials, Some(None))
+        && (flags.authenticate_frameworks || flags.authenticate_agents)
+    {
         errors.push(PlanError::flag(NO_CREDENTIALS));
     }
     let realms = Realms::new(flags, &plugins.cloned().unwrap_or_default());
@@ -70,15 +73,12 @@ pub(super) fn plan(
 }
 
 /// The file of another machine counts as present and empty.
-fn credentials(
-    flags: &SecurityFlags,
-    machine: &Machine,
-) -> Result<Option<BTreeMap<String, String>>, PlanError> {
+fn credentials(flags: &SecurityFlags, machine: &Machine) -> Result<Option<Passwords>, PlanError> {
     let read = |path: &str| {
         if machine.is_local() {
-            security::read_credentials(path.as_ref())
+            security::read_credentials(path.as_ref()).map(Passwords::new)
         } else {
-            Ok(BTreeMap::new())
+            Ok(Passwords::default())
         }
     };
     let credentials = flags.credentials.as_ref().map(|path| read(&path.0));

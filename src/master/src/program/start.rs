@@ -229,7 +229,7 @@ fn protect(
         security,
         known,
         authenticator.clone(),
-        (plan.realms, inputs.clone()),
+        inputs.clone(),
     );
     Ok(reload)
 }

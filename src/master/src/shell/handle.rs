@@ -18,6 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use super::snapshots::Snapshots;
 use crate::delays::Delays;
 use crate::intake::{Received, upid_of};
+use crate::logins::Logins;
 use crate::subscribers::NewSubscriber;
 use crate::views::building::Bodies;
 
@@ -141,6 +142,7 @@ pub struct Handle {
     delays: Delays,
     /// What is built of the snapshots.
     pub bodies: Bodies,
+    pub(crate) logins: Logins,
 }
 
 impl Handle {
@@ -161,6 +163,7 @@ impl Handle {
                 budgets,
                 delays,
                 bodies: Bodies::default(),
+                logins: Logins::default(),
             },
             receiver,
         )
