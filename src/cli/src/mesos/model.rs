@@ -127,6 +127,9 @@ pub struct Task {
     pub labels: Vec<Label>,
     pub statuses: Vec<Status>,
     pub container: Option<Container>,
+    /// Absent if it runs as its framework's user.
+    #[serde(skip_serializing)]
+    pub user: Option<String>,
     /// Filled in by the reader.
     #[serde(skip_deserializing)]
     pub service: String,

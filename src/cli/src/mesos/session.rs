@@ -37,7 +37,7 @@ const NO_DOCKER_EXEC: &str = "This agent cannot run commands in Docker container
 
 /// `mesos task attach`; gives the exit status.
 pub async fn attach(cluster: &Cluster, task: &str, framework: Option<&str>, interactive: bool) -> Result<u8, Failure> {
-    let (agent, container_id) = find(cluster, task, framework, &["MESOS"]).await?;
+    let (agent, container_id, _) = find(cluster, task, framework, &["MESOS"]).await?;
     if !terminal::present() {
         return Err(Failure::new("Must be running in a tty to attach to a task"));
     }
@@ -60,7 +60,7 @@ pub async fn exec(cluster: &Cluster, words: &[String], framework: Option<&str>, 
     if tty && !terminal::present() {
         return Err(Failure::new("Must be running in a tty to pass the '--tty' flag"));
     }
-    let (agent, parent) = find(cluster, task, framework, &["MESOS", "DOCKER"]).await?;
+    let (agent, parent, task) = find(cluster, task, framework, &["MESOS", "DOCKER"]).await?;
     let container_id = ContainerId { value: uuid::Uuid::new_v4().to_string(), parent: Some(Box::new(parent)) };
     let container = tty.then(|| ContainerInfo {
         r#type: container_info::Type::Mesos as i32,
@@ -73,18 +73,41 @@ pub async fn exec(cluster: &Cluster, words: &[String], framework: Option<&str>, 
         arguments: command.to_vec(),
         ..CommandInfo::default()
     };
-    let launch = call::LaunchNestedContainerSession { container_id: container_id.clone(), command: Some(command), container };
-    let call = Call {
+    let session = Session { agent, container_id, interactive, tty };
+    let launch = |user| Call {
         r#type: Some(call::Type::LaunchNestedContainerSession as i32),
-        launch_nested_container_session: Some(launch),
+        launch_nested_container_session: Some(call::LaunchNestedContainerSession {
+            container_id: session.container_id.clone(),
+            command: Some(CommandInfo { user, ..command.clone() }),
+            container: container.clone(),
+        }),
         ..Call::default()
     };
-    let session = Session { agent, container_id, interactive, tty };
-    if session.run(call).await? { Ok(0) } else { session.status().await }
+    // A session without a user inherits its container's, but the ACLs allow that only to principals that may be any user.
+    let left = match session.run(launch(None)).await {
+        Err(denied) if denied.kind == Kind::Denied => {
+            let user = user_of(cluster, &task).await.ok_or(denied)?;
+            session.run(launch(Some(user))).await?
+        }
+        result => result?,
+    };
+    if left { Ok(0) } else { session.status().await }
+}
+
+/// `None` for a Docker container, whose user the agent looks up and authorizes itself.
+async fn user_of(cluster: &Cluster, task: &model::Task) -> Option<String> {
+    if task.container.as_ref().is_some_and(|container| container.r#type.as_deref() == Some("DOCKER")) {
+        return None;
+    }
+    if task.user.is_some() {
+        return task.user.clone();
+    }
+    let frameworks = cluster.frameworks().await.ok()?;
+    frameworks.into_iter().find(|framework| framework.id == task.framework_id).map(|framework| framework.user)
 }
 
 /// The agent and the container of a running task, which must be of one of these `types`.
-async fn find(cluster: &Cluster, task: &str, framework: Option<&str>, types: &[&str]) -> Result<(Server, ContainerId), Failure> {
+async fn find(cluster: &Cluster, task: &str, framework: Option<&str>, types: &[&str]) -> Result<(Server, ContainerId, model::Task), Failure> {
     let absent = || Failure::new(format!("Unable to find running task '{task}' from leading master '{}'", cluster.master.address()));
     let task = match cluster.find_task(task, framework, Prefix::Confirm).await {
         Ok(task) if task.state != "TASK_RUNNING" => return Err(absent().and(&format!("Its state is {}", task.state))),
@@ -95,8 +118,8 @@ async fn find(cluster: &Cluster, task: &str, framework: Option<&str>, types: &[&
         return Err(Failure::new("This command is only supported for tasks launched by the Universal Container Runtime (UCR)"));
     }
     let unknown = || Failure::new("No container found for the specified task. It might still be spinning up. Please try again");
-    let container = task.container_id().ok_or_else(unknown)?;
-    Ok((cluster.agent_of(&task.slave_id).await?, container.into()))
+    let container = task.container_id().ok_or_else(unknown)?.into();
+    Ok((cluster.agent_of(&task.slave_id).await?, container, task))
 }
 
 impl From<&model::ContainerId> for ContainerId {

@@ -74,13 +74,19 @@ export async function call(type, part) {
 const agentHost = (agent) => `//${agent.hostname}:${agent.port}`
 const direct = new Set() // agents that last answered the browser, and not through the master
 
+const denied = new Set() // "agent/path" of the reads that the master last refused
+
+export const isDenied = (id, path) => denied.has(`${id}/${path}`)
+
 // What GET of an agent's endpoint answers.
 export async function fromAgent(agent, path, parameters) {
   try {
     const answer = await master('agent-proxy', { agent_id: agent.id, endpoint: `/${path}`, ...parameters })
     direct.delete(agent.id)
+    denied.delete(`${agent.id}/${path}`)
     return answer
   } catch (error) {
+    if (error.status === 403) denied.add(`${agent.id}/${path}`)
     // The master lacks the route, does not reach the agent, or leaves the decision to the agent.
     if (!(error.relayed ? [403, 502, 504] : [404]).includes(error.status)) throw error
     const process = path.startsWith('files/') ? '' : `/${agent.pid.split('@')[0]}`

@@ -106,14 +106,16 @@ export function readAgent(id, path, parameters) {
   return need(JSON.stringify([id, path, parameters]), () => fromAgent(agent, path, parameters))
 }
 
+// The master can tell from this form of a path whose sandbox it is. Only the latest run has one.
+export const latestSandbox = (framework, executor) => `/frameworks/${framework}/executors/${executor}/runs/latest`
+
 // The executors that an agent remembers: those that run, then the `completed` ones, the latest first.
 export function executors(id) {
   const { frameworks, completed_frameworks: past } = readAgent(id, 'state')
   const of = (kind, completed) => [...past, ...frameworks].flatMap((f) => f[kind].map((e) => ({ ...e, framework_id: f.id, completed })))
   const seen = new Set()
   return [...of('executors', false), ...of('completed_executors', true).reverse()].map((e) => {
-    // The master can tell from this form of a path whose sandbox it is. Only the latest run has one.
-    const latest = `/frameworks/${e.framework_id}/executors/${e.id}/runs/latest`
+    const latest = latestSandbox(e.framework_id, e.id)
     const directory = seen.has(latest) ? e.directory : latest
     seen.add(latest)
     return { ...e, directory }

@@ -1,9 +1,11 @@
 // One executor with its tasks, and the way from a task to its sandbox.
-import { executors } from '../cluster.js'
+import { isDenied } from '../api.js'
+import { executors, latestSandbox, model } from '../cluster.js'
 import { agentLink, frameworkLink, taskTable } from '../columns.js'
 import { cards, facts, href, link, note, section } from '../dom.js'
 import { resources, started } from '../format.js'
-import { part } from '../sources.js'
+import { isActive } from '../model.js'
+import { attempt, part, read } from '../sources.js'
 import { executorCharts } from '../usage.js'
 
 const tasksOf = (executor) => [...executor.tasks, ...executor.completed_tasks]
@@ -27,8 +29,23 @@ export function executor(ids) {
   ] }
 }
 
+// The sandbox as the master knows it, for users who may not read the agent's state. None if the executor may have run again since.
+function sandboxByMaster({ agent, framework, executor, task, started: start }) {
+  const directory = latestSandbox(framework, executor)
+  if (!task) return directory
+  const all = model().tasks.filter((t) => t.slave_id === agent && t.framework_id === framework && (t.executor_id || t.id) === executor)
+  const own = all.findLast((t) => t.id === task && (!start || Math.abs(started(t) - start) < 0.001))
+  const isLater = (t) => t !== own && (started(t) ?? Infinity) > (own.statuses.at(-1)?.timestamp ?? 0)
+  if (!own || (!isActive(own) && all.some(isLater))) return undefined
+  const runs = own.executor_id ? read('tasks', { framework_id: framework, task_id: task }).tasks : []
+  const nested = runs.some((run) => run.executor_id === executor && run.statuses.some((status) => status.container_status?.container_id?.parent))
+  return nested ? `${directory}/tasks/${task}` : directory
+}
+
 // The sandbox of an executor, or of a task that has one of its own within it.
 export function sandboxPath(ids) {
+  const known = isDenied(ids.agent, 'state') && !attempt(() => find(ids)).made && sandboxByMaster(ids)
+  if (known) return known
   const { directory, type } = find(ids)
   return ids.task && type === 'DEFAULT' ? `${directory}/tasks/${ids.task}` : directory
 }
