@@ -28,6 +28,7 @@ def save(path, *of_web):
 @pytest.fixture
 def master(daemons, tmp_path, sign_in):
     flags = {"authenticate_http_frameworks": "true", "authenticate_http_readwrite": "true", "http_framework_authenticators": "basic"}
+    flags["authenticate_frameworks"] = "true"
     sign_in("web:old")
     return daemons(OurMaster(flags | {"credentials": save(tmp_path / "credentials", {"secret": "old"}), "allocation_interval": "50ms"})).start()
 
@@ -89,6 +90,7 @@ def test_a_driver_gets_no_offers_while_its_principal_is_removed(master, agents):
     driver.subscribe().offers()
     reload(master)
     driver.wait("RescindResourceOfferMessage")
+    assert "is not authenticated" in driver.subscribe(wait=False).error()
     assert not shown(master, driver)["active"]
     since = driver.peer.mark()
     reload(master, {"secret": "old"})

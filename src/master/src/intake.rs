@@ -4,6 +4,7 @@ use libprocess::{Charge, Event as Arrival, Mailbox, Message, Node, Upid};
 use master_core::dispatch::Source;
 use master_core::ids::{ObserverId, Pid, Principal};
 use master_core::{Event, IncomingMessage, Master};
+use proto::mesos::scheduler::call::Type;
 use security::Authenticator;
 
 use crate::shell::{Handle, Origin, PeerInput};
@@ -37,6 +38,8 @@ pub fn observer_of(process: &str) -> Option<ObserverId> {
 pub struct Received {
     message: Message,
     principal: Option<Principal>,
+    /// The principal was removed after the sender had authenticated.
+    revoked: bool,
     _charge: Charge,
 }
 
@@ -51,7 +54,10 @@ impl Received {
         let Message { from, name, body, .. } = &self.message;
         let sender = pid_of(from);
         match master.decode(&sender, name, body) {
-            Some(Ok(message)) => Some(Event::Message { from: sender, message, principal: self.principal }),
+            Some(Ok(message)) => {
+                let principal = self.principal.filter(|_| !(self.revoked && subscribes(&message)));
+                Some(Event::Message { from: sender, message, principal })
+            }
             Some(Err(error)) => {
                 tracing::error!("Failed to deserialize '{name}' from {from}: {error}");
                 None
@@ -64,6 +70,13 @@ impl Received {
     }
 }
 
+fn subscribes(message: &IncomingMessage) -> bool {
+    match message {
+        IncomingMessage::Call(call) => call.r#type() == Type::Subscribe,
+        other => matches!(other, IncomingMessage::RegisterFramework(_) | IncomingMessage::ReregisterFramework(_)),
+    }
+}
+
 /// The authenticator says as whom a peer has authenticated; a peer whose link breaks has to do so again.
 fn identified(arrival: Arrival, charge: Charge, authenticator: &Authenticator) -> (Pid, PeerInput) {
     match arrival {
@@ -73,8 +86,9 @@ fn identified(arrival: Arrival, charge: Charge, authenticator: &Authenticator) -
         }
         Arrival::Message(message) => {
             let name = authenticator.principal(&message.from);
+            let revoked = name.as_ref().is_some_and(|name| !authenticator.knows(name));
             let principal = name.map(|name| Principal { value: Some(name) });
-            (pid_of(&message.from), PeerInput::Message(Received { message, principal, _charge: charge }))
+            (pid_of(&message.from), PeerInput::Message(Received { message, principal, revoked, _charge: charge }))
         }
     }
 }

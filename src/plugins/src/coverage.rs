@@ -4,21 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::Daemon;
 
-/// The methods that a daemon calls for launches of any kind.
 const OF_MASTER: &[&str] = &["DecorateLaunchResources", "DecorateLaunchLabels"];
 const OF_AGENT: &[&str] = &[
     "DecorateRunTaskLabels",
     "DecorateExecutorEnvironment",
+    "DecorateDockerLaunch",
     "PostFetch",
 ];
 
 /// The methods whose failure can fail a launch.
 pub(crate) fn launch_methods() -> impl Iterator<Item = &'static str> {
-    OF_MASTER
-        .iter()
-        .chain(OF_AGENT)
-        .copied()
-        .chain(["DecorateDockerLaunch"])
+    OF_MASTER.iter().chain(OF_AGENT).copied()
 }
 
 #[derive(Debug, Default)]

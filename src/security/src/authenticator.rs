@@ -86,6 +86,11 @@ impl Authenticator {
         let _ = self.0.on_failure.set(Box::new(observer));
     }
 
+    /// Whether the principal still has a password.
+    pub fn knows(&self, principal: &str) -> bool {
+        self.0.credentials.any(principal, |_| true)
+    }
+
     /// The authenticated peers and their principals. A change of passwords does not affect them while they are connected.
     pub fn authenticated(&self) -> Vec<(Upid, String)> {
         let peers: Vec<_> = self.peers().keys().cloned().collect();

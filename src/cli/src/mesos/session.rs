@@ -86,6 +86,10 @@ pub async fn exec(cluster: &Cluster, words: &[String], framework: Option<&str>, 
     // A session without a user inherits its container's, but the ACLs allow that only to principals that may be any user.
     let left = match session.run(launch(None)).await {
         Err(denied) if denied.kind == Kind::Denied => {
+            // If only the output was denied, the command has started and must not run again.
+            if !session.status().await.is_err_and(|failure| failure.kind == Kind::NotFound) {
+                return Err(denied);
+            }
             let user = user_of(cluster, &task).await.ok_or(denied)?;
             session.run(launch(Some(user))).await?
         }
