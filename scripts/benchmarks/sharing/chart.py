@@ -2,7 +2,7 @@
 
 from html import escape
 
-LABEL_WIDTH, COLUMN_WIDTH, BAR_WIDTH, ROW_HEIGHT = 290, 160, 100, 26
+LABEL_WIDTH, COLUMN_WIDTH, BAR_WIDTH, ROW_HEIGHT = 300, 172, 100, 26
 GRAY, BLUE = "#767d87", "#2b7de0"
 
 
@@ -11,7 +11,7 @@ def svg(title: str, columns: list[str], rows: dict[str, list[float]]) -> str:
     width, height = LABEL_WIDTH + COLUMN_WIDTH * len(columns), ROW_HEIGHT * (len(rows) + 1)
     lines = [
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}"',
-        f' font-family="Helvetica, Arial, sans-serif" font-size="14" fill="{GRAY}" role="img"><title>{escape(title)}</title>',
+        f' font-family="Helvetica, Arial, sans-serif" font-size="13" fill="{GRAY}" role="img"><title>{escape(title)}</title>',
         *(f'<text y="{ROW_HEIGHT * row + 16}">{escape(label)}</text>' for row, label in enumerate(rows, 1)),
     ]
     for column, name in enumerate(columns):
