@@ -8,14 +8,14 @@ import json
 import pathlib
 import tarfile
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from .batch import Json
 from .dockerd import BUSYBOX
 from .ports import free_port
 
 MANIFEST = "application/vnd.oci.image.manifest.v1+json"
-Response = tuple[int, list[tuple[str, str]], bytes]
+Response = tuple[int, list[tuple[str, str]], bytes | Iterator[bytes]]
 
 
 @dataclasses.dataclass
@@ -69,10 +69,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.server.requests.append(request)
         status, headers, body = self.server.script(request) or self.server.stored(self.path)
         self.send_response(status)
-        for name, value in headers if "Content-Length" in dict(headers) else [*headers, ("Content-Length", str(len(body)))]:
+        if isinstance(body, bytes):
+            headers = headers if "Content-Length" in dict(headers) else [*headers, ("Content-Length", str(len(body)))]
+            body = iter([body])
+        for name, value in headers:
             self.send_header(name, value)
         self.end_headers()
-        self.wfile.write(b"" if self.command == "HEAD" else body)
+        self.wfile.writelines([] if self.command == "HEAD" else body)
 
     do_GET = do_HEAD = do_POST = respond
 

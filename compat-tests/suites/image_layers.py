@@ -47,6 +47,10 @@ def prune(site):
     return http.post_json(site.agent.address, "/api/v1", {"type": "PRUNE_IMAGES"})
 
 
+def force_check(site, image):
+    site.reaches(site.launch("false", image), "TASK_FAILED")
+
+
 def finish(site, task):
     next(site.agent.work_dir.glob(f"slaves/*/frameworks/*/executors/{task}/runs/latest")).joinpath("go").touch()
     site.reaches(task, "TASK_FINISHED")
@@ -100,6 +104,8 @@ def test_emptied_files_in_the_store_are_replaced(site, registry, store, puller, 
         os.removexattr(directory, attribute)
     paths = {"layer": next(directory.glob("*/file")), "config": store / "layers" / registry.manifest(files)["config"]["digest"]}
     paths[emptied].write_bytes(b"")
+    if emptied == "layer":
+        force_check(site, image)
     assert site.run("cat /file", image) == f"{puller} {emptied}"
 
 
@@ -110,6 +116,7 @@ def test_an_older_agents_layer_with_only_an_empty_marker_needs_no_registry(site,
     for attribute in os.listxattr(directory):
         os.removexattr(directory, attribute)
     registry.content.clear()
+    force_check(site, image)
     assert site.run("ls /marker", image) == "/marker\n"
 
 

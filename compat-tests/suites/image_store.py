@@ -57,6 +57,7 @@ def test_what_a_cleaner_removed_is_pulled_again_beside_running_tasks(site: Linux
     site.reaches(running, "TASK_RUNNING")
     next(store.rglob("motd")).unlink()
     registry.requests.clear()
+    site.reaches(site.launch("false", image), "TASK_FAILED")
     assert site.run("cat /etc/motd", image) == site.run("cat /etc/motd", image) == "welcome"
     assert [request.path for request in registry.requests][2:] == [f"/v2/holes/blobs/{digest(files)}"]
     site.logs("are missing, so its image is pulled again")

@@ -2,7 +2,7 @@
 //! its addresses in another version.
 #![no_main]
 
-use containerizer::provisioner::docker::{challenge, request, signed};
+use images::{challenge, request, signed};
 use launch::cni::result;
 use libfuzzer_sys::fuzz_target;
 use proto::json::Value;

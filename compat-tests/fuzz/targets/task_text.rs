@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use containerizer::provisioner::docker::{Credentials, reference};
+use images::{Credentials, reference};
 use launch::switchboard::protocol::{self, Format};
 use libfuzzer_sys::fuzz_target;
 use proto::mesos::{Secret, secret};

@@ -264,6 +264,8 @@ pub enum Effect {
         ticket: Ticket,
         /// Which.
         container: ContainerId,
+        /// Whether it is for a task that has failed or is unhealthy, perhaps because its image is damaged.
+        task_failed: bool,
     },
     /// Calls the modules of `--hooks`.
     Hook(crate::hooks::HookCall),

@@ -105,7 +105,16 @@ impl Containerizer {
             Ok::<_, String>(kept)
         };
         let kept = self.on_thread(add_used).await??;
-        self.driver.steps.provisioner.prune(&kept).await
+        let provisioner = Arc::clone(&self.driver.steps.provisioner);
+        self.on_thread(move || provisioner.prune(&kept)).await?
+    }
+
+    /// Reports that the task in a container has failed. A damaged image may be the cause.
+    pub fn task_failed(&self, container: &str) {
+        let (id, provisioner) = (crate::ContainerId::parse(container), &self.driver.steps.provisioner);
+        // A nested container without an image uses its parent's.
+        let with_ancestors = std::iter::successors(Some(&id), |id| id.parent.as_deref());
+        self.driver.job().run_blocking(|| with_ancestors.for_each(|id| provisioner.report_failure(id)));
     }
 
     /// Runs a call that blocks only on the agent's own files.

@@ -6,32 +6,34 @@
 //!                                       /containers/<child>/...                  those of containers in it
 //! ```
 //!
-//! Nothing is kept in memory about them: a container's root file systems are what its directory has.
+//! A container's root file systems are what its directory has. The layers come from the crate `images`.
 //!
 //! Upstream: `src/slave/containerizer/mesos/provisioner/{provisioner,paths}.cpp`.
 
 mod backend;
-pub mod docker;
+mod host;
 pub(crate) mod program;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
+use images::{Lease, Store};
 use linux::mounts;
 use proto::docker::spec::v1::ImageManifest;
 use proto::mesos::slave::ContainerLayers;
 use proto::mesos::{Image, image};
-use tokio::sync::RwLock;
 
 use crate::blocking::{self, Dependency};
 use crate::keyed_lock::KeyedLock;
-use crate::{ContainerId, checkpoint, paths};
+use crate::queues::Job;
+use crate::{ContainerId, checkpoint, paths, store_dir};
 use backend::Backend;
 
-/// How often a removal of images looks whether all pulls have ended.
-const PRUNE_POLL: std::time::Duration = std::time::Duration::from_millis(20);
+/// A failure within this time after provisioning may be caused by a damaged image.
+const EARLY: Duration = Duration::from_secs(300);
 
 /// From the agent's flags.
 #[derive(Debug, Clone, Default)]
@@ -39,14 +41,14 @@ pub struct Settings {
     /// `--image_provisioner_backend`.
     pub backend: Option<String>,
     /// Where docker images come from; `None` if `--image_providers` does not have them.
-    pub docker: Option<docker::Settings>,
+    pub docker: Option<images::Settings>,
 }
 
 impl Settings {
     /// Refuses values that no machine supports.
     pub(crate) fn check(&self) -> Result<(), String> {
         self.backend.as_deref().map(Backend::named).transpose()?;
-        self.docker.as_ref().map_or(Ok(()), docker::Settings::check)
+        self.docker.as_ref().map_or(Ok(()), images::Settings::check)
     }
 }
 
@@ -61,15 +63,19 @@ pub struct Provisioned {
     pub manifest: ImageManifest,
 }
 
-/// An image in a store.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Layers {
-    /// Their directories, the lowest first.
-    pub paths: Vec<PathBuf>,
-    /// A file of the store that must stay while the image is used.
-    pub config: Option<PathBuf>,
-    /// What the image says about itself.
-    pub manifest: ImageManifest,
+/// The images of a container that this agent started.
+#[derive(Debug, Default)]
+struct Leases {
+    images: Vec<Lease>,
+    /// When the last was provisioned. `None` once a failure has been reported.
+    since: Option<Instant>,
+}
+
+impl Leases {
+    fn add(&mut self, image: Lease) {
+        self.images.push(image);
+        self.since = Some(Instant::now());
+    }
 }
 
 /// Makes root file systems, and removes them.
@@ -77,9 +83,9 @@ pub struct Layers {
 pub struct Provisioner {
     root: PathBuf,
     backend: Backend,
-    docker: Option<Arc<docker::Store>>,
-    /// Held for writing while images are removed, so that none loses a layer between its pull and its use.
-    images: Arc<RwLock<()>>,
+    docker: Option<Store>,
+    /// By the container's directory.
+    leases: Arc<Mutex<BTreeMap<PathBuf, Leases>>>,
     /// The directories of the containers whose root file systems are being mounted or removed.
     changing: Arc<KeyedLock<PathBuf>>,
     /// `containerizer/mesos/provisioner/remove_container_errors`
@@ -113,9 +119,9 @@ impl Provisioner {
         })?;
         let backend = Backend::choose(settings.backend.as_deref(), &root)?;
         tracing::info!("Using default backend '{}'", backend.name());
-        let docker = settings.docker.clone().map(|docker| docker::Store::new(docker, work_dir).map(Arc::new)).transpose();
+        let docker = settings.docker.clone().map(|docker| open_store(docker, work_dir, backend)).transpose();
         let docker = docker.map_err(|error| format!("Failed to create image stores: {error}"))?;
-        Ok(Provisioner { root, backend, docker, images: Arc::default(), changing: Arc::new(KeyedLock::new()), remove_errors: AtomicU64::new(0) })
+        Ok(Provisioner { root, backend, docker, leases: Arc::default(), changing: Arc::new(KeyedLock::new()), remove_errors: AtomicU64::new(0) })
     }
 
     fn directory(&self, id: &ContainerId) -> PathBuf {
@@ -126,34 +132,35 @@ impl Provisioner {
     /// [`Provisioner::destroy`].
     pub async fn provision(&self, id: &ContainerId, image: &Image) -> Result<Provisioned, String> {
         let _span = crate::timeline::during(crate::Phase::Pull);
-        let _images = self.images.read().await;
         let store = self.docker.as_ref().filter(|_| image.r#type() == image::Type::Docker);
         let remedy = if image.r#type() == image::Type::Appc { "; the appc format is discontinued, use a Docker image" } else { "" };
         let store = store.ok_or_else(|| format!("Unsupported container image type: {}{remedy}", image.r#type().as_str_name()))?;
-        let layers = store.get(image, self.backend).await?;
+        let layers = store.get(image).await?;
 
         let (container, backend) = (self.directory(id), self.backend);
         let directory = container.join("backends").join(backend.name());
         let rootfs = directory.join("rootfses").join(uuid::Uuid::new_v4().to_string());
         tracing::info!("Provisioning image rootfs '{}' for container {id} using {} backend", rootfs.display(), backend.name());
-        let layers = Arc::new(layers);
+        let (layers, leases) = (Arc::new(layers), Arc::clone(&self.leases));
         let (wanted, changing, target) = (Arc::downgrade(&layers), Arc::clone(&self.changing), rootfs.clone());
         let made = blocking::run(Dependency::Local, move || {
             // If the future is dropped, `destroy` either waits for this lock, or nothing is made.
             let _changing = changing.lock(container.clone());
             let layers = wanted.upgrade().ok_or("The launch was cancelled")?;
             record_layers(&container, &layers)?;
+            lock(&leases).entry(container).or_default().add(Lease::clone(&layers));
             backend.create(&layers.paths, &target, &directory)
         });
         let ephemeral_volumes = made.await??;
         backend.fill(&layers.paths, &rootfs).await?;
-        Ok(Provisioned { rootfs, ephemeral_volumes, manifest: layers.manifest.clone() })
+        Ok(Provisioned { rootfs, ephemeral_volumes, manifest: ImageManifest::clone(&layers.manifest) })
     }
 
     /// Removes the root file systems of a container, and of those in it. One that has none is no error. Blocks.
     pub fn destroy(&self, id: &ContainerId) -> Result<(), String> {
         let directory = self.directory(id);
         let _changing = self.changing.lock(directory.clone());
+        let _leases = lock(&self.leases).remove(&directory);
         if !directory.exists() {
             return Ok(());
         }
@@ -177,29 +184,42 @@ impl Provisioner {
         paths::list(&self.root)
     }
 
-    /// Removes all images but `kept` and those that containers use.
-    pub async fn prune(&self, kept: &[Image]) -> Result<(), String> {
-        // Waiting in the lock's queue would put every later launch behind the slowest pull.
-        let images = loop {
-            if let Ok(images) = Arc::clone(&self.images).try_write_owned() {
-                break images;
-            }
-            tokio::time::sleep(PRUNE_POLL).await;
-        };
-        let Some(store) = self.docker.clone() else { return Ok(()) };
-        let (root, kept) = (self.root.clone(), kept.to_vec());
-        let pruned = blocking::run(Dependency::Local, move || {
-            store.prune(&kept, &used_layers(&root)?)?;
-            drop(images);
-            store.remove_pruned();
-            Ok(())
-        });
-        pruned.await?
+    /// Reports that a container or its task has failed. The first early failure has its images checked.
+    pub fn report_failure(&self, id: &ContainerId) {
+        if let (Some(store), Some(leases)) = (&self.docker, lock(&self.leases).get_mut(&self.directory(id)))
+            && leases.since.take().is_some_and(|since| since.elapsed() < EARLY)
+        {
+            leases.images.iter().for_each(|image| store.recheck(image));
+        }
+    }
+
+    /// Starts the periodic checks of stored layers.
+    pub(crate) fn start_checks(&self, job: Job) {
+        if let Some(store) = self.docker.as_ref().filter(|_| self.backend != Backend::Copy) {
+            tokio::spawn(job.run(store.sweep()));
+        }
+    }
+
+    /// Removes all images but `kept` and those that containers use. Blocks.
+    pub fn prune(&self, kept: &[Image]) -> Result<(), String> {
+        self.docker.as_ref().map_or(Ok(()), |store| store.prune(kept, &used_layers(&self.root)?))
     }
 }
 
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Blocks.
+fn open_store(mut settings: images::Settings, work_dir: &Path, backend: Backend) -> Result<Store, String> {
+    settings.store_dir = store_dir::choose("docker_store_dir", &settings.store_dir, work_dir, "docker");
+    let host = host::Agent { work_dir: work_dir.to_owned(), store_dir: settings.store_dir.clone() };
+    // A check costs little compared with a copy.
+    Store::open(Arc::new(host), settings, backend.format(), backend == Backend::Copy)
+}
+
 /// Adds an image to the `layers` file of a container. Blocks.
-fn record_layers(container: &Path, layers: &Layers) -> Result<(), String> {
+fn record_layers(container: &Path, layers: &Lease) -> Result<(), String> {
     let text = |path: &PathBuf| path.to_string_lossy().into_owned();
     let mut used = ContainerLayers { paths: layers.paths.iter().map(text).collect(), config: layers.config.as_ref().map(text) };
     let path = container.join("layers");
@@ -216,10 +236,13 @@ fn used_layers(root: &Path) -> Result<BTreeSet<PathBuf>, String> {
     let mut used = BTreeSet::new();
     for id in paths::list(root) {
         let path = paths::container(root, &id).join("layers");
+        // Tested before and after the read, because containers start and end meanwhile.
+        let has_rootfs = || path.with_file_name("backends").exists();
+        let had_rootfs = has_rootfs();
         let layers: Option<ContainerLayers> = checkpoint::read_message(&path)
             .map_err(|error| format!("Failed to recover layers for container '{id}': {error}"))?;
         // Agents before 1.5 did not record which layers a container uses.
-        if layers.is_none() && path.with_file_name("backends").exists() {
+        if layers.is_none() && had_rootfs && has_rootfs() {
             return Err(format!("Container {id} does not have ContainerConfig checkpointed. Image pruning is disabled"));
         }
         let layers = layers.unwrap_or_default();

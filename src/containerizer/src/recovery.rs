@@ -46,6 +46,8 @@ impl Containerizer {
         let driver = self.driver.clone();
         self.on_thread(move || recover_mesos(&driver, containers))
             .await??;
+        let provisioner = &self.driver.steps.provisioner;
+        provisioner.start_checks(self.driver.job());
         if let Some(orphans) = orphans {
             tokio::spawn(orphans.remove(self.clone()));
         }

@@ -242,6 +242,11 @@ impl Steps {
             return Vec::new();
         }
         let directory = runtime_dir::of(&self.config.runtime_dir, &container.id);
+        if cause == Cause::LaunchFailed
+            || (cause == Cause::Exited && killed.termination.status != Some(0))
+        {
+            self.provisioner.report_failure(&container.id);
+        }
         cleanup::switchboard(container, cause).await;
         let failed = cleanup::isolators(&self.isolators, &container.id).await;
         let result =

@@ -21,11 +21,8 @@ const NAMES: &[(&str, &str)] = &[
     ("containerizer/src/docker", "docker.cpp"),
     ("containerizer/src/fetcher", "fetcher.cpp"),
     ("containerizer/src/launcher/linux", "linux_launcher.cpp"),
-    (
-        "containerizer/src/provisioner/docker/registry",
-        "registry_puller.cpp",
-    ),
-    ("containerizer/src/provisioner/docker", "store.cpp"),
+    ("images/src/registry", "registry_puller.cpp"),
+    ("images/", "store.cpp"),
     ("containerizer/src/provisioner", "provisioner.cpp"),
     ("containerizer/src/switchboard", "switchboard.cpp"),
     ("containerizer/src/isolators/cgroups/memory", "memory.cpp"),

@@ -210,9 +210,10 @@ impl Agent {
         let own = update.status.container_status.as_ref().and_then(|status| status.container_id.as_ref());
         let container = own.map_or_else(|| container.clone(), ContainerId::with_parents);
         let hook = self.config.hooks.then(|| self.ask_for_status(&update, Hooked::Query(framework.clone(), task.clone())));
+        let task_failed = update.status.state == TaskState::TaskFailed as i32 || update.status.healthy == Some(false);
         let query = StatusQuery { ticket, hook, update, source, executor: executor.clone(), answer: None, outdated: false, incomplete: false };
         self.status_queries.entry((framework, task)).or_default().push_back(query);
-        self.effects.push(Effect::QueryContainerStatus { ticket, container });
+        self.effects.push(Effect::QueryContainerStatus { ticket, container, task_failed });
     }
 
     /// An executor can report a task's end before the kernel reports the cause. The task then ends as it would have

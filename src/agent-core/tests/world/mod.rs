@@ -296,7 +296,7 @@ impl World {
                 let result = self.fail_updates.clone().map_or(Ok(()), Err);
                 vec![Event::ResourcesUpdated { ticket, result }]
             }
-            Effect::QueryContainerStatus { ticket, container } => {
+            Effect::QueryContainerStatus { ticket, container, .. } => {
                 let pending = self.isolator_address.as_deref() == Some("pending");
                 let network = self.isolator_address.clone().filter(|_| !pending).map(|ip| mesos::NetworkInfo {
                     ip_addresses: vec![mesos::network_info::IpAddress { ip_address: Some(ip), ..Default::default() }],

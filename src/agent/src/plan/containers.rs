@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use containerizer::cgroups::{PerfSampling, Settings};
 use containerizer::gpu::Gpus;
-use containerizer::provisioner::docker::Credentials;
 use containerizer::{Machine, NetworkSettings, PortSettings, Privileges, provisioner};
+use images::Credentials;
 use resources::{Ranges, Resources};
 
 use super::error::{Errors, Origin as _, PlanError};
@@ -139,7 +139,7 @@ fn images(flags: &AgentFlags) -> Result<provisioner::Settings, PlanError> {
             .as_ref()
             .map(|config| Credentials::parse(&config.0))
             .transpose();
-        Ok::<_, PlanError>(provisioner::docker::Settings {
+        Ok::<_, PlanError>(images::Settings {
             registry: images.docker_registry.clone(),
             hadoop_home: flags.directories.hadoop_home.clone(),
             credentials: credentials

@@ -51,7 +51,10 @@ impl Shell {
                 let answered = self.answered.clone();
                 tokio::spawn(async move { answered.send(Event::ResourcesUpdated { ticket, result: update.await }).is_ok() });
             }
-            Effect::QueryContainerStatus { ticket, container } => {
+            Effect::QueryContainerStatus { ticket, container, task_failed } => {
+                if task_failed {
+                    self.containerizer.task_failed(container.as_str());
+                }
                 if let Some(limitation) = self.containerizer.exceeded(container.as_str()) {
                     self.answer(Event::LimitExceeded { ticket, limitation: Box::new(limitation) });
                 }

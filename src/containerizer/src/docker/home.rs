@@ -12,7 +12,7 @@ use std::process::Command;
 use guards::{Guard, Held};
 use proto::json::{Json, Value};
 
-use crate::provisioner::docker::credentials::is_old_format;
+use images::credentials::is_old_format;
 
 const CONFIG: &str = ".docker/config.json";
 const LARGEST: u64 = 1 << 20;

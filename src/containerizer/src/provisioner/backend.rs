@@ -30,9 +30,9 @@ impl Backend {
         }
     }
 
-    /// The directory of a layer's files, which hides what is below it as this backend understands it.
-    pub fn layer_directory(self) -> &'static str {
-        if self == Backend::Overlay { "rootfs.overlay" } else { "rootfs" }
+    /// The form of layers that it needs.
+    pub fn format(self) -> images::Format {
+        if self == Backend::Overlay { images::Format::Overlay } else { images::Format::Plain }
     }
 
     /// The one that was asked for, or the best one that works in `directory`.

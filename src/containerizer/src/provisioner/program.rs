@@ -1,19 +1,11 @@
-//! Other programs that do a part of the work: they end when nobody waits for them any more. Also blocking calls.
+//! Other programs that do a part of the work: they end when nobody waits for them any more.
 
-use std::path::Path;
 use std::process::Stdio;
 
-use crate::blocking::{self, Dependency};
 use crate::program::{self, Call};
 
 /// How much memory one of them may use, in KiB: what it reads comes from strangers.
 const MEMORY: u32 = 4 << 20;
-
-/// Runs `work`, which accesses the file system of `path`, on another thread. It continues if the future is dropped.
-pub async fn access<T: Send + 'static>(path: &Path, work: impl FnOnce(&Path) -> T + Send + 'static) -> Result<T, String> {
-    let path = path.to_owned();
-    Ok(blocking::run_as("images", Dependency::file_system(&path), move || work(&path)).await?)
-}
 
 /// A call of a program with that limit.
 pub fn confined(name: &str, arguments: &[impl AsRef<std::ffi::OsStr>]) -> Call {
@@ -25,12 +17,12 @@ pub fn confined(name: &str, arguments: &[impl AsRef<std::ffi::OsStr>]) -> Call {
 
 /// Runs such a call; anything but success is an error with what the program says.
 pub async fn succeed(program: &str, arguments: &[String]) -> Result<(), String> {
-    succeed_reading(program, arguments, Stdio::null()).await
+    succeed_with(program, confined(program, arguments)).await
 }
 
-/// As [`succeed`], with the given standard input.
-pub async fn succeed_reading(program: &str, arguments: &[String], stdin: Stdio) -> Result<(), String> {
-    let output = program::run(confined(program, arguments).stdin(stdin).stdout(Stdio::null())).await;
+/// As [`succeed`], with a prepared call.
+pub async fn succeed_with(program: &str, call: Call) -> Result<(), String> {
+    let output = program::run(call.stdout(Stdio::null())).await;
     let output = output.map_err(|error| format!("Failed to execute '{program}': {error}"))?;
     if output.status.success() {
         return Ok(());

@@ -4,8 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use guards::Held;
+use images::whiteout::{self, Whiteout};
 
-use super::super::docker::whiteout::{self, Whiteout};
 use super::super::program;
 use crate::queues::{self, Queue};
 

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use libprocess::http::percent_encode;
@@ -11,8 +12,9 @@ use proto::json::Value;
 
 use super::challenge::Challenge;
 use super::credentials::{Credentials, Login};
-use super::registry::member;
-use super::request::{self, Answer, Failure, read_short};
+use super::manifest::member;
+use super::request::{self, Answer, Failure};
+use crate::Host;
 
 const MOST_REDIRECTIONS: usize = 10;
 /// How often a request is repeated.
@@ -27,6 +29,7 @@ const LONGEST_REASON: usize = 500;
 /// For one repository.
 #[derive(Clone)]
 pub struct Client {
+    host: Arc<dyn Host>,
     repository: String,
     credentials: Credentials,
     stall_timeout: stout::Duration,
@@ -48,8 +51,8 @@ fn downgrades(first: &str, next: &str) -> bool {
 }
 
 /// What the body of a refusal says.
-fn reason(body: &Path) -> Option<String> {
-    let body = proto::json::parse_value(&read_short(body).ok()?).ok()?;
+fn reason(body: &[u8]) -> Option<String> {
+    let body = proto::json::parse_value(body).ok()?;
     let found = match member(&body, "errors") {
         Some(Value::Array(errors)) => member(errors.first()?, "message"),
         _ => member(&body, "details"),
@@ -61,7 +64,12 @@ fn reason(body: &Path) -> Option<String> {
 }
 
 /// Anything but 200 is an error with the server's reason.
-fn succeeded(answer: Answer, purpose: &str, body: &Path) -> Result<Answer, String> {
+async fn succeeded(
+    host: &dyn Host,
+    answer: Answer,
+    purpose: &str,
+    body: &Path,
+) -> Result<Answer, String> {
     if answer.status == 200 {
         return Ok(answer);
     }
@@ -69,7 +77,8 @@ fn succeeded(answer: Answer, purpose: &str, body: &Path) -> Result<Answer, Strin
         "Unexpected HTTP response '{}' when trying to {purpose}",
         answer.status
     );
-    text.extend(reason(body).map(|reason| format!(": {reason}")));
+    let body = request::read(host, body).await.unwrap_or_default();
+    text.extend(reason(&body).map(|reason| format!(": {reason}")));
     text.extend(
         answer
             .retry_after
@@ -81,11 +90,13 @@ fn succeeded(answer: Answer, purpose: &str, body: &Path) -> Result<Answer, Strin
 impl Client {
     /// Nothing is sent yet.
     pub fn new(
+        host: Arc<dyn Host>,
         repository: String,
         credentials: Credentials,
         stall_timeout: stout::Duration,
     ) -> Client {
         Client {
+            host,
             repository,
             credentials,
             stall_timeout,
@@ -115,7 +126,7 @@ impl Client {
                 let login = if downgrades(first, &url) {
                     None
                 } else {
-                    self.credentials.of(origin(&url)).await
+                    self.credentials.of(&*self.host, origin(&url)).await
                 };
                 answer = self
                     .authenticate(&url, accept, login.as_ref(), answer, to)
@@ -123,7 +134,7 @@ impl Client {
             }
             match answer.location.take() {
                 Some(location) => url = location,
-                None => return succeeded(answer, purpose, to),
+                None => return succeeded(&*self.host, answer, purpose, to).await,
             }
         }
         Err(format!("Too many redirections when trying to {purpose}"))
@@ -217,8 +228,8 @@ impl Client {
                 } else {
                     ""
                 };
-                succeeded(answer, &format!("GET '{url}'{note}"), to)?;
-                return read_token(to);
+                succeeded(&*self.host, answer, &format!("GET '{url}'{note}"), to).await?;
+                return read_token(&request::read(&*self.host, to).await?);
             };
             if origin(&location) != origin(realm) {
                 (basic, form) = (None, None);
@@ -263,16 +274,20 @@ impl Client {
         let mut retries = 0;
         loop {
             let backoff = BACKOFF * 2u32.pow(retries);
-            let answer = match request::send(url, &headers, form, to, self.stall_timeout).await {
-                Ok(answer) => answer,
-                Err(Failure::Transient(error)) if retries < RETRIES => {
-                    tracing::warn!("{error}; retrying in {backoff:?}");
-                    tokio::time::sleep(backoff).await;
-                    retries += 1;
-                    continue;
-                }
-                Err(Failure::Transient(error) | Failure::Permanent(error)) => return Err(error),
-            };
+            let answer =
+                match request::send(&*self.host, url, &headers, form, to, self.stall_timeout).await
+                {
+                    Ok(answer) => answer,
+                    Err(Failure::Transient(error)) if retries < RETRIES => {
+                        tracing::warn!("{error}; retrying in {backoff:?}");
+                        tokio::time::sleep(backoff).await;
+                        retries += 1;
+                        continue;
+                    }
+                    Err(Failure::Transient(error) | Failure::Permanent(error)) => {
+                        return Err(error);
+                    }
+                };
             let wait = answer.retry_after.unwrap_or(backoff);
             if !matches!(answer.status, 408 | 429 | 500 | 502..=504)
                 || retries == RETRIES
@@ -291,9 +306,8 @@ impl Client {
     }
 }
 
-fn read_token(body: &Path) -> Result<String, String> {
-    let value = proto::json::parse_value(&read_short(body)?)
-        .map_err(|_| "Parsing the JSON object failed")?;
+fn read_token(body: &[u8]) -> Result<String, String> {
+    let value = proto::json::parse_value(body).map_err(|_| "Parsing the JSON object failed")?;
     match member(&value, "token").or_else(|| member(&value, "access_token")) {
         Some(Value::String(token)) => Ok(token.clone()),
         _ => Err("Failed to find token in JSON object".to_owned()),

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use guards::Held;
 use linux::attributes;
 
-use super::Backend;
+use crate::Format;
 
 /// The result of [`check`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,18 +25,18 @@ pub enum Condition {
 }
 
 /// The attributes for the numbers of entries and of bytes.
-fn attribute_names(backend: Backend) -> [&'static CStr; 2] {
-    match backend {
-        Backend::Overlay => [
+fn attribute_names(format: Format) -> [&'static CStr; 2] {
+    match format {
+        Format::Overlay => [
             c"trusted.mesos.entries.overlay",
             c"trusted.mesos.bytes.overlay",
         ],
-        Backend::Copy | Backend::Bind => [c"trusted.mesos.entries", c"trusted.mesos.bytes"],
+        Format::Plain => [c"trusted.mesos.entries", c"trusted.mesos.bytes"],
     }
 }
 
 #[derive(Default)]
-struct Totals {
+pub struct Totals {
     entries: u64,
     bytes: u64,
     has_empty_file: bool,
@@ -44,8 +44,8 @@ struct Totals {
 }
 
 /// Opens no file, and follows no link.
-fn measure(directory: PathBuf) -> io::Result<Totals> {
-    let (mut queue, mut totals) = (vec![directory], Totals::default());
+pub fn measure(directory: &Path) -> io::Result<Totals> {
+    let (mut queue, mut totals) = (vec![directory.to_owned()], Totals::default());
     while let Some(directory) = queue.pop() {
         for entry in std::fs::read_dir(directory)? {
             let entry = entry?;
@@ -64,27 +64,25 @@ fn measure(directory: PathBuf) -> io::Result<Totals> {
     Ok(totals)
 }
 
-/// Records how many entries and bytes the layer has now. Blocks.
-pub fn note_whole(layer: &Path, backend: Backend) {
-    let [entries, bytes] = attribute_names(backend);
+/// Records how many entries and bytes the layer must have. Blocks.
+pub fn note_whole(layer: &Path, format: Format, totals: &Totals) {
+    let [entries, bytes] = attribute_names(format);
     // On a file system without such attributes holes go unnoticed.
-    let _ = measure(layer.join(backend.layer_directory())).and_then(|found| {
-        attributes::write(layer, entries, found.entries)?;
-        attributes::write(layer, bytes, found.bytes)
-    });
+    let _ = attributes::write(layer, entries, totals.entries)
+        .and_then(|()| attributes::write(layer, bytes, totals.bytes));
 }
 
 /// Whether a file exists and is not empty.
-pub fn has_content(path: &Path) -> bool {
+fn has_content(path: &Path) -> bool {
     path.metadata().is_ok_and(|file| file.len() > 0)
 }
 
 /// Compares a layer with its record. One that an older agent pulled is judged by its empty files. Blocks.
-pub fn check(layer: &Path, backend: Backend) -> Condition {
-    let Ok(found) = measure(layer.join(backend.layer_directory())) else {
+pub fn check(layer: &Path, format: Format) -> Condition {
+    let Ok(found) = measure(&layer.join(format.directory())) else {
         return Condition::Damaged;
     };
-    let [entries, bytes] = attribute_names(backend);
+    let [entries, bytes] = attribute_names(format);
     let expected_entries = attributes::read(layer, entries).unwrap_or_else(|| {
         let _ = attributes::write(layer, entries, found.entries);
         found.entries
@@ -131,7 +129,7 @@ pub fn fill_in(staging: &Path, layers: &Path, name: &str) -> io::Result<()> {
             let truncated = |file: std::fs::Metadata| {
                 file.is_file() && pulled.is_file() && file.len() < pulled.len()
             };
-            // Another pull may bring the same layer at this moment.
+            // Another agent may bring the same layer at this moment.
             if target.symlink_metadata().ok().is_none_or(truncated) {
                 match std::fs::rename(&source, &target) {
                     Ok(()) => continue,

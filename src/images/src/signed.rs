@@ -5,7 +5,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use proto::json::{self, Number, Value};
 
 use super::digest;
-use super::registry::member;
+use super::manifest::member;
 
 /// The part of a manifest that has the digest which it was asked for by.
 pub fn verified(manifest: &[u8], expected: &str) -> Result<Vec<u8>, String> {

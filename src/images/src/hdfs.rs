@@ -4,7 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::program;
+use crate::Host;
 
 pub const SCHEME: &str = "hdfs://";
 const NAME_NODE_PORT: u16 = 8020;
@@ -37,7 +37,12 @@ fn client(hadoop_home: Option<&str>) -> PathBuf {
 }
 
 /// Copies the archive of the image `name` to the file `target`. Dropping the future kills the client.
-pub async fn download(settings: &super::Settings, name: &str, target: &Path) -> Result<(), String> {
+pub async fn download(
+    host: &dyn Host,
+    settings: &super::Settings,
+    name: &str,
+    target: &Path,
+) -> Result<(), String> {
     let (source, client) = (
         format!("{}/{name}.tar", directory(&settings.registry)?),
         client(settings.hadoop_home.as_deref()),
@@ -49,11 +54,12 @@ pub async fn download(settings: &super::Settings, name: &str, target: &Path) -> 
         )));
     }
     // Not `confined`: a JVM reserves more address space than that allows.
-    let call = program::call(&client)
+    let call = host
+        .call(&client)
         .args(["fs", "-copyToLocal", &source])
         .args([target])
         .stdout(std::process::Stdio::null());
-    let output = program::run(call).await.map_err(|error| {
+    let output = host.run(call).await.map_err(|error| {
         failed(format!(
             "cannot run '{}': {error}; install the Hadoop client, or set --hadoop_home",
             client.display()

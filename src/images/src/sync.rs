@@ -2,15 +2,15 @@
 
 use std::fs::File;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// Above this many entries one `syncfs` is faster than an `fsync` for each, although it also waits for other programs' data.
-const MAX_SINGLE_SYNCS: usize = 512;
+const MAX_SINGLE_SYNCS: usize = 128;
 
-/// Flushes `paths`, which are in `staging`, and all below them. Follows no link. Blocks.
-pub fn trees(staging: &Path, mut paths: Vec<PathBuf>) -> io::Result<()> {
-    let whole_file_system = || Ok(nix::unistd::syncfs(File::open(staging)?)?);
-    let mut found = Vec::new();
+/// Flushes `root` and all below it. Follows no link. Blocks.
+pub fn tree(root: &Path) -> io::Result<()> {
+    let whole_file_system = || Ok(nix::unistd::syncfs(File::open(root)?)?);
+    let (mut paths, mut found) = (vec![root.to_owned()], Vec::new());
     while let Some(path) = paths.pop() {
         let kind = path.symlink_metadata()?.file_type();
         if kind.is_dir() {

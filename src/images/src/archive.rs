@@ -1,0 +1,109 @@
+//! Pulls from a directory of archives that `docker save` or `podman save` wrote: `<directory>/<name>.tar`.
+//!
+//! Upstream: `src/slave/containerizer/mesos/provisioner/docker/image_tar_puller.cpp`.
+
+mod contents;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use proto::mesos::internal::slave::docker::Image;
+
+use crate::host::Access;
+use crate::install::Source;
+use crate::pull::{Pull, Tasks};
+use crate::{digest, hdfs, layer, reference, unpack};
+use contents::{Contents, SavedLayer};
+
+/// The local file with the archive of an image.
+async fn locate(pull: &Pull) -> Result<PathBuf, String> {
+    let (settings, name) = (&pull.context.settings, &pull.name);
+    if settings.registry.starts_with(hdfs::SCHEME) {
+        let copy = pull.staging.path.join("archive.tar");
+        return hdfs::download(pull.host(), settings, name, &copy)
+            .await
+            .map(|()| copy);
+    }
+    let archive = PathBuf::from(format!(
+        "{}/{name}.tar",
+        settings.registry.trim_end_matches('/')
+    ));
+    if !pull
+        .host()
+        .access(Access::Brief, &archive, Path::exists)
+        .await?
+    {
+        return Err(format!(
+            "Failed to find archive for image '{name}' at '{}'",
+            archive.display()
+        ));
+    }
+    Ok(archive)
+}
+
+/// Stores the layers and the configuration of an image.
+pub async fn fetch(pull: &Arc<Pull>) -> Result<Image, String> {
+    let (host, archive) = (pull.host(), locate(pull).await?);
+    let create =
+        |directory: &Path| std::fs::create_dir(directory).and_then(|()| directory.canonicalize());
+    let directory = host
+        .access(Access::Brief, &pull.staging.path.join("archive"), create)
+        .await?;
+    let directory = directory.map_err(|error| {
+        format!(
+            "Failed to unpack '{}': {}",
+            pull.name,
+            stout::strerror(&error)
+        )
+    })?;
+    unpack::untar(host, &archive, &directory).await?;
+    let asked = reference::without_secret(&pull.reference);
+    let saved = host
+        .access(Access::Bulk, &directory, move |directory| {
+            Contents(directory).image(&asked)
+        })
+        .await??;
+
+    let layer_ids =
+        layer::without_repeats(saved.layers.iter().map(|layer| layer.id.clone()).collect());
+    let mut tasks = Tasks::default();
+    for layer in saved.layers {
+        pull.pin(&layer.id);
+        if !pull.context.layers.is_whole(&layer.id).await? {
+            tasks.spawn(host, install(Arc::clone(pull), directory.clone(), layer));
+        }
+    }
+    tasks.finish().await?;
+    let mut image = Image {
+        reference: pull.reference.clone(),
+        layer_ids,
+        config_digest: None,
+    };
+    if let Some((digest, content)) = saved.config {
+        pull.store_config(&digest, content).await?;
+        image.config_digest = Some(digest);
+    }
+    Ok(image)
+}
+
+async fn install(pull: Arc<Pull>, directory: PathBuf, layer: SavedLayer) -> Result<(), String> {
+    let SavedLayer { id, path, metadata } = layer;
+    // IDs of the oldest format are not digests.
+    let expected = id.contains(':').then(|| id.clone());
+    let verify = move |directory: &Path| {
+        let file = Contents(directory).find(&path)?;
+        expected
+            .map_or(Ok(()), |expected| digest::verify(&file, &expected))
+            .map(|()| file)
+    };
+    let archive = pull
+        .host()
+        .access(Access::Bulk, &directory, verify)
+        .await??;
+    let source = Source {
+        archive,
+        owner: pull.staging.clone(),
+        metadata,
+    };
+    pull.context.installer.start(&id, source).finish().await
+}

@@ -1,0 +1,58 @@
+//! The store's configuration.
+
+use std::path::PathBuf;
+
+use tokio::sync::broadcast;
+
+use crate::{Credentials, hdfs, registry};
+
+/// From the agent's flags.
+#[derive(Debug, Clone)]
+pub struct Settings {
+    /// `--docker_registry`: a URL, or a directory of archives, which can be on HDFS.
+    pub registry: String,
+    /// `--hadoop_home`.
+    pub hadoop_home: Option<String>,
+    /// `--docker_store_dir`.
+    pub store_dir: PathBuf,
+    /// `--docker_config`.
+    pub credentials: Credentials,
+    /// `--fetcher_stall_timeout`.
+    pub stall_timeout: stout::Duration,
+    /// Receives the duration of each pull.
+    pub pulls: broadcast::Sender<std::time::Duration>,
+}
+
+impl Settings {
+    /// Rejects a malformed `--docker_registry`.
+    pub fn check(&self) -> Result<(), String> {
+        if self.registry.starts_with(hdfs::SCHEME) {
+            hdfs::directory(&self.registry).map(drop)
+        } else {
+            registry::check(&self.registry)
+        }
+    }
+
+    pub(crate) fn uses_archives(&self) -> bool {
+        self.registry.starts_with('/') || self.registry.starts_with(hdfs::SCHEME)
+    }
+}
+
+/// How a stored layer hides files of lower layers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Format {
+    /// With the devices and attributes of overlayfs.
+    Overlay,
+    /// With `.wh.` files, as in its archive.
+    Plain,
+}
+
+impl Format {
+    /// The directory of a layer's files.
+    pub(crate) fn directory(self) -> &'static str {
+        match self {
+            Format::Overlay => "rootfs.overlay",
+            Format::Plain => "rootfs",
+        }
+    }
+}
