@@ -1,7 +1,7 @@
 //! Checks and health checks of one task.
 //!
-//! Where a command runs is the [`Place`]; HTTP is left to `curl` on the loopback interface, as upstream does; a TCP
-//! check is a connection to the loopback interface.
+//! Where a command runs is the [`Place`]; TCP and HTTP checks connect to the loopback interface. HTTPS, redirects and
+//! unusual responses are left to `curl`, which upstream uses for every HTTP check.
 //! A result of a check is reported when it differs from the one before, health when it becomes good and whenever
 //! it is bad.
 //!
@@ -10,6 +10,7 @@
 mod checker;
 mod docker_exec;
 mod health;
+mod http;
 mod probe;
 mod session;
 mod spec;

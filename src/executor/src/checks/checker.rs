@@ -5,6 +5,7 @@ use std::time::Instant;
 use launch::info;
 use proto::mesos::{CheckStatusInfo, ContainerId};
 
+use super::http::{self, Request};
 use super::probe::{Ending, Probe};
 use super::spec::{Spec, Target};
 use super::Place;
@@ -32,6 +33,8 @@ pub struct Checker {
     docker_socket: Option<String>,
     /// When the initial delay ends.
     first_probe: Instant,
+    /// Set while an HTTP check needs no `curl`.
+    request: Option<Request>,
 }
 
 impl Checker {
@@ -43,7 +46,11 @@ impl Checker {
             (Place::Docker { docker, .. }, Target::Command(_)) if Ping::start(&docker.socket).is_ok() => Some(docker.socket.clone()),
             _ => None,
         };
-        Checker { spec, task_id: task_id.to_owned(), place: place.clone(), state, leftover: None, docker_socket, first_probe }
+        let request = match &spec.target {
+            Target::Http { url } if !http::curl_is_configured() => Request::of(url),
+            _ => None,
+        };
+        Checker { spec, task_id: task_id.to_owned(), place: place.clone(), state, leftover: None, docker_socket, first_probe, request }
     }
 
     /// What is checked.
@@ -94,7 +101,7 @@ impl Checker {
     /// Begins or ends a probe.
     pub fn progress(&mut self, now: Instant, ready: &Ready) -> Option<Outcome> {
         match &mut self.state {
-            State::Waiting(at) if *at <= now => match Probe::start(&self.spec.target, &self.place, self.leftover.clone(), self.docker_socket.as_deref()) {
+            State::Waiting(at) if *at <= now => match self.start() {
                 Ok(probe) => {
                     let deadline = self.spec.timeout.map(|timeout| now + timeout.to_std());
                     self.state = State::Probing { probe, deadline };
@@ -131,6 +138,13 @@ impl Checker {
         self.done(now, ending)
     }
 
+    fn start(&self) -> Result<Probe, Ending> {
+        match &self.request {
+            Some(request) => Probe::request(request, &self.place),
+            None => Probe::start(&self.spec.target, &self.place, self.leftover.clone(), self.docker_socket.as_deref()),
+        }
+    }
+
     fn leave(&mut self, next: State) {
         if let State::Probing { probe, .. } = std::mem::replace(&mut self.state, next) {
             self.leftover = probe.leftover();
@@ -145,6 +159,13 @@ impl Checker {
                     info!("{} for task '{}' returned: {}", self.spec.name, self.task_id, shown(status));
                 }
                 Some(outcome)
+            }
+            // The probe is repeated with its full timeout. Later ones use `curl` too, so that the task gets no request twice.
+            Ending::NeedsCurl => {
+                info!("{} for task '{}' got a redirect or an unusual response, and uses curl from now on", self.spec.name, self.task_id);
+                self.request = None;
+                self.state = State::Waiting(now);
+                None
             }
             Ending::Unavailable(why) => {
                 info!("{} for task '{}' is not available: {why}", self.spec.name, self.task_id);

@@ -1,4 +1,4 @@
-//! One probe: a command, a `curl`, a connection or a session that is under way. Dropping it ends it.
+//! One probe: a command, a `curl`, a request, a connection or a session that is under way. Dropping it ends it.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -17,6 +17,7 @@ use proto::mesos::{CheckStatusInfo, CommandInfo, ContainerId, check_info, check_
 use super::Place;
 use super::checker::Outcome;
 use super::docker_exec::{self, Exec};
+use super::http::{Exchange, Request, Verdict};
 use super::session::Session;
 use super::spec::Target;
 use crate::net::{Interest, Ready};
@@ -27,6 +28,8 @@ pub enum Ending {
     Result(Outcome),
     /// It could not be made, for this reason, which has nothing to do with the task.
     Unavailable(String),
+    /// Only `curl` can tell.
+    NeedsCurl,
 }
 
 /// A probe.
@@ -39,6 +42,8 @@ pub enum Probe {
     Exec(Box<Exec>),
     /// A `curl` that prints the status code.
     Http(Running),
+    /// An HTTP request of this process.
+    Request(Box<Exchange>),
     /// A connection that is being made.
     Tcp(Box<Connection>),
 }
@@ -67,11 +72,17 @@ impl Probe {
         }
     }
 
+    /// Starts an HTTP probe without `curl`.
+    pub fn request(request: &Request, place: &Place) -> Result<Probe, Ending> {
+        let socket = connect_from(place, request.address).map_err(|why| Ending::Result(Err(why)))?;
+        Ok(Probe::Request(Box::new(Exchange::new(socket, request))))
+    }
+
     /// What timed out, if it does.
     pub fn what(&self) -> &'static str {
         match self {
             Probe::Command(_) | Probe::Session(_) | Probe::Exec(_) => "Command",
-            Probe::Http(_) => "curl",
+            Probe::Http(_) | Probe::Request(_) => "curl",
             Probe::Tcp(_) => "mesos-tcp-connect",
         }
     }
@@ -82,6 +93,7 @@ impl Probe {
             Probe::Command(_) | Probe::Http(_) => None,
             Probe::Session(session) => Some(session.interest()),
             Probe::Exec(exec) => exec.interest(),
+            Probe::Request(exchange) => Some(exchange.interest()),
             Probe::Tcp(connection) => Some(Interest { fd: connection.socket.as_raw_fd(), write: true }),
         }
     }
@@ -89,7 +101,7 @@ impl Probe {
     /// Whether the agent or the Docker daemon has yet to start the command.
     pub fn is_starting(&self) -> bool {
         match self {
-            Probe::Command(_) | Probe::Http(_) | Probe::Tcp(_) => false,
+            Probe::Command(_) | Probe::Http(_) | Probe::Request(_) | Probe::Tcp(_) => false,
             Probe::Session(session) => session.is_starting(),
             Probe::Exec(exec) => exec.is_starting(),
         }
@@ -101,6 +113,7 @@ impl Probe {
             Probe::Command(_) | Probe::Http(_) => return None,
             Probe::Session(session) => return session.progress(ready),
             Probe::Exec(exec) => return exec.progress(now, ready),
+            Probe::Request(exchange) => return exchange.progress().map(request_ending),
             Probe::Tcp(connection) => connection,
         };
         let tcp = check_status_info::Tcp { succeeded: Some(connection.progress(ready)?) };
@@ -111,7 +124,7 @@ impl Probe {
     /// It takes too long. A probe that does not end at once tells so by [`Probe::progress`].
     pub fn expire(&mut self, now: Instant, why: String) -> Option<Ending> {
         match self {
-            Probe::Command(_) | Probe::Http(_) | Probe::Tcp(_) => Some(Ending::Result(Err(why))),
+            Probe::Command(_) | Probe::Http(_) | Probe::Request(_) | Probe::Tcp(_) => Some(Ending::Result(Err(why))),
             Probe::Session(session) => session.expire(why),
             Probe::Exec(exec) => exec.expire(now, why),
         }
@@ -120,7 +133,7 @@ impl Probe {
     /// What the next probe has to remove.
     pub fn leftover(self) -> Option<ContainerId> {
         match self {
-            Probe::Command(_) | Probe::Exec(_) | Probe::Http(_) | Probe::Tcp(_) => None,
+            Probe::Command(_) | Probe::Exec(_) | Probe::Http(_) | Probe::Request(_) | Probe::Tcp(_) => None,
             Probe::Session(session) => session.leftover(),
         }
     }
@@ -131,7 +144,7 @@ impl Probe {
             Probe::Command(process) => process.has_exited(pid).then(|| Ending::Result(command_outcome(status))),
             Probe::Http(process) => process.has_exited(pid).then(|| Ending::Result(curl_outcome(process, status))),
             Probe::Exec(exec) => exec.reaped(now, pid, status),
-            Probe::Session(_) | Probe::Tcp(_) => None,
+            Probe::Session(_) | Probe::Request(_) | Probe::Tcp(_) => None,
         }
     }
 }
@@ -232,6 +245,18 @@ fn curl_outcome(curl: &mut Running, status: i32) -> Outcome {
     }
     let output = output.excerpt();
     let code: u32 = output.trim().parse().map_err(|_| format!("Unexpected output from curl: {output}"))?;
+    http_outcome(code)
+}
+
+fn request_ending(verdict: Verdict) -> Ending {
+    match verdict {
+        Verdict::Status(code) => Ending::Result(http_outcome(code.into())),
+        Verdict::Failed(cause) => Ending::Result(Err(format!("No complete HTTP response: {cause}"))),
+        Verdict::NeedsCurl => Ending::NeedsCurl,
+    }
+}
+
+fn http_outcome(code: u32) -> Outcome {
     let http = check_status_info::Http { status_code: Some(code) };
     Ok(CheckStatusInfo { r#type: Some(check_info::Type::Http as i32), http: Some(http), ..CheckStatusInfo::default() })
 }
@@ -281,7 +306,11 @@ fn connect_from(place: &Place, address: SocketAddr) -> Result<OwnedFd, String> {
         }
         connect(address)
     };
-    std::thread::scope(|scope| scope.spawn(there).join()).unwrap_or_else(|_| Err("the thread failed".to_owned()))
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().spawn_scoped(scope, there);
+        let thread = thread.map_err(|error| format!("Failed to start a thread: {}", stout::strerror(&error)))?;
+        thread.join().unwrap_or_else(|_| Err("the thread failed".to_owned()))
+    })
 }
 
 /// Begins to connect to a port of this host.
