@@ -232,7 +232,7 @@ AGENT: dict[str, Group] = {
     },
     "garbage": {
         **each("gc_delay disk_watch_interval container_disk_watch_interval", TIME),
-        **each("gc_non_executor_container_sandboxes enforce_container_disk_quota xfs_kill_containers", SWITCH),
+        **each("gc_non_executor_container_sandboxes enforce_container_disk_quota fast_disk_quota_enforcement xfs_kill_containers", SWITCH),
         "gc_disk_headroom": values("0 0.5", "2 -1 half"),
         "xfs_project_range": values("[5-10]", "5 [0-10]"),
     },

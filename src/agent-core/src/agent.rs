@@ -21,6 +21,7 @@ mod executor_terminated;
 mod force;
 mod framework_message;
 mod garbage;
+mod history;
 mod hooks;
 mod kill_task;
 mod launch_container;
@@ -144,6 +145,7 @@ pub struct Agent {
     containers_recovered: bool,
     /// Processes of recovered containers.
     recovered_pids: BTreeMap<ContainerId, u32>,
+    pub(crate) history: Option<history::PendingHistory>,
     recovered_old_slaves: Vec<crate::recovered::RecoveredPath>,
     /// Tasks whose checkpoint is lost and that may still run.
     forgotten_tasks: Vec<(ContainerId, TaskId)>,
@@ -229,6 +231,7 @@ impl Agent {
             storing_agent_info: false,
             containers_recovered: false,
             recovered_pids: BTreeMap::new(),
+            history: None,
             recovered_old_slaves: Vec::new(),
             forgotten_tasks: Vec::new(),
             frameworks: OrdMap::new(),
@@ -331,6 +334,7 @@ impl Agent {
         match event {
             Event::Recovered(state) => self.recovered(*state),
             Event::RecoveryFailed { message } => self.recovery_failed(&message),
+            Event::HistoryRecovered(result) => self.history_recovered(result),
             Event::ContainersRecovered { result } => self.containers_recovered(result),
             Event::Authenticated { attempt, result } => self.authenticated(attempt, result),
             Event::MasterDetected(master) => self.detected(master.map(|m| *m)),

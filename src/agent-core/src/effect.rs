@@ -267,6 +267,13 @@ pub enum Effect {
         /// Whether it is for a task that has failed or is unhealthy, perhaps because its image is damaged.
         task_failed: bool,
     },
+    /// Reads the checkpoints of ended executors; answered by `HistoryRecovered`.
+    RecoverHistory {
+        /// This agent.
+        slave: SlaveId,
+        /// What to read.
+        frameworks: Vec<crate::recovered::HistoryRequest>,
+    },
     /// Calls the modules of `--hooks`.
     Hook(crate::hooks::HookCall),
     /// Shows a directory under `/files`.

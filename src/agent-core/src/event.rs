@@ -47,6 +47,8 @@ pub enum Event {
         /// Why.
         message: String,
     },
+    /// `Effect::RecoverHistory` answered.
+    HistoryRecovered(Result<crate::recovered::RecoveredHistory, String>),
     /// The containerizer took over what `Effect::RecoverContainers` listed. Dead containers follow as
     /// `ContainerExited`.
     ContainersRecovered {

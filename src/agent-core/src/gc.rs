@@ -7,6 +7,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use stout::Duration;
 
@@ -32,8 +33,8 @@ struct Entry {
 
 #[derive(Debug, Default)]
 pub(crate) struct GarbageCollector {
-    entries: BTreeMap<String, Entry>,
-    queue: BTreeSet<(Time, Reverse<String>)>,
+    entries: BTreeMap<Arc<str>, Entry>,
+    queue: BTreeSet<(Time, Reverse<Arc<str>>)>,
     removing: Option<String>,
     /// Paths whose modification time is asked for, with their names under `/files`.
     inspecting: BTreeMap<String, Vec<String>>,
@@ -44,13 +45,13 @@ impl GarbageCollector {
         if self.removing.as_ref() == Some(&path) {
             return;
         }
-        let mut names = detach;
-        if let Some(old) = self.entries.remove(&path) {
-            self.queue.remove(&(old.due, Reverse(path.clone())));
-            names.extend(old.detach);
+        let path = Arc::<str>::from(path);
+        let entry = self.entries.entry(Arc::clone(&path)).or_insert(Entry { due, detach: Vec::new() });
+        if entry.due != due {
+            self.queue.remove(&(std::mem::replace(&mut entry.due, due), Reverse(Arc::clone(&path))));
         }
-        self.queue.insert((due, Reverse(path.clone())));
-        self.entries.insert(path, Entry { due, detach: names });
+        entry.detach.splice(..0, detach);
+        self.queue.insert((due, Reverse(path)));
     }
 
     pub(crate) fn unschedule(&mut self, path: &str) -> Unscheduled {
@@ -68,14 +69,14 @@ impl GarbageCollector {
     /// The next path that is due; it counts as being removed from now on.
     pub(crate) fn due(&mut self, now: Time) -> Option<String> {
         self.next().filter(|at| *at <= now)?;
-        self.removing = self.queue.pop_first().map(|(_, Reverse(path))| path);
+        self.removing = self.queue.pop_first().map(|(_, Reverse(path))| path.to_string());
         self.removing.clone()
     }
 
     /// The path is gone (or stays for ever); returns the names to detach.
     pub(crate) fn removed(&mut self, path: &str) -> Vec<String> {
         let Some(entry) = self.entries.remove(path) else { return Vec::new() };
-        self.queue.remove(&(entry.due, Reverse(path.to_owned())));
+        self.queue.remove(&(entry.due, Reverse(path.into())));
         self.removing.take_if(|removing| removing == path);
         entry.detach
     }
@@ -106,7 +107,7 @@ impl GarbageCollector {
     pub(crate) fn prune(&mut self, now: Time, within: Duration) {
         let soon: Vec<_> = self.queue.iter().take_while(|(at, _)| *at <= now + within).cloned().collect();
         for (at, Reverse(path)) in soon {
-            self.schedule(path, at.min(now), Vec::new());
+            self.schedule(path.to_string(), at.min(now), Vec::new());
         }
     }
 }

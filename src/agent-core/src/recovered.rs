@@ -7,7 +7,7 @@ use proto::mesos;
 use proto::mesos::internal::StatusUpdateRecord;
 use proto::mesos::resource_provider::registry::Registry;
 
-use crate::ids::{ContainerId, ExecutorId, FrameworkId, Pid, SlaveId, TaskId};
+use crate::ids::{ContainerId, ExecutorId, FrameworkId, Pid, SlaveId, TaskId, Uuid};
 use crate::time::Time;
 
 /// The whole meta directory.
@@ -62,6 +62,52 @@ pub struct RecoveredFramework {
     pub pid: Option<Pid>,
     /// By directory.
     pub executors: Vec<RecoveredExecutor>,
+    /// Further executors, whose latest run has completed. They have not been read yet.
+    pub ended: Vec<ExecutorId>,
+}
+
+/// Asks for the ended executors of one framework.
+#[derive(Debug, Clone)]
+pub struct HistoryRequest {
+    /// Whose.
+    pub framework: FrameworkId,
+    /// The framework's user, which is that of executors without their own.
+    pub user: String,
+    /// [`RecoveredFramework::ended`].
+    pub executors: Vec<ExecutorId>,
+    /// How many of the newest are needed in full.
+    pub listed: usize,
+}
+
+/// The ended executors of all frameworks.
+#[derive(Debug, Clone, Default)]
+pub struct RecoveredHistory {
+    /// One for each request.
+    pub frameworks: Vec<FrameworkHistory>,
+    /// As [`RecoveredState::errors`].
+    pub errors: u64,
+}
+
+/// The response to a [`HistoryRequest`].
+#[derive(Debug, Clone)]
+pub struct FrameworkHistory {
+    /// Whose.
+    pub id: FrameworkId,
+    /// Those that were read in full, oldest first.
+    pub executors: Vec<RecoveredExecutor>,
+    /// The others. The shell serves their sandboxes under `/files` until they are removed.
+    pub old: Vec<OldExecutor>,
+}
+
+/// An executor that only awaits garbage collection.
+#[derive(Debug, Clone)]
+pub struct OldExecutor {
+    /// Name of the directory.
+    pub id: ExecutorId,
+    /// The directory's modification time.
+    pub modified: Time,
+    /// Its runs, with the modification times of their sandboxes.
+    pub runs: Vec<(ContainerId, Time)>,
 }
 
 /// One executor directory.
@@ -105,6 +151,8 @@ pub struct RecoveredTask {
     pub info: Option<mesos::Task>,
     /// `task.updates`, in order.
     pub records: Vec<StatusUpdateRecord>,
+    /// Acknowledged updates that `records` leaves out, because the next one has the same state.
+    pub superseded: Vec<Uuid>,
     /// That file was damaged: records may be missing.
     pub gaps: bool,
 }

@@ -319,10 +319,14 @@ impl TaskStatusUpdateManager {
         }
     }
 
-    /// Rebuilds a stream from its records.
-    pub fn recover(&mut self, run: RunPath, task: &TaskId, records: &[StatusUpdateRecord]) {
+    /// Rebuilds a stream from its records, and from the UUIDs of earlier acknowledged updates.
+    pub fn recover(&mut self, run: RunPath, task: &TaskId, records: &[StatusUpdateRecord], superseded: &[Uuid]) {
         let key = (run.framework.clone(), task.clone());
         let mut stream = Stream { run: Some(run), ..Stream::default() };
+        for uuid in &superseded[superseded.len().saturating_sub(MAX_REMEMBERED)..] {
+            stream.remember(*uuid);
+            stream.acknowledged.insert(*uuid);
+        }
         let acknowledged: BTreeSet<Uuid> =
             records.iter().filter_map(|r| r.uuid.as_deref().and_then(Uuid::from_bytes)).collect();
         for update in records.iter().filter_map(|r| r.update.as_ref()) {

@@ -24,6 +24,7 @@ mod load_limits;
 pub mod local_providers;
 pub mod metrics;
 mod native_library;
+mod old_sandboxes;
 pub mod oversubscription;
 pub mod plan;
 mod port;

@@ -3,9 +3,11 @@
 //! Upstream: `src/slave/state.cpp`, the start of `Slave::recover`.
 
 mod executors;
+mod history;
 mod plausible;
 mod reader;
 mod reservations;
+mod superseded;
 mod updates;
 
 use std::ffi::OsString;
@@ -19,6 +21,7 @@ use containerizer::{checkpoint, process};
 use proto::mesos;
 use proto::mesos::resource_provider::registry::Registry;
 
+pub use self::history::HistoryReader;
 use self::reader::{Found, RESTORED, Reader};
 use crate::storage;
 
@@ -41,7 +44,7 @@ pub(crate) fn directories(path: &Path) -> Vec<String> {
     names
 }
 
-/// Reads everything. Blocks. An error ends the agent.
+/// Reads everything but the ended executors, which are left to a [`HistoryReader`]. Blocks. An error ends the agent.
 pub fn recover(config: &Config, runtime_dir: &Path) -> Result<RecoveredState, String> {
     let (work_dir, runtime_dir) = (PathBuf::from(&config.work_dir), runtime_dir.to_owned());
     read(Reader { work_dir, runtime_dir, strict: config.strict, repairs: true, errors: 0 }, Some(&config.info))

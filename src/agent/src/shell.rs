@@ -25,6 +25,8 @@ use zookeeper::MasterDetector;
 use self::clock::Clock;
 use self::detection::Detection;
 use crate::hooks::HookCalls;
+use crate::old_sandboxes::OldSandboxes;
+use crate::recovery::HistoryReader;
 use crate::storage::Storage;
 use crate::streams::Streams;
 
@@ -121,6 +123,8 @@ pub struct Parts {
     pub hooks: containerizer::hooks::Hooks,
     /// The first event: what was recovered.
     pub first: Event,
+    /// Reads the rest.
+    pub history: HistoryReader,
 }
 
 /// The loop.
@@ -130,6 +134,8 @@ pub struct Shell {
     containerizer: Containerizer,
     /// Given to the task that forwards them, once containers are recovered.
     notices: Option<mpsc::UnboundedReceiver<Notice>>,
+    history: HistoryReader,
+    old_sandboxes: Arc<OldSandboxes>,
     files: Files,
     authorizer: SharedAuthorizer,
     storage: Storage,
@@ -167,6 +173,8 @@ impl Shell {
             node: parts.node,
             containerizer: parts.containerizer.0,
             notices: Some(parts.containerizer.1),
+            history: parts.history,
+            old_sandboxes: OldSandboxes::install(&parts.work_dir, &parts.files, &parts.authorizer),
             files: parts.files,
             authorizer: parts.authorizer,
             storage: Storage::start(&parts.work_dir, answered.clone())?,

@@ -105,7 +105,7 @@ pub struct Config {
     /// How often `disk/du` measures a directory.
     pub disk_watch_interval: Duration,
     /// Whether `disk/du` ends containers that use more than they asked for.
-    pub enforce_disk_quota: bool,
+    pub enforce_disk_quota: crate::DiskEnforcement,
     /// Set if `disk/xfs` is among the isolators.
     pub xfs: Option<crate::XfsSettings>,
     /// Set with `--volume_gid_range`.

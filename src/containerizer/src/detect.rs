@@ -25,10 +25,13 @@ pub fn disk(path: &Path) -> Option<(u64, u64)> {
     }
 }
 
-/// The fraction of that file system that is in use. Blocks that are reserved for root count as free, as in 1.11.0.
+/// The used fraction of that file system's blocks or inodes, whichever is larger. Blocks that are reserved for root count as free,
+/// as in 1.11.0.
 pub fn disk_usage(path: &Path) -> Option<f64> {
     let disk = nix::sys::statvfs::statvfs(path).ok().filter(|disk| disk.blocks() > 0)?;
-    Some(1.0 - disk.blocks_free() as f64 / disk.blocks() as f64)
+    // File systems without a limit on inodes, such as btrfs, report none.
+    let inodes = if disk.files() > 0 { 1.0 - disk.files_free() as f64 / disk.files() as f64 } else { 0.0 };
+    Some(inodes.max(1.0 - disk.blocks_free() as f64 / disk.blocks() as f64))
 }
 
 /// The agent's total: what `--resources` says, completed by `cpus`, `mem`, `disk` and `ports`.

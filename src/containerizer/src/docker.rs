@@ -114,6 +114,8 @@ pub(crate) struct Facts {
     pub task_environment: OnceLock<String>,
     /// The directory of the file that tells systemd of the container's limits.
     drop_in: OnceLock<PathBuf>,
+    /// Read once, because the mount table grows with the number of containers.
+    hierarchies: OnceLock<linux::cgroups::Hierarchies>,
     /// The first process in the container, once somebody asked for it.
     pid: Mutex<Option<i32>>,
 }
@@ -121,7 +123,7 @@ pub(crate) struct Facts {
 impl Facts {
     /// Of a container that may not be there yet.
     pub fn new(name: String, command_task: bool) -> Facts {
-        Facts { name, command_task, orphaned_executor: None, added_parameters: OnceLock::new(), task_environment: OnceLock::new(), drop_in: OnceLock::new(), pid: Mutex::new(None) }
+        Facts { name, command_task, orphaned_executor: None, added_parameters: OnceLock::new(), task_environment: OnceLock::new(), drop_in: OnceLock::new(), hierarchies: OnceLock::new(), pid: Mutex::new(None) }
     }
 
     pub fn pid(&self) -> Option<i32> {

@@ -103,6 +103,7 @@ pub use queues::Limits as QueueLimits;
 pub use recovery::{Kind, Recoverable};
 pub use removal::{empty_directory, remove_directory};
 pub use isolation::{Isolation, Resolved, check};
+pub use isolators::disk_du::Enforcement as DiskEnforcement;
 pub use isolators::row::KernelFeature;
 pub use isolators::disk_xfs::{XfsEnforcement, XfsSettings};
 pub use isolators::docker_volume::check_dvdcli;

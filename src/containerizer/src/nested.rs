@@ -5,8 +5,9 @@
 //! `remove`, `attach`.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use container_core::{Event, Owner, Refusal, Reply};
 use proto::mesos::slave::{ContainerConfig, ContainerTermination};
@@ -16,6 +17,9 @@ use tokio::net::UnixStream;
 use crate::{ContainerId, Containerizer, LaunchRequest, Notice, SessionError, checkpoint, paths, sandbox};
 
 const SHUTTING_DOWN: &str = "The agent is shutting down";
+/// How long a nested container's exit status outlives its sandbox. On a full disk the sandbox is collected at once, possibly
+/// before the executor has asked for the status.
+const TERMINATION_GRACE: Duration = Duration::from_secs(30);
 
 /// What came of a launch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -125,6 +129,30 @@ impl Containerizer {
         remove("sandbox", &sandbox)?;
         self.driver.notify(Notice::SandboxTaken { directory: sandbox });
         Ok(())
+    }
+
+    /// Reports a directory that the garbage collector has removed. If it was a nested container's sandbox, that container's
+    /// runtime directory follows.
+    pub fn sandbox_collected(&self, directory: PathBuf) {
+        let Some(id) = sandbox::nested_owner(&directory) else { return };
+        let this = self.clone();
+        tokio::spawn(async move {
+            tokio::time::sleep(TERMINATION_GRACE).await;
+            this.clone().on_thread(move || this.remove_runtime_directory(&id, &directory)).await
+        });
+    }
+
+    /// Does nothing if the ID has been used again.
+    fn remove_runtime_directory(&self, id: &str, sandbox: &Path) {
+        let Some(_hold) = self.driver.hold(id) else { return };
+        let runtime = paths::container(&self.config().runtime_dir, id);
+        let ended = runtime.join(paths::TERMINATION).metadata().and_then(|file| file.modified());
+        if ended.is_ok_and(|time| time.elapsed().is_ok_and(|age| age >= TERMINATION_GRACE))
+            && sandbox::hold(sandbox).is_err()
+            && let Err(error) = remove("runtime", &runtime)
+        {
+            tracing::warn!("Cannot collect container {id}: {error}");
+        }
     }
 
     /// Connects to a container's I/O switchboard.

@@ -48,7 +48,7 @@ pub const LAUNCH_INFO: &str = "launch_info";
 pub const PID: &str = "pid";
 /// Wait status, written by the container's first process when the command ended.
 pub const STATUS: &str = "status";
-/// How a nested container ended: a `ContainerTermination`. What is beside it stays until the root container goes.
+/// How a nested container ended: a `ContainerTermination`. What is beside it stays until its sandbox or its root container goes.
 pub const TERMINATION: &str = "termination";
 /// The container belongs to no executor.
 pub const STANDALONE: &str = "standalone.marker";

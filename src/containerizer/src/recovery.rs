@@ -10,7 +10,6 @@ mod runtime;
 mod survey;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use container_core::recovery::{Claim, decide};
 use container_core::{Cause, Owner};
@@ -19,7 +18,7 @@ use self::findings::Findings;
 pub use self::findings::{Kind, Recoverable};
 use self::survey::Survey;
 use crate::container::Container;
-use crate::driver::{Allocation, Driver, Entry};
+use crate::driver::{Allocation, Entry};
 use crate::isolator::Recovered;
 use crate::runtime_dir::launched_with;
 use crate::{ContainerId, Containerizer, Notice};
@@ -43,8 +42,8 @@ impl Containerizer {
             .into_iter()
             .partition(|container| container.kind == Kind::Mesos);
         let orphans = docker::recover(self, others, is_idle).await;
-        let driver = self.driver.clone();
-        self.on_thread(move || recover_mesos(&driver, containers))
+        let this = self.clone();
+        self.on_thread(move || recover_mesos(&this, containers))
             .await??;
         let provisioner = &self.driver.steps.provisioner;
         provisioner.start_checks(self.driver.job());
@@ -56,7 +55,8 @@ impl Containerizer {
 }
 
 /// The isolators recover before the core does, because the core starts cleanups. Blocks.
-fn recover_mesos(driver: &Arc<Driver>, executors: Vec<Recoverable>) -> Result<(), String> {
+fn recover_mesos(this: &Containerizer, executors: Vec<Recoverable>) -> Result<(), String> {
+    let driver = &this.driver;
     let steps = &driver.steps;
     let Survey {
         findings,
@@ -122,9 +122,13 @@ fn recover_mesos(driver: &Arc<Driver>, executors: Vec<Recoverable>) -> Result<()
             .entry(id)
             .or_insert_with(|| Entry::new(container, None));
     }
-    ended_sandboxes
-        .into_iter()
-        .for_each(|directory| driver.notify(Notice::SandboxLeft { directory }));
+    for directory in ended_sandboxes {
+        if directory.exists() {
+            driver.notify(Notice::SandboxLeft { directory });
+        } else if steps.config.collect_nested_sandboxes {
+            this.sandbox_collected(directory);
+        }
+    }
     driver.recover(&decisions, entries);
     Ok(())
 }

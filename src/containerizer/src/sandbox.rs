@@ -36,6 +36,15 @@ pub fn split(directory: &Path) -> (&Path, &Path) {
     (outermost, directory.strip_prefix(outermost).unwrap_or(directory))
 }
 
+/// The ID of the nested container that has this sandbox.
+pub fn nested_owner(directory: &Path) -> Option<String> {
+    let (outermost, nested) = split(directory);
+    // The sandbox of a standalone container is `containers/<id>` itself.
+    let executor = outermost.file_name().filter(|_| outermost.parent().is_some_and(|parent| parent.ends_with("runs")));
+    let names: Vec<_> = executor.into_iter().chain(nested.iter().skip(1).step_by(2)).map(|name| name.to_string_lossy()).collect();
+    (names.len() > 1).then(|| names.join("."))
+}
+
 /// A sandbox, reached through no link of the tasks around it.
 pub fn hold(directory: &Path) -> io::Result<Held> {
     let (outermost, nested) = split(directory);
@@ -48,11 +57,19 @@ pub fn remove(directory: &Path) -> io::Result<()> {
     let above = outermost.parent().filter(|_| outermost == directory).unwrap_or(outermost);
     let rest = directory.strip_prefix(above).unwrap_or(directory);
     let removed = Held::trusted(above).and_then(|above| {
-        let location = above.location()?.join(rest);
-        detach(|target| target.starts_with(&location))?;
+        if !detach_by_search(&above, rest) {
+            let location = above.location()?.join(rest);
+            detach(|target| target.starts_with(&location))?;
+        }
         above.remove_all(rest)
     });
     removed.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
+}
+
+/// See [`linux::mounts::detach_by_search`].
+fn detach_by_search(base: &Held, path: &Path) -> bool {
+    let Some((parent, name)) = path.parent().zip(path.file_name()) else { return false };
+    base.find(parent).is_ok_and(|parent| linux::mounts::detach_by_search(parent, name))
 }
 
 /// Unmounts `path` below `base`. Follows no link, and does not access the mounted file system, which may hang.
@@ -147,6 +164,14 @@ pub fn open(directory: &Path, user: Option<&str>) -> Result<Output, String> {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_nested_sandbox_names_its_container() {
+        let owner = |path: &str| super::nested_owner(path.as_ref());
+        assert_eq!(owner("/w/executors/e/runs/a/containers/b/containers/c").unwrap(), "a.b.c");
+        assert_eq!(owner("/w/containers/a/containers/b").unwrap(), "a.b");
+        assert_eq!([owner("/w/executors/e/runs/a"), owner("/w/containers/a")], [None, None]);
+    }
+
     #[test]
     fn an_older_sandbox_stays_when_the_next_one_cannot_be_made() {
         let directory = std::env::temp_dir().join(format!("mesos-sandbox-{}", std::process::id()));

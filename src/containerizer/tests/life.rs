@@ -70,7 +70,7 @@ impl Place {
             plugin_volumes: None,
             privileges: Default::default(),
             gpus: None,
-            enforce_disk_quota: false,
+            enforce_disk_quota: containerizer::DiskEnforcement::Off,
             xfs: None,
             volume_groups: None,
             isolation: containerizer::Isolation::resolve("posix/cpu,posix/mem").isolation,

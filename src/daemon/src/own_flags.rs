@@ -8,6 +8,7 @@ pub const OWN_FLAGS: &[&str] = &[
     "cleanup_log_files",
     "disabled_guards",
     "docker_unprivileged",
+    "fast_disk_quota_enforcement",
     "framework_principals",
     "legacy_json_endpoints",
     "log_format",

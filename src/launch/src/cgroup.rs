@@ -6,7 +6,16 @@ use linux::cgroups::{Cgroup, Hierarchies, Version};
 
 /// The cgroup of a process; `None` if it has none of its own, has ended, or is hidden from this user.
 pub fn of_process(pid: i32, controller: &str) -> io::Result<Option<Cgroup>> {
-    let Some(hierarchy) = Hierarchies::locate(controller)? else {
+    of_process_in(&Hierarchies::try_read()?, pid, controller)
+}
+
+/// As [`of_process`], without reading the mount table.
+pub fn of_process_in(
+    hierarchies: &Hierarchies,
+    pid: i32,
+    controller: &str,
+) -> io::Result<Option<Cgroup>> {
+    let Some(hierarchy) = hierarchies.try_find(controller)? else {
         return Ok(None);
     };
     let text = match std::fs::read_to_string(format!("/proc/{pid}/cgroup")) {

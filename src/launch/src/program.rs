@@ -45,6 +45,11 @@ pub fn command(program: impl AsRef<OsStr>) -> Command {
     command
 }
 
+/// For a binary that is called for every container. A [`command`] forks, which takes longer the more memory the caller has.
+pub fn binary(program: impl AsRef<OsStr>) -> Command {
+    Command::new(program)
+}
+
 /// A standard input that is at its end, and has `text` for a program that opens `/dev/stdin`.
 pub fn reopenable_input(text: &str) -> io::Result<Stdio> {
     let mut file = linux::memory_file::create(c"input")?;

@@ -2,14 +2,18 @@
 //!
 //! Upstream: `src/linux/fs.cpp`.
 
+mod search;
 mod table;
 
 use std::io;
 use std::path::Path;
 
+use nix::fcntl::{OFlag, open};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use nix::sys::stat::Mode;
 use nix::sys::statvfs::{FsFlags, statvfs};
 
+pub use self::search::detach_by_search;
 pub use self::table::{Mount, around, parse, table};
 
 /// Makes a directory appear at another place, too.
@@ -53,6 +57,10 @@ pub fn detach_below(directory: &Path, itself: bool) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(error),
     };
+    let (parent, name) = directory.parent().zip(directory.file_name()).filter(|_| itself).unwrap_or((&directory, ".".as_ref()));
+    if open(parent, OFlag::O_PATH | OFlag::O_CLOEXEC, Mode::empty()).is_ok_and(|parent| detach_by_search(parent, name)) {
+        return Ok(());
+    }
     let below = |mount: &&Mount| mount.target.starts_with(&directory) && (itself || mount.target != directory);
     table()?.iter().rev().filter(below).try_for_each(|mount| detach(&mount.target))
 }

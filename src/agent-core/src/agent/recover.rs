@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! Recovered -> checkpoints applied -> RecoverContainers -> ContainersRecovered -> executors reconnect
-//!           -> all are back, or the re-registration timeout -> Disconnected, the master is looked for
+//!           -> RecoverHistory -> HistoryRecovered, and all are back or the re-registration timeout
+//!           -> Disconnected, the master is looked for
 //! ```
 
 use std::sync::Arc;
@@ -156,6 +157,7 @@ impl Agent {
                 Recover::Cleanup => self.clean_up_recovered(executor),
             }
         }
+        self.request_history();
         if self.config.recover == Recover::Reconnect && !self.frameworks.is_empty() {
             self.timers.count_down(self.now, self.config.executor_reregistration_timeout, Timer::ExecutorReregistration);
         } else {
@@ -196,6 +198,10 @@ impl Agent {
 
     pub(super) fn finish_recovery(&mut self) {
         if self.state != AgentState::Recovering {
+            return;
+        }
+        if let Some(history) = &mut self.history {
+            history.holds_recovery = true;
             return;
         }
         self.note("Finished recovery");

@@ -26,7 +26,7 @@ impl Agent {
         let id = recovered.id;
         info!(self, [id], "Recovering framework {id}");
         let slave = self.slave_id();
-        let (Some(mut info), false) = (recovered.info, recovered.executors.is_empty()) else {
+        let (Some(mut info), false) = (recovered.info, recovered.executors.is_empty() && recovered.ended.is_empty()) else {
             for root in [self.config.work_dir.clone(), self.meta_dir.clone()] {
                 self.collect_old(paths::framework(&root, &slave, &id), Vec::new());
             }
@@ -39,10 +39,13 @@ impl Agent {
         for executor in recovered.executors {
             self.recover_executor(&id, executor);
         }
+        if !recovered.ended.is_empty() {
+            self.history.get_or_insert_default().unread.push((id.clone(), recovered.ended));
+        }
         self.remove_framework_if_idle(&id);
     }
 
-    fn recover_executor(&mut self, framework: &FrameworkId, recovered: RecoveredExecutor) {
+    pub(super) fn recover_executor(&mut self, framework: &FrameworkId, recovered: RecoveredExecutor) {
         let id = recovered.id;
         info!(self, [id, framework], "Recovering executor '{id}' of framework {framework}");
         let roots = [self.config.work_dir.clone(), self.meta_dir.clone()];
@@ -118,7 +121,7 @@ impl Agent {
                 }
             }
             if !run.completed && !task.records.is_empty() {
-                self.updates.recover(path.clone(), &task.id, &task.records);
+                self.updates.recover(path.clone(), &task.id, &task.records, &task.superseded);
             }
             let id = task.id.clone();
             match recover_task(&mut executor, task, &mut self.metrics, self.config.secrets) {

@@ -5,7 +5,7 @@ use record::info;
 use crate::effect::Write;
 use crate::ids::{ExecutorId, FrameworkId};
 use crate::paths;
-use crate::state::{Awaited, Connection, FrameworkState};
+use crate::state::{AgentState, Awaited, Connection, FrameworkState};
 
 use super::{Agent, Continuation, MAX_COMPLETED_FRAMEWORKS};
 use crate::effect::Effect;
@@ -56,7 +56,8 @@ impl Agent {
     }
 
     pub(super) fn remove_framework_if_idle(&mut self, id: &FrameworkId) {
-        if self.frameworks.get(id).is_some_and(|framework| framework.idle()) {
+        let awaits_history = self.state == AgentState::Recovering && self.history.is_some();
+        if !awaits_history && self.frameworks.get(id).is_some_and(|framework| framework.idle()) {
             self.remove_framework(id);
         }
     }

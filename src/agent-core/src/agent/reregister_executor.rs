@@ -123,7 +123,8 @@ impl Agent {
 
     /// Does not wait for the timeout once every executor is back or gone, and the states of their tasks are up to date.
     pub(super) fn end_reregistration_if_complete(&mut self) {
-        if self.state != AgentState::Recovering || !self.containers_recovered {
+        let has_ended = self.history.as_ref().is_some_and(|history| history.holds_recovery);
+        if self.state != AgentState::Recovering || !self.containers_recovered || has_ended {
             return;
         }
         let mut executors = self.frameworks.values().flat_map(|f| f.executors.values());

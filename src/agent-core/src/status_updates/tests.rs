@@ -176,13 +176,14 @@ fn records_rebuild_the_stream() {
     let mut manager = TaskStatusUpdateManager::paused_from_the_start();
     let (framework, task) = ids();
     let records = [record(running(1)), ack(1), record(running(2)), record(running(3))];
-    manager.recover(run(), &task, &records);
+    manager.recover(run(), &task, &records, &[Uuid([9; 16])]);
+    assert_eq!(manager.update(&running(9), None), Ok(Accepted::Duplicate));
     assert_eq!(manager.pending(&framework, &task), 2);
     assert_eq!(manager.update(&running(1), None), Ok(Accepted::Duplicate));
     assert_eq!(manager.resume(START), [running(2)]);
 
     let ended = [record(update_with(4, mesos::TaskState::TaskFailed)), ack(4)];
-    manager.recover(run(), &TaskId::new("other"), &ended);
+    manager.recover(run(), &TaskId::new("other"), &ended, &[]);
     assert!(!manager.has_stream(&framework, &TaskId::new("other")));
 }
 

@@ -92,6 +92,7 @@ impl Disk {
             info: None,
             pid: None,
             executors: Vec::new(),
+            ended: Vec::new(),
         })
     }
 
@@ -129,7 +130,7 @@ impl Disk {
     fn task(&mut self, path: &RunPath, id: &TaskId) -> &mut RecoveredTask {
         let tasks = &mut self.run(path).tasks;
         let at = tasks.iter().position(|t| t.id == *id).unwrap_or_else(|| {
-            tasks.push(RecoveredTask { id: id.clone(), info: None, records: Vec::new(), gaps: false });
+            tasks.push(RecoveredTask { id: id.clone(), info: None, records: Vec::new(), superseded: Vec::new(), gaps: false });
             tasks.len() - 1
         });
         &mut tasks[at]

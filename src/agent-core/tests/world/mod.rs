@@ -350,6 +350,7 @@ impl World {
             | Effect::OpenStream { .. }
             | Effect::StreamEvent { .. }
             | Effect::StreamClose { .. }
+            | Effect::RecoverHistory { .. }
             | Effect::AttachFile { .. }
             | Effect::DetachFile { .. }
             | Effect::FetchPermissions { .. }

@@ -94,6 +94,7 @@ pub fn line(effect: &Effect, names: &mut Names, log: bool) -> Option<String> {
         }
         Effect::FetchPermissions { principal, .. } => format!("fetch permissions of {}", principal.as_deref().unwrap_or("ANY")),
         Effect::DetachFile { virtual_path } => format!("detach {}", names.text(virtual_path)),
+        Effect::RecoverHistory { .. } => "recover history".to_owned(),
         Effect::InspectPath { path } => format!("inspect {}", names.text(path)),
         Effect::RemovePath { path } => format!("remove {}", names.text(path)),
         Effect::QueryDiskUsage => "query-disk-usage".to_owned(),

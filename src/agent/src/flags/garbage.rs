@@ -1,5 +1,6 @@
 //! What is removed from disk, and when.
 
+use containerizer::DiskEnforcement;
 use stout::Duration;
 use stout::flags::FlagsError;
 
@@ -11,7 +12,8 @@ stout::flags! {
         gc_delay: Duration = Duration::from_weeks(1), Implemented;
         /// Fraction of the disk that garbage collection tries to keep free, from 0.0 to
         /// 1.0. The maximum age of a sandbox is `gc_delay * max(0.0, (1.0 -
-        /// gc_disk_headroom - disk usage))`.
+        /// gc_disk_headroom - disk usage))`. Disk usage is the used fraction of the space
+        /// or of the inodes, whichever is larger.
         gc_disk_headroom: f64 = 0.1, Implemented;
         /// Also garbage collect the sandboxes of nested and standalone containers.
         gc_non_executor_container_sandboxes: bool = false, Implemented;
@@ -23,6 +25,10 @@ stout::flags! {
         /// Enforce disk quotas: `disk/du` kills containers that exceed theirs, and `disk/xfs`
         /// makes their writes fail.
         enforce_container_disk_quota: bool = false, Implemented;
+        /// Make `disk/du` enforce quotas at every measurement, instead of for one sandbox or
+        /// volume per `--container_disk_watch_interval`. Tasks that exceed their quota only
+        /// briefly are then killed more often. Requires `--enforce_container_disk_quota`.
+        fast_disk_quota_enforcement: bool = false, Implemented, shown_when_given true;
         /// Range of XFS project IDs for the isolator `disk/xfs`. Each sandbox and each
         /// persistent volume uses one until it is deleted.
         xfs_project_range: String = "[5000-10000]", Implemented, shown_when_given true;
@@ -33,7 +39,18 @@ stout::flags! {
 }
 
 impl GarbageFlags {
+    pub(crate) fn disk_enforcement(&self) -> DiskEnforcement {
+        match (self.enforce_container_disk_quota, self.fast_disk_quota_enforcement) {
+            (false, _) => DiskEnforcement::Off,
+            (true, false) => DiskEnforcement::InTurn,
+            (true, true) => DiskEnforcement::Fast,
+        }
+    }
+
     pub(crate) fn check(&self) -> Result<(), FlagsError> {
+        if self.fast_disk_quota_enforcement && !self.enforce_container_disk_quota {
+            return Err(FlagsError::Invalid("--fast_disk_quota_enforcement requires --enforce_container_disk_quota".to_owned()));
+        }
         if self.gc_disk_headroom < 0.0 || self.gc_disk_headroom > 1.0 {
             return Err(FlagsError::Invalid(format!(
                 "Invalid value '{}' for --gc_disk_headroom. Must be between 0.0 and 1.0",

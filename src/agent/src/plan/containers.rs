@@ -96,7 +96,7 @@ pub(super) fn plan(
             seccomp_directory: flags.linux.seccomp_config_dir.as_ref().map(PathBuf::from),
             seccomp_profile: flags.linux.seccomp_profile_name.clone(),
         },
-        enforce_disk_quota: flags.garbage.enforce_container_disk_quota,
+        enforce_disk_quota: flags.garbage.disk_enforcement(),
         xfs,
         volume_groups,
         isolation: selection.isolation.clone(),

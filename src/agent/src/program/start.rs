@@ -98,6 +98,7 @@ pub async fn start(
     let first = recover(&config, flags).await?;
     let mailbox = node.spawn_process(PROCESS_ID)?;
     let (shell, handle) = Shell::new(Parts {
+        history: recovery::HistoryReader::new(&config, flags.directories.runtime_dir.as_ref()),
         agent: Agent::new(config),
         node: node.clone(),
         containerizer: (containerizer.clone(), notices),

@@ -14,6 +14,7 @@ use proto::mesos;
 use proto::mesos::slave::ContainerConfig;
 use resources::Resources;
 
+use super::history::Executors;
 use super::reader::{Found, RESTORED, Reader};
 use super::{directories, plausible, updates};
 
@@ -68,13 +69,18 @@ pub(super) fn framework(
     }
     let info = reader.or_lose(&path, info, "the framework's executors here are ended and their tasks reported as lost; launch them again");
     let pid = address(reader, &directory.join("framework.pid"), "the master sends it again, nothing is lost")?;
-    let mut executors = Vec::new();
+    let (mut executors, mut ended, all) = (Vec::new(), Vec::new(), Executors::of(directory));
     for name in directories(&directory.join("executors")) {
+        // An inspection reads everything at once.
+        if reader.repairs && all.has_ended(&name) {
+            ended.push(ExecutorId::new(name));
+            continue;
+        }
         let (executor_id, directory) = (ExecutorId::new(name.as_str()), directory.join("executors").join(&name));
         let run_path = |container| RunPath { slave: slave.clone(), framework: id.clone(), executor: executor_id.clone(), container };
         executors.push(executor(reader, &directory, (&id, &name), run_path, rebooted)?);
     }
-    Ok(RecoveredFramework { id, info, pid, executors })
+    Ok(RecoveredFramework { id, info, pid, executors, ended })
 }
 
 /// That of a command task, which was launched with the task's resources on top of its own.
@@ -84,7 +90,7 @@ fn command_executor(config: ContainerConfig) -> Option<mesos::ExecutorInfo> {
     Some(info)
 }
 
-fn executor(
+pub(super) fn executor(
     reader: &mut Reader,
     directory: &Path,
     (framework, name): (&FrameworkId, &str),
@@ -117,7 +123,13 @@ fn executor(
     let mut runs = Vec::new();
     for name in directories(&runs_directory) {
         let directory = runs_directory.join(&name);
-        runs.push(run(reader, &directory, &run_path(ContainerId::new(name)), rebooted)?);
+        let id = ContainerId::new(name);
+        // An earlier run is only collected.
+        runs.push(if reader.repairs && Some(&id) != latest.as_ref() && directory.join("executor.sentinel").exists() {
+            RecoveredRun { id, forked_pid: None, libprocess_pid: None, http: false, completed: true, tasks: Vec::new() }
+        } else {
+            run(reader, &directory, &run_path(id), rebooted)?
+        });
     }
     Ok(RecoveredExecutor { id: ExecutorId::new(name), info, generated_for_command_task, latest, runs })
 }
@@ -176,6 +188,6 @@ fn task(reader: &mut Reader, directory: &Path, run: &RunPath, name: &str) -> Res
     if let Some(info) = &mut info {
         resources::upgrade_resources(&mut info.resources);
     }
-    let (records, gaps) = updates::read(reader, &directory.join("task.updates"), run, name)?;
-    Ok(RecoveredTask { id: TaskId::new(name), info, records, gaps })
+    let updates::Updates { records, superseded, gaps } = updates::read(reader, &directory.join("task.updates"), run, name)?;
+    Ok(RecoveredTask { id: TaskId::new(name), info, records, superseded, gaps })
 }

@@ -4,12 +4,13 @@ use std::collections::HashSet;
 use std::path::Path;
 
 use agent_core::effect::RunPath;
+use agent_core::ids::Uuid;
 use bytes::Bytes;
 use containerizer::checkpoint;
 use proto::mesos::internal::{StatusUpdate, StatusUpdateRecord, status_update_record::Type};
 
-use super::plausible;
 use super::reader::{Found, Reader};
+use super::{plausible, superseded};
 
 const REMEDY: &str =
     "the other updates are kept; the framework may receive one twice, or can reconcile the task";
@@ -18,6 +19,7 @@ const REMEDY: &str =
 #[derive(Default)]
 struct Salvage {
     records: Vec<StatusUpdateRecord>,
+    superseded: Vec<Uuid>,
     /// Why records are left out.
     damage: Option<String>,
     /// Bytes at the end that are no whole record.
@@ -74,15 +76,34 @@ fn in_order(records: Vec<StatusUpdateRecord>) -> Vec<StatusUpdateRecord> {
     whole
 }
 
-/// The records, and whether some may be lost. Leaves the file so that what is appended can be read.
+/// See [`agent_core::recovered::RecoveredTask`].
+#[derive(Default)]
+pub(super) struct Updates {
+    pub records: Vec<StatusUpdateRecord>,
+    pub superseded: Vec<Uuid>,
+    pub gaps: bool,
+}
+
+/// Skips the superseded updates, unless the file is damaged: its repair needs all records.
+fn skim(content: &Bytes, check: impl Fn(&StatusUpdate) -> Result<(), String>) -> Salvage {
+    superseded::strip(content)
+        .map(|(rest, superseded)| Salvage {
+            superseded,
+            ..salvage(&rest, &check)
+        })
+        .filter(|found| found.damage.is_none())
+        .unwrap_or_else(|| salvage(content, check))
+}
+
+/// Leaves the file so that what is appended can be read.
 pub(super) fn read(
     reader: &mut Reader,
     path: &Path,
     run: &RunPath,
     task: &str,
-) -> Result<(Vec<StatusUpdateRecord>, bool), String> {
+) -> Result<Updates, String> {
     let (found, length) = match reader.judge(path, checkpoint::read_sealed(path))? {
-        Found::Nothing => return Ok((Vec::new(), false)),
+        Found::Nothing => return Ok(Updates::default()),
         Found::Damaged(why) => (
             Salvage {
                 damage: Some(why),
@@ -91,14 +112,15 @@ pub(super) fn read(
             0,
         ),
         Found::Sound(content) => (
-            salvage(&content, |update| plausible::update(update, run, task)),
+            skim(&content, |update| plausible::update(update, run, task)),
             content.len(),
         ),
     };
+    let gaps = found.damage.is_some() || found.torn > 0 || length == 0;
     if let Some(why) = &found.damage {
         reader.report(path, why, REMEDY);
         reader.repair(path, || checkpoint::write_messages(path, &found.records));
-    } else if found.torn > 0 || length == 0 {
+    } else if gaps {
         // A kill in the middle of a write leaves the same, which is no error.
         checkpoint::report_damage(path, &"it does not end with a whole record", REMEDY);
         reader.repair(path, || {
@@ -107,10 +129,12 @@ pub(super) fn read(
                 .open(path)?
                 .set_len((length - found.torn) as u64)
         });
-    } else {
-        return Ok((found.records, false));
     }
-    Ok((found.records, true))
+    Ok(Updates {
+        records: found.records,
+        superseded: found.superseded,
+        gaps,
+    })
 }
 
 #[cfg(test)]

@@ -44,6 +44,10 @@ impl Shell {
             Effect::StreamClose { stream } => self.streams.close(stream),
             Effect::Store { ticket, writes } => self.storage.store(ticket, writes),
             Effect::RecoverContainers { containers } => self.recover_containers(containers),
+            Effect::RecoverHistory { slave, frameworks } => {
+                let (history, sandboxes) = (self.history.clone(), self.old_sandboxes.clone());
+                self.elsewhere(move || Event::HistoryRecovered(history.read(&slave, frameworks, &sandboxes)));
+            }
             Effect::Launch(launch) => self.containerizer.launch(launch_request(*launch, self.executor_key.as_deref())),
             Effect::Destroy { container } => self.containerizer.destroy(container.as_str()),
             Effect::UpdateResources { ticket, container, resources, limits } => {
@@ -185,7 +189,8 @@ impl Shell {
     }
 
     fn remove_path(&self, path: String) {
-        let work_dir = PathBuf::from(&self.work_dir);
+        self.old_sandboxes.remove(&path);
+        let (work_dir, containerizer) = (PathBuf::from(&self.work_dir), self.containerizer.clone());
         self.elsewhere(move || {
             let inside = PathBuf::from(&path).starts_with(&work_dir) && !path.split('/').any(|part| part == "..");
             let result = if inside {
@@ -193,6 +198,9 @@ impl Shell {
             } else {
                 Err("not under the work directory".to_owned())
             };
+            if result.is_ok() {
+                containerizer.sandbox_collected(PathBuf::from(&path));
+            }
             Event::PathRemoved { path, result }
         });
     }

@@ -65,7 +65,8 @@ fn what_is_written_is_recovered() {
     }
     let sandbox = std::fs::metadata(paths::latest_run(&writer.work_dir, &run)).unwrap();
     assert_eq!(sandbox.permissions().mode() & 0o777, 0o750);
-    let state = recover(&writer.work_dir, true).unwrap();
+    assert_eq!(recover(&writer.work_dir, true).unwrap().slave.unwrap().frameworks[0].ended.len(), 1);
+    let state = crate::recovery::inspect(&writer.work_dir, &writer.work_dir).unwrap();
     let slave = state.slave.unwrap();
     assert_eq!((slave.info.hostname.as_str(), state.rebooted), ("h", false));
     let framework = &slave.frameworks[0];

@@ -14,8 +14,7 @@ use nix::sys::signal::Signal;
 use super::stop::stop;
 use super::{Target, cli, executor, scope};
 use crate::blocking::{self, Dependency};
-use crate::isolator::Isolator;
-use crate::isolators::filesystem_linux::FilesystemLinux;
+use crate::isolators::filesystem_linux::unmount_volumes;
 use crate::process::{self, Handle};
 use crate::{Config, Error};
 
@@ -114,13 +113,11 @@ pub async fn clean_up(
         if let Some(gpus) = &agent.gpus {
             gpus.allocator().release(&id);
         }
-        FilesystemLinux::of(&agent.work_dir)
-            .cleanup(&id)
-            .inspect_err(|error| {
-                tracing::warn!(
-                    "Failed to remove persistent volumes on destroy for container {id}: {error}"
-                );
-            })
+        unmount_volumes(&id, Some(sandbox.as_ref())).inspect_err(|error| {
+            tracing::warn!(
+                "Failed to remove persistent volumes on destroy for container {id}: {error}"
+            );
+        })
     };
     let released = blocking::run(Dependency::Local, release).await;
     if cause == Cause::Orphaned {

@@ -168,9 +168,9 @@ pub fn shrink(
     // The container of a task ends with the task. That of a custom executor keeps running.
     let revocable = !facts.command_task && facts.added_parameters.get().is_some();
     let executor = executor.filter(|_| revocable);
-    if let Some(cgroup) =
-        executor.map_or(Ok(None), |pid| super::resources::cgroup(pid, "devices"))?
-    {
+    if let Some(cgroup) = executor.map_or(Ok(None), |pid| {
+        super::resources::cgroup(facts, pid, "devices")
+    })? {
         for minor in held - &kept {
             let denied = Devices(&cgroup).deny(&nodes::rule(nodes::MAJOR, minor));
             denied.map_err(|error| Error::caused("Failed to revoke a GPU", &error))?;

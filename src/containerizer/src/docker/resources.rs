@@ -20,8 +20,13 @@ const EXECUTOR: [(&str, Scalar); 2] =
     [("cpus", Scalar::from_thousandths(100)), ("mem", Scalar::from_thousandths(32_000))];
 
 /// See [`launch::cgroup::of_process`].
-pub(super) fn cgroup(pid: i32, controller: &str) -> Result<Option<Cgroup>, Error> {
-    launch::cgroup::of_process(pid, controller).map_err(|error| Error::io(format_args!("Failed to find the '{controller}' cgroup of process {pid}"), &error))
+pub(super) fn cgroup(facts: &Facts, pid: i32, controller: &str) -> Result<Option<Cgroup>, Error> {
+    let hierarchies = match facts.hierarchies.get() {
+        Some(known) => Ok(known),
+        None => cgroups::Hierarchies::try_read().map(|read| facts.hierarchies.get_or_init(|| read)),
+    };
+    let found = hierarchies.and_then(|hierarchies| launch::cgroup::of_process_in(hierarchies, pid, controller));
+    found.map_err(|error| Error::io(format_args!("Failed to find the '{controller}' cgroup of process {pid}"), &error))
 }
 
 /// Changes what the container of this process may use. Blocks.
@@ -33,7 +38,7 @@ pub fn update(
     limits: &BTreeMap<String, value::Scalar>,
 ) -> Result<(), Error> {
     let limits = Limits::new(requests, limits, config.cgroups.enable_cfs);
-    let (cpu, memory) = (cgroup(pid, "cpu")?, cgroup(pid, "memory")?);
+    let (cpu, memory) = (cgroup(facts, pid, "cpu")?, cgroup(facts, pid, "memory")?);
     if let Some(cgroup) = &cpu {
         set_cpus(cgroup, &limits).map_err(|error| Error::caused("Failed to update 'cpu.shares'", &error))?;
     }
@@ -68,23 +73,23 @@ fn set_memory(cgroup: &Cgroup, limits: &Limits) -> Result<(), CgroupError> {
 }
 
 /// What the container of this process uses.
-fn measure(pid: i32, settings: &Cgroups) -> Option<ResourceStatistics> {
-    let time = cgroups::Cpuacct(&cgroup(pid, "cpuacct").ok()??).time().ok()??;
-    let throttling = match cgroup(pid, "cpu").ok()?.filter(|_| settings.enable_cfs) {
+fn measure(facts: &Facts, pid: i32, settings: &Cgroups) -> Option<ResourceStatistics> {
+    let time = cgroups::Cpuacct(&cgroup(facts, pid, "cpuacct").ok()??).time().ok()??;
+    let throttling = match cgroup(facts, pid, "cpu").ok()?.filter(|_| settings.enable_cfs) {
         Some(cgroup) => cpu::throttling(&cgroup).ok()?,
         None => ResourceStatistics::default(),
     };
     Some(ResourceStatistics {
         cpus_user_time_secs: Some(time.user_secs),
         cpus_system_time_secs: Some(time.system_secs),
-        mem_rss_bytes: cgroups::Memory(&cgroup(pid, "memory").ok()??).stat().ok()?.rss,
+        mem_rss_bytes: cgroups::Memory(&cgroup(facts, pid, "memory").ok()??).stat().ok()?.rss,
         ..throttling
     })
 }
 
 /// What a container uses; `None` if docker does not say where it is. Blocks.
 pub fn usage(docker: &Facts, requests: Option<&[Resource]>, mut limits: BTreeMap<String, value::Scalar>, settings: &Cgroups) -> Option<ResourceStatistics> {
-    let mut usage = measure(docker.pid()?, settings)?;
+    let mut usage = measure(docker, docker.pid()?, settings)?;
     let mut requests = requests.map(Resources::from_proto);
     if docker.command_task {
         requests = requests.map(|requests| without_executor(&requests));

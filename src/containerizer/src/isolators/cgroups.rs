@@ -47,6 +47,8 @@ pub struct Cgroups {
     settings: Settings,
     runtime_dir: PathBuf,
     mounted: Vec<Mounted>,
+    /// The v1 hierarchy of the Linux launcher.
+    freezer: Option<Hierarchy>,
     /// Held while v2 cgroups are split or their limits are copied.
     nesting: Mutex<()>,
     /// Containers with cgroups of their own, and the controllers for which they have one.
@@ -121,7 +123,8 @@ impl Cgroups {
                 None => mounted.push(Mounted { hierarchy, subsystems: vec![subsystem] }),
             }
         }
-        Ok(Cgroups { settings, runtime_dir: config.runtime_dir.clone(), mounted, nesting: Mutex::default(), containers: Mutex::default() })
+        let freezer = hierarchies.find("freezer").filter(|freezer| freezer.version == Version::V1);
+        Ok(Cgroups { settings, runtime_dir: config.runtime_dir.clone(), mounted, freezer, nesting: Mutex::default(), containers: Mutex::default() })
     }
 
     fn containers(&self) -> MutexGuard<'_, HashMap<ContainerId, BTreeSet<&'static str>>> {

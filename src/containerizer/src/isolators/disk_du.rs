@@ -1,15 +1,13 @@
 //! `disk/du`: measures sandboxes and persistent volumes with the program `du`, and ends containers that use more than
 //! they asked for if the operator wants that.
 //!
-//! One path is measured at a time, with a pause after each: on an agent with many containers a number may be old.
-//! PATH and MOUNT disks can hang, so the next measurement on other disks does not wait for one of theirs.
-//!
 //! Upstream: `src/slave/containerizer/mesos/isolators/posix/disk.cpp`.
+
+mod rounds;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
-use std::thread::JoinHandle;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use proto::mesos::resource::disk_info::source;
@@ -20,6 +18,7 @@ use resources::Resources;
 use stout::Bytes;
 use tokio::sync::watch;
 
+pub use self::rounds::Enforcement;
 use crate::error::Error;
 use crate::{ContainerId, provisioner};
 use crate::isolator::{Isolator, Limited, Processes, Update};
@@ -29,8 +28,10 @@ use crate::isolator::{Isolator, Limited, Processes, Update};
 struct Quota {
     resources: Vec<Resource>,
     used: Option<Bytes>,
-    /// Since when it has waited for its next measurement.
+    /// Since when it has waited for its turn.
     queued: Instant,
+    /// From when on it may be measured out of turn.
+    stale_at: Instant,
 }
 
 impl Quota {
@@ -88,12 +89,12 @@ impl Shared {
 pub struct DiskDu(Arc<Shared>);
 
 impl DiskDu {
-    /// Measures one path each `interval`; with `enforce` containers are ended.
-    pub fn new(work_dir: &Path, interval: Duration, enforce: bool) -> Result<DiskDu, String> {
+    /// Starts a round of measurements each `interval`.
+    pub fn new(work_dir: &Path, interval: Duration, enforcement: Enforcement) -> Result<DiskDu, String> {
         let shared = Arc::new(Shared { work_dir: work_dir.to_owned(), ..Shared::default() });
         let measured = Arc::downgrade(&shared);
         let thread = std::thread::Builder::new().name("disk/du".to_owned());
-        thread.spawn(move || measure_all(&measured, interval, enforce)).map_err(|error| stout::strerror(&error))?;
+        thread.spawn(move || rounds::run(&measured, interval, enforcement)).map_err(|error| stout::strerror(&error))?;
         Ok(DiskDu(shared))
     }
 }
@@ -101,38 +102,6 @@ impl DiskDu {
 impl Drop for DiskDu {
     fn drop(&mut self) {
         self.0.ended.notify_all();
-    }
-}
-
-/// Of the paths whose disks are free, takes the one that has waited longest.
-fn next(shared: &Shared, is_free: impl Fn(&Disks) -> bool) -> Option<(ContainerId, PathBuf, Disks)> {
-    let mut containers = shared.containers();
-    let all = containers.iter().flat_map(|(id, one)| one.paths.iter().map(move |(path, quota)| (quota.queued, path, id, one.disks(path))));
-    let (_, path, id, disks) = all.filter(|(.., disks)| is_free(disks)).min()?;
-    let (id, path) = (id.clone(), path.clone());
-    containers.get_mut(&id)?.paths.get_mut(&path)?.queued = Instant::now();
-    Some((id, path, disks))
-}
-
-/// Until the isolator is gone.
-fn measure_all(shared: &Weak<Shared>, interval: Duration, enforce: bool) {
-    let mut running: HashMap<Disks, JoinHandle<()>> = HashMap::new();
-    while let Some(shared) = shared.upgrade() {
-        running.retain(|_, thread| !thread.is_finished());
-        match next(&shared, |disks| !running.contains_key(disks)) {
-            Some((id, path, disks)) if disks.is_empty() => measure(&shared, &id, &path, enforce),
-            Some((id, path, disks)) => {
-                let shared = Arc::clone(&shared);
-                match std::thread::Builder::new().spawn(move || measure(&shared, &id, &path, enforce)) {
-                    Ok(thread) => drop(running.insert(disks, thread)),
-                    Err(error) => tracing::error!("Failed to start a thread for checking disk usage: {error}"),
-                }
-            }
-            None => {}
-        }
-        let containers = shared.containers();
-        let waited = shared.ended.wait_timeout(containers, interval);
-        drop(waited);
     }
 }
 
@@ -145,16 +114,14 @@ fn measure(shared: &Shared, id: &ContainerId, path: &Path, enforce: bool) {
         None => return,
     };
     let in_images = if is_sandbox { provisioner::changes(&shared.work_dir, id) } else { Vec::new() };
-    let used = match disk_usage(path, &in_images, &excluded) {
-        Ok(used) => used,
-        Err(error) => {
-            tracing::error!("Checking disk usage at '{}' for container {} has failed: {error}", path.display(), id);
-            return;
-        }
-    };
+    let start = Instant::now();
+    let used = disk_usage(path, &in_images, &excluded)
+        .inspect_err(|error| tracing::error!("Checking disk usage at '{}' for container {} has failed: {error}", path.display(), id));
     let mut containers = shared.containers();
     let Some(container) = containers.get_mut(id) else { return };
     let Some(quota) = container.paths.get_mut(path) else { return };
+    quota.stale_at = start + start.elapsed() * rounds::REST_FACTOR;
+    let Ok(used) = used else { return };
     quota.used = Some(used);
     let limit = quota.limit();
     if enforce && used > limit && !quota.is_mount() {
@@ -169,7 +136,7 @@ fn measure(shared: &Shared, id: &ContainerId, path: &Path, enforce: bool) {
 
 /// Blocks that are used below `path`, which may be a link to a directory, and below `more`.
 fn disk_usage(path: &Path, more: &[PathBuf], excluded: &[PathBuf]) -> Result<Bytes, Error> {
-    let mut call = crate::program::call("du").args(["-k", "-s", "-0"]);
+    let mut call = crate::program::Call::from(launch::program::binary("du")).args(["-k", "-s", "-0"]);
     for path in excluded {
         call = call.args(["--exclude"]).args([path]);
     }
@@ -218,8 +185,11 @@ impl Isolator for DiskDu {
         container.sandbox = update.directory.to_owned();
         let mut before = std::mem::take(&mut container.paths);
         let now = quotas(update.directory, update.resources).into_iter().map(|(path, resources)| {
-            let (used, queued) = before.remove(&path).map_or((None, Instant::now()), |quota| (quota.used, quota.queued));
-            (path, Quota { resources, used, queued })
+            let quota = match before.remove(&path) {
+                Some(known) => Quota { resources, ..known },
+                None => Quota { resources, used: None, queued: Instant::now(), stale_at: Instant::now() },
+            };
+            (path, quota)
         });
         container.paths = now.collect();
         Ok(())
@@ -260,7 +230,7 @@ impl Isolator for DiskDu {
 mod tests {
     use super::*;
 
-    fn update<'a>(directory: &'a Path, resources: &'a [Resource]) -> Update<'a> {
+    pub(super) fn update<'a>(directory: &'a Path, resources: &'a [Resource]) -> Update<'a> {
         static NO_LIMITS: BTreeMap<String, proto::mesos::value::Scalar> = BTreeMap::new();
         Update { directory, before: &[], resources, limits: &NO_LIMITS }
     }
@@ -272,7 +242,7 @@ mod tests {
         std::fs::create_dir_all(&sandbox).unwrap();
         std::fs::write(sandbox.join("file"), vec![1; 2 << 20]).unwrap();
         let id = ContainerId::top_level("c");
-        let isolator = DiskDu::new(&sandbox, Duration::from_millis(5), true).unwrap();
+        let isolator = DiskDu::new(&sandbox, Duration::from_millis(5), Enforcement::InTurn).unwrap();
         let limited = isolator.watch(&id);
         let resources = Resources::parse("disk:1", "*").unwrap();
         isolator.update(&id, &update(&sandbox, &resources)).unwrap();
@@ -292,7 +262,7 @@ mod tests {
         std::fs::create_dir_all(sandbox.join("data")).unwrap();
         std::fs::write(sandbox.join("data/file"), vec![1; 2 << 20]).unwrap();
         let id = ContainerId::top_level("c");
-        let isolator = DiskDu::new(&sandbox, Duration::from_millis(5), true).unwrap();
+        let isolator = DiskDu::new(&sandbox, Duration::from_millis(5), Enforcement::InTurn).unwrap();
         let limited = isolator.watch(&id);
         let mut resources = Resources::parse("disk:1", "*").unwrap();
         resources.push(proto::json::from_str(volume.as_bytes()).unwrap());

@@ -6,7 +6,9 @@
 //!
 //! Upstream: `src/slave/containerizer/mesos/isolators/filesystem/linux.cpp`.
 
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use guards::Held;
 use linux::mounts;
@@ -33,6 +35,8 @@ pub struct FilesystemLinux {
     shared_memory: bool,
     /// Whether `--volume_gid_range` is set.
     volume_groups: bool,
+    /// After a restart, a sandbox is unknown until its container is updated.
+    sandboxes: Mutex<HashMap<ContainerId, PathBuf>>,
 }
 
 impl FilesystemLinux {
@@ -53,7 +57,12 @@ impl FilesystemLinux {
             sandbox_directory: config.sandbox_directory.clone(),
             shared_memory: !config.isolation.has("namespaces/ipc"),
             volume_groups: config.volume_groups.is_some(),
+            sandboxes: Mutex::default(),
         })
+    }
+
+    fn sandboxes(&self) -> MutexGuard<'_, HashMap<ContainerId, PathBuf>> {
+        self.sandboxes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether a container and all around it share the processes of the agent.
@@ -170,6 +179,18 @@ fn is_of(path: &Path, id: &ContainerId) -> bool {
     id.parent.is_none() && container_of(path) == Some(id.value.as_str())
 }
 
+/// Unmounts everything in the sandbox of an executor's container. Blocks.
+pub(crate) fn unmount_volumes(id: &ContainerId, directory: Option<&Path>) -> Result<(), Error> {
+    let searched = |directory: &Path| {
+        let runs = directory.parent().and_then(|runs| Held::trusted(runs).ok());
+        is_of(directory, id) && runs.is_some_and(|runs| mounts::detach_by_search(runs, id.value.as_ref()))
+    };
+    if id.parent.is_some() || directory.is_some_and(searched) {
+        return Ok(());
+    }
+    sandbox::detach(|target| is_of(target, id)).map_err(|error| Error::io("Failed to unmount volume", &error))
+}
+
 impl Isolator for FilesystemLinux {
     fn name(&self) -> &'static str {
         "filesystem/linux"
@@ -192,6 +213,7 @@ impl Isolator for FilesystemLinux {
         let mut info = self.furnish(id, config)?;
         // The persistent volumes of a nested container are those of its parent.
         if id.parent.is_none() {
+            self.sandboxes().insert(id.clone(), config.directory.clone().into());
             self.change(Path::new(&config.directory), &[], &config.resources)?;
         }
         // After the persistent volumes: sources and mount points may be inside them.
@@ -203,12 +225,14 @@ impl Isolator for FilesystemLinux {
         Ok(info)
     }
 
-    fn update(&self, _: &ContainerId, new: &Update<'_>) -> Result<(), Error> {
+    fn update(&self, id: &ContainerId, new: &Update<'_>) -> Result<(), Error> {
+        self.sandboxes().insert(id.clone(), new.directory.to_owned());
         self.change(new.directory, new.before, new.resources)
     }
 
     fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
-        sandbox::detach(|target| is_of(target, id)).map_err(|error| Error::io("Failed to unmount volume", &error))
+        let directory = self.sandboxes().remove(id);
+        unmount_volumes(id, directory.as_deref())
     }
 }
 

@@ -33,7 +33,7 @@ use crate::error::Error;
 use crate::ContainerId;
 use crate::config::{Config, NetworkSettings};
 use crate::isolator::{Dependency, Isolator, Operation, Processes, Recovered, Service, launched_with};
-use crate::program::{self, Call};
+use crate::program::Call;
 use attachment::Attachment;
 use networks::Networks;
 
@@ -250,7 +250,7 @@ impl NetworkCni {
 
     /// Shows a container the files of `directory` as those in its `/etc`; without resolvers, a copy of the host's.
     fn set_up(&self, container: &Container, pid: i32, directory: &Path, more: &[&str]) -> Result<(), Error> {
-        let mut command = program::command(&self.helper);
+        let mut command = launch::program::binary(&self.helper);
         command.arg("network-cni-setup").arg(format!("--pid={pid}")).args(more);
         if let Some(rootfs) = &container.rootfs {
             command.arg(format!("--rootfs={rootfs}"));

@@ -19,7 +19,7 @@ pub(super) struct Survey {
     pub findings: Findings,
     /// The containers of other agents.
     pub foreign: BTreeSet<String>,
-    /// The sandboxes of nested containers that have ended.
+    /// The sandboxes of nested containers that have ended. Some may have been collected.
     pub ended_sandboxes: Vec<PathBuf>,
 }
 
@@ -104,9 +104,7 @@ impl Survey {
         let id = container.id.to_string();
         let directory = paths::container(&config.runtime_dir, &id);
         if directory.join(paths::TERMINATION).exists() {
-            return self
-                .ended_sandboxes
-                .extend(container.sandbox.filter(|sandbox| sandbox.exists()));
+            return self.ended_sandboxes.extend(container.sandbox);
         }
         let mut claim = Claim::None;
         if container.id.parent.is_none()

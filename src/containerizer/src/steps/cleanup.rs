@@ -75,7 +75,7 @@ pub async fn isolators(isolators: &Isolators, id: &ContainerId) -> Vec<Arc<dyn I
         .collect()
 }
 
-/// The termination of a nested container is kept for as long as its root container exists.
+/// The termination of a nested container is kept until its sandbox is collected or its root container ends.
 pub async fn files(
     provisioner: &Arc<Provisioner>,
     container: &Arc<Container>,

@@ -109,11 +109,11 @@ impl Hierarchies {
         Hierarchies::parse(&mounts::table().unwrap_or_default(), &cgroups, base, unified)
     }
 
-    /// As [`Self::find`] on [`Self::read`], but a file that cannot be read is an error and not a missing controller.
-    pub fn locate(controller: &str) -> std::io::Result<Option<Hierarchy>> {
+    /// As [`Self::read`], but a file that cannot be read is an error and not a missing controller.
+    pub fn try_read() -> std::io::Result<Hierarchies> {
         let base = Path::new(DEFAULT_BASE);
         let cgroups = read_if_present(Path::new("/proc/cgroups"))?;
-        Hierarchies::parse(&mounts::table()?, &cgroups, base, Some(base).filter(|path| is_unified(path))).try_find(controller)
+        Ok(Hierarchies::parse(&mounts::table()?, &cgroups, base, Some(base).filter(|path| is_unified(path))))
     }
 
     /// From the mount table and the text of `/proc/cgroups`. `unified` is the mount point on a machine with cgroups v2.
@@ -167,7 +167,8 @@ impl Hierarchies {
         self.try_find(controller).ok().flatten()
     }
 
-    fn try_find(&self, controller: &str) -> std::io::Result<Option<Hierarchy>> {
+    /// As [`Self::find`], but a file that cannot be read is an error.
+    pub fn try_find(&self, controller: &str) -> std::io::Result<Option<Hierarchy>> {
         let name = unified_name(controller);
         if let Some(path) = self.mounted.get(controller).filter(|_| name.is_some() || !self.version_2) {
             return Ok(Some(Hierarchy { path: path.clone(), version: Version::V1 }));

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use linux::cgroups::{Hierarchies, Version};
+use linux::cgroups::Version;
 use proto::mesos::CommandInfo;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 
@@ -29,7 +29,7 @@ impl Cgroups {
             clone_namespaces: vec![libc::CLONE_NEWNS],
             ..ContainerLaunchInfo::default()
         };
-        let freezer = self.launcher_hierarchy();
+        let freezer = self.freezer.as_ref();
         let unified = self.unified();
         // On a machine with cgroups v2, a single v1 controller has no place beside the others.
         let shown = self.mounted.iter().filter(|one| {
@@ -93,12 +93,5 @@ impl Cgroups {
             command,
             ..ContainerLaunchInfo::default()
         })
-    }
-
-    /// The v1 hierarchy of the Linux launcher.
-    fn launcher_hierarchy(&self) -> Option<linux::cgroups::Hierarchy> {
-        Hierarchies::at(&self.settings.hierarchy)
-            .find("freezer")
-            .filter(|freezer| freezer.version == Version::V1)
     }
 }

@@ -13,7 +13,7 @@ mod info;
 use std::collections::{BTreeMap, HashMap};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use bytes::Bytes;
 use guards::Held;
@@ -68,8 +68,11 @@ const MAX_PAGES: u64 = 16;
 #[derive(Clone, Default)]
 pub struct Files {
     attached: Arc<RwLock<HashMap<String, Attached>>>,
+    fallback: Arc<OnceLock<Box<Fallback>>>,
     access: Arc<access::Access>,
 }
+
+type Fallback = dyn Fn(&str) -> Option<(PathBuf, Option<Authorized>)> + Send + Sync;
 
 #[derive(Clone)]
 struct Attached {
@@ -104,6 +107,17 @@ impl Files {
         let attached = Attached { path: real, authorized };
         self.attached.write().unwrap_or_else(PoisonError::into_inner).insert(normalized(virtual_path), attached);
         Ok(())
+    }
+
+    /// `find` gives the real path and the readers for a virtual path that is not attached. It must not block. Only the first call
+    /// has an effect.
+    pub fn set_fallback(&self, find: impl Fn(&str) -> Option<(PathBuf, Option<Authorized>)> + Send + Sync + 'static) {
+        self.fallback.get_or_init(|| Box::new(find));
+    }
+
+    fn find(&self, virtual_path: &str) -> Option<Attached> {
+        let attached = self.attached.read().unwrap_or_else(PoisonError::into_inner).get(virtual_path).cloned();
+        attached.or_else(|| self.fallback.get()?(virtual_path).map(|(path, authorized)| Attached { path, authorized }))
     }
 
     /// Shows nothing under `virtual_path` any more.
@@ -155,10 +169,7 @@ impl Files {
     /// The normalized path, if the principal may see what is attached there or nearest above it.
     async fn admit(&self, path: &str, principal: Option<Arc<Principal>>) -> Result<String, FilesError> {
         let path = normalized(path);
-        let authorized = {
-            let attached = self.attached.read().unwrap_or_else(PoisonError::into_inner);
-            prefixes(&path).find_map(|(prefix, _)| attached.get(prefix)?.authorized.clone())
-        };
+        let authorized = prefixes(&path).find_map(|(prefix, _)| self.find(prefix)?.authorized);
         match authorized {
             Some(authorized) if !authorized(principal).await => Err(FilesError::Unauthorized),
             Some(_) | None => Ok(path),
@@ -171,12 +182,8 @@ impl Files {
         path: &str,
         work: impl FnOnce(&Path, &Held) -> Result<T, FilesError> + Send + 'static,
     ) -> Result<T, FilesError> {
-        let (root, rest) = {
-            let attached = self.attached.read().unwrap_or_else(PoisonError::into_inner);
-            prefixes(path)
-                .find_map(|(prefix, rest)| Some((attached.get(prefix)?.path.clone(), rest.to_owned())))
-                .ok_or(FilesError::NotFound)?
-        };
+        let found = prefixes(path).find_map(|(prefix, rest)| Some((self.find(prefix)?.path, rest.to_owned())));
+        let (root, rest) = found.ok_or(FilesError::NotFound)?;
         // Persistent volumes are entries of the sandbox itself.
         let entry = root.join(rest.split('/').next().unwrap_or_default());
         let done = self.access.run(entry, move || work(&root, &resolve(&root, &rest)?)).await;
