@@ -97,6 +97,11 @@ fn save_message<M: prost::Message>(path: &str, message: &M) -> Result<(), WriteE
     checkpoint::write_message(Path::new(path), message).map_err(|error| at(Path::new(path), &error))
 }
 
+/// Whether a checkpoint is intact and has this content.
+fn holds(path: impl AsRef<Path>, content: &[u8]) -> bool {
+    matches!(checkpoint::read_sealed(path.as_ref()), Ok(Some(found)) if found == content)
+}
+
 /// Where the copy of a checkpoint is.
 pub(crate) fn copy_of(path: impl AsRef<Path>) -> PathBuf {
     let mut name = path.as_ref().as_os_str().to_owned();
@@ -188,10 +193,15 @@ impl Writer {
             Write::Framework { slave, framework, info, pid } => {
                 let directory = paths::framework(&self.meta, slave, framework);
                 let path = format!("{directory}/framework.info");
+                let (pid_path, record) = (format!("{directory}/framework.pid"), checkpoint::record(&**info));
+                // Each launch on an idle agent gets here, and ext4 writes to the disk when a file is replaced.
+                if holds(copy_of(&path), &record) && holds(&path, &record) && holds(&pid_path, pid.as_str().as_bytes()) {
+                    return Ok(());
+                }
                 // All tasks of the framework hang on it. None outlives a power cut, so it is not synced.
                 save_message(&copy_of(&path).to_string_lossy(), &**info)?;
                 save_message(&path, &**info)?;
-                save(&format!("{directory}/framework.pid"), pid.as_str().as_bytes())
+                save(&pid_path, pid.as_str().as_bytes())
             }
             Write::Sandbox { run, user } => self.sandbox(run, user.as_deref()),
             Write::Executor { run, info, generated_for_command_task } => {
