@@ -182,11 +182,13 @@ def test_finished_layers_survive_a_kill_and_a_restart(site, registry, store):
 
 
 def test_unpacking_continues_for_the_next_launch_and_holds_no_download_slot(registry, tmp_path):
-    (tmp_path / "tar").write_text(f'#!/bin/sh\necho >>{tmp_path}/calls\nuntil [ -e {tmp_path}/go ]; do sleep 0.05; done\nexec {shutil.which("tar")} "$@"\n')
+    wait = f"echo >>{tmp_path}/calls; until [ -e {tmp_path}/go ]; do sleep 0.05; done"
+    (tmp_path / "tar").write_text(f'#!/bin/sh\n{wait}\nexec {shutil.which("tar")} "$@"\n')
     (tmp_path / "tar").chmod(0o755)
     (tmp_path / "calls").touch()
     image = publish(registry, "image", files := unique())
-    with linux_agent({"PATH": f"{tmp_path}:{os.environ['PATH']}"}, docker_store_dir=tmp_path / "store", max_concurrent_layer_downloads=1, **FLAGS) as site:
+    environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    with linux_agent(environment, docker_store_dir=tmp_path / "store", max_concurrent_layer_downloads=1, **FLAGS) as site:
         try:
             task = site.launch("true", image)
             eventually(lambda: (tmp_path / "calls").read_text() == "\n\n", 30)

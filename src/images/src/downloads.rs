@@ -13,8 +13,10 @@ use crate::registry::Repository;
 use crate::shared::{Shared, WeakMap};
 use crate::staging::Staging;
 
-/// How long a pull waits for another's download that receives nothing, or that uses another registry, which may be slower.
+/// How long a pull waits for another's download that has stalled, or that uses another registry, which may be slower.
 const MAX_WAIT: Duration = Duration::from_secs(3);
+/// A download has stalled if it receives fewer bytes in that time.
+const MIN_PROGRESS: u64 = 64 << 10;
 /// How many downloads of others a pull tries for one layer.
 const MAX_JOINS: usize = 2;
 
@@ -112,7 +114,7 @@ impl Download {
                 .access(Access::Brief, &self.file, size)
                 .await
                 .unwrap_or(0);
-            if now <= before || registry != self.registry {
+            if now < before + MIN_PROGRESS || registry != self.registry {
                 return self.stalled.store(true, Ordering::Relaxed);
             }
             before = now;
