@@ -1,5 +1,6 @@
 //! Turns a verified archive into a stored layer.
 
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -30,6 +31,8 @@ pub struct Installer {
     layers: Arc<Layers>,
     store_dir: PathBuf,
     running: WeakMap<Shared<()>>,
+    /// One for all of them.
+    write_back: WeakMap<Shared<()>>,
 }
 
 /// Dropping it cancels the work only after [`LINGER`].
@@ -58,41 +61,42 @@ impl Installer {
             layers,
             store_dir: store_dir.to_owned(),
             running: WeakMap::default(),
+            write_back: WeakMap::default(),
         }
     }
 
+    /// Continues until every caller has dropped the result.
+    fn write_back(&self) -> Arc<Shared<()>> {
+        let host = &self.layers.host;
+        let work = sync::write_back(Arc::clone(host), self.store_dir.clone());
+        self.write_back
+            .find_or_insert("", Shared::is_running, || Shared::start(&**host, work))
+    }
+
     /// Stores or repairs the layer, unless that is done or in progress. `id` must be a plain file name.
-    pub fn start(&self, id: &str, source: Source) -> Installation {
+    pub fn start(self: &Arc<Self>, id: &str, source: Source) -> Installation {
         let start = || {
-            let (layers, store_dir, id) = (
-                Arc::clone(&self.layers),
-                self.store_dir.clone(),
-                id.to_owned(),
-            );
-            let pin = layers.pins.get_or_default(&id);
+            let (installer, id) = (Arc::clone(self), id.to_owned());
+            let pin = self.layers.pins.get_or_default(&id);
             Shared::start(&*self.layers.host, async move {
                 let _pin = pin;
-                if layers.is_whole(&id).await? {
+                if installer.layers.is_whole(&id).await? {
                     return Ok(());
                 }
-                install(&layers, &store_dir, &id, source).await
+                install(&installer, &id, source).await
             })
         };
         Installation(self.running.find_or_insert(id, Shared::is_running, start))
     }
 }
 
-async fn install(
-    layers: &Arc<Layers>,
-    store_dir: &Path,
-    id: &str,
-    source: Source,
-) -> Result<(), String> {
+async fn install(installer: &Installer, id: &str, source: Source) -> Result<(), String> {
     let Source {
         archive,
         owner: _owner,
         metadata,
     } = source;
+    let (layers, store_dir) = (&installer.layers, &installer.store_dir);
     let (host, format) = (&layers.host, layers.format);
     let failed =
         |error: io::Error| format!("Failed to unpack layer '{id}': {}", stout::strerror(&error));
@@ -103,21 +107,26 @@ async fn install(
     let create = move |directory: &Path| {
         std::fs::create_dir(directory)?;
         std::fs::create_dir(directory.join(format.directory()))?;
-        metadata
-            .iter()
-            .try_for_each(|(name, content)| std::fs::write(directory.join(name), content))
+        for (name, content) in metadata {
+            std::fs::write(directory.join(name), content)?;
+        }
+        File::open(directory)
     };
-    host.access(Access::Brief, &directory, create)
+    let opened = host
+        .access(Access::Brief, &directory, create)
         .await?
         .map_err(failed)?;
+    let write_back = installer.write_back();
     unpack::untar(&**host, &archive, &files).await?;
+    drop(write_back);
     host.access(Access::Bulk, &files, move |files| {
         whiteout::tidy(files, format == Format::Overlay)
     })
     .await?
     .map_err(failed)?;
+    let flush = move |directory: &Path| sync::tree(directory, &opened);
     let (synced, totals) = tokio::join!(
-        host.access(Access::Bulk, &directory, sync::tree),
+        host.access(Access::Bulk, &directory, flush),
         host.access(Access::Bulk, &files, layer::measure)
     );
     synced?.map_err(|error| format!("Failed to sync the image: {}", stout::strerror(&error)))?;

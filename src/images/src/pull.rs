@@ -1,5 +1,6 @@
 //! What pulls from registries and from archives have in common.
 
+use std::fs::File;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
@@ -7,6 +8,7 @@ use proto::docker::spec::ImageReference;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
+use crate::Settings;
 use crate::downloads::Downloads;
 use crate::host::{Access, Host};
 use crate::index::Index;
@@ -14,7 +16,6 @@ use crate::install::Installer;
 use crate::layers::{Layers, Pin};
 use crate::shared::lock;
 use crate::staging::Staging;
-use crate::{Settings, sync};
 
 /// The parts of a store that all pulls use.
 pub struct Context {
@@ -23,7 +24,7 @@ pub struct Context {
     pub index: Arc<Index>,
     pub layers: Arc<Layers>,
     pub downloads: Downloads,
-    pub installer: Installer,
+    pub installer: Arc<Installer>,
 }
 
 /// One attempt to get an image.
@@ -65,8 +66,9 @@ impl Pull {
     /// Stores a verified configuration.
     pub async fn store_config(&self, digest: &str, content: Vec<u8>) -> Result<(), String> {
         self.pin(digest);
-        let write =
-            move |file: &Path| std::fs::write(file, content).and_then(|()| sync::tree(file));
+        let write = move |file: &Path| {
+            std::fs::write(file, content).and_then(|()| File::open(file)?.sync_all())
+        };
         let written = self
             .host()
             .access(Access::Bulk, &self.staging.path.join(digest), write)

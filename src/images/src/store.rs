@@ -81,7 +81,7 @@ impl Store {
         let layers = Arc::new(Layers::new(Arc::clone(&host), directory, format, max_age));
         let context = Context {
             index: Arc::new(Index::load(Arc::clone(&host), directory)),
-            installer: Installer::new(Arc::clone(&layers), directory),
+            installer: Arc::new(Installer::new(Arc::clone(&layers), directory)),
             downloads: Default::default(),
             layers,
             host,
