@@ -165,7 +165,7 @@ def sandboxes(node: Node) -> Rounds:
         used, heap = restart()
         rounds.append({"Restart, ms": used, "Heap, MB": heap, MORE_CPU: used - base_cpu, MORE_HEAP: heap - base_heap})
     metrics = http.get_json(node.agent.address, "/metrics/snapshot")
-    assert not metrics["slave/recovery_errors"] and metrics["gc/path_removals_pending"] >= 4 * SANDBOXES, "the copies were not recovered"
+    assert not metrics["slave/recovery_errors"] and metrics["gc/path_removals_pending"] >= 3 * SANDBOXES, "the copies were not recovered"
     return rounds
 
 

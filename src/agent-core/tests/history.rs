@@ -63,7 +63,7 @@ fn recovery_ends_once_the_history_is_read_and_expired_directories_are_removed() 
         Effect::RemovePath { path } => path.rsplit('/').next(),
         _ => None,
     });
-    assert_eq!(Vec::from_iter(removed), ["C", "C"]);
+    assert_eq!(Vec::from_iter(removed), ["C"]);
 }
 
 #[test]

@@ -22,6 +22,8 @@ use crate::{Config, checkpoint, docker, paths};
 pub struct Containerizer {
     pub(crate) driver: Arc<Driver>,
     pub(crate) sessions: Arc<Sessions>,
+    /// Whether the agent's API is available.
+    pub(crate) serves_calls: tokio::sync::watch::Sender<bool>,
 }
 
 impl Containerizer {
@@ -29,7 +31,7 @@ impl Containerizer {
     /// or isolators need.
     pub fn new(config: Config) -> Result<(Containerizer, mpsc::UnboundedReceiver<Notice>), String> {
         let (sender, receiver) = mpsc::unbounded_channel();
-        Ok((Containerizer { driver: Driver::new(Steps::new(config)?, sender), sessions: Arc::default() }, receiver))
+        Ok((Containerizer { driver: Driver::new(Steps::new(config)?, sender), sessions: Arc::default(), serves_calls: Default::default() }, receiver))
     }
 
     pub(crate) fn config(&self) -> &Config {

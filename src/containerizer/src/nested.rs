@@ -122,13 +122,18 @@ impl Containerizer {
             return Ok(());
         }
         if id.parent.is_none() {
-            return remove("sandbox", &paths::standalone_sandbox(&self.config().work_dir, &name));
+            return sandbox::remove(&paths::standalone_sandbox(&self.config().work_dir, &name)).map_err(not_removed("sandbox"));
         }
         let sandbox = self.driver.read(|table| table.sandbox_of(id)).ok_or("Unknown root container")?;
-        remove("runtime", &paths::container(&self.config().runtime_dir, &name))?;
-        remove("sandbox", &sandbox)?;
+        sandbox::remove_private(&paths::container(&self.config().runtime_dir, &name)).map_err(not_removed("runtime"))?;
+        sandbox::remove(&sandbox).map_err(not_removed("sandbox"))?;
         self.driver.notify(Notice::SandboxTaken { directory: sandbox });
         Ok(())
+    }
+
+    /// Reports that the agent has recovered, so that executors can ask for exit statuses again.
+    pub fn agent_recovered(&self) {
+        self.serves_calls.send_replace(true);
     }
 
     /// Reports a directory that the garbage collector has removed. If it was a nested container's sandbox, that container's
@@ -137,6 +142,7 @@ impl Containerizer {
         let Some(id) = sandbox::nested_owner(&directory) else { return };
         let this = self.clone();
         tokio::spawn(async move {
+            let _ = this.serves_calls.subscribe().wait_for(|serves| *serves).await;
             tokio::time::sleep(TERMINATION_GRACE).await;
             this.clone().on_thread(move || this.remove_runtime_directory(&id, &directory)).await
         });
@@ -149,7 +155,7 @@ impl Containerizer {
         let ended = runtime.join(paths::TERMINATION).metadata().and_then(|file| file.modified());
         if ended.is_ok_and(|time| time.elapsed().is_ok_and(|age| age >= TERMINATION_GRACE))
             && sandbox::hold(sandbox).is_err()
-            && let Err(error) = remove("runtime", &runtime)
+            && let Err(error) = sandbox::remove_private(&runtime).map_err(not_removed("runtime"))
         {
             tracing::warn!("Cannot collect container {id}: {error}");
         }
@@ -171,6 +177,6 @@ impl Containerizer {
     }
 }
 
-fn remove(what: &str, path: &Path) -> Result<(), String> {
-    sandbox::remove(path).map_err(|error| format!("Failed to remove the {what} directory: {}", stout::strerror(&error)))
+fn not_removed(what: &'static str) -> impl Fn(std::io::Error) -> String {
+    move |error| format!("Failed to remove the {what} directory: {}", stout::strerror(&error))
 }

@@ -53,17 +53,43 @@ pub fn hold(directory: &Path) -> io::Result<Held> {
 
 /// Removes a sandbox, or a directory of sandboxes. Volumes that are still mounted in it are taken away, not emptied.
 pub fn remove(directory: &Path) -> io::Result<()> {
-    let (outermost, _) = split(directory);
+    remove_below(split(directory).0, directory)
+}
+
+/// As [`remove`], for a directory that no task can change.
+pub fn remove_private(directory: &Path) -> io::Result<()> {
+    remove_below(directory, directory)
+}
+
+fn remove_below(outermost: &Path, directory: &Path) -> io::Result<()> {
     let above = outermost.parent().filter(|_| outermost == directory).unwrap_or(outermost);
     let rest = directory.strip_prefix(above).unwrap_or(directory);
     let removed = Held::trusted(above).and_then(|above| {
-        if !detach_by_search(&above, rest) {
+        let searched = detach_by_search(&above, rest);
+        // The tasks around a nested sandbox may have moved a mount past the search. That of a check has only files.
+        let is_nested = outermost != directory;
+        if searched && is_nested && remove_without_descending(&above, rest).is_ok() {
+            return Ok(());
+        }
+        if !searched || is_nested {
             let location = above.location()?.join(rest);
             detach(|target| target.starts_with(&location))?;
         }
         above.remove_all(rest)
     });
     removed.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
+}
+
+fn remove_without_descending(base: &Held, path: &Path) -> io::Result<()> {
+    // With the guard disabled, `find` would follow a link.
+    base.remove(path).or_else(|error| {
+        if error.kind() != io::ErrorKind::DirectoryNotEmpty {
+            return Err(error);
+        }
+        let directory = base.find(path)?;
+        directory.list()?.try_for_each(|entry| directory.remove(entry?.file_name()))?;
+        base.remove(path)
+    })
 }
 
 /// See [`linux::mounts::detach_by_search`].

@@ -108,6 +108,9 @@ impl Agent {
                 Vec::new(),
             );
         }
+        // The checkpoints of an only run go with those of its executor, which saves a quarter of the memory. If the executor is
+        // launched again, they stay until it is collected or the agent restarts.
+        let roots = &roots[..if old.runs.len() == 1 { 1 } else { 2 }];
         for (container, modified) in old.runs {
             let run = RunPath {
                 slave: slave.clone(),

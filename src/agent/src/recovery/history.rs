@@ -48,14 +48,9 @@ impl Executors {
             format!("{executor}/runs/latest").as_str(),
         )
         .ok()?;
-        let below = target
-            .to_str()?
-            .strip_prefix(self.path.to_str()?)?
-            .strip_prefix('/')?;
-        below
-            .strip_prefix(executor)?
-            .strip_prefix("/runs/")
-            .map(ContainerId::new)
+        let (runs, run) = target.to_str()?.rsplit_once('/')?;
+        (Path::new(runs) == self.path.join(format!("{executor}/runs")))
+            .then(|| ContainerId::new(run))
     }
 
     /// Whether the executor's latest run has certainly completed.

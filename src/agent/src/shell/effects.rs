@@ -89,7 +89,10 @@ impl Shell {
                 self.elsewhere(move || Event::DiskUsage { used: detect::disk_usage(&work_dir) });
             }
             Effect::Authenticate { master, attempt, timeout } => self.authenticate(&master, attempt, timeout),
-            Effect::Detect => self.detection.restart(self.answered.clone()),
+            Effect::Detect => {
+                self.containerizer.agent_recovered();
+                self.detection.restart(self.answered.clone());
+            }
             Effect::Log(record) => record::Sink::put(&mut logging::Log, record),
             Effect::Exit { code, text } => self.ended = Some(Ended { code: u8::try_from(code).unwrap_or(1), text }),
         }

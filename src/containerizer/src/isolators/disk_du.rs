@@ -32,6 +32,8 @@ struct Quota {
     queued: Instant,
     /// From when on it may be measured out of turn.
     stale_at: Instant,
+    /// How long its last measurement took.
+    took: Duration,
 }
 
 impl Quota {
@@ -120,7 +122,8 @@ fn measure(shared: &Shared, id: &ContainerId, path: &Path, enforce: bool) {
     let mut containers = shared.containers();
     let Some(container) = containers.get_mut(id) else { return };
     let Some(quota) = container.paths.get_mut(path) else { return };
-    quota.stale_at = start + start.elapsed() * rounds::REST_FACTOR;
+    quota.took = start.elapsed();
+    quota.stale_at = start + quota.took * rounds::REST_FACTOR;
     let Ok(used) = used else { return };
     quota.used = Some(used);
     let limit = quota.limit();
@@ -187,7 +190,7 @@ impl Isolator for DiskDu {
         let now = quotas(update.directory, update.resources).into_iter().map(|(path, resources)| {
             let quota = match before.remove(&path) {
                 Some(known) => Quota { resources, ..known },
-                None => Quota { resources, used: None, queued: Instant::now(), stale_at: Instant::now() },
+                None => Quota { resources, used: None, queued: Instant::now(), stale_at: Instant::now(), took: Duration::ZERO },
             };
             (path, quota)
         });

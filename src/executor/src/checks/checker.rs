@@ -46,8 +46,9 @@ impl Checker {
             (Place::Docker { docker, .. }, Target::Command(_)) if Ping::start(&docker.socket).is_ok() => Some(docker.socket.clone()),
             _ => None,
         };
+        let uid = place.user().map_or_else(|| nix::unistd::geteuid().as_raw(), |(uid, _)| uid);
         let request = match &spec.target {
-            Target::Http { url } if !http::curl_is_configured() => Request::of(url),
+            Target::Http { url } if !http::curl_is_configured(uid) => Request::of(url),
             _ => None,
         };
         Checker { spec, task_id: task_id.to_owned(), place: place.clone(), state, leftover: None, docker_socket, first_probe, request }

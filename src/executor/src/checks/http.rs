@@ -13,11 +13,19 @@ const MAX_RESPONSE: usize = 1 << 20;
 const MAX_HEAD: usize = 16 << 10;
 const VERSION: &[u8] = b"HTTP/1.";
 
-/// Whether the environment leads `curl` to a configuration file, which may change its requests.
-pub fn curl_is_configured() -> bool {
+/// Whether `curl` finds a configuration file when it runs as this user. That may change its requests.
+pub fn curl_is_configured(uid: u32) -> bool {
+    // Not `getpwuid`, which can load modules and wait for a directory service.
+    let users = std::fs::read("/etc/passwd").unwrap_or_default();
+    let home = String::from_utf8_lossy(&users).lines().find_map(|line| {
+        let mut fields = line.split(':');
+        fields.nth(2).filter(|id| id.parse() == Ok(uid))?;
+        fields.nth(2).map(std::ffi::OsString::from)
+    });
     let homes = ["CURL_HOME", "XDG_CONFIG_HOME", "HOME"]
         .into_iter()
-        .filter_map(std::env::var_os);
+        .filter_map(std::env::var_os)
+        .chain(home);
     homes
         .flat_map(|home| {
             [".curlrc", "curlrc", ".config/curlrc"].map(|name| Path::new(&home).join(name))

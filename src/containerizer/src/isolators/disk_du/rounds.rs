@@ -46,7 +46,11 @@ impl Rounds {
         self.0
             .retain(|_, running| running.try_recv() == Err(mpsc::TryRecvError::Empty));
         let start = Instant::now();
-        let Some(first) = self.waiting(shared, start, |quota| quota.queued).next() else {
+        let Some(first) = self
+            .waiting(shared, start, |quota| Some(quota.queued))
+            .into_iter()
+            .next()
+        else {
             return;
         };
         if let Some(quota) = shared
@@ -57,7 +61,11 @@ impl Rounds {
             quota.queued = start;
         }
         self.measure(shared, first, enforcement != Enforcement::Off, budget);
-        for target in self.waiting(shared, start, |quota| quota.stale_at) {
+        // A long measurement would delay the next one that enforces.
+        let stale_at = |quota: &Quota| {
+            (enforcement != Enforcement::InTurn || quota.took <= budget).then_some(quota.stale_at)
+        };
+        for target in self.waiting(shared, start, stale_at) {
             let Some(left) = budget.checked_sub(start.elapsed()) else {
                 break;
             };
@@ -70,8 +78,8 @@ impl Rounds {
         &self,
         shared: &Shared,
         now: Instant,
-        time: fn(&Quota) -> Instant,
-    ) -> impl Iterator<Item = Target> + use<> {
+        time: impl Fn(&Quota) -> Option<Instant>,
+    ) -> Vec<Target> {
         let mut found = Vec::new();
         for (id, container) in shared.containers().iter() {
             let paths = container.paths.iter();
@@ -82,9 +90,11 @@ impl Rounds {
                 )
             }));
         }
-        found.retain(|(time, (.., disks))| *time <= now && !self.0.contains_key(disks));
+        found.retain(|(time, (.., disks))| {
+            time.is_some_and(|time| time <= now) && !self.0.contains_key(disks)
+        });
         found.sort_unstable();
-        found.into_iter().map(|(_, target)| target)
+        found.into_iter().map(|(_, target)| target).collect()
     }
 
     fn measure(
