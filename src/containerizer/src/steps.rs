@@ -243,7 +243,8 @@ impl Steps {
         }
         let directory = runtime_dir::of(&self.config.runtime_dir, &container.id);
         if cause == Cause::LaunchFailed
-            || (cause == Cause::Exited && killed.termination.status != Some(0))
+            || (cause == Cause::Exited
+                && !matches!(killed.termination.status, Some(0 | libc::SIGTERM)))
         {
             self.provisioner.report_failure(&container.id);
         }

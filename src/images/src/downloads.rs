@@ -50,6 +50,7 @@ impl Downloads {
         loop {
             let suitable = |other: &Download| {
                 joins < MAX_JOINS
+                    && (joins == 0 || other.registry == repository.registry)
                     && other.is_healthy()
                     && index::may_share(&other.owner, &pull.reference)
             };
@@ -114,8 +115,11 @@ impl Download {
                 .access(Access::Brief, &self.file, size)
                 .await
                 .unwrap_or(0);
-            if now < before + MIN_PROGRESS || registry != self.registry {
+            if now < before + MIN_PROGRESS {
                 return self.stalled.store(true, Ordering::Relaxed);
+            }
+            if registry != self.registry {
+                return;
             }
             before = now;
         }

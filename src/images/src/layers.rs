@@ -69,8 +69,9 @@ impl Layers {
         let records = lock(&self.records);
         let record = records.get(id)?;
         let (began, condition) = record.checked?;
-        (now.saturating_duration_since(began) <= max_age && record.suspected < Some(began))
-            .then_some(condition)
+        // A suspicion after `now` does not count, or frequent failures would make every waiting launch walk the layer again.
+        let is_void = began < now && record.suspected >= Some(began);
+        (now.saturating_duration_since(began) <= max_age && !is_void).then_some(condition)
     }
 
     fn record(&self, id: &str, began: Instant, condition: Condition) {
@@ -83,9 +84,8 @@ impl Layers {
 
     /// Invalidates the layer's last check.
     pub fn suspect(&self, id: &str) {
-        if let Some(record) = lock(&self.records).get_mut(id) {
-            record.suspected = Some(Instant::now());
-        }
+        let mut records = lock(&self.records);
+        records.entry(id.to_owned()).or_default().suspected = Some(Instant::now());
     }
 
     /// Checks a layer, unless that was done within `max_age`.

@@ -133,6 +133,17 @@ async fn a_suspected_layer_is_checked_again() {
     assert!(!store.is_used_in(0).await);
 }
 
+#[tokio::test]
+async fn a_check_that_began_after_a_launch_serves_it_despite_later_failures() {
+    let arrived = Instant::now();
+    let store = Fixture::damaged_after_a_check("waiting").await;
+    store.1.suspect("a");
+    assert_eq!(
+        store.1.find_damaged(&["a".to_owned()], arrived).await,
+        Ok(None)
+    );
+}
+
 #[test]
 fn a_layer_is_evicted_only_without_pins() {
     let Fixture(path, layers) = &Fixture::new("pins");
