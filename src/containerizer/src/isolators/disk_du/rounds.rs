@@ -11,8 +11,9 @@ use std::time::{Duration, Instant};
 use super::{Disks, Quota, Shared, measure};
 use crate::ContainerId;
 
-/// The budget is this fraction of the interval. A path is not refreshed until this multiple of its last measurement's duration
-/// has passed.
+/// A round's budget, unless a tenth of the interval is less.
+const BUDGET: Duration = Duration::from_millis(300);
+/// A path is not refreshed until this multiple of its last measurement's duration has passed.
 pub(super) const REST_FACTOR: u32 = 50;
 
 /// Which measurements kill a container that exceeds its quota.
@@ -36,7 +37,7 @@ struct Rounds(HashMap<Disks, mpsc::Receiver<()>>);
 pub(super) fn run(shared: &Weak<Shared>, interval: Duration, enforcement: Enforcement) {
     let mut rounds = Rounds::default();
     while let Some(shared) = shared.upgrade() {
-        rounds.round(&shared, interval / REST_FACTOR, enforcement);
+        rounds.round(&shared, BUDGET.min(interval / 10), enforcement);
         drop(shared.ended.wait_timeout(shared.containers(), interval));
     }
 }
