@@ -22,6 +22,8 @@ use crate::{Config, checkpoint, docker, paths};
 pub struct Containerizer {
     pub(crate) driver: Arc<Driver>,
     pub(crate) sessions: Arc<Sessions>,
+    /// Whether the agent's API is available.
+    pub(crate) serves_calls: tokio::sync::watch::Sender<bool>,
 }
 
 impl Containerizer {
@@ -29,7 +31,7 @@ impl Containerizer {
     /// or isolators need.
     pub fn new(config: Config) -> Result<(Containerizer, mpsc::UnboundedReceiver<Notice>), String> {
         let (sender, receiver) = mpsc::unbounded_channel();
-        Ok((Containerizer { driver: Driver::new(Steps::new(config)?, sender), sessions: Arc::default() }, receiver))
+        Ok((Containerizer { driver: Driver::new(Steps::new(config)?, sender), sessions: Arc::default(), serves_calls: Default::default() }, receiver))
     }
 
     pub(crate) fn config(&self) -> &Config {
@@ -105,7 +107,16 @@ impl Containerizer {
             Ok::<_, String>(kept)
         };
         let kept = self.on_thread(add_used).await??;
-        self.driver.steps.provisioner.prune(&kept).await
+        let provisioner = Arc::clone(&self.driver.steps.provisioner);
+        self.on_thread(move || provisioner.prune(&kept)).await?
+    }
+
+    /// Reports that the task in a container has failed. A damaged image may be the cause.
+    pub fn task_failed(&self, container: &str) {
+        let (id, provisioner) = (crate::ContainerId::parse(container), &self.driver.steps.provisioner);
+        // A nested container without an image uses its parent's.
+        let with_ancestors = std::iter::successors(Some(&id), |id| id.parent.as_deref());
+        self.driver.job().run_blocking(|| with_ancestors.for_each(|id| provisioner.report_failure(id)));
     }
 
     /// Runs a call that blocks only on the agent's own files.

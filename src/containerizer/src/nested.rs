@@ -5,8 +5,9 @@
 //! `remove`, `attach`.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use container_core::{Event, Owner, Refusal, Reply};
 use proto::mesos::slave::{ContainerConfig, ContainerTermination};
@@ -16,6 +17,9 @@ use tokio::net::UnixStream;
 use crate::{ContainerId, Containerizer, LaunchRequest, Notice, SessionError, checkpoint, paths, sandbox};
 
 const SHUTTING_DOWN: &str = "The agent is shutting down";
+/// How long a nested container's exit status outlives its sandbox. On a full disk the sandbox is collected at once, possibly
+/// before the executor has asked for the status.
+const TERMINATION_GRACE: Duration = Duration::from_secs(30);
 
 /// What came of a launch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -118,13 +122,43 @@ impl Containerizer {
             return Ok(());
         }
         if id.parent.is_none() {
-            return remove("sandbox", &paths::standalone_sandbox(&self.config().work_dir, &name));
+            return sandbox::remove(&paths::standalone_sandbox(&self.config().work_dir, &name)).map_err(not_removed("sandbox"));
         }
         let sandbox = self.driver.read(|table| table.sandbox_of(id)).ok_or("Unknown root container")?;
-        remove("runtime", &paths::container(&self.config().runtime_dir, &name))?;
-        remove("sandbox", &sandbox)?;
+        sandbox::remove_private(&paths::container(&self.config().runtime_dir, &name)).map_err(not_removed("runtime"))?;
+        sandbox::remove(&sandbox).map_err(not_removed("sandbox"))?;
         self.driver.notify(Notice::SandboxTaken { directory: sandbox });
         Ok(())
+    }
+
+    /// Reports that the agent has recovered, so that executors can ask for exit statuses again.
+    pub fn agent_recovered(&self) {
+        self.serves_calls.send_replace(true);
+    }
+
+    /// Reports a directory that the garbage collector has removed. If it was a nested container's sandbox, that container's
+    /// runtime directory follows.
+    pub fn sandbox_collected(&self, directory: PathBuf) {
+        let Some(id) = sandbox::nested_owner(&directory) else { return };
+        let this = self.clone();
+        tokio::spawn(async move {
+            let _ = this.serves_calls.subscribe().wait_for(|serves| *serves).await;
+            tokio::time::sleep(TERMINATION_GRACE).await;
+            this.clone().on_thread(move || this.remove_runtime_directory(&id, &directory)).await
+        });
+    }
+
+    /// Does nothing if the ID has been used again.
+    fn remove_runtime_directory(&self, id: &str, sandbox: &Path) {
+        let Some(_hold) = self.driver.hold(id) else { return };
+        let runtime = paths::container(&self.config().runtime_dir, id);
+        let ended = runtime.join(paths::TERMINATION).metadata().and_then(|file| file.modified());
+        if ended.is_ok_and(|time| time.elapsed().is_ok_and(|age| age >= TERMINATION_GRACE))
+            && sandbox::hold(sandbox).is_err()
+            && let Err(error) = sandbox::remove_private(&runtime).map_err(not_removed("runtime"))
+        {
+            tracing::warn!("Cannot collect container {id}: {error}");
+        }
     }
 
     /// Connects to a container's I/O switchboard.
@@ -143,6 +177,6 @@ impl Containerizer {
     }
 }
 
-fn remove(what: &str, path: &Path) -> Result<(), String> {
-    sandbox::remove(path).map_err(|error| format!("Failed to remove the {what} directory: {}", stout::strerror(&error)))
+fn not_removed(what: &'static str) -> impl Fn(std::io::Error) -> String {
+    move |error| format!("Failed to remove the {what} directory: {}", stout::strerror(&error))
 }

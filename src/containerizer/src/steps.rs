@@ -242,6 +242,12 @@ impl Steps {
             return Vec::new();
         }
         let directory = runtime_dir::of(&self.config.runtime_dir, &container.id);
+        if cause == Cause::LaunchFailed
+            || (cause == Cause::Exited
+                && !matches!(killed.termination.status, Some(0 | libc::SIGTERM)))
+        {
+            self.provisioner.report_failure(&container.id);
+        }
         cleanup::switchboard(container, cause).await;
         let failed = cleanup::isolators(&self.isolators, &container.id).await;
         let result =

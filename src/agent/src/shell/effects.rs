@@ -51,6 +51,10 @@ impl Shell {
             Effect::StreamClose { stream } => self.streams.close(stream),
             Effect::Store { ticket, writes } => self.storage.store(ticket, writes),
             Effect::RecoverContainers { containers } => self.recover_containers(containers),
+            Effect::RecoverHistory { slave, frameworks } => {
+                let (history, sandboxes) = (self.history.clone(), self.old_sandboxes.clone());
+                self.elsewhere(move || Event::HistoryRecovered(history.read(&slave, frameworks, &sandboxes)));
+            }
             Effect::Launch(launch) => self.containerizer.launch(launch_request(*launch, self.executor_key.as_deref())),
             Effect::Destroy { container } => self.containerizer.destroy(container.as_str()),
             Effect::UpdateResources { ticket, container, resources, limits } => {
@@ -58,7 +62,10 @@ impl Shell {
                 let answered = self.answered.clone();
                 tokio::spawn(async move { answered.send(Event::ResourcesUpdated { ticket, result: update.await }).is_ok() });
             }
-            Effect::QueryContainerStatus { ticket, container } => {
+            Effect::QueryContainerStatus { ticket, container, task_failed } => {
+                if task_failed {
+                    self.containerizer.task_failed(container.as_str());
+                }
                 if let Some(limitation) = self.containerizer.exceeded(container.as_str()) {
                     self.answer(Event::LimitExceeded { ticket, limitation: Box::new(limitation) });
                 }
@@ -89,7 +96,10 @@ impl Shell {
                 self.elsewhere(move || Event::DiskUsage { used: detect::disk_usage(&work_dir) });
             }
             Effect::Authenticate { master, attempt, timeout } => self.authenticate(&master, attempt, timeout),
-            Effect::Detect => self.detection.restart(self.answered.clone()),
+            Effect::Detect => {
+                self.containerizer.agent_recovered();
+                self.detection.restart(self.answered.clone());
+            }
             Effect::Log(record) => record::Sink::put(&mut logging::Log, record),
             Effect::Exit { code, text } => self.ended = Some(Ended { code: u8::try_from(code).unwrap_or(1), text }),
         }
@@ -189,7 +199,8 @@ impl Shell {
     }
 
     fn remove_path(&self, path: String) {
-        let work_dir = PathBuf::from(&self.work_dir);
+        self.old_sandboxes.remove(&path);
+        let (work_dir, containerizer) = (PathBuf::from(&self.work_dir), self.containerizer.clone());
         self.elsewhere(move || {
             let inside = PathBuf::from(&path).starts_with(&work_dir) && !path.split('/').any(|part| part == "..");
             let result = if inside {
@@ -197,6 +208,9 @@ impl Shell {
             } else {
                 Err("not under the work directory".to_owned())
             };
+            if result.is_ok() {
+                containerizer.sandbox_collected(PathBuf::from(&path));
+            }
             Event::PathRemoved { path, result }
         });
     }
