@@ -31,8 +31,6 @@ pub struct Installer {
     layers: Arc<Layers>,
     store_dir: PathBuf,
     running: WeakMap<Shared<()>>,
-    /// One for all of them.
-    write_back: WeakMap<Shared<()>>,
 }
 
 /// Dropping it cancels the work only after [`LINGER`].
@@ -61,16 +59,7 @@ impl Installer {
             layers,
             store_dir: store_dir.to_owned(),
             running: WeakMap::default(),
-            write_back: WeakMap::default(),
         }
-    }
-
-    /// Continues until every caller has dropped the result.
-    fn write_back(&self) -> Arc<Shared<()>> {
-        let host = &self.layers.host;
-        let work = sync::write_back(Arc::clone(host), self.store_dir.clone());
-        self.write_back
-            .find_or_insert("", Shared::is_running, || Shared::start(&**host, work))
     }
 
     /// Stores or repairs the layer, unless that is done or in progress. `id` must be a plain file name.
@@ -116,9 +105,7 @@ async fn install(installer: &Installer, id: &str, source: Source) -> Result<(), 
         .access(Access::Brief, &directory, create)
         .await?
         .map_err(failed)?;
-    let write_back = installer.write_back();
     unpack::untar(&**host, &archive, &files).await?;
-    drop(write_back);
     host.access(Access::Bulk, &files, move |files| {
         whiteout::tidy(files, format == Format::Overlay)
     })

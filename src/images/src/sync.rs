@@ -2,30 +2,13 @@
 
 use std::fs::File;
 use std::io;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::time::Duration;
-
-use crate::host::{Access, Host};
+use std::path::Path;
 
 /// Above this many entries one `syncfs` is faster than an `fsync` for each, although it also waits for other programs' data.
 const MAX_SINGLE_SYNCS: usize = 128;
 
-/// Small layers are unpacked within this time, and so cause no early flush.
-const WRITE_BACK_PAUSE: Duration = Duration::from_millis(250);
-
 fn file_system(file: &File) -> io::Result<()> {
     Ok(nix::unistd::syncfs(file)?)
-}
-
-/// Flushes repeatedly, so that the disk works while layers are unpacked and little is left for [`tree`].
-pub async fn write_back(host: Arc<dyn Host>, store_dir: PathBuf) -> Result<(), String> {
-    loop {
-        tokio::time::sleep(WRITE_BACK_PAUSE).await;
-        let flush = |path: &Path| file_system(&File::open(path)?);
-        // `tree` reports write errors.
-        let _ = host.access(Access::Bulk, &store_dir, flush).await?;
-    }
 }
 
 /// Flushes `root` and all below it. Follows no link. Blocks.
