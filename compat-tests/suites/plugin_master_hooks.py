@@ -249,7 +249,8 @@ def test_no_task_is_launched_without_a_required_method(master_with, agents, sche
     eventually(lambda: "\nmesos_plugins_failing 0" in http.get(master.address, "/metrics/prometheus").text)
 
 
-@pytest.mark.parametrize("mandatory, methods, error", [("true", "DecorateLabels", "not one of DecorateLaunch"), ("false", "PostFetch", "requires 'plugin_mandatory'")])
+@pytest.mark.parametrize("mandatory, methods, error", [("true", "DecorateLabels", "not one of DecorateLaunch"),
+                                                       ("false", "PostFetch", "requires 'plugin_mandatory'")])
 def test_required_methods_that_would_have_no_effect_are_refused(master_with, tmp_path, mandatory, methods, error):
     with pytest.raises(AssertionError, match=error):
         master_with(Plugin(tmp_path, "hook", ["HOOK"], "", {"plugin_mandatory": mandatory, "plugin_required_methods": methods}))

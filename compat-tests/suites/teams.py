@@ -57,8 +57,9 @@ def locked(tmp_path_factory):
     both = {"acls": f"file://{directory}/mesos/acls.json", "authenticate_http_readonly": "true", "authenticate_http_readwrite": "true"}
     of_master = {"credentials": private / "credentials.json", "authenticate_agents": "true", "authenticate_http_frameworks": "true",
                  "http_framework_authenticators": "basic", "allocation_interval": "50ms"}
-    of_agent = {"credential": private / "agent.json", "http_credentials": private / "agent-http.json", "resources": "cpus:6;cpus(db):2;mem:1024;disk:1024",
-                "jwt_secret_key": private / "key.pem", "authenticate_http_executors": "true", "switch_user": "true", "authentication_backoff_factor": "50ms"}
+    of_agent = {"credential": private / "agent.json", "http_credentials": private / "agent-http.json",
+                "jwt_secret_key": private / "key.pem", "authenticate_http_executors": "true", "switch_user": "true",
+                "resources": "cpus:6;cpus(db):2;mem:1024;disk:1024", "authentication_backoff_factor": "50ms"}
     with pytest.MonkeyPatch.context() as patch, contextlib.ExitStack() as stack:
         patch.setattr(http, "CREDENTIALS", login["viewer"])
         master = OurMaster(both | of_master)
