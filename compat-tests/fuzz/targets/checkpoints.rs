@@ -41,7 +41,7 @@ fuzz_target!(|data: &[u8]| {
     };
     let mut updates = TaskStatusUpdateManager::default();
     updates.pause();
-    updates.recover(run, &task, &records);
+    updates.recover(run, &task, &records, &[]);
     let sent = updates.resume(Time(1));
     assert!(sent.len() <= 1, "one update of a stream is in flight");
     assert!(updates.pending(&framework, &task) <= records.len());
