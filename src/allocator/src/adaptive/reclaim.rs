@@ -140,7 +140,7 @@ impl Allocator {
             .filter(|holding| self.would_help(client, holding, ledger) == Some(true))
             .collect();
         wanted.sort_by_key(|holding| claims.agents.contains(&holding.agent));
-        let mut excess = self.beyond_fair_shares(client, &wanted, ledger);
+        let mut excess = self.beyond_fair_shares(client, holdings, &wanted, ledger);
         if excess.is_empty() && self.hold_more_together(client, &wanted) {
             excess.extend(wanted.first());
         }
@@ -268,6 +268,7 @@ impl Allocator {
     fn beyond_fair_shares<'a>(
         &self,
         client: Client,
+        all: &[Holding],
         wanted: &[&'a Holding],
         ledger: Option<&Ledger>,
     ) -> Vec<&'a Holding> {
@@ -275,19 +276,28 @@ impl Allocator {
             return Vec::new();
         };
         let is_guaranteed = ledger.is_some_and(|ledger| ledger.lacking(&role.name).is_some());
-        let mut moved: BTreeMap<Client, ResourceQuantities> = BTreeMap::new();
+        let mut moved: BTreeMap<Client, (ResourceQuantities, ResourceQuantities)> = BTreeMap::new();
+        // Remnants that a holder has not had time to decline would inflate its share.
+        for holding in all.iter().take_while(|holding| holding.age < GRACE) {
+            let quantities = holding.resources.scalar_quantities();
+            if !is_usable(&quantities) {
+                moved.entry(holding.holder).or_default().0 += &quantities;
+            }
+        }
         let is_excess = |holding: &&Holding| {
             let (holder, moved) = (holding.holder, moved.entry(holding.holder).or_default());
             let exceeds = match holder.0 == client.0 {
                 true => role.sorter.exceeds(holder.1, client.1, moved, &self.totals),
                 false => {
-                    (is_guaranteed && moved.is_empty())
+                    (is_guaranteed && moved.1.is_empty())
                         || self
                             .role_sorter
                             .exceeds(holder.0, client.0, moved, &self.totals)
                 }
             };
-            *moved += &holding.resources.scalar_quantities();
+            let quantities = holding.resources.scalar_quantities();
+            moved.0 += &quantities;
+            moved.1 += &quantities;
             exceeds
         };
         wanted.iter().copied().filter(is_excess).collect()

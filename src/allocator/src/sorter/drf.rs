@@ -17,13 +17,13 @@ impl<K: Copy + Ord> Sorter<K> {
         self.share_of(id, with_returned.as_ref().unwrap_or(&node.allocation.totals), totals)
     }
 
-    /// Whether `rich` would still have the larger share after giving `moved` to `poor`. Compares the subtrees in which their paths part.
-    pub(crate) fn exceeds(&self, rich: K, poor: K, moved: &ResourceQuantities, totals: &Totals) -> bool {
+    /// Whether `rich` would still have the larger share after it has `lost` and `poor` has `gained`. Compares the subtrees in which their paths part.
+    pub(crate) fn exceeds(&self, rich: K, poor: K, (lost, gained): &(ResourceQuantities, ResourceQuantities), totals: &Totals) -> bool {
         let path = |client| std::iter::successors(self.tree.find(client), |id| self.tree.node(*id).parent);
         let sibling = |rich| Some((rich, path(poor).find(|poor| self.tree.node(*poor).parent == self.tree.node(rich).parent)?));
         let allocated = |id| self.tree.node(id).allocation.totals.clone();
         path(rich).find_map(sibling).is_some_and(|(rich, poor)| {
-            self.share_of(rich, &(allocated(rich) - moved), totals) > self.share_of(poor, &(allocated(poor) + moved), totals)
+            self.share_of(rich, &(allocated(rich) - lost), totals) > self.share_of(poor, &(allocated(poor) + gained), totals)
         })
     }
 

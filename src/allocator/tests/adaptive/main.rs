@@ -409,3 +409,34 @@ fn a_slow_framework_gets_one_message_per_interval() {
         "{times:?}"
     );
 }
+
+#[test]
+fn new_offers_of_remnants_do_not_put_a_holder_beyond_its_share() {
+    let mut model = Model::new("adaptive", 6, &[]);
+    model
+        .add(
+            "batch",
+            Team {
+                wants: 20,
+                ..POLITE
+            },
+        )
+        .pass(1.0)
+        .add("holder", HOARDER)
+        .pass(7.0);
+    model.run.allocator.add_agent(
+        "remnant".into(),
+        Default::default(),
+        script::resources("mem:99999"),
+        [],
+    );
+    assert_eq!(
+        model
+            .pass(0.1)
+            .want("batch", 1)
+            .pass(4.0)
+            .team("holder")
+            .rescinded,
+        0
+    );
+}
