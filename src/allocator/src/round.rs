@@ -105,6 +105,9 @@ impl Round {
     }
 }
 
+/// Orders allocations: by framework, by the agent's fullness if that counts, and by agent.
+type Place = (FrameworkKey, Reverse<u32>, AgentKey);
+
 /// The working state of one slice.
 pub(crate) struct Pass<'a> {
     pub(crate) round: &'a mut Round,
@@ -112,8 +115,7 @@ pub(crate) struct Pass<'a> {
     pub(crate) minima: Minima,
     pub(crate) work: Work,
     limit: Work,
-    /// Each with its framework, its agent's fullness if that counts, and its agent.
-    pub(crate) made: Vec<((FrameworkKey, Reverse<u32>, AgentKey), Allocation)>,
+    pub(crate) made: Vec<(Place, Allocation)>,
 }
 
 impl Pass<'_> {
