@@ -199,7 +199,11 @@ pub(super) fn subroles(report: &mut Report, scene: &Scene<'_>) {
         .frameworks
         .values()
         .flat_map(|framework| framework.roles.iter().map(move |role| (framework, role)));
-    let evidence = roles.filter_map(|(framework, role)| {
+    let in_use = roles.filter(|(framework, role)| {
+        !framework.suppressed_roles.contains(*role)
+            || framework.total_used_resources.has_allocation(role)
+    });
+    let evidence = in_use.filter_map(|(framework, role)| {
         let (parent, _) = role.split_once('/').filter(|(parent, _)| {
             parents.contains(parent) && scene.reader.viewer.sees_role(parent)
         })?;
