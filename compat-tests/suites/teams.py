@@ -47,6 +47,11 @@ def start_tasks(team):
     team.wait(["broken"])
 
 
+def shut_down_with_tasks(agent):
+    agent.signal(signal.SIGUSR1)
+    agent.process.wait(120)
+
+
 @pytest.fixture(scope="module")
 def locked(tmp_path_factory):
     """Without TLS, which the suite `locking` covers. The agent has a static reservation."""
@@ -67,6 +72,7 @@ def locked(tmp_path_factory):
         agent = OurAgent(master.start().address, both | of_agent)
         stack.callback(agent.remove)
         agent.start()
+        stack.callback(shut_down_with_tasks, agent)
         patch.setattr(http, "FRAMEWORK_CREDENTIALS", login["batch"])
         other = Batch(master.address, "batch", user="nobody")
         stack.callback(other.scheduler.close)
