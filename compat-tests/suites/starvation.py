@@ -6,6 +6,7 @@ import time
 import pytest
 
 from harness import http
+from harness.messages import scalar
 from harness.v1_tasks import NO_FILTER, dev, task
 from harness.waiting import eventually, never
 
@@ -102,3 +103,14 @@ def test_only_the_adaptive_policy_applies_a_limit_to_subroles(own_master, agents
     assert cpus_of(team(schedulers, master, "api", "web/api").offers()[0]) == cpus
     if target == "ours":
         assert ("web/api" in evidence(master, "subroles_outside_quota")) == (not flags)
+
+
+@ours
+def test_a_rescind_gives_no_reservation_to_another_role(own_master, agents, schedulers):
+    master = own_master(offer_policy="adaptive")
+    agents(of=master, cpus=4, reserved=[scalar("cpus", 2, reservations=[{"type": "STATIC", "role": "holder"}])])
+    holder = team(schedulers, master, "holder")
+    assert cpus_of(holder.offers()[0]) == 6
+    since = holder.mark()
+    assert cpus_of(team(schedulers, master, "web").offers(seconds=60)[0]) == 4
+    assert cpus_of(holder.offers(since)[0]) == 2
