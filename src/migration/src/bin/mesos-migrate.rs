@@ -1,0 +1,5 @@
+//! `mesos-migrate`: see `migration::migrate`.
+
+fn main() -> std::process::ExitCode {
+    migration::migrate::main()
+}

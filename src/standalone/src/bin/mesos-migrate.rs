@@ -1,5 +1,0 @@
-//! `mesos-migrate`: see `standalone::migrate`.
-
-fn main() -> std::process::ExitCode {
-    standalone::migrate::main()
-}

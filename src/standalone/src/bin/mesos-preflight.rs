@@ -1,5 +1,0 @@
-//! `mesos-preflight`: see `standalone::preflight`.
-
-fn main() -> std::process::ExitCode {
-    standalone::preflight::main()
-}
