@@ -1,0 +1,92 @@
+//! An observation, arranged for lookups.
+
+use std::collections::{BTreeMap, HashMap};
+
+use crate::{Agent, Condition, Framework, Observation, Subject, Task, WINDOW_SECONDS};
+
+/// A framework's ID and a service's name.
+pub(crate) type ServiceKey<'a> = (&'a str, String);
+
+pub(crate) struct Index<'a> {
+    pub(crate) now: &'a Observation<'a>,
+    pub(crate) agents: HashMap<&'a str, &'a Agent<'a>>,
+    pub(crate) frameworks: BTreeMap<&'a str, &'a Framework<'a>>,
+    pub(crate) services: BTreeMap<ServiceKey<'a>, Vec<&'a Task<'a>>>,
+}
+
+impl<'a> Index<'a> {
+    pub(crate) fn new(now: &'a Observation<'a>) -> Self {
+        let mut services = BTreeMap::<_, Vec<_>>::new();
+        for task in &now.tasks {
+            services
+                .entry((&*task.framework_id, task.service()))
+                .or_default()
+                .push(task);
+        }
+        Self {
+            now,
+            agents: now.agents.iter().map(|one| (&*one.id, one)).collect(),
+            frameworks: now.frameworks.iter().map(|one| (&*one.id, one)).collect(),
+            services,
+        }
+    }
+
+    pub(crate) fn framework_name(&self, id: &'a str) -> &'a str {
+        self.frameworks.get(id).map_or(id, |one| &one.name)
+    }
+
+    pub(crate) fn is_completed(&self, framework: &str) -> bool {
+        self.frameworks
+            .get(framework)
+            .is_some_and(|one| one.completed)
+    }
+
+    pub(crate) fn hostname(&self, task: &'a Task<'a>) -> &'a str {
+        self.agents
+            .get(&*task.agent_id)
+            .map_or(&task.agent_id, |one| &one.hostname)
+    }
+
+    pub(crate) fn subject(&self, framework: &'a str, name: &str) -> Subject {
+        Subject::Service {
+            framework_id: framework.to_owned(),
+            framework: self.framework_name(framework).to_owned(),
+            name: name.to_owned(),
+        }
+    }
+
+    /// Whether it was live when its agent lost contact.
+    pub(crate) fn is_cut_off(&self, task: &Task<'_>) -> bool {
+        task.is_live()
+            && self
+                .agents
+                .get(&*task.agent_id)
+                .is_some_and(|agent| !agent.connected)
+    }
+
+    pub(crate) fn is_healthy(&self, task: &Task<'_>) -> bool {
+        task.condition() == Condition::Healthy && !self.is_cut_off(task)
+    }
+
+    pub(crate) fn is_recent(&self, task: &Task<'_>) -> bool {
+        task.is_live() || self.now.time - task.updated <= WINDOW_SECONDS
+    }
+}
+
+impl Agent<'_> {
+    pub(crate) fn subject(&self) -> Subject {
+        Subject::Agent {
+            id: self.id.to_string(),
+            hostname: self.hostname.to_string(),
+        }
+    }
+}
+
+impl Framework<'_> {
+    pub(crate) fn subject(&self) -> Subject {
+        Subject::Framework {
+            id: self.id.to_string(),
+            name: self.name.to_string(),
+        }
+    }
+}

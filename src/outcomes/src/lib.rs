@@ -1,0 +1,81 @@
+//! Whether a cluster gets work done. The migration gate, drains, doctor and the web UI all use this assessment.
+//!
+//! A caller fills an [`Observation`], from the master's state or from any master's endpoints. [`assess`] judges it alone.
+//! [`compare`] judges it against a [`Baseline`] from before a change, so that old trouble does not fail the change.
+//!
+//! | [`Question`] | Module |
+//! |---|---|
+//! | Does each service have as many healthy replicas as before? | `replicas` |
+//! | Do launches succeed, on each agent and for each service? | `launches` |
+//! | Is each scheduler subscribed, and is anything offered to it? | `schedulers` |
+//! | Can the masters lose one more and still write? | `quorum` |
+//! | What could not be seen? | `visibility` |
+//!
+//! ```
+//! use outcomes::{Baseline, Change, Observation, Quorum, Verdict};
+//!
+//! let with_votes = |voting| Observation {
+//!     quorum: Some(Quorum { size: 2, voting, ..Quorum::default() }),
+//!     ..Observation::default()
+//! };
+//! let verdict = |before, after| {
+//!     outcomes::compare(&Baseline::of(&with_votes(before)), &with_votes(after), &Change::default()).verdict()
+//! };
+//! assert_eq!(verdict(3, 2), Verdict::Failed);
+//! assert_ne!(verdict(2, 2), Verdict::Failed);
+//! ```
+//!
+//! A result describes one moment. A caller that can wait repeats the comparison until it passes or time is up.
+
+mod baseline;
+mod check;
+mod index;
+mod launches;
+mod observation;
+mod quorum;
+mod replicas;
+mod schedulers;
+pub mod service;
+mod streak;
+mod task;
+mod visibility;
+
+pub use baseline::{Baseline, Change};
+pub use check::{Assessment, Cause, Check, Question, Subject, Verdict};
+pub use observation::{Agent, Framework, Gap, Observation, Quorum};
+pub use replicas::{Service, services};
+pub use task::{Condition, Task, brief};
+
+use index::Index;
+
+/// Tasks that ended longer ago than this say nothing about the present.
+pub const WINDOW_SECONDS: f64 = 600.0;
+
+/// What works and what does not, without knowledge of an earlier state.
+pub fn assess(now: &Observation<'_>) -> Assessment {
+    assess_index(&Index::new(now))
+}
+
+fn assess_index(index: &Index<'_>) -> Assessment {
+    let mut checks = replicas::assess(index);
+    checks.extend(launches::assess(index, None));
+    checks.extend(schedulers::assess(index, None));
+    checks.extend(quorum::assess(index.now, None));
+    checks.extend(visibility::assess(index.now));
+    Assessment { checks }
+}
+
+/// Whether all that worked at the time of `before` still works.
+pub fn compare(before: &Baseline, now: &Observation<'_>, change: &Change) -> Assessment {
+    let index = Index::new(now);
+    let mut checks = launches::assess(&index, Some(before));
+    checks.extend(schedulers::assess(&index, Some(before)));
+    for check in &mut checks {
+        check.preexisting |= check.verdict >= Verdict::Unknown && before.had_failed(check);
+    }
+    checks.extend(replicas::compare(&index, before, change));
+    checks.extend(quorum::assess(now, Some(before)));
+    checks.extend(visibility::assess(now));
+    checks.sort_by_key(|check| check.question);
+    Assessment { checks }
+}

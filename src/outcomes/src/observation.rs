@@ -1,0 +1,74 @@
+//! The input. Times are seconds since 1970, and `None` means that the source does not report the value.
+
+use std::borrow::Cow;
+
+use crate::{Question, Task};
+
+/// A cluster at one moment.
+#[derive(Clone, Debug, Default)]
+pub struct Observation<'a> {
+    /// By the leader's clock, if possible.
+    pub time: f64,
+    /// Including completed ones.
+    pub frameworks: Vec<Framework<'a>>,
+    /// The registered agents.
+    pub agents: Vec<Agent<'a>>,
+    /// Live, unreachable and completed tasks, in any order.
+    pub tasks: Vec<Task<'a>>,
+    /// `None` without a replicated log, or with a [`Gap`] that says why.
+    pub quorum: Option<Quorum>,
+    /// The metric `master/tasks_running`, which ACLs do not filter: the lower of a reading before and one after the tasks were listed.
+    pub running_tasks: Option<usize>,
+    pub gaps: Vec<Gap>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Framework<'a> {
+    pub id: Cow<'a, str>,
+    pub name: Cow<'a, str>,
+    /// Connected and active.
+    pub subscribed: bool,
+    pub completed: bool,
+    /// Whether it has suppressed offers in all its roles.
+    pub suppressed: Option<bool>,
+    /// By this leader: the metric `master/frameworks/NAME/ID/offers/sent`.
+    pub offers_sent: Option<u64>,
+    /// Why nothing can be offered to it although agents have room. Only the master knows.
+    pub offers_blocked: Option<String>,
+    /// How the master has rejected its latest launches. Only the master knows.
+    pub launches_rejected: Option<String>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Agent<'a> {
+    pub id: Cow<'a, str>,
+    pub hostname: Cow<'a, str>,
+    /// If not, the state of its tasks is unknown.
+    pub connected: bool,
+    /// Connected, and neither deactivated nor drained.
+    pub active: bool,
+    /// Its latest registration or reregistration.
+    pub registered: f64,
+}
+
+/// The replicas of the registry.
+#[derive(Clone, Debug, Default)]
+pub struct Quorum {
+    /// `--quorum`.
+    pub size: usize,
+    /// The replicas that are known to vote.
+    pub voting: usize,
+    /// The masters whose replicas do not vote, or do not reply to the leader.
+    pub not_voting: Vec<String>,
+    /// The masters that could not be asked.
+    pub unknown: Vec<String>,
+}
+
+/// Something that the observer could not read.
+#[derive(Clone, Debug)]
+pub struct Gap {
+    pub question: Question,
+    /// The release cannot report it, so it is not tested. Otherwise it is unknown.
+    pub unsupported: bool,
+    pub detail: String,
+}

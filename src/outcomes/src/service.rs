@@ -1,0 +1,94 @@
+//! The service that a task is a replica of. Mesos has no such field, so it is derived from the task's name.
+
+/// Stands for a UUID.
+const MARK: &str = "\0";
+const UUID_LENGTH: usize = 36;
+/// The shortest hexadecimal word that counts as generated.
+const HASH_LENGTH: usize = 8;
+const MILLISECONDS_LENGTH: usize = 13;
+const NUMBERED: &str = "(numbered)";
+
+fn is_separator(letter: char) -> bool {
+    "-._ :/#".contains(letter)
+}
+
+fn is_number(word: &str) -> bool {
+    !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn is_generated(word: &str) -> bool {
+    let is_hash = word.len() >= HASH_LENGTH
+        && word.bytes().all(|byte| byte.is_ascii_hexdigit())
+        && word.bytes().any(|byte| byte.is_ascii_digit());
+    word == MARK || is_number(word) || is_hash
+}
+
+fn starts_with_uuid(text: &[u8]) -> bool {
+    let fits = |(index, byte): (usize, &u8)| match index {
+        8 | 13 | 18 | 23 => matches!(byte, b'-' | b'_'),
+        _ => byte.is_ascii_hexdigit(),
+    };
+    text.get(..UUID_LENGTH)
+        .is_some_and(|head| head.iter().enumerate().all(fits))
+}
+
+fn mark_uuids(text: &str) -> String {
+    let (mut marked, mut rest) = (String::new(), text);
+    while let Some(letter) = rest.chars().next() {
+        if starts_with_uuid(rest.as_bytes()) {
+            marked.push_str(MARK);
+            rest = &rest[UUID_LENGTH..];
+        } else {
+            marked.push(letter);
+            rest = &rest[letter.len_utf8()..];
+        }
+    }
+    marked
+}
+
+/// Marathon, Aurora and Singularity give all replicas one name, so a number in it is part of the service's name.
+fn names_the_service(name: &str, id: &str) -> bool {
+    let words: Vec<_> = id.split('-').collect();
+    let marathon = [".\0", ".instance-\0", ".marathon-\0"];
+    let is_aurora = name.matches(['.', '/']).count() >= 2
+        && matches!(words[..], [.., instance, MARK] if is_number(instance));
+    let is_singularity = |pair: &[&str]| {
+        pair[0].len() == MILLISECONDS_LENGTH && pair.iter().all(|word| is_number(word))
+    };
+    marathon.iter().any(|part| id.contains(part))
+        || is_aurora
+        || id.starts_with(name) && words.windows(2).any(is_singularity)
+}
+
+/// Without generated words and the separators before them, or else without the digits at its end.
+fn stem(name: &str) -> String {
+    let (mut stem, mut rest) = (String::new(), name);
+    while !rest.is_empty() {
+        let from_word = rest.trim_start_matches(is_separator);
+        let after = from_word.trim_start_matches(|letter| !is_separator(letter));
+        if !is_generated(&from_word[..from_word.len() - after.len()]) {
+            stem.push_str(&rest[..rest.len() - after.len()]);
+        }
+        rest = after;
+    }
+    if stem == name {
+        stem.truncate(name.trim_end_matches(|c: char| c.is_ascii_digit()).len());
+    }
+    stem.replace(MARK, "").trim_matches(is_separator).to_owned()
+}
+
+/// The service of the task with this name and ID. It is unique only within a framework.
+pub fn of(name: &str, id: &str) -> String {
+    let (name, id) = (mark_uuids(name), mark_uuids(id));
+    if !name.is_empty() && !name.contains(MARK) && names_the_service(&name, &id) {
+        // A task of a Marathon pod is named after its container alone.
+        return match id.split_once(".instance-\0.") {
+            Some((pod, container)) if container.starts_with(&name) => format!("{pod}.{name}"),
+            _ => name,
+        };
+    }
+    match stem(if name.is_empty() { &id } else { &name }) {
+        stem if stem.is_empty() => NUMBERED.to_owned(),
+        stem => stem,
+    }
+}
