@@ -139,7 +139,7 @@ def test_a_task_outlives_the_container_of_its_agent(packages, boot):
     host = boot("agent1")
     host.give(packages[".tar"])
     host.run("dockerd --bridge=none --iptables=false --ip6tables=false &>/var/log/units &\nuntil docker info &>/dev/null; do sleep 0.5; done")
-    host.run("".join(script for _, script in blocks("docs/operate/image.md")))
+    host.run("".join(script for _, script in blocks("docs/operate/daemons-in-containers.md")))
 
 
 #: The files of a package of Apache Mesos that matter here.

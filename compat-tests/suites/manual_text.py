@@ -84,6 +84,10 @@ def test_the_readme_links_to_the_answer(question, answer):
     assert answer in (sections[anchor] if anchor else text)
 
 
+def test_the_readme_names_the_release():
+    assert f"This is release {(REPOSITORY / 'RELEASE').read_text().strip()} " in README.read_text()
+
+
 def test_pages_that_programs_and_scripts_name_exist():
     found = subprocess.check_output(["git", "grep", "-ohIE", r"\bdocs/[a-z/-]+\.md", "src", "scripts"], cwd=REPOSITORY, text=True)
     assert [name for name in set(found.split()) if not (REPOSITORY / name).exists()] == []
