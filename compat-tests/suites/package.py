@@ -280,3 +280,12 @@ def test_a_master_in_the_background_keeps_its_hard_limit_of_descriptors(tmp_path
     subprocess.run([installed(tmp_path, "deploy/mesos-daemon.sh"), "mesos-master"], check=True, env=plain_environment())
     eventually((tmp_path / "told").exists, 30, "the daemon runs")
     assert int((tmp_path / "told").read_text()) >= int(subprocess.getoutput("ulimit -Hn"))
+
+
+def test_it_has_the_notice_and_the_licenses_of_the_linked_libraries(package, tmp_path):
+    subprocess.run(["sh", "-c", 'dpkg-deb --fsys-tarfile "$0" | tar -x ./usr/share/doc', package], cwd=tmp_path, check=True)
+    assert "Apache Software Foundation" in (tmp_path / "usr/share/doc/mesos/NOTICE").read_text()
+    licenses = (tmp_path / "usr/share/doc/mesos/THIRD-PARTY-LICENSES").read_text()
+    for part in ("\ntokio 1.", "Tokio Contributors", "Mozilla Public License", ": zstd/LICENSE", "Microsoft Corporation"):
+        assert part in licenses
+    assert "\nprost-build " not in licenses

@@ -69,3 +69,5 @@ def test_pip_installs_it(python, requirement, tmp_path):
     code = "import mesos.native; print(mesos.native.MesosExecutorDriver(None).join())"
     assert output_of(bindings.python(python), "-c", code, environment=bindings.LIBRARY | {"PYTHONPATH": str(tmp_path)}) == "1\n"
     assert (tmp_path / "mesos/scheduler/__init__.pyi").exists()
+    for name in ("LICENSE", "NOTICE"):
+        assert [copy.read_text() for copy in tmp_path.rglob(name)] == [(bindings.PACKAGE.parents[2] / name).read_text()]

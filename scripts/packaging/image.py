@@ -27,6 +27,8 @@ def install(package: str, root: pathlib.Path) -> None:
     run("dpkg", f"--root={root}", "--log=/dev/null", "--force-unsafe-io", "--install", package)
     if docker := shutil.which("docker"):
         shutil.copy(docker, root / "usr/bin")
+        for notice in pathlib.Path("/usr/share/doc").glob("docker*/copyright"):
+            run("cp", "--parents", notice, root)
     else:
         print("no docker client here, so the image has none: its agent cannot have --containerizers=docker", file=sys.stderr)
 

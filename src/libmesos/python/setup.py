@@ -22,6 +22,8 @@ setup(
     version="1.11.0+rust",
     description="Mesos scheduler and executor drivers for Python 2.7 and 3, on libmesos.so",
     license="Apache-2.0",
+    # Copies of the repository's files, because older releases of pip copy this directory alone before they build.
+    license_files=["LICENSE", "NOTICE"],
     packages=find_packages(),
     package_data={"": ["*.pyi", "*.desc", "py.typed"]},
     install_requires=['protobuf>=3.0,<3.18; python_version<"3"', 'protobuf>=3.0; python_version>="3"'],
