@@ -1,4 +1,5 @@
 """Fixtures of all suites: the target, masters, simulated agents, recorded facts, and loud skips."""
+import functools
 import os
 import pathlib
 import signal
@@ -9,6 +10,7 @@ import pytest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 from harness import cluster as clusters, deaths, golden as golden_facts, guest, http, identity, module_agent  # noqa: E402
+from harness.own_cluster import OwnCluster  # noqa: E402
 from harness.sim_agent import SimAgent  # noqa: E402
 from harness.v1_scheduler import V1Scheduler  # noqa: E402
 from kit import masters, restrictions  # noqa: E402
@@ -141,6 +143,7 @@ def keep_log_on_failure(request, daemon, failures_before):
     daemon.stop()
     daemon.reap()
     if request.session.testsfailed > failures_before or os.environ.get("COMPAT_KEEP"):
+        daemon.unmount()
         deaths.note_panics(daemon.name, daemon.directory)
         print(f"\nkept: {daemon.directory}", file=sys.__stdout__)
     else:
@@ -243,6 +246,12 @@ def daemons(request):
     yield take
     for daemon in reversed(started):
         keep_log_on_failure(request, daemon, before)
+
+
+@pytest.fixture
+def start_cluster(daemons):
+    """start_cluster(kind, master_flags, **agent_flags) returns an OwnCluster that ends with the test."""
+    return functools.partial(OwnCluster, daemons)
 
 
 @pytest.fixture

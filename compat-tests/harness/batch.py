@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from .living_agent import ENDED
+from .sim_agent import ENDED
 from .tasks import command_task
 from .v1_scheduler import V1Scheduler
 from .v1_tasks import MULTI, NO_FILTER

@@ -36,6 +36,11 @@ def scratch(name):
     return pathlib.Path(tempfile.mkdtemp(prefix=f"{name}-", dir=SCRATCH))
 
 
+def mounts_below(directory):
+    targets = (line.split()[4] for line in pathlib.Path("/proc/self/mountinfo").read_text().splitlines())
+    return [target for target in targets if target.startswith(f"{directory}/")]
+
+
 def plain_environment():
     """The environment without anything that configures a Mesos program."""
     return {k: v for k, v in os.environ.items()
@@ -101,6 +106,10 @@ class Daemon:
             self.kill()
             raise
 
+    def wait_logged(self, text, seconds=60):
+        """Each start begins a new log."""
+        self.until(lambda: text in self.log(), seconds, f"logs {text!r}")
+
     def rss_kib(self):
         status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text()
         return int(next(l for l in status.splitlines() if l.startswith("VmRSS")).split()[1])
@@ -136,8 +145,14 @@ class Daemon:
             except OSError:
                 pass
 
+    def unmount(self):
+        """Agents leave their work directory and their CNI directory mounted."""
+        for mount in reversed(mounts_below(self.directory)):
+            subprocess.run(["umount", "--lazy", "--no-canonicalize", mount], capture_output=True)
+
     def remove(self):
         self.stop()
+        self.unmount()
         deaths.note_panics(self.name, self.directory)
         shutil.rmtree(self.directory, ignore_errors=True)
 
@@ -238,6 +253,17 @@ class OurAgent(Daemon):
     def wait_registered(self, seconds=30):
         return self.until(lambda: self.registered_with_master(), seconds, "registered with its master")
 
+    def wait_reregistered(self, seconds=60):
+        """Reads the agent's log, because the master may still list the previous process as active."""
+        self.wait_logged("Re-registered with master", seconds)
+
+    def restart(self, **flags):
+        """Kills the agent if it runs, starts it with these changes, and waits until it has reregistered."""
+        self.kill()
+        self.flags.update(flags)
+        self.start(wait=False)
+        self.wait_reregistered()
+
     def registered_with_master(self):
         slaves = http.get_json(self.master, "/master/slaves")["slaves"]
         return next((s["id"] for s in slaves if s["pid"].endswith(f":{self.port}") and s["active"]), None)
@@ -262,6 +288,7 @@ class OracleAgent(OracleMaster):
         return self.directory / "work/agents/0/work"
 
     state, wait_registered, registered_with_master = OurAgent.state, OurAgent.wait_registered, OurAgent.registered_with_master
+    wait_reregistered, restart = OurAgent.wait_reregistered, OurAgent.restart
 
 
 class InstalledMaster(OurMaster):
@@ -272,6 +299,14 @@ class InstalledMaster(OurMaster):
 class InstalledAgent(OurAgent):
     """The genuine agent of COMPAT_UPSTREAM_PREFIX, with its own executors and helpers."""
     kind, program, launcher_dir = "upstream", INSTALLED / "sbin/mesos-agent", THEIR_HELPERS
+
+
+def under(*prefix, kind=OurAgent):
+    """A kind of agent that is started through this command."""
+    class Wrapped(kind):
+        def spawn(self, command, environment, **popen):
+            return super().spawn([*prefix, *command], environment, **popen)
+    return Wrapped
 
 
 def agent_of(target):
@@ -370,6 +405,6 @@ def agent_active(address):
 
 def start_master(target, **flags):
     """A master of that target with these flags, started."""
-    return (OracleMaster(flags=dict(registry="in_memory", **flags)) if target == "upstream" else OurMaster(flags=flags)).start()
+    return (OracleMaster(flags={"registry": "in_memory"} | flags) if target == "upstream" else OurMaster(flags=flags)).start()
 
 

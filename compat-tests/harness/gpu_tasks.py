@@ -12,7 +12,7 @@ from .batch import Batch, Json
 from .cgroups import matching
 from .gpu_machine import MINORS
 from .linux_agent import linux_agent
-from .living_agent import ENDED
+from .sim_agent import ENDED
 from .tasks import command_task
 from .v1_scheduler import capabilities
 from .v1_tasks import MULTI
@@ -99,7 +99,7 @@ class GpuAgent:
         if kind:
             self.agent = self.successor(kind)
         self.agent.start(wait=False)
-        self.agent.until(lambda: "Re-registered with master" in self.agent.log(), 60, "has re-registered")
+        self.agent.wait_reregistered()
 
 
 def kill_containers(root: str) -> None:

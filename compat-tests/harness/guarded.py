@@ -15,8 +15,8 @@ from typing import Any
 
 from . import cluster as clusters
 from . import http, messages
+from .cluster import under
 from .ports import free_port
-from .site import under
 from .tasks import command_task
 from .v1_scheduler import V1Scheduler
 from .v1_tasks import MULTI, NO_FILTER

@@ -5,14 +5,14 @@ import contextlib
 import itertools
 import os
 import pathlib
-import subprocess
 from collections.abc import Iterator
 from typing import Any
 
 from . import cluster as clusters
 from .batch import Batch, Json
 from .cgroups import matching
-from .living_agent import ENDED
+from .own_cluster import OwnCluster
+from .sim_agent import ENDED
 from .tasks import command_task
 from .waiting import eventually
 
@@ -21,11 +21,6 @@ NUMBERS = itertools.count()
 
 def secret(text: str) -> Json:
     return {"type": "VALUE", "value": {"data": base64.b64encode(text.encode()).decode()}}
-
-
-def mounts_below(directory: pathlib.Path) -> list[str]:
-    targets = (line.split()[4] for line in pathlib.Path("/proc/self/mountinfo").read_text().splitlines())
-    return [target for target in targets if target.startswith(f"{directory}/")]
 
 
 class LinuxAgent:
@@ -74,13 +69,10 @@ class LinuxAgent:
         self.agent.until(idle, 30, "all containers have ended")
 
     def logs(self, text: str) -> None:
-        self.agent.until(lambda: text in self.agent.log(), 30, f"logs {text!r}")
+        self.agent.wait_logged(text)
 
     def restart(self, **flags: object) -> None:
-        self.agent.kill()
-        self.agent.flags.update(flags)
-        self.agent.start(wait=False)
-        self.logs("Re-registered with master")
+        self.agent.restart(**flags)
 
 
 def remove_cgroup(group: pathlib.Path) -> None:
@@ -92,26 +84,28 @@ def remove_cgroup(group: pathlib.Path) -> None:
 
 
 @contextlib.contextmanager
-def linux_agent(environment: dict[str, str] | None = None, target: str = "ours", **flags: object) -> Iterator[LinuxAgent]:
+def linux_agent(environment: dict[str, str] | None = None, target: str = "ours", **flags: Any) -> Iterator[LinuxAgent]:
     """The agent is of `target`. Leaves no process, mount or cgroup behind."""
     root = f"compat-linux-{os.getpid()}-{next(NUMBERS)}"
-    usual = {"launcher": "linux", "isolation": "filesystem/linux", "cgroups_root": root, "registration_backoff_factor": "10ms"}
-    master = clusters.OurMaster({"allocation_interval": "50ms"}).start()
+    usual: Json = {"launcher": "linux", "isolation": "filesystem/linux", "cgroups_root": root}
     kind = clusters.OracleAgent if target == "upstream" else clusters.OurAgent
-    agent = kind(master.address, usual | {"resources": clusters.Cluster.RESOURCES} | flags, environment=environment)
-    agent.flags.setdefault("fetcher_cache_dir", agent.directory / "cache")
-    agent.directory.chmod(0o755)
+    started: list[clusters.Daemon] = []
+
+    def take(daemon: Any) -> None:
+        started.append(daemon)
+        if isinstance(daemon, kind):
+            daemon.flags.setdefault("fetcher_cache_dir", daemon.directory / "cache")
+            daemon.directory.chmod(0o755)
+
     try:
-        made = LinuxAgent(agent.start())
+        made = LinuxAgent(OwnCluster(take, agent_class=kind, environment=environment, **usual | flags).agent)
         with contextlib.closing(made.batch.scheduler):
             yield made
     finally:
-        agent.kill()
-        agent.reap()
-        for mount in reversed(mounts_below(agent.directory)):
-            subprocess.run(["umount", "--lazy", mount], check=False, capture_output=True)
-        agent.remove()
-        master.remove()
+        for daemon in reversed(started):
+            daemon.kill()
+            daemon.reap()
+            daemon.remove()
         for group in sorted(matching(f"{root}/**/"), reverse=True):
             if group.exists():
                 remove_cgroup(group)

@@ -15,8 +15,9 @@ from . import cluster as clusters
 from . import http, images, messages
 from .batch import Batch, Json
 from .cgroups import matching
-from .linux_agent import mounts_below, remove_cgroup
-from .living_agent import ENDED
+from .cluster import mounts_below
+from .linux_agent import remove_cgroup
+from .sim_agent import ENDED
 from .tasks import command_task
 from .waiting import eventually
 from .zookeeper import ElectedMaster, FollowingAgent, GenuineMaster

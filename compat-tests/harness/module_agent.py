@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from . import http, messages
-from .cluster import OurAgent, OurMaster
+from .own_cluster import OwnCluster
 from .tasks import command_task
 from .v1_scheduler import V1Scheduler
 from .v1_tasks import MULTI, NO_FILTER
@@ -37,10 +37,10 @@ def container_of(status: Mapping[str, Any]) -> Json:
     return dict(status["container_status"]["container_id"])
 
 
-class Node:
-    def __init__(self, master: OurMaster, agent: OurAgent) -> None:
-        self.master, self.agent = master, agent
-        self.scheduler = V1Scheduler(master.address, name="modules", roles=["dev"], capabilities=MULTI, checkpoint=True).subscribe()
+class Node(OwnCluster):
+    def __init__(self, daemons: Callable[[Any], Any], **options: Any) -> None:
+        super().__init__(daemons, **options)
+        self.scheduler = V1Scheduler(self.master.address, name="modules", roles=["dev"], capabilities=MULTI, checkpoint=True).subscribe()
         self.used: set[str] = set()
 
     def offer(self) -> Json:
@@ -97,12 +97,11 @@ class Node:
         return dict(next(one for one in http.get_json(self.agent.address, "/containers") if one["executor_id"] == executor))
 
     def logs(self, text: str) -> None:
-        self.agent.until(lambda: text in self.agent.log(), SECONDS, f"logs {text!r}")
+        self.agent.wait_logged(text)
 
     def restart_agent(self, **flags: object) -> None:
         """Returns when the agent has registered again. Its executors get enough time to reconnect on a busy machine."""
-        self.agent.kill()
-        self.master.until(lambda: not self.agent.registered_with_master(), SECONDS, "the master has lost the agent")
+        self.stop_agent()
         self.used |= {offer["id"]["value"] for event in self.scheduler.of_type("OFFERS") for offer in event["offers"]["offers"]}
         self.agent.flags.update(flags, executor_reregistration_timeout="8secs")
         self.agent.start(wait=False).wait_registered(SECONDS)
@@ -119,9 +118,7 @@ def nodes(daemons: Callable[[Any], Any]) -> Iterator[Callable[..., Node]]:
     started: list[Node] = []
 
     def start(libraries: list[Json], environment: Mapping[str, str] | None = None, **flags: object) -> Node:
-        master = daemons(OurMaster({"allocation_interval": "50ms"})).start()
-        flags = dict(modules=json.dumps({"libraries": libraries}), registration_backoff_factor="0secs", **flags)
-        started.append(Node(master, daemons(OurAgent(master.address, flags, environment=environment)).start()))
+        started.append(Node(daemons, environment=environment, modules=json.dumps({"libraries": libraries}), **flags))
         return started[-1]
     yield start
     for node in started:

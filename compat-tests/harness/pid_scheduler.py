@@ -1,9 +1,14 @@
 """A scheduler that speaks libprocess messages by hand (what the v0 driver does, with every mistake possible)."""
+import base64
+import json
 import uuid
+
+from google.protobuf.json_format import MessageToDict
 
 from .identity import framework_info
 from .messages import decode, encode, make
 from .peer import Peer
+from .sim_agent import fence
 
 
 class PidScheduler:
@@ -55,3 +60,25 @@ class PidScheduler:
 
     def close(self):
         self.peer.close()
+
+
+class Driver(PidScheduler):
+    """`events` and `call` as those of a V1Scheduler; the events are the messages of the old API."""
+    ended = left = False
+
+    @property
+    def events(self):
+        mine = [m for m in list(self.peer.inbox) if m.to == self.id and not m.name.endswith("SubmitSchedulerResponse")]
+        return [dict(MessageToDict(decode(m.name, m.body), preserving_proto_field_name=True), type=m.name.rpartition(".")[2]) for m in mine]
+
+    def call(self, type, expect=None, **fields):
+        fields = json.loads(json.dumps(fields).replace('"agent_id"', '"slave_id"'))
+        for part in fields.values():
+            part.update({name: base64.b64decode(part[name]) for name in ("uuid", "data") if name in part})
+        super().call(type, **fields)
+
+    def acknowledge(self, status):
+        self.call("ACKNOWLEDGE", acknowledge={k: status[k] for k in ("agent_id", "task_id", "uuid")})
+
+    def fence(self):
+        fence(self.peer, self.master, self.id)

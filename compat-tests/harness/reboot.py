@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from .cgroups import matching
-from .linux_agent import mounts_below, remove_cgroup
+from .cluster import mounts_below
+from .linux_agent import remove_cgroup
 from .waiting import eventually
 
 BOOT = 'mount --bind "$0" /proc/sys/kernel/random/boot_id && mount --make-rshared / && exec "$@"'
@@ -41,7 +42,7 @@ def powered_off(agent: Any, keep_runtime_dir: bool = False) -> Iterator[None]:
     (agent.directory / "boot_id").write_text(f"{uuid.uuid4()}\n")
     agent.enter = ["unshare", "--mount", "sh", "-c", BOOT, str(agent.directory / "boot_id")]
     agent.start(wait=False)
-    agent.until(lambda: "Re-registered with master" in agent.log(), 30, "reregistered")
+    agent.wait_reregistered()
 
 
 def reboot(agent: Any) -> None:

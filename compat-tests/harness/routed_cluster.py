@@ -91,7 +91,7 @@ class RoutedCluster:
             old.kill()
             self.agents[number] = self.start_agent(build, old.machine, port=old.port, directory=old.directory)
         for agent in self.agents:
-            agent.until(lambda agent=agent: "Re-registered with master" in agent.log(), DEADLINE, "is registered again")
+            agent.wait_reregistered(DEADLINE)
 
     def restart_drivers(self) -> None:
         for number, old in enumerate(self.drivers):

@@ -29,7 +29,7 @@ MEASURED = re.compile("uptime|_ms|_secs|_percent|_used|event_queue|image_pull|ca
 LOGGED = re.compile(r"^[IWEF]\d{4} .*\n|^Failed to synchronize with agent.*\n|^\[ \n(?:[ |\\]*-.*\n)*\]\n", re.M)
 
 
-class Site:
+class Twin:
     """One of the two: an agent, its master, a framework of that master whose updates are acknowledged."""
 
     def __init__(self, program, **flags):
@@ -196,7 +196,7 @@ class TwinAgents:
 
     def __init__(self, target, **flags):
         genuine = InstalledAgent if INSTALLED.exists() else OracleAgent
-        self.sides = [Site(genuine, **flags), Site(genuine if target == "upstream" else OurAgent, **flags)]
+        self.sides = [Twin(genuine, **flags), Twin(genuine if target == "upstream" else OurAgent, **flags)]
         self.each(lambda side: side.start())
 
     def each(self, act):

@@ -9,7 +9,7 @@ from google.protobuf.json_format import MessageToDict
 from . import http
 from .cluster import OracleMaster, OurMaster
 from .golden import differences, steady
-from .messages import decode, internal
+from .messages import decode
 from .sim_agent import SimAgent
 from .v1_scheduler import V1Scheduler
 from .waiting import PATIENCE
@@ -29,27 +29,6 @@ SUM = re.compile(f"{RESOURCE}(?:; {RESOURCE})+")
 READ = ["GET_STATE", "GET_ROLES", "GET_QUOTA", "GET_OPERATIONS", "GET_MAINTENANCE_SCHEDULE"]
 
 
-class Worker(SimAgent):
-    """Finishes every operation at once, and answers for the tasks of a group, too."""
-
-    def _handle(self, message):
-        super()._handle(message)
-        name = message.name.rpartition(".")[2]
-        if name == "RunTaskGroupMessage" and self.task_reply:
-            run = decode(message.name, message.body)
-            for task in run.task_group.tasks:
-                self.status(run.framework.id.value, task.task_id.value, self.task_reply)
-        if name == "ApplyOperationMessage":
-            asked = decode(message.name, message.body)
-            uuid = {"value": asked.operation_uuid.value}
-            status = dict(state="OPERATION_FINISHED", slave_id={"value": self.slave_id})
-            if asked.operation_info.HasField("id"):
-                status.update(operation_id={"value": asked.operation_info.id.value}, uuid=uuid)
-            more = {"framework_id": {"value": asked.framework_id.value}} if asked.HasField("framework_id") else {}
-            self.send("UpdateOperationStatusMessage", internal("UpdateOperationStatusMessage", slave_id={"value": self.slave_id},
-                                                               status=status, latest_status=status, operation_uuid=uuid, **more))
-
-
 class Side:
     """One of the two, with its agents and schedulers by name."""
 
@@ -57,8 +36,8 @@ class Side:
         self.master, self.address = master, master.address
         self.agents, self.schedulers, self.ports = {}, {}, {str(master.port): "master"}
 
-    def agent(self, name, kind=Worker, **options):
-        agent = self.agents[name] = kind(self.address, hostname=name, **options)
+    def agent(self, name, **options):
+        agent = self.agents[name] = SimAgent(self.address, hostname=name, completes=True, **options)
         self.ports[str(agent.peer.port)] = name
         return agent.register()
 

@@ -16,10 +16,9 @@ from harness import auth_plugins
 from harness import cluster as clusters
 from harness import http, messages
 from harness.acl_routes import Route
-from harness.living_agent import ENDED
 from harness.long import long
 from harness.plugins import modules
-from harness.sim_agent import SimAgent
+from harness.sim_agent import ENDED, SimAgent
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, NO_FILTER, task, with_executor
 from harness.waiting import eventually

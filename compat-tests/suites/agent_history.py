@@ -10,8 +10,8 @@ from collections.abc import Iterator
 import pytest
 
 from harness import cgroups, history, http, messages
-from harness.cluster import OurAgent
-from harness.linux_agent import LinuxAgent, linux_agent, mounts_below
+from harness.cluster import OurAgent, mounts_below
+from harness.linux_agent import LinuxAgent, linux_agent
 from harness.long import long
 from harness.waiting import eventually
 

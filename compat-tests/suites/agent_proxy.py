@@ -9,9 +9,9 @@ from unittest import mock
 
 import pytest
 
-from harness import cluster as clusters
 from harness import http
 from harness.cli import Mesos
+from harness.own_cluster import OwnCluster
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
 
@@ -23,34 +23,34 @@ def barred(principal, objects):
     return [{"principals": {"values": [principal]}, objects: {"type": "NONE"}}]
 
 
-class Site:
+class Proxied(OwnCluster):
     """The master and the agent have different credentials and ACLs."""
 
     def __init__(self, directory, ending, authenticated=True, asks="true", **master_flags):
         for name, known in ("master", PRINCIPALS), ("agent", PRINCIPALS[:-1]):
             (directory / name).write_text(json.dumps({"credentials": [{"principal": who, "secret": "s"} for who in known]}))
         acls = {"access_sandboxes": barred("barred-by-master", "users"), "access_mesos_logs": barred("only-sandboxes", "logs")}
-        with mock.patch.object(http, "CREDENTIALS", "all:s"):
-            self.master = clusters.start_master(
-                "ours", credentials=directory / "master", authenticate_http="true", acls=json.dumps(acls), **master_flags
-            )
-        ending.callback(self.master.remove)
+        master_flags |= dict(credentials=directory / "master", authenticate_http="true", acls=json.dumps(acls))
         flags = {"http_credentials": directory / "agent", "authenticate_http_readonly": asks, "log_dir": directory}
         if authenticated:
             (directory / "credential").write_text(json.dumps({"principal": "all", "secret": "s"}))
             flags["credential"] = directory / "credential"
-        self.agent = clusters.OurAgent(self.master.address, flags | {"acls": json.dumps({"access_sandboxes": barred("barred-by-agent", "users")})})
-        ending.callback(self.agent.remove)
-        ending.callback(self.agent.reap)
-        self.agent.start(wait=False)
+        flags["acls"] = json.dumps({"access_sandboxes": barred("barred-by-agent", "users")})
+
+        def take(daemon):
+            ending.callback(daemon.remove)
+            ending.callback(daemon.reap)
+
+        with mock.patch.object(http, "CREDENTIALS", "all:s"):
+            super().__init__(take, master_flags=master_flags, **flags)
         scheduler = ending.enter_context(contextlib.closing(V1Scheduler(self.master.address))).subscribe()
         offers = scheduler.offers(seconds=60)
         scheduler.launch(offers, [command_task("t", offers[0], "echo '<b>' > page.html; truncate -s 1G sparse")])
         scheduler.update_to("t", "TASK_FINISHED")
-        self.id, self.sandbox = offers[0]["agent_id"]["value"], f"/frameworks/{scheduler.framework_id}/executors/t/runs/latest"
+        self.task_directory = f"/frameworks/{scheduler.framework_id}/executors/t/runs/latest"
 
     def request(self, who="all", method="GET", **query):
-        query = {"agent_id": self.id, "endpoint": "/files/download", "path": f"{self.sandbox}/page.html"} | query
+        query = {"agent_id": self.agent_id, "endpoint": "/files/download", "path": f"{self.task_directory}/page.html"} | query
         headers = [("Authorization", "Basic " + base64.b64encode(f"{who}:s".encode()).decode())] if who else []
         return method, f"/master/agent-proxy?{urllib.parse.urlencode(query)}", headers
 
@@ -61,7 +61,7 @@ class Site:
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
     with contextlib.ExitStack() as ending:
-        yield Site(tmp_path_factory.mktemp("proxy"), ending)
+        yield Proxied(tmp_path_factory.mktemp("proxy"), ending)
 
 
 def test_the_credentials_and_acls_of_both_daemons_apply(site):
@@ -80,14 +80,14 @@ def test_the_credentials_and_acls_of_both_daemons_apply(site):
 )
 def test_a_flag_says_which_agents_get_the_callers_credentials(tmp_path, settings, status):
     with contextlib.ExitStack() as ending:
-        answer = Site(tmp_path, ending, **settings).ask(endpoint="/state")
+        answer = Proxied(tmp_path, ending, **settings).ask(endpoint="/state")
     assert answer.status == status
     assert ("--agent_proxy_credentials" in answer.text) == (status == 403)
 
 
 def test_an_agent_that_does_not_ask_gets_no_credentials(tmp_path):
     with contextlib.ExitStack() as ending:
-        site = Site(tmp_path, ending, agent_proxy_credentials="all")
+        site = Proxied(tmp_path, ending, agent_proxy_credentials="all")
         site.agent.kill()
         listener = ending.enter_context(socket.create_server(("127.0.0.1", site.agent.port)))
         listener.settimeout(60)
@@ -103,11 +103,11 @@ def test_a_restricted_caller_gets_only_paths_whose_owner_is_known(site):
     real = next(site.agent.work_dir.glob("slaves/*/frameworks/*/executors/t/runs/latest")).resolve()
     for path in "/slave/log", f"{real}/page.html":
         assert [site.ask(who, path=path).status for who in PRINCIPALS[:2]] == [200, 403], path
-    assert site.ask("only-sandboxes", path=f"{site.sandbox}/../latest/page.html").status == 403
+    assert site.ask("only-sandboxes", path=f"{site.task_directory}/../latest/page.html").status == 403
 
 
 def test_only_the_listed_reads_of_registered_agents_pass(site):
-    assert site.ask(endpoint="/state", jsonp="f").json()["id"] == site.id
+    assert site.ask(endpoint="/state", jsonp="f").json()["id"] == site.agent_id
     assert [site.ask(endpoint=name).status for name in ("/containers", "/monitor/statistics", "/metrics/snapshot")] == [200] * 3
     assert [site.ask(endpoint=name).status for name in ("/logging/toggle", "/state/../flags", "")] == [400] * 3
     assert site.ask(method="POST").status == 405
@@ -128,9 +128,9 @@ def test_a_firewall_rule_closes_the_route(own_master):
 
 def test_an_agent_that_dies_is_noticed_and_named(tmp_path):
     with contextlib.ExitStack() as ending:
-        site = Site(tmp_path, ending)
+        site = Proxied(tmp_path, ending)
         connection = ending.enter_context(http.Connection(site.master.address))
-        connection.send(*site.request(path=f"{site.sandbox}/sparse"))
+        connection.send(*site.request(path=f"{site.task_directory}/sparse"))
         assert connection.head().header("Content-Length") == str(1 << 30)
         site.agent.kill()
         assert sum(map(len, iter(lambda: connection.socket.recv(1 << 20), b""))) < 100 << 20

@@ -7,7 +7,6 @@ import json
 import os
 import pathlib
 import re
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -123,8 +122,6 @@ def effective(target, request, tmp_path_factory, masters):
         yield dict(zip(NUMBERS, pool.map(start, NUMBERS), strict=True))
     for daemon in reversed(daemons):
         from conftest import keep_log_on_failure
-        daemon.stop()
-        subprocess.run(["umount", "--lazy", daemon.work_dir], stderr=subprocess.DEVNULL)
         keep_log_on_failure(request, daemon, before)
     for group in sorted(matching(f"{CGROUPS}-*/**/"), reverse=True):
         group.rmdir()

@@ -10,7 +10,8 @@ import pytest
 
 from harness import http
 from harness.batch import Json
-from harness.linux_agent import LinuxAgent, linux_agent, mounts_below, secret
+from harness.cluster import mounts_below
+from harness.linux_agent import LinuxAgent, linux_agent, secret
 from harness.long import long
 from harness.reboot import powered_off
 from harness.waiting import eventually

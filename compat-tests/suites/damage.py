@@ -11,7 +11,7 @@ import sys
 
 import pytest
 from harness import cluster as clusters
-from harness.site import Site
+from harness.neighbour import WithNeighbour
 from harness.tasks import custom_task
 from harness.waiting import eventually
 
@@ -50,7 +50,7 @@ def create_volume(site):
 
 @pytest.mark.parametrize("way", WAYS)
 def test_damaged_checkpoints_are_named_and_restored_from_the_others(daemons, way):
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     operation = create_volume(site)
     reserved = site.agent.state()["reserved_resources_full"]
     for kinds in (FIRST, SECOND):
@@ -60,7 +60,7 @@ def test_damaged_checkpoints_are_named_and_restored_from_the_others(daemons, way
         for file in files:
             file.write_bytes(WAYS[way](file.read_bytes()))
         since = site.batch.scheduler.mark()
-        site.start_again()
+        site.restart_agent()
         assert [file for file in files if f"Checkpoint '{file}' is damaged" not in site.agent.log()] == []
         assert site.agent.state()["reserved_resources_full"] == reserved
         assert site.batch.scheduler.wait("UPDATE_OPERATION_STATUS", since=since) == operation
@@ -69,17 +69,17 @@ def test_damaged_checkpoints_are_named_and_restored_from_the_others(daemons, way
 
 @pytest.mark.parametrize("kind", ["task.info", "executor.info", "libprocess.pid"])
 def test_what_stands_nowhere_else_costs_its_own_task_which_does_not_run_on(daemons, kind):
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     pid = start_victim(site)
     site.agent.kill()
-    (file,) = site.agent.work_dir.glob(f"meta/slaves/{site.id}/frameworks/*/executors/victim/**/{kind}")
+    (file,) = site.agent.work_dir.glob(f"meta/slaves/{site.agent_id}/frameworks/*/executors/victim/**/{kind}")
     # As Apache Mesos writes it: without a checksum.
     content = file.read_bytes().replace(b"victim", b"vi\xfftim").replace(b"@", b"\xbf")
     file.unlink()
     file.write_bytes(content)
     for config in site.agent.directory.glob("run/containers/*/config"):
         config.unlink()
-    site.start_again()
+    site.restart_agent()
     assert f"Checkpoint '{file}' is damaged" in site.agent.log()
     site.batch.wait(["victim"])
     eventually(lambda: not runs(pid), 20, "its process is gone")
@@ -87,7 +87,7 @@ def test_what_stands_nowhere_else_costs_its_own_task_which_does_not_run_on(daemo
 
 
 def test_an_agent_without_tasks_does_not_start_when_all_reservations_are_lost(daemons):
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     create_volume(site)
     site.agent.kill()
     meta = site.agent.work_dir / "meta"
@@ -96,26 +96,26 @@ def test_an_agent_without_tasks_does_not_start_when_all_reservations_are_lost(da
         file.write_bytes(b"")
     assert site.agent.start(wait=False).process.wait(20) == 1 and "--no-strict" in site.agent.log()
     site.agent.flags["strict"] = "false"
-    site.start_again()
+    site.restart_agent()
     assert (site.agent.work_dir / "volumes/roles/dev/v").is_dir()
 
 
 def test_a_moved_work_dir_and_an_interrupted_collection_keep_no_agent_from_starting(daemons):
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     site.batch.launch(["collected", "kept"], "true")
     site.batch.finish(["collected", "kept"])
     eventually(lambda: len(list(site.agent.work_dir.rglob("executor.sentinel"))) == 2, 20, "both are over")
     site.agent.kill()
     shutil.rmtree(next(site.agent.work_dir.glob("meta/slaves/latest/frameworks/*/executors/collected/runs/latest")).resolve())
     moved = site.agent.flags["work_dir"] = site.agent.work_dir.rename(site.agent.directory / "moved")
-    site.start_again()
+    site.restart_agent()
     assert [executor["id"] for executor in site.agent.state()["completed_frameworks"][0]["completed_executors"]] == ["kept"]
     assert list(moved.glob("slaves/*/frameworks/*/executors/kept/runs/latest/stdout"))
     site.all_is_well()
 
 
 def test_a_stranger_with_an_executors_pid_lives_and_a_clock_set_forward_makes_no_strangers(daemons):
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     pid = start_victim(site)
     site.agent.kill()
     first = next(site.agent.work_dir.glob("meta/slaves/latest/frameworks/*/executors/victim/runs/latest/pids/forked.pid")).read_text()
@@ -126,7 +126,7 @@ def test_a_stranger_with_an_executors_pid_lives_and_a_clock_set_forward_makes_no
             if file.read_text() == first:
                 file.write_text(str(stranger.pid))
             os.utime(file, (0, file.stat().st_mtime - 3600))
-        site.start_again()
+        site.restart_agent()
         site.batch.wait(["victim"])
         site.all_is_well()
         assert stranger.poll() is None
@@ -142,7 +142,7 @@ def kill_container_but_the_victim(site):
 
 
 def test_a_daemon_whose_session_has_the_id_of_an_ended_executor_lives(daemons):
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     pid = start_victim(site)
     first = kill_container_but_the_victim(site)
     os.kill(pid, signal.SIGKILL)
@@ -153,14 +153,14 @@ def test_a_daemon_whose_session_has_the_id_of_an_ended_executor_lives(daemons):
         for file in [*site.agent.directory.rglob("forked.pid"), *site.agent.directory.rglob("pid")]:
             if file.read_text() == first:
                 file.write_text(str(leader.pid))
-        site.start_again()
+        site.restart_agent()
         site.batch.wait(["victim"])
         site.all_is_well()
         assert runs(stranger) and f"Leaving processes [{stranger}] alone" in site.agent.log()
 
 
 def test_what_is_left_in_the_session_of_an_ended_executor_is_killed_even_without_its_environment(daemons):
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     file = site.agent.directory / "left"
     script = f"import os, time; os.setpgid(0, 0); open('{file}', 'w').write(str(os.getpid())); time.sleep(1000)"
 
@@ -173,14 +173,14 @@ def test_what_is_left_in_the_session_of_an_ended_executor_is_killed_even_without
     left = int(eventually(file.read_text, 60, "it has started"))
     kill_container_but_the_victim(site)
     assert runs(left)
-    site.start_again()
+    site.restart_agent()
     site.batch.wait(["victim"])
     eventually(lambda: not runs(left), 20, "it is killed")
     site.all_is_well()
 
 
 def test_a_second_agent_is_refused_the_same_work_dir_and_leaves_tasks_alone_with_another(daemons):
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     same = daemons(clusters.OurAgent(site.master.address, flags={"work_dir": site.agent.work_dir})).start(wait=False)
     other = daemons(clusters.OurAgent("127.0.0.1:1", flags={"runtime_dir": site.agent.directory / "run"})).start(wait=False)
     assert same.process.wait(20) == 1 and "Another agent is running" in same.log() and "rm -f" not in same.log()
@@ -190,12 +190,12 @@ def test_a_second_agent_is_refused_the_same_work_dir_and_leaves_tasks_alone_with
 
 
 def test_a_launcher_dir_may_be_relative_and_an_empty_one_is_refused_unless_tasks_run(daemons):
-    site = Site(daemons, launcher_dir=os.path.relpath(clusters.BIN_DIR, clusters.SCRATCH / "agent"))
+    site = WithNeighbour(daemons, launcher_dir=os.path.relpath(clusters.BIN_DIR, clusters.SCRATCH / "agent"))
     new = daemons(clusters.OurAgent(site.master.address, flags={"launcher_dir": "/nope"})).start(wait=False)
     assert new.process.wait(20) == 1 and "'/nope' has no mesos-containerizer" in new.log()
     site.agent.kill()
     site.agent.flags["launcher_dir"] = "/nope"
-    site.start_again()
+    site.restart_agent()
     site.batch.launch(["refused"], "true")
     assert "/nope" in site.batch.wait(["refused"])[0]["message"]
     site.open("neighbour")

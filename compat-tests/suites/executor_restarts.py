@@ -15,7 +15,7 @@ import pytest
 from harness import cluster as clusters
 from harness import http, hung, messages
 from harness.batch import Batch
-from harness.living_agent import ENDED
+from harness.sim_agent import ENDED
 from harness.tasks import command_task
 from harness.waiting import eventually
 

@@ -111,7 +111,7 @@ EFFECTS = {
 OUTPUT, EFFECT = ({name: value for names, value in table.items() for name in names.split(", ")} for table in (OUTPUTS, EFFECTS))
 
 
-class Site:
+class Examples:
     """The daemon of one page, and a shell with the variables of docs/reference/http.md."""
 
     def __init__(self, daemon, agent, batch, directory):
@@ -194,16 +194,13 @@ def retire_an_agent(master):
 
 
 @pytest.mark.parametrize("page", PAGES)
-def test_each_example_does_what_its_entry_says(page, target, daemons, own_master, tmp_path):
+def test_each_example_does_what_its_entry_says(page, target, start_cluster, tmp_path):
     (tmp_path / "log").write_text("hello\n")
     log = {"external_log_file": tmp_path / "log"}
-    if target == "upstream":
-        master = own_master(**log)
-    else:
-        master = own_master(registry="replicated_log", allocation_interval="50ms", **log)
-    flags = log | {"resources": clusters.Cluster.RESOURCES, "registration_backoff_factor": "10ms", "executor_registration_timeout": "30mins"}
-    agent = daemons((clusters.OracleAgent if target == "upstream" else clusters.OurAgent)(master.address, flags)).start()
-    site = Site(master if page.startswith("master") else agent, agent, Batch(master.address, "shop"), tmp_path)
+    registry = "in_memory" if target == "upstream" else "replicated_log"
+    cluster = start_cluster(target, log | {"registry": registry}, executor_registration_timeout="30mins", **log)
+    master, agent = cluster.master, cluster.agent
+    site = Examples(master if page.startswith("master") else agent, agent, Batch(master.address, "shop"), tmp_path)
     site.shell.variables["LISTED"] = "/stdout" if page.startswith("agent") else "[]" if page == "master-endpoints" else '"LIST_FILES"'
     populate(site)
     if page == "master-endpoints":
@@ -229,7 +226,7 @@ def test_the_examples_with_images_and_resource_providers(target, tmp_path):
             forge(tmp_path / "archives", image, ("empty", tarfile.REGTYPE, b""))
             node.refusal({"type": "MESOS", "mesos": {"image": {"type": "DOCKER", "docker": {"name": image}}}})  # pulled, but it has no shell
         node.until_idle()
-        site = Site(node.agent, node.agent, node.batch, tmp_path)
+        site = Examples(node.agent, node.agent, node.batch, tmp_path)
         retired = ResourceProvider(node.agent.address, "retired").subscribe()
         retired.report()
         eventually(lambda: "retired" in site.providers(), 60, "the provider is listed")

@@ -15,7 +15,8 @@ import pytest
 
 from harness import cluster as clusters
 from harness.cgroups import V2, matching, why_not
-from harness.linux_agent import NUMBERS, LinuxAgent, linux_agent, mounts_below, remove_cgroup, secret
+from harness.cluster import mounts_below
+from harness.linux_agent import NUMBERS, LinuxAgent, linux_agent, remove_cgroup, secret
 from harness.long import long
 
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=str(why_not()))

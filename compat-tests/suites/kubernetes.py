@@ -21,7 +21,7 @@ SECONDS = 120
 
 
 @dataclasses.dataclass
-class Site:
+class Deployment:
     master: str
     host: Host
     scheduler: Component
@@ -41,14 +41,14 @@ class Site:
 
 
 @pytest.fixture(scope="module")
-def site(request: pytest.FixtureRequest, target: str) -> Iterator[Site]:
+def site(request: pytest.FixtureRequest, target: str) -> Iterator[Deployment]:
     with remote_agent(request, target, hostname=ADDRESSES["agent1"]) as (master, host), contextlib.ExitStack() as stack:
         kubernetes.start_docker(host)
         components = kubernetes.control_plane(master)
         for component in components:
             stack.callback(keep_log_on_failure, request, component, request.session.testsfailed)
             component.start()
-        yield Site(master, host, components[-1])
+        yield Deployment(master, host, components[-1])
 
 
 def template(app: str, command: str, ports: tuple[int, ...] = (), **more: object) -> Json:
@@ -68,7 +68,7 @@ def pods(app: str, phase: str = "Running") -> list[str]:
     return [pod["metadata"]["name"] for pod in found if pod["status"]["phase"] == phase]
 
 
-def test_a_pod_is_a_task_with_its_limits_on_a_node_with_the_attributes_of_the_agent(site: Site) -> None:
+def test_a_pod_is_a_task_with_its_limits_on_a_node_with_the_attributes_of_the_agent(site: Deployment) -> None:
     pod = template("sum", "echo $((6 * 7)); sleep 1000", nodeSelector={"k8s.mesosphere.io/attribute-rack": "r1"})
     create("ReplicationController", "sum", {"replicas": 1, "template": pod})
     (task,) = site.wait_running("sum", 1)
@@ -77,7 +77,7 @@ def test_a_pod_is_a_task_with_its_limits_on_a_node_with_the_attributes_of_the_ag
     assert get(f"/api/v1/nodes/{site.host.address}")["status"]["capacity"]["cpu"] == "4"
 
 
-def test_replicas_answer_behind_a_service_and_end_with_their_controller(site: Site) -> None:
+def test_replicas_answer_behind_a_service_and_end_with_their_controller(site: Deployment) -> None:
     pod = template("web", "hostname >/tmp/index.html; exec httpd -f -p 80 -h /tmp", ports=(80,))
     create("ReplicationController", "web", {"replicas": 2, "template": pod})
     create("Service", "web", {"selector": {"app": "web"}, "type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]})
@@ -92,12 +92,12 @@ def test_replicas_answer_behind_a_service_and_end_with_their_controller(site: Si
     eventually(lambda: "k8s_web" not in site.host.run("docker ps"), SECONDS, "their containers have ended", interval=0.5)
 
 
-def test_a_job_runs_to_its_end(site: Site) -> None:
+def test_a_job_runs_to_its_end(site: Deployment) -> None:
     create("Job", "job", {"completions": 2, "parallelism": 2, "template": template("job", "true", restartPolicy="Never")}, "batch/v1")
     eventually(lambda: get("/apis/batch/v1/namespaces/default/jobs/job")["status"]["succeeded"] == 2, SECONDS, "the job is done", interval=0.5)
 
 
-def test_pods_outlive_their_scheduler_and_the_next_one_scales_them(site: Site) -> None:
+def test_pods_outlive_their_scheduler_and_the_next_one_scales_them(site: Deployment) -> None:
     create("ReplicationController", "stays", {"replicas": 1, "template": template("stays", "sleep 1000")})
     (before,) = site.wait_running("stays", 1)
     site.scheduler.kill()

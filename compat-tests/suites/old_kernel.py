@@ -11,8 +11,9 @@ import pytest
 from harness import cluster as clusters
 from harness import dockerd, guarded, old_kernel
 from harness.cgroups import v2_only
+from harness.cluster import under
 from harness.linux_agent import linux_agent
-from harness.site import Site, under
+from harness.neighbour import WithNeighbour
 from harness.waiting import eventually, never
 from suites.cgroups import why_not
 from suites.docker import container, daemon  # noqa: F401
@@ -36,13 +37,13 @@ def site(on_old_kernel):
 
 
 def test_tasks_that_are_taken_over_keep_running_and_their_exit_codes(daemons):
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     site.batch.start("fails", site.until_opened("fails") + "; exit 7")
     site.batch.start("killed", "sleep 1000")
     site.agent.kill()
-    site.start_again()
+    site.restart_agent()
     site.open("fails")
-    site.batch.scheduler.kill("killed", site.id)
+    site.batch.scheduler.kill("killed", site.agent_id)
     fails, killed = site.batch.wait(["fails", "killed"])
     assert (fails["message"], killed["state"]) == ("Command exited with status 7", "TASK_KILLED")
     site.all_is_well()
@@ -50,18 +51,18 @@ def test_tasks_that_are_taken_over_keep_running_and_their_exit_codes(daemons):
 
 
 def test_a_process_that_cannot_be_inspected_has_not_exited(daemons):
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     (pid,) = (file.read_text() for file in site.agent.directory.glob("run/containers/*/pid"))
     site.agent.kill()
     blind = under("unshare", "--mount", "sh", "-c", f'mount --bind /dev/null /proc/{pid}/stat && exec "$@"', "sh")
     site.agent = daemons(blind(site.master.address, site.agent.flags, site.agent.port, site.agent.directory))
-    site.start_again()
+    site.restart_agent()
     site.all_is_well()
     site.agent.until(lambda: not list(site.agent.directory.glob("run/containers/*")), 60, "has seen all executors exit")
 
 
 def test_an_executor_that_cannot_list_its_children_gives_them_their_grace_period(daemons):
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     ids, saved = site.agent.directory / "ids", site.agent.directory / "saved"
     child = f"trap '' TERM; echo $$ $PPID >{ids}; {site.until_opened('child')}; : >{saved}"
     site.batch.start("t", f"({child}) & wait", kill_policy={"grace_period": {"nanoseconds": 3600 * 10**9}})
@@ -70,7 +71,7 @@ def test_an_executor_that_cannot_list_its_children_gives_them_their_grace_period
     lowest_free = min(set(range(len(used) + 1)) - used)
     before = resource.prlimit(executor, resource.RLIMIT_NOFILE)
     resource.prlimit(executor, resource.RLIMIT_NOFILE, (lowest_free, before[1]))
-    site.batch.scheduler.kill("t", site.id)
+    site.batch.scheduler.kill("t", site.agent_id)
     eventually(lambda: not os.path.exists(f"/proc/{command}"), 60, "the executor has reaped the command")
     never(lambda: site.batch.pump() or "TASK_KILLED" in site.batch.states("t"), 0.5, "the end of the task")
     resource.prlimit(executor, resource.RLIMIT_NOFILE, before)

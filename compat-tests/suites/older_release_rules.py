@@ -89,7 +89,7 @@ class OlderAgent:
         (self.meta / "resources" / file).unlink(missing_ok=True)
         (self.meta / "resources" / file).write_bytes(self.contents[content])
         self.agent.start(wait=False)
-        self.agent.until(lambda: "Re-registered with master" in self.agent.log(), 30, "has recovered")
+        self.agent.wait_reregistered()
         return [one["disk"]["persistence"]["id"] for one in self.agent.state()["reserved_resources_full"]["db"] if "disk" in one]
 
 

@@ -12,8 +12,9 @@ import pytest
 from harness import cluster as clusters
 from harness import http
 from harness.cgroups import hierarchy
-from harness.living_agent import ENDED
-from harness.site import Site, under
+from harness.cluster import under
+from harness.neighbour import WithNeighbour
+from harness.sim_agent import ENDED
 from harness.tasks import custom_task
 
 pytestmark = pytest.mark.ours_only("an agent of 1.11.0 ends, or starts everything at once")
@@ -57,7 +58,7 @@ def fill(disk):
 
 
 def test_a_burst_of_tasks_among_idle_connections_runs_to_its_end(daemons, crowd):
-    site = Site(daemons, under("prlimit", "--nofile=1024:"))
+    site = WithNeighbour(daemons, under("prlimit", "--nofile=1024:"))
     crowd(site.agent, CONNECTIONS)
     site.batch.launch(names("t", TASKS), "true")
     site.batch.finish(names("t", TASKS), meanwhile=site.answers)
@@ -65,7 +66,7 @@ def test_a_burst_of_tasks_among_idle_connections_runs_to_its_end(daemons, crowd)
 
 
 def test_idle_connections_give_way_at_the_hard_limit(daemons, crowd):
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     for daemon in (site.master, site.agent):
         resource.prlimit(daemon.process.pid, resource.RLIMIT_NOFILE, (300, 300))
         crowd(daemon, 500)
@@ -74,7 +75,7 @@ def test_idle_connections_give_way_at_the_hard_limit(daemons, crowd):
 
 
 def test_tasks_beyond_the_hard_limit_fail_and_leave_the_agent_what_it_needs(daemons):
-    site = Site(daemons, under("prlimit", "--nofile=100:100"), max_concurrent_launches=1)
+    site = WithNeighbour(daemons, under("prlimit", "--nofile=100:100"), max_concurrent_launches=1)
     site.batch.launch(names("t", 40), "sleep 1000")
     statuses = site.batch.wait(names("t", 40), ["TASK_RUNNING", *ENDED], meanwhile=site.answers)
     failed = [status for status in statuses if status["state"] != "TASK_RUNNING"]
@@ -90,7 +91,7 @@ def test_a_launch_at_the_limit_of_processes_fails_alone(daemons):
     group = hierarchy("pids") / f"overload-{os.getpid()}"
     if not os.access(group.parent / "cgroup.procs", os.W_OK):
         pytest.skip("no writable cgroups of pids")
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     group.mkdir()
     try:
         (group / "pids.max").write_text("1")
@@ -105,7 +106,7 @@ def test_a_launch_at_the_limit_of_processes_fails_alone(daemons):
 
 
 def test_a_waiting_task_can_be_killed_and_its_time_to_register_runs_from_its_turn(daemons):
-    site = Site(daemons, max_concurrent_launches=1, executor_registration_timeout="4secs")
+    site = WithNeighbour(daemons, max_concurrent_launches=1, executor_registration_timeout="4secs")
     batch = site.batch
 
     def silent(offer):
@@ -122,7 +123,7 @@ def test_a_waiting_task_can_be_killed_and_its_time_to_register_runs_from_its_tur
 
 
 def test_downloads_that_hang_stand_before_no_other_launch(daemons):
-    site = Site(daemons, max_concurrent_launches=1)
+    site = WithNeighbour(daemons, max_concurrent_launches=1)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         site.batch.launch(names("t", 100), {"value": "true", "uris": [{"value": f"http://127.0.0.1:{silent.getsockname()[1]}/file"}]})
         site.all_is_well()
@@ -131,7 +132,7 @@ def test_downloads_that_hang_stand_before_no_other_launch(daemons):
 
 @as_root
 def test_a_disk_that_fills_up_again_and_again_loses_nothing(disk, daemons):
-    site = Site(daemons, work_dir=disk)
+    site = WithNeighbour(daemons, work_dir=disk)
     batch = site.batch
     for number in range(ROUNDS):
         ends, load, refused = f"ends{number}", names(f"load{number}-", 20 if FULL_SIZE else 5), f"refused{number}"
@@ -145,7 +146,7 @@ def test_a_disk_that_fills_up_again_and_again_loses_nothing(disk, daemons):
         if number == 0:
             site.agent.kill()
             fill(disk)
-            site.start_again()
+            site.restart_agent()
         fill(disk)
         batch.launch([refused], "true")
         assert "No space left on device" in batch.wait([refused])[0]["message"]
@@ -155,7 +156,7 @@ def test_a_disk_that_fills_up_again_and_again_loses_nothing(disk, daemons):
 
 @as_root
 def test_updates_and_reservations_that_cannot_be_written_are_held_until_they_can(daemons):
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     batch, meta = site.batch, site.agent.work_dir / "meta"
     batch.start("ends", site.until_opened("ends"))
     reserved = {"name": "mem", "type": "SCALAR", "scalar": {"value": 1}, "reservations": [{"type": "DYNAMIC", "role": "dev"}]}
@@ -187,7 +188,7 @@ def test_a_master_on_a_full_disk_goes_on_and_keeps_what_it_accepted(disk, daemon
 
 
 def test_no_launch_waits_for_the_collection_of_its_frameworks_sandboxes(daemons):
-    site = Site(daemons)
+    site = WithNeighbour(daemons)
     site.batch.launch(names("t", SANDBOXES), "true")
     site.batch.finish(names("t", SANDBOXES))
     site.agent.until(lambda: len(site.agent.state()["frameworks"]) == 1, 60, "their executors have ended")
@@ -197,7 +198,7 @@ def test_no_launch_waits_for_the_collection_of_its_frameworks_sandboxes(daemons)
             os.link(sandbox / "stdout", sandbox / name)
     site.agent.kill()
     site.agent.flags.update(gc_disk_headroom=1, disk_watch_interval="3secs")
-    site.start_again()
+    site.restart_agent()
     site.agent.until(lambda: "Max allowed age: 0ns" in site.agent.log(), 20, "all are due")
     site.batch.start("meanwhile", "sleep 1000")
     left, threads = sum(sandbox.exists() for sandbox in sandboxes), len(os.listdir(f"/proc/{site.agent.process.pid}/task"))
@@ -210,7 +211,7 @@ def test_no_launch_waits_for_the_collection_of_its_frameworks_sandboxes(daemons)
 
 @as_root
 def test_an_agent_that_is_process_one_leaves_no_zombies_and_hears_signals(daemons):
-    site = Site(daemons, under("unshare", "--pid", "--fork", "--kill-child", "--mount-proc"))
+    site = WithNeighbour(daemons, under("unshare", "--pid", "--fork", "--kill-child", "--mount-proc"))
 
     def children(pid):
         return [int(child) for file in pathlib.Path(f"/proc/{pid}/task").glob("*/children") for child in file.read_text().split()]

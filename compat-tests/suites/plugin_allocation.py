@@ -3,8 +3,9 @@ import pytest
 
 from harness import http
 from harness.cli import Mesos
-from harness.cluster import BIN_DIR, Cluster, OurAgent, OurMaster
+from harness.cluster import BIN_DIR, Cluster, OurMaster
 from harness.long import long
+from harness.own_cluster import OwnCluster
 from harness.plugins import Plugin, modules, write_atomically
 from harness.tasks import command_task
 from harness.v1_tasks import NO_FILTER, dev, shown
@@ -97,12 +98,11 @@ def test_wrong_priorities_are_logged_and_offers_go_on(master_with, agents, sched
     assert dev(schedulers, of=master).subscribe().offers(seconds=SECONDS)
 
 
-class Site:
+class Contest(OwnCluster):
     """A real agent on which `prod` runs a task, so that fair share prefers `batch`."""
 
     def __init__(self, master, daemons, schedulers):
-        self.master = master
-        self.agent = daemons(OurAgent(master.address, flags=dict(launcher_dir=BIN_DIR, resources=Cluster.RESOURCES))).start()
+        super().__init__(daemons, master=master)
         self.prod = dev(schedulers, of=master, name="prod", roles=["prod"]).subscribe()
         offers = self.prod.offers(seconds=SECONDS)
         self.prod.launch(offers, [command_task("web", offers[0], "exec sleep 1000", cpus=1)], filters=NO_FILTER)
@@ -135,7 +135,7 @@ class Site:
 ])
 def test_fair_share_applies_while_a_policy_fails_until_it_is_replaced(master_with, daemons, schedulers, tmp_path, failure, logged):
     plugin = Plugin(tmp_path, NAME, ["ALLOCATION_POLICY"], PROD_FIRST, deadline=None if failure == "hang" else "60secs")
-    site = Site(master_with(plugin), daemons, schedulers)
+    site = Contest(master_with(plugin), daemons, schedulers)
     site.serves("prod")
     request = eventually(lambda: next((one for one in plugin.calls("Order") if len(one.get("frameworks", [])) == 2), None), SECONDS)
     assert [(role["name"], role.get("allocated", {}).get("cpus")) for role in request["roles"]] == [("batch", None), ("prod", {"value": 1})]

@@ -35,7 +35,7 @@ def program(body=AUTHENTICATOR, version="one", **settings):
     return "".join(f"\n    {name} = {value!r}" for name, value in dict(settings, VERSION=version).items()) + body
 
 
-class Site:
+class Caller:
     """A master that calls the plug-in once for each request to the scheduler API. Its metrics need no authentication."""
 
     def __init__(self, daemons, plugin):
@@ -56,14 +56,11 @@ class Site:
     def metric(self, name):
         return self.plugin.metric(self.master, name)
 
-    def logs(self, text):
-        self.master.until(lambda: text in self.master.log(), 60, f"logs {text!r}")
-
 
 @pytest.fixture
 def site_with(daemons, tmp_path):
     def start(parameters=None, deadline="60secs", **settings):
-        return Site(daemons, Plugin(tmp_path, "org_example", ["HTTP_AUTHENTICATOR"], program(**settings), parameters, deadline))
+        return Caller(daemons, Plugin(tmp_path, "org_example", ["HTTP_AUTHENTICATOR"], program(**settings), parameters, deadline))
     return start
 
 
@@ -90,7 +87,7 @@ def test_an_overlapping_upgrade_loses_no_call_and_a_bad_program_changes_nothing(
         for source, cause in [("os._exit(3)", "ended (exit status: 3)"),
                               ("def Initialize(request, context): return dict(contract_version=1)", "does not declare the kind HTTP_AUTHENTICATOR")]:
             plugin.replace(source)
-            site.logs(f"Keeping the old process of plug-in program '{plugin.path}': the new one {cause}")
+            site.master.wait_logged(f"Keeping the old process of plug-in program '{plugin.path}': the new one {cause}")
             assert (site.ask(), site.metric("up"), site.metric("starts")) == ("one", 1, 1)
 
         plugin.behave("Initialize", "hang")

@@ -9,10 +9,11 @@ import pytest
 
 from harness import http
 from harness.cli import Mesos
-from harness.cluster import BIN_DIR, Cluster, OurAgent, OurMaster
+from harness.cluster import Cluster, OurMaster
 from harness.ensemble import findings
 from harness.long import long
 from harness.messages import REPOSITORY, internal, resources
+from harness.own_cluster import OwnCluster
 from harness.pid_scheduler import PidScheduler
 from harness.plugins import Plugin, modules
 from harness.tasks import command_task
@@ -283,12 +284,12 @@ def test_an_upgrade_that_loses_both_decorators_does_not_turn_a_mandatory_hook_of
     wait_for_finding(master, tmp_path, "no longer implements DecorateLaunchLabels")
 
 
-class Site:
+class Hooked(OwnCluster):
     """A master with one hook, a real agent, and a framework."""
 
     def __init__(self, master, daemons, schedulers):
-        self.master, self.since, self.names = master, 0, []
-        self.agent = daemons(OurAgent(master.address, flags=dict(launcher_dir=BIN_DIR, resources=Cluster.RESOURCES))).start()
+        super().__init__(daemons, master=master)
+        self.since, self.names = 0, []
         self.scheduler = dev(schedulers, of=master).subscribe()
 
     def tasks(self):
@@ -305,9 +306,6 @@ class Site:
         seen = eventually(lambda: self.tasks().get(name), SECONDS)
         return [label["key"] for label in seen.get("labels", [])], seen["resources"]["disk"]
 
-    def logs(self, text):
-        self.master.until(lambda: text in self.master.log(), SECONDS, f"logs {text!r}")
-
     def all_tasks_run(self):
         return {name: one["state"] for name, one in self.tasks().items()} == dict.fromkeys(self.names, "TASK_RUNNING")
 
@@ -315,19 +313,19 @@ class Site:
 @pytest.mark.needs("mesos-agent", *Cluster.HELPERS)
 def test_tasks_start_and_keep_running_when_a_hook_is_wrong_crashes_and_is_replaced(master_with, daemons, schedulers, tmp_path):
     plugin = Plugin(tmp_path, "hook", ["HOOK"], ALL_HOOKS)
-    site = Site(master_with(plugin), daemons, schedulers)
+    site = Hooked(master_with(plugin), daemons, schedulers)
     assert site.run("works") == (["hook"], 10)
 
     (plugin.directory / "negative").touch()
     plugin.behave("DecorateLaunchLabels", "nonsense")
     assert site.run("wrong") == ([], 0)
-    site.logs("invalid resources")
-    site.logs("gave an invalid answer to DecorateLaunchLabels")
+    site.master.wait_logged("invalid resources")
+    site.master.wait_logged("gave an invalid answer to DecorateLaunchLabels")
 
     (plugin.directory / "negative").unlink()
     plugin.behave("DecorateLaunchLabels", "crash")
     assert site.run("crash") == ([], 10)
-    site.logs("Plug-in 'hook' is down")
+    site.master.wait_logged("Plug-in 'hook' is down")
 
     plugin.behave("DecorateLaunchLabels", "work")
     plugin.replace('def DecorateLaunchLabels(request, context): return dict(labels=dict(labels=[dict(key="new")]))', site.master)
@@ -340,9 +338,9 @@ def test_tasks_start_and_keep_running_when_a_hook_is_wrong_crashes_and_is_replac
 def test_tasks_start_and_can_be_killed_when_a_hook_hangs(master_with, daemons, schedulers, tmp_path):
     plugin = Plugin(tmp_path, "hook", ["HOOK"], ALL_HOOKS, deadline="500ms")
     plugin.behave("DecorateLaunchResources", "hang")
-    site = Site(master_with(plugin), daemons, schedulers)
+    site = Hooked(master_with(plugin), daemons, schedulers)
     assert [site.run("first"), site.run("second")] == [([], 0)] * 2
-    site.logs("did not answer DecorateLaunchResources")
+    site.master.wait_logged("did not answer DecorateLaunchResources")
     assert not plugin.calls("DecorateLaunchLabels"), "a module that hangs costs a launch one deadline"
     eventually(site.all_tasks_run, SECONDS)
     site.scheduler.kill("first")

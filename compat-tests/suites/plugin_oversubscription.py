@@ -7,9 +7,10 @@ import sys
 import pytest
 
 from harness import http
-from harness.cluster import REPOSITORY, OurAgent, OurMaster
+from harness.cluster import REPOSITORY
 from harness.long import long
 from harness.module_agent import library
+from harness.own_cluster import OwnCluster
 from harness.plugins import Plugin, modules, write_atomically
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler, capabilities
@@ -34,13 +35,11 @@ def estimates(cpus, more=""):
     return ESTIMATES % f'dict(name="cpus", type="SCALAR", scalar=dict(value={cpus}){more})'
 
 
-class Site:
+class Oversubscribed(OwnCluster):
     """A master, an agent with these flags, and a framework that accepts revocable resources."""
 
-    def __init__(self, daemons, environment=None, **flags):
-        self.master = daemons(OurMaster({"allocation_interval": "50ms"})).start()
-        flags = dict(oversubscribed_resources_interval="100ms", registration_backoff_factor="10ms", executor_reregistration_timeout="15secs", **flags)
-        self.agent = daemons(OurAgent(self.master.address, flags, environment=environment)).start()
+    def __init__(self, daemons, **options):
+        super().__init__(daemons, oversubscribed_resources_interval="100ms", executor_reregistration_timeout="15secs", **options)
         abilities = capabilities("MULTI_ROLE", "REVOCABLE_RESOURCES", "PARTITION_AWARE")
         self.scheduler = V1Scheduler(self.master.address, name="spare", roles=["spare"], checkpoint=True, capabilities=abilities)
 
@@ -71,7 +70,7 @@ def site(daemons):
     started = []
 
     def start(**options):
-        started.append(Site(daemons, **options))
+        started.append(Oversubscribed(daemons, **options))
         return started[-1]
     yield start
     for one in started:
@@ -178,7 +177,7 @@ def test_an_agent_recovers_its_tasks_while_its_plugin_does_not_start(site, tmp_p
     plugin.behave("Initialize", "crash")
     cluster.agent.kill()
     cluster.agent.start()
-    cluster.agent.until(lambda: "Re-registered with master" in cluster.agent.log(), 60, "the agent has recovered")
+    cluster.agent.wait_reregistered()
     cluster.wait_revocable_cpus(1)
     assert cluster.running() == ["regular", "revocable"]
     plugin.behave("Initialize", "work")

@@ -7,9 +7,10 @@ import pytest
 from harness import http
 from harness.batch import Batch
 from harness.cli import Mesos
-from harness.cluster import OurAgent, agent_active, start_master
+from harness.cluster import OurAgent, agent_active
 from harness.long import long
 from harness.messages import ranges, resources, scalar
+from harness.own_cluster import OwnCluster
 from harness.tasks import command_task
 from harness.v1_tasks import dev, group
 from harness.waiting import eventually
@@ -18,27 +19,26 @@ from suites.takeover import POSIX, Node
 
 pytestmark = [pytest.mark.ours_only("the policy is ours"), pytest.mark.needs("mesos", "mesos-agent", "mesos-preflight")]
 LARGE = "cpus:8;mem:4096;disk:1000;disk(dev):100;ports:[31000-32000];licenses:{a,b}"
-#: Exactly what `Site.occupy` uses.
+#: Exactly what `Reconfigured.occupy` uses.
 TIGHT = "cpus:3.1;mem:288;disk:32;disk(dev):50;ports:[31005-31005]"
-FLAGS = {"reconfiguration_policy": "safe", "registration_backoff_factor": "10ms", "resources": LARGE, "attributes": "rack:a;old:1"}
+FLAGS = {"reconfiguration_policy": "safe", "resources": LARGE, "attributes": "rack:a;old:1"}
 STATIC = [{"type": "STATIC", "role": "dev"}]
 VOLUME = scalar("disk", 50, reservations=STATIC, disk={"persistence": {"id": "data"}, "volume": {"container_path": "data", "mode": "RW"}})
 RESERVATION = scalar("cpus", 1, reservations=[{"type": "DYNAMIC", "role": "db"}])
 
 
-class Site:
+class Reconfigured(OwnCluster):
     def __init__(self, daemons, directory, master="ours"):
-        self.master = daemons(start_master(master, allocation_interval="50ms"))
         # Executors take their retry interval from the first timeout, and then have the second to reconnect.
-        self.agent = daemons(OurAgent(self.master.address, FLAGS | {"executor_reregistration_timeout": "200ms"})).start()
+        super().__init__(daemons, "ours" if master == "ours" else "mixed", executor_reregistration_timeout="200ms", **FLAGS)
         self.agent.flags["executor_reregistration_timeout"] = "8secs"
-        self.id, self.directory = self.agent.registered_with_master(), directory
+        self.directory = directory
         self.batch, self.mesos = Batch(self.master.address, "shop"), Mesos(directory, self.master.address)
 
     def occupy(self):
         """A reservation, a task with a port and a volume, a pod, and a task that has ended."""
         for call, part in ("RESERVE_RESOURCES", {"resources": [RESERVATION]}), ("CREATE_VOLUMES", {"volumes": [VOLUME]}):
-            body = {"type": call, call.lower(): part | {"agent_id": {"value": self.id}}}
+            body = {"type": call, call.lower(): part | {"agent_id": {"value": self.agent_id}}}
             assert http.post_json(self.master.address, "/api/v1", body).status == 202
 
         def operations(offer):
@@ -52,20 +52,14 @@ class Site:
         self.batch.finish(["over"])
         self.pid = int(eventually((self.directory / "pid").read_text))
 
-    def stop(self):
-        self.agent.kill()
-        eventually(lambda: not agent_active(self.master.address), what="the master noticed")
-
     def restart(self, **flags):
         """Returns the agent as the master lists it."""
-        self.stop()
-        self.agent.flags |= flags
-        self.agent.start()
+        self.restart_agent(**flags)
         return agent_active(self.master.address)
 
     def refusal(self, **flags):
         """What the agent says as it exits. Preflight must say the same."""
-        self.stop()
+        self.stop_agent()
         before, self.agent.flags = self.agent.flags, self.agent.flags | flags
         foreseen = "\n".join(preflight("agent", *self.agent.arguments(), status=1)["PROBLEM"])
         assert self.agent.start(wait=False).process.wait(60) == 1
@@ -74,7 +68,7 @@ class Site:
         return self.agent.log()
 
     def check_tasks(self):
-        assert self.agent.registered_with_master() == self.id
+        assert self.agent.registered_with_master() == self.agent_id
         assert sorted(task["id"] for task in self.mesos.json("task list --state running")) == ["g1", "g2", "web"]
         os.kill(self.pid, 0)
 
@@ -86,7 +80,7 @@ class Site:
 
 @pytest.mark.parametrize("whose_master", ["ours", pytest.param("upstream", marks=long)])
 def test_an_agent_shrinks_to_what_it_holds_and_grows_again(daemons, tmp_path, whose_master):
-    site = Site(daemons, tmp_path, whose_master)
+    site = Reconfigured(daemons, tmp_path, whose_master)
     site.occupy()
     listed = site.restart(resources=TIGHT, attributes="rack:b;new:2")
     site.check_tasks()
@@ -100,7 +94,7 @@ def test_an_agent_shrinks_to_what_it_holds_and_grows_again(daemons, tmp_path, wh
 
     eventually(lambda: free() == {"cpus": 1.1, "mem": 160, "disk": 32}, 60)
     assert {one["name"] for one in site.offer()["attributes"]} == {"rack", "new"}
-    assert site.restart(resources=TIGHT + ";cpus(dev):2")["id"] == site.id
+    assert site.restart(resources=TIGHT + ";cpus(dev):2")["id"] == site.agent_id
     assert site.mesos.json("volume list")[0]["in_use"]
     site.batch.scheduler.kill("web")
     site.batch.wait(["web"], ["TASK_KILLED"])
@@ -108,7 +102,7 @@ def test_an_agent_shrinks_to_what_it_holds_and_grows_again(daemons, tmp_path, wh
 
 
 def test_an_agent_names_all_that_does_not_fit_and_kills_nothing(daemons, tmp_path):
-    site = Site(daemons, tmp_path)
+    site = Reconfigured(daemons, tmp_path)
     site.occupy()
     said = site.refusal(resources="cpus:3;mem:288;disk:32;disk(dev):49;ports:[31006-32000]")
     owner = f"of framework 'shop' ({site.batch.scheduler.framework_id})"
@@ -127,12 +121,12 @@ def test_an_agent_names_all_that_does_not_fit_and_kills_nothing(daemons, tmp_pat
 
 @long
 def test_after_a_reboot_only_reservations_and_volumes_count(daemons, tmp_path):
-    site = Site(daemons, tmp_path)
+    site = Reconfigured(daemons, tmp_path)
     site.occupy()
-    site.stop()
+    site.stop_agent()
     site.agent.reap()
     (site.agent.work_dir / "meta/boot_id").write_text("00000000-0000-0000-0000-000000000000")
-    assert site.restart(resources="cpus:1.5;mem:64;disk:1;disk(dev):50;ports:[1-1]")["id"] == site.id
+    assert site.restart(resources="cpus:1.5;mem:64;disk:1;disk(dev):50;ports:[1-1]")["id"] == site.agent_id
     site.batch.wait(["web", "g1", "g2"])
     site.batch.launch(["afterwards"], "true")
     site.batch.finish(["afterwards"])

@@ -9,9 +9,10 @@ import threading
 import pytest
 
 from harness import vault as vaults
+from harness.cluster import mounts_below
 from harness.http import post_json
 from harness.images import AUTH
-from harness.linux_agent import linux_agent, mounts_below, secret
+from harness.linux_agent import linux_agent, secret
 from harness.long import long
 from harness.scripted_registry import Registry, container
 from harness.secret_tasks import built_in, environment, failure, launch_group, leaks, read, reference

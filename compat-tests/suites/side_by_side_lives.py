@@ -9,9 +9,9 @@ import threading
 import pytest
 
 from harness import http
-from harness.living_agent import ENDED, Driver, LivingAgent
 from harness.messages import internal, resources, scalar
-from harness.sim_agent import CAPABILITIES
+from harness.pid_scheduler import Driver
+from harness.sim_agent import CAPABILITIES, ENDED
 from harness.twins import JSON, Twins
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.waiting import eventually
@@ -141,7 +141,7 @@ class Life:
         return result
 
     def join(self, side, reply, lacking):
-        side.agent(f"h{self.number:02}", LivingAgent, cpus=8, mem=4096, disk=100, task_reply=reply, capabilities=[c for c in CAPABILITIES if c not in lacking])
+        side.agent(f"h{self.number:02}", cpus=8, mem=4096, disk=100, task_reply=reply, capabilities=[c for c in CAPABILITIES if c not in lacking])
 
     def subscribe(self, side, kind, info, failover_timeout):
         name, kind = f"f{self.number:02}", {"v1": V1Scheduler, "v0": Driver}[kind]

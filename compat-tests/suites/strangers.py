@@ -17,12 +17,12 @@ import pytest
 
 from harness import browser, http
 from harness import cluster as clusters
+from harness.cluster import under
 from harness.election import zookeeper  # noqa: F401
 from harness.messages import decode, encode, internal, make, resources
 from harness.peer import Peer
 from harness.pid_scheduler import PidScheduler
 from harness.sim_master import SimMaster
-from harness.site import under
 from harness.waiting import eventually
 
 pytestmark = pytest.mark.ours_only("Apache Mesos has no guards")

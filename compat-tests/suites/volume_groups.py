@@ -5,9 +5,9 @@ import stat
 import pytest
 
 from harness import guarded, http, messages
+from harness.cluster import under
 from harness.guarded import NOBODY, image, sandbox_path, with_volumes
 from harness.long import long
-from harness.site import under
 from harness.waiting import eventually
 from harness.zookeeper import FollowingAgent
 from suites.task_files import REASON

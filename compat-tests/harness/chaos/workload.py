@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 
 from .. import dockerd, messages, scripted_registry
 from ..batch import Batch, Json
-from ..living_agent import ENDED
+from ..sim_agent import ENDED
 from ..tasks import command_task
 from .node import NETWORK, Node
 

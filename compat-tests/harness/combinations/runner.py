@@ -13,8 +13,8 @@ from typing import Any
 from .. import dockerd
 from ..batch import Batch, Json
 from ..linux_agent import linux_agent
-from ..living_agent import ENDED
 from ..scripted_registry import Registry, Request, Response, container
+from ..sim_agent import ENDED
 from ..waiting import Timeout, eventually
 from .cases import IMAGE_USERS, USERS, Case
 from .workload import Workload, publish
@@ -146,7 +146,7 @@ class Run:
             self.agent.kill()
             self.wait(self.end("ends_while_down"), lambda task: self.has_ended(task) or f"/done/{task.name}" in self.heard)
             self.agent.start(wait=False)
-            self.agent.until(lambda: "Re-registered with master" in self.agent.log(), 180, "has recovered")
+            self.agent.wait_reregistered(180)
             self.end("restart")
         self.wait(self.tasks, self.has_ended)
 

@@ -18,10 +18,10 @@ from collections.abc import Callable
 from .. import deaths, http
 from ..batch import Batch, Json
 from ..cluster import OurAgent, OurMaster
-from ..living_agent import ENDED
 from ..tasks import command_task
 from ..waiting import eventually
 from . import usage
+from ..sim_agent import ENDED
 from .faults import Fault
 from .row import USERS, Fails, Row
 

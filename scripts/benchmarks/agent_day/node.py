@@ -10,8 +10,8 @@ from typing import Any
 from harness import cgroups, history, images
 from harness.batch import Batch, Json
 from harness.cluster import OracleAgent, OurAgent, OurMaster
-from harness.living_agent import ENDED
 from harness.scripted_registry import container
+from harness.sim_agent import ENDED
 from harness.tasks import command_task
 
 from ..masters import cpu

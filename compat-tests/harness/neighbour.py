@@ -4,30 +4,16 @@ import os
 from collections.abc import Callable
 from typing import Any
 
-from . import cluster as clusters
 from . import http
 from .batch import Batch
+from .own_cluster import OwnCluster
 
-FLAGS = {"resources": "cpus:64;mem:65536;disk:10000;ports:[31000-32000]", "registration_backoff_factor": "10ms"}
-
-
-def under(*prefix: str, kind: Any = clusters.OurAgent) -> Any:
-    """An agent, started by way of this command."""
-
-    class Wrapped(kind):
-        def spawn(self, command: list[str], environment: dict[str, str], **popen: Any) -> Any:
-            return super().spawn([*prefix, *command], environment, **popen)
-
-    return Wrapped
+RESOURCES = "cpus:64;mem:65536;disk:10000;ports:[31000-32000]"
 
 
-class Site:
-    """`daemons` is the fixture of that name."""
-
-    def __init__(self, daemons: Callable[[Any], Any], kind: Any = clusters.OurAgent, **flags: object) -> None:
-        self.master = daemons(clusters.OurMaster(flags={"allocation_interval": "50ms"})).start()
-        self.agent = daemons(kind(self.master.address, flags=FLAGS | flags)).start()
-        self.id = self.agent.registered_with_master()
+class WithNeighbour(OwnCluster):
+    def __init__(self, daemons: Callable[[Any], Any], agent_class: Any = None, **flags: Any) -> None:
+        super().__init__(daemons, agent_class=agent_class, resources=RESOURCES, **flags)
         self.neighbour, self.batch = Batch(self.master.address, "neighbour"), Batch(self.master.address, "batch")
         self.neighbour.start("neighbour", self.until_opened("neighbour"))
 
@@ -41,16 +27,12 @@ class Site:
         os.write(descriptor, b"\n")
         os.close(descriptor)
 
-    def start_again(self) -> None:
-        self.agent.start(wait=False)
-        self.agent.until(lambda: "Re-registered with master" in self.agent.log(), 30, "is back")
-
     def answers(self) -> None:
         assert http.get(self.agent.address, "/health").status == 200
 
     def all_is_well(self) -> None:
         """The agent is the same, starts tasks, and the neighbour has run through."""
-        assert self.agent.registered_with_master() == self.id
+        assert self.agent.registered_with_master() == self.agent_id
         self.batch.launch(["afterwards"], "true")
         self.open("neighbour")
         self.batch.finish(["afterwards"])
