@@ -7,13 +7,13 @@ import tarfile
 import types
 from typing import Any
 
-from harness import http, images, messages
+from harness import http, images, messages, storage
+from harness.cgroups import matching
+from harness.cni import PLUGINS, why_not  # noqa: F401
+from harness.resource_provider import subscribed
 from harness.tasks import command_task
 from harness.waiting import eventually
-from suites import csi_volumes, storage_profiles, storage_providers
-from suites.agent_resource_providers import subscribed
-from suites.cgroups import matching
-from suites.networks import PLUGINS, why_not  # noqa: F401
+from suites import storage_profiles
 
 from .cluster import WAITS, pending, scheduler
 from .machine import BRIDGE, BUSYBOX, GATEWAY, HOME, PYTHON, RECORDED_PIDS, SUBNET, TESTS, TOOLS, Machine
@@ -41,8 +41,8 @@ exec {PLUGINS}/bridge
 
 def plugin(name: str, **more: Any) -> dict[str, Any]:
     """The configuration of a resource provider with the CSI plugin of the tests, as the machine sees it."""
-    text = json.dumps(storage_providers.config(AGENT / name, **more))
-    for here, there in ((storage_providers.PLUGIN, TESTS / "csi/plugin.py"), (sys.executable, PYTHON)):
+    text = json.dumps(storage.config(AGENT / name, **more))
+    for here, there in ((storage.PLUGIN, TESTS / "csi/plugin.py"), (sys.executable, PYTHON)):
         text = text.replace(str(here), str(there))
     return json.loads(text)
 
@@ -93,7 +93,7 @@ IMAGE = {"image": {"type": "DOCKER", "docker": {"name": "compat"}}}
 
 def kinds() -> dict[str, dict[str, Any]]:
     """Tasks by what their containers have."""
-    csi, by_driver = csi_volumes.volume(), {"type": "DOCKER_VOLUME", "docker_volume": {"driver": "any", "name": "by-driver"}}
+    csi, by_driver = storage.volume(), {"type": "DOCKER_VOLUME", "docker_volume": {"driver": "any", "name": "by-driver"}}
     csi["source"]["csi_volume"]["plugin_name"] = "org.apache.mesos.volumes"
     own = {"type": "SANDBOX_PATH", "sandbox_path": {"type": "SELF", "path": "own"}}
     return {"image": container(mesos=IMAGE), "image-as-volume": container(volumes=[dict(IMAGE, container_path="files", mode="RO")]),
@@ -137,11 +137,11 @@ def make_all(machine: Machine) -> dict[str, Any]:
     id = agent.registered_with_master()
     node = types.SimpleNamespace(agent_address=agent.address, used=[], scheduler=scheduler(master.address, "containers", id).subscribe())
     eventually(lambda: storage_profiles.sizes(node) == [200], 30, "there is room for the profile")
-    made = storage_profiles.perform(node, "RAW", storage_profiles.make, "UPDATE_OPERATION_STATUS")
+    made = storage.perform(node, "RAW", storage_profiles.make, "UPDATE_OPERATION_STATUS")
     assert made["state"] == "OPERATION_FINISHED", made
 
     def launch(offers: list[dict[str, Any]]) -> list[dict[str, Any]]:
-        data = persistent(storage_profiles.find(offers, "MOUNT"))
+        data = persistent(storage.find(offers, "MOUNT"))
         tasks = [command_task(name, offers[0], WAITS, **more) for name, more in kinds().items()]
         for task in tasks:
             if task["name"] in ("disk", "csi", "driver"):
@@ -152,7 +152,7 @@ def make_all(machine: Machine) -> dict[str, Any]:
         group = {"tasks": [command_task("nested-image", offers[0], WAITS, **container(mesos=IMAGE))]}
         return [{"type": "CREATE", "create": {"volumes": [data]}}, {"type": "LAUNCH", "launch": {"task_infos": tasks}},
                 {"type": "LAUNCH_GROUP", "launch_group": {"executor": info, "task_group": group}}]
-    storage_profiles.perform(node, "MOUNT", launch, "UPDATE")
+    storage.perform(node, "MOUNT", launch, "UPDATE")
     names = [*kinds(), "nested-image"]
     for name in names:
         status = node.scheduler.update_to(name, ["TASK_RUNNING", "TASK_FAILED"])

@@ -3,9 +3,13 @@ import base64
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import urllib.request
+from collections.abc import Iterator
+
+import pytest
 
 from .ports import free_port
 from .waiting import Timeout, eventually
@@ -103,3 +107,20 @@ class Browser:
     def complaints(self):
         """What the console has of errors."""
         return [entry["message"] for entry in self.call("POST", self.session + "/se/log", type="browser") if entry["level"] == "SEVERE"]
+
+
+@pytest.fixture(scope="module")
+def chromium() -> Iterator[Browser]:
+    if not DRIVER:
+        pytest.skip("no chromedriver (Debian package chromium-driver)")
+    with Browser() as started:
+        yield started
+
+
+@pytest.fixture
+def window(chromium: Browser) -> Iterator[Browser]:
+    """A new tab, in which no script may fail."""
+    yield chromium
+    complaints = [text for text in chromium.complaints() if re.search("Uncaught|TypeError|ReferenceError|Content Security", text)]
+    chromium.new_tab(close=True)
+    assert complaints == []

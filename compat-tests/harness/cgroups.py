@@ -1,9 +1,14 @@
 """This machine's cgroups, in either version, under the names of v1."""
 
+import contextlib
 import os
 import pathlib
+import signal
+from collections.abc import Iterator
 
 import pytest
+
+from .waiting import eventually
 
 HIERARCHIES = pathlib.Path("/sys/fs/cgroup")
 V2 = (HIERARCHIES / "cgroup.controllers").exists()
@@ -12,6 +17,7 @@ UNLIMITED_MEMORY = "9223372036854771712"
 
 v2_only = pytest.mark.skipif(not V2, reason="needs cgroups v2: scripts/cgroups2 runs it")
 disposable = pytest.mark.skipif(not os.environ.get("COMPAT_DISPOSABLE_MACHINE"), reason="changes the machine: scripts/cgroups2 runs it")
+ROOT = f"compat-{os.getpid()}"
 
 
 def hierarchy(controller: str) -> pathlib.Path:
@@ -50,3 +56,35 @@ def read(group: pathlib.Path, file: str) -> str:
         "memory.limit_in_bytes": ("memory.max", 0, UNLIMITED_MEMORY),
     }[file]
     return (group / name).read_text().split()[field].replace("max", unlimited)
+
+
+def remove_cgroup(group: pathlib.Path) -> None:
+    def removed() -> bool:
+        group.rmdir()
+        return True
+
+    eventually(removed, 10, f"{group} can be removed")
+
+
+@pytest.fixture(scope="module", autouse=True)
+def no_cgroup_is_left() -> Iterator[None]:
+    """Agents leave the root of their cgroups, as it may be another one's, too; and containers when they are killed themselves."""
+    yield
+    for group in sorted(matching(f"{ROOT}/*/")) + sorted(matching(f"{ROOT}")):
+        for process in (group / "cgroup.procs").read_text().split():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(int(process), signal.SIGKILL)
+        remove_cgroup(group)
+
+
+def forgotten() -> str | None:
+    """The file of the soft limit of memory, if this kernel takes a value there and keeps none."""
+    if V2:
+        return None
+    file = HIERARCHIES / "memory" / f"{ROOT}-probe" / "memory.soft_limit_in_bytes"
+    file.parent.mkdir()
+    try:
+        file.write_text("1048576")
+        return None if int(file.read_text()) == 1048576 else file.name
+    finally:
+        file.parent.rmdir()

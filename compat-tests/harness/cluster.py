@@ -56,7 +56,7 @@ def oracle_environment(**more):
 
 class Daemon:
     """A started process: `address`, `directory`, log files `stdout` and `stderr` in it."""
-    kind = None
+    kind: str | None = None
     enter: list[str] = []  # the command that takes it to another machine (harness.hosts)
 
     def __init__(self, name, port, directory=None):

@@ -15,6 +15,7 @@ from typing import Any
 
 from . import cluster as clusters
 from . import http, messages
+from .cgroups import why_not
 from .cluster import under
 from .ports import free_port
 from .tasks import command_task
@@ -27,6 +28,7 @@ NOBODY, PRIVATE = 65534, "text for root alone"
 ENDS = ["TASK_FINISHED", "TASK_FAILED", "TASK_ERROR", "TASK_KILLED", "TASK_LOST", "TASK_GONE"]
 BUSYBOX = shutil.which("busybox")
 ISOLATORS = "filesystem/linux,docker/runtime,namespaces/pid,volume/secret,volume/image,linux/capabilities"
+REASON = why_not() or (None if BUSYBOX else "not installed: busybox")
 
 
 def image(name: str = "plain", **more: Any) -> Json:

@@ -4,17 +4,15 @@ import base64
 import contextlib
 import itertools
 import os
-import pathlib
 from collections.abc import Iterator
 from typing import Any
 
 from . import cluster as clusters
 from .batch import Batch, Json
-from .cgroups import matching
+from .cgroups import matching, remove_cgroup
 from .own_cluster import OwnCluster
 from .sim_agent import ENDED
 from .tasks import command_task
-from .waiting import eventually
 
 NUMBERS = itertools.count()
 
@@ -73,14 +71,6 @@ class LinuxAgent:
 
     def restart(self, **flags: object) -> None:
         self.agent.restart(**flags)
-
-
-def remove_cgroup(group: pathlib.Path) -> None:
-    def removed() -> bool:
-        group.rmdir()
-        return True
-
-    eventually(removed, 10, f"{group} can be removed")
 
 
 @contextlib.contextmanager

@@ -10,15 +10,12 @@ AGENT_FLAGS = {"resources": Cluster.RESOURCES, "registration_backoff_factor": "1
 SECONDS = 120
 
 
-class OwnCluster(Cluster):
+class OwnCluster:
     """Starts both daemons. A scenario with state of its own is a subclass.
 
     `daemons` takes each daemon and ends it later, as the fixture of that name does. `kind` is a target, or "mixed" for our agent under
     Apache's master. `master` is one that already runs. `environment` and `flags` are the agent's.
     """
-
-    master: Any
-    agent: Any
 
     def __init__(
         self,
@@ -31,18 +28,22 @@ class OwnCluster(Cluster):
         environment: Mapping[str, str] | None = None,
         **flags: Any,
     ) -> None:
-        self.kind = {"ours": "ours", "mixed": "mixed", "upstream": "genuine"}[kind]
+        assert kind in ("ours", "mixed", "upstream"), kind
         if not master:
             master = start_master("ours" if kind == "ours" else "upstream", **{**MASTER_FLAGS, **(master_flags or {})})
             daemons(master)
         agent_class = agent_class or (OracleAgent if kind == "upstream" else OurAgent)
         self.master, self.agent = master, agent_class(master.address, AGENT_FLAGS | flags, environment=environment)
         daemons(self.agent)
-        self.agent_work_dir = self.agent.directory / flags["work_dir"] if "work_dir" in flags else self.agent.work_dir
+        work_dir = self.agent.directory / flags["work_dir"] if "work_dir" in flags else self.agent.work_dir
         self.agent.start(wait=False)
         self.agent_id = self.agent.until_up(self.agent.registered_with_master, SECONDS, "registered with its master")
         # The master lists the agent first. If a test killed it now, it would return with another ID.
-        self.agent.until((self.agent_work_dir / "meta/slaves/latest/slave.info").exists, SECONDS, "has stored its ID")
+        self.agent.until((work_dir / "meta/slaves/latest/slave.info").exists, SECONDS, "has stored its ID")
+
+    @property
+    def agent_address(self) -> str:
+        return self.agent.address
 
     def stop_agent(self) -> None:
         """Kills the agent, and waits until the master has noticed."""

@@ -1,9 +1,12 @@
 """A simulated resource provider: the agent's API for them over plain HTTP and JSON."""
 import base64
+import json
+import time
 import uuid
 
 from . import http
 from .v1_scheduler import EventStream
+from .v1_tasks import NO_FILTER
 
 PATH = "/slave(1)/api/v1/resource_provider"
 TYPE = "org.apache.mesos.rp.test"
@@ -62,3 +65,35 @@ class ResourceProvider(EventStream):
         asked = self.wait("PUBLISH_RESOURCES", since=since)["publish_resources"]
         self.call("UPDATE_PUBLISH_RESOURCES_STATUS", uuid=asked["uuid"], status=status)
         return asked["resources"]
+
+
+def ask(cluster, kind, expect=200, **fields):
+    """A call of the agent's operator API."""
+    response = http.post_json(cluster.agent_address, "/slave(1)/api/v1", dict({"type": kind}, **({kind.lower(): fields} if fields else {})))
+    assert expect is None or response.status == expect, f"{kind}: {response}"
+    return response
+
+
+def subscribed(cluster):
+    """What the agent says of its providers."""
+    return ask(cluster, "GET_RESOURCE_PROVIDERS").json()["get_resource_providers"].get("resource_providers", [])
+
+
+def disks(resources):
+    return sorted((r for r in resources if "provider_id" in r), key=lambda r: json.dumps(r, sort_keys=True))
+
+
+def offered(scheduler, since=0, matches=lambda disks: True):
+    """The next offer with such disks of a provider. Others go back."""
+    deadline = time.monotonic() + 30
+    while True:
+        event = scheduler.wait("OFFERS", since=since, seconds=deadline - time.monotonic())
+        since = scheduler.events.index(event, since) + 1
+        for offer in event["offers"]["offers"]:
+            if disks(offer["resources"]) and matches(disks(offer["resources"])):
+                return offer
+            scheduler.decline([offer], **NO_FILTER)
+
+
+def create_disk(source, **more):
+    return {"type": "CREATE_DISK", "id": {"value": "c"}, "create_disk": dict(dict(source=source, target_type="MOUNT", target_profile="fast"), **more)}

@@ -10,6 +10,7 @@ HOME = next(VENV.glob("lib/python*/site-packages/pyspark"), None)
 PROGRAMS = REPOSITORY / "compat-tests/programs"
 #: Small, so that two applications fit beside each other.
 SETTINGS = {"spark.mesos.executor.home": HOME, "spark.executor.memory": "512m", "spark.cores.max": 2, "spark.ui.enabled": "false"}
+SUM = "sum 500000500000\n"
 
 
 def environment():

@@ -1,12 +1,13 @@
 """Two masters side by side, in the same state. The same requests go to both, and what clients see must be the same: answers, events,
 messages to agents, and what both masters then show."""
 import json
+import os
 import re
 import time
 
 from google.protobuf.json_format import MessageToDict
 
-from . import http
+from . import http, messages
 from .cluster import OracleMaster, OurMaster
 from .golden import differences, steady
 from .messages import decode
@@ -27,6 +28,7 @@ SHOWN = ["/roles", "/frameworks", "/slaves", "/state-summary", "/quota", "/weigh
 RESOURCE = r"[\w./*-]+(?:\((?:[^()]|\([^()]*\))*\))*(?:\[[^\]]*\])?(?:<\w+>)?(?:\{\w+\})?:(?:\[[^\]]*\]|\{[^}]*\}|[\d.]+)(?:<\d+>)?"
 SUM = re.compile(f"{RESOURCE}(?:; {RESOURCE})+")
 READ = ["GET_STATE", "GET_ROLES", "GET_QUOTA", "GET_OPERATIONS", "GET_MAINTENANCE_SCHEDULE"]
+SEEDS = range(1, 1 + int(os.environ.get("COMPAT_SEEDS", "1")))
 
 
 class Side:
@@ -169,3 +171,13 @@ class Twins:
     def close(self):
         for side in self.sides:
             side.close()
+
+
+def amount(name, value, role=None, volume=None, **more):
+    """A scalar resource; `role` may be a list: one reservation refines the other."""
+    result = messages.scalar(name, value, **more)
+    if role:
+        result["reservations"] = [{"type": "DYNAMIC", "role": r} for r in ([role] if isinstance(role, str) else role)]
+    if volume:
+        result["disk"] = {"persistence": {"id": volume}, "volume": {"mode": "RW", "container_path": "data"}}
+    return result

@@ -1,5 +1,6 @@
 """A real ZooKeeper server (Debian's packages, or another release from Maven Central, run by hand), and masters that elect their leader
 in it."""
+import contextlib
 import pathlib
 import shutil
 import socket
@@ -17,6 +18,8 @@ from .ports import free_port
 from .waiting import eventually
 
 JAR = pathlib.Path("/usr/share/java/zookeeper.jar")
+#: Outlasts the stalls of a busy machine. `delete_nodes` saves the wait for its end.
+SESSION = "10secs"
 
 
 def missing():
@@ -277,3 +280,13 @@ def nodes(client, path="/mesos"):
 
 def wait_nodes(client, count, path="/mesos", seconds=20):
     return eventually(lambda: found if len(found := nodes(client, path)) == count else None, seconds, f"{count} members at {path}")
+
+
+def delete_nodes(zookeeper, path, *masters):
+    """Does what ZooKeeper does when the sessions of these dead masters expire."""
+    with closing(zookeeper.client()) as client:
+        for group in (f"{path}/log_replicas", path):
+            for name in client.get_children(group) if client.exists(group) else ():
+                with contextlib.suppress(NoNodeError):
+                    if any(master.address.encode() in (client.get(f"{group}/{name}")[0] or b"") for master in masters):
+                        client.delete(f"{group}/{name}")

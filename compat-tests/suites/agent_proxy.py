@@ -47,10 +47,10 @@ class Proxied(OwnCluster):
         offers = scheduler.offers(seconds=60)
         scheduler.launch(offers, [command_task("t", offers[0], "echo '<b>' > page.html; truncate -s 1G sparse")])
         scheduler.update_to("t", "TASK_FINISHED")
-        self.task_directory = f"/frameworks/{scheduler.framework_id}/executors/t/runs/latest"
+        self.sandbox = f"/frameworks/{scheduler.framework_id}/executors/t/runs/latest"
 
     def request(self, who="all", method="GET", **query):
-        query = {"agent_id": self.agent_id, "endpoint": "/files/download", "path": f"{self.task_directory}/page.html"} | query
+        query = {"agent_id": self.agent_id, "endpoint": "/files/download", "path": f"{self.sandbox}/page.html"} | query
         headers = [("Authorization", "Basic " + base64.b64encode(f"{who}:s".encode()).decode())] if who else []
         return method, f"/master/agent-proxy?{urllib.parse.urlencode(query)}", headers
 
@@ -103,7 +103,7 @@ def test_a_restricted_caller_gets_only_paths_whose_owner_is_known(site):
     real = next(site.agent.work_dir.glob("slaves/*/frameworks/*/executors/t/runs/latest")).resolve()
     for path in "/slave/log", f"{real}/page.html":
         assert [site.ask(who, path=path).status for who in PRINCIPALS[:2]] == [200, 403], path
-    assert site.ask("only-sandboxes", path=f"{site.task_directory}/../latest/page.html").status == 403
+    assert site.ask("only-sandboxes", path=f"{site.sandbox}/../latest/page.html").status == 403
 
 
 def test_only_the_listed_reads_of_registered_agents_pass(site):
@@ -130,7 +130,7 @@ def test_an_agent_that_dies_is_noticed_and_named(tmp_path):
     with contextlib.ExitStack() as ending:
         site = Proxied(tmp_path, ending)
         connection = ending.enter_context(http.Connection(site.master.address))
-        connection.send(*site.request(path=f"{site.task_directory}/sparse"))
+        connection.send(*site.request(path=f"{site.sandbox}/sparse"))
         assert connection.head().header("Content-Length") == str(1 << 30)
         site.agent.kill()
         assert sum(map(len, iter(lambda: connection.socket.recv(1 << 20), b""))) < 100 << 20

@@ -1,14 +1,13 @@
 """Resource providers of an agent, by its HTTP API for them: simulated ones, whose disks frameworks use in real tasks."""
 import base64
 import json
-import time
 
 import pytest
 
 from harness import cluster as clusters
 from harness import http
 from harness.golden import steady
-from harness.resource_provider import PATH, ResourceProvider, uuid_of
+from harness.resource_provider import PATH, ResourceProvider, ask, create_disk, disks, offered, subscribed, uuid_of
 from harness.tasks import command_task
 from harness.v1_tasks import NO_FILTER, dev
 from harness.waiting import eventually
@@ -32,47 +31,15 @@ def providers(cluster):
     eventually(lambda: not subscribed(cluster) and not at_master(cluster), 10, "the agent has no resource providers")
 
 
-def ask(cluster, kind, expect=200, **fields):
-    """A call of the agent's operator API."""
-    response = http.post_json(cluster.agent_address, "/slave(1)/api/v1", dict({"type": kind}, **({kind.lower(): fields} if fields else {})))
-    assert expect is None or response.status == expect, f"{kind}: {response}"
-    return response
-
-
-def subscribed(cluster):
-    """What the agent says of its providers."""
-    return ask(cluster, "GET_RESOURCE_PROVIDERS").json()["get_resource_providers"].get("resource_providers", [])
-
-
 def at_master(cluster):
     """The agent's resource providers as the master knows them."""
     agents = http.post_json(cluster.master.address, "/api/v1", {"type": "GET_AGENTS"}).json()["get_agents"]["agents"]
     return agents[0].get("resource_providers", [])
 
 
-def disks(resources):
-    return sorted((r for r in resources if "provider_id" in r), key=lambda r: json.dumps(r, sort_keys=True))
-
-
-def offered(scheduler, since=0, matches=lambda disks: True):
-    """The next offer with such disks of a provider. Others go back."""
-    deadline = time.monotonic() + 30
-    while True:
-        event = scheduler.wait("OFFERS", since=since, seconds=deadline - time.monotonic())
-        since = scheduler.events.index(event, since) + 1
-        for offer in event["offers"]["offers"]:
-            if disks(offer["resources"]) and matches(disks(offer["resources"])):
-                return offer
-            scheduler.decline([offer], **NO_FILTER)
-
-
 def calm(value, *providers, **names):
     """Without what differs from run to run."""
     return json.loads(steady(json.dumps(value), **{f"PROVIDER{n or ''}": p.id for n, p in enumerate(providers)}, **names))
-
-
-def create_disk(source, **more):
-    return {"type": "CREATE_DISK", "id": {"value": "c"}, "create_disk": dict(dict(source=source, target_type="MOUNT", target_profile="fast"), **more)}
 
 
 @pytest.fixture

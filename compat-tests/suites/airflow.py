@@ -12,9 +12,9 @@ import pytest
 from conftest import keep_log_on_failure
 from harness import dockerd, http
 from harness.cluster import CACHE, Cluster, Daemon, plain_environment
+from harness.docker_tasks import daemon  # noqa: F401
 from harness.frameworks import PROGRAMS, Json, framework, output_of
 from harness.long import long_with
-from suites.docker import daemon  # noqa: F401
 
 VENV = (CACHE / "airflow-venv").resolve()
 pytestmark = [*long_with(VENV), pytest.mark.skipif(bool(dockerd.why_not()), reason=str(dockerd.why_not()))]

@@ -8,13 +8,13 @@ import subprocess
 
 import pytest
 
+from harness.cgroups import matching, why_not
 from harness.cluster import BIN_DIR, REPOSITORY, OurMaster
 from harness.long import long
 from harness.module_agent import container_of, labels, library, with_variables
 from harness.plugins import is_running, modules
 from harness.preflight import preflight
 from harness.waiting import eventually
-from suites.cgroups import matching, why_not
 
 pytestmark = pytest.mark.ours_only("the release build of Apache Mesos here comes without these modules")
 HOOK, ISOLATOR = "com_criteo_mesos_CommandHook", "com_criteo_mesos_CommandIsolator"

@@ -1,6 +1,5 @@
 """Containers in control groups: what is written where, what is reported, and what happens when memory runs out."""
 import base64
-import contextlib
 import os
 import pathlib
 import signal
@@ -9,13 +8,12 @@ import subprocess
 import pytest
 
 from harness import http
-from harness.cgroups import CONTROLLERS, HIERARCHIES, V2, hierarchy, matching, read, why_not
+from harness.cgroups import CONTROLLERS, ROOT, V2, forgotten, hierarchy, no_cgroup_is_left, read, why_not  # noqa: F401
 from harness.cluster import OurAgent, OurMaster
 from harness.tasks import command_task, custom_task
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.waiting import eventually
 
-ROOT = f"compat-{os.getpid()}"
 AGENT_FLAGS = dict(launcher="linux", isolation="cgroups/cpu,cgroups/mem,cgroups/pids", cgroups_root=ROOT, cgroups_enable_cfs="true",
                    cgroups_cpu_enable_pids_and_tids_count="true")
 MULTI = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT")
@@ -24,36 +22,12 @@ MULTI = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT")
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
 
 
-@pytest.fixture(scope="module", autouse=True)
-def no_cgroup_is_left():
-    """Agents leave the root of their cgroups, as it may be another one's, too; and containers when they are killed themselves."""
-    yield
-    for group in sorted(matching(f"{ROOT}/*/")) + sorted(matching(f"{ROOT}")):
-        for process in (group / "cgroup.procs").read_text().split():
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(int(process), signal.SIGKILL)
-        eventually(lambda: group.rmdir() or True, 10, f"{group} can be removed")
-
-
 def group(container, controller):
     return hierarchy(controller) / ROOT / container
 
 
 def value(container, file):
     return read(group(container, file.partition(".")[0]), file)
-
-
-def forgotten():
-    """The file of the soft limit of memory, if this kernel takes a value there and keeps none."""
-    if V2:
-        return None
-    file = HIERARCHIES / "memory" / f"{ROOT}-probe" / "memory.soft_limit_in_bytes"
-    file.parent.mkdir()
-    try:
-        file.write_text("1048576")
-        return None if int(file.read_text()) == 1048576 else file.name
-    finally:
-        file.parent.rmdir()
 
 
 def incomparable():

@@ -12,9 +12,9 @@ import pytest
 from harness import http
 from harness.batch import Json
 from harness.cluster import BIN_DIR
+from harness.cni import PLUGINS, addresses, container, ip, nat, why_not
 from harness.linux_agent import LinuxAgent, linux_agent
 from harness.waiting import eventually
-from suites.networks import PLUGINS, addresses, container, ip, nat, why_not
 
 pytestmark = [pytest.mark.skipif(bool(why_not()), reason=str(why_not())), pytest.mark.ours_only("1.11.0 reads results of CNI 0.2 only")]
 CLONE_NEWNET = 0x40000000

@@ -13,11 +13,11 @@ import pytest
 
 from formats.machine import own_network
 from harness import dockerd
+from harness.cgroups import why_not
 from harness.chance import randomness
 from harness.cluster import ORACLE, oracle_environment
 from harness.combinations import cases, expected, runner
 from harness.combinations.workload import LINES, PADDING
-from suites.cgroups import why_not
 
 REASON = why_not() or dockerd.why_not() or (None if shutil.which("logrotate") else "needs logrotate")
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))

@@ -13,9 +13,9 @@ import pytest
 
 from harness import cluster as clusters
 from harness import http
+from harness.cgroups import matching, why_not
 from harness.cli import Mesos
 from harness.migrate import of_machines
-from suites.cgroups import matching, why_not
 
 PUBLISHED = [json.loads(line) for line in (clusters.REPOSITORY / "compat-tests/configurations.jsonl").read_text().splitlines()]
 NUMBERS = range(1, len(PUBLISHED) + 1)

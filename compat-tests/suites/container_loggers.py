@@ -11,14 +11,14 @@ import subprocess
 import pytest
 
 from harness import journald as journalds
+from harness.cgroups import why_not
 from harness.guarded import variables
-from harness.linux_agent import NUMBERS, linux_agent, secret
+from harness.linux_agent import linux_agent, secret
+from harness.loggers import GATE, sandbox_of, start, write_while_the_agent_is_down
 from harness.long import long
 from harness.ports import free_port
 from harness.secret_tasks import built_in, environment, launch_group
-from harness.tasks import command_task
 from harness.waiting import eventually
-from suites.cgroups import why_not
 
 pytestmark = [
     pytest.mark.skipif(bool(why_not()), reason=str(why_not())),
@@ -26,7 +26,6 @@ pytestmark = [
     pytest.mark.ours_only("these modules are not part of Apache Mesos"),
 ]
 needs_journald = pytest.mark.skipif(not journalds.PROGRAM.exists(), reason="not installed: systemd")
-GATE = "until [ -e $MESOS_SANDBOX/go ]; do sleep 0.05; done"
 
 
 def external(directory, first_line="#!/bin/sh", **more):
@@ -39,27 +38,6 @@ def external(directory, first_line="#!/bin/sh", **more):
 
 def journald_logger(**parameters):
     return built_in("container_logger", "com_mesosphere_mesos_JournaldLogger", companion_dir="/opt/mesosphere/bin", **parameters)
-
-
-def start(site, command, container=None, **info):
-    """Returns the name and sandbox of a running task."""
-    task, more = f"t{next(NUMBERS)}", {"container": container} if container else {}
-    site.batch.accept(lambda offer: [{"type": "LAUNCH", "launch": {"task_infos": [command_task(task, offer, {"value": command} | info, **more)]}}])
-    site.reaches(task, "TASK_RUNNING")
-    return task, sandbox_of(site, task)
-
-
-def sandbox_of(site, task):
-    return next(site.agent.work_dir.glob(f"slaves/*/frameworks/*/executors/{task}/runs/latest")).resolve()
-
-
-def write_while_the_agent_is_down(site, task, sandbox, has_arrived):
-    """The task waits at GATE."""
-    site.agent.kill()
-    (sandbox / "go").touch()
-    eventually(has_arrived, 60, "output arrives without an agent")
-    site.restart()
-    site.reaches(task, "TASK_FINISHED")
 
 
 class FluentBit:

@@ -10,14 +10,13 @@ import pytest
 
 from harness import http
 from harness.batch import Json
+from harness.cgroups import why_not
 from harness.cluster import mounts_below
 from harness.linux_agent import LinuxAgent, linux_agent, secret
 from harness.long import long
 from harness.reboot import powered_off
+from harness.storage import config, volume
 from harness.waiting import eventually
-from suites.cgroups import why_not
-from suites.csi_volumes import volume
-from suites.storage_providers import config
 
 pytestmark = [pytest.mark.skipif(bool(why_not()), reason=str(why_not())), pytest.mark.ours_only("deliberate differences: see docs/differences.md")]
 ODD = "vol(1)~x"

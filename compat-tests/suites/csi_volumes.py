@@ -6,13 +6,12 @@ import sys
 
 import pytest
 
+from harness.cgroups import no_cgroup_is_left, why_not  # noqa: F401
 from harness.cluster import INSTALLED
+from harness.storage import LINUX, PLUGIN, config, volume
+from harness.takeover import Node
 from harness.tasks import command_task
 from harness.waiting import eventually
-from suites.cgroups import ROOT, no_cgroup_is_left, why_not  # noqa: F401
-from suites.storage_profiles import unmount_below
-from suites.storage_providers import AGENT_FLAGS, PLUGIN, config
-from suites.takeover import Node
 
 pytestmark = [pytest.mark.skipif(bool(why_not()), reason=str(why_not()))]
 if not INSTALLED.exists():
@@ -37,8 +36,7 @@ def node(request, target, daemons, tmp_path):
         (tmp_path / "plugins/other.json").write_text(json.dumps(other))
     else:
         configure()
-    flags = {k: v for k, v in AGENT_FLAGS.items() if k != "resource_provider_config_dir"}
-    made = Node(daemons, target, **dict(flags, cgroups_root=ROOT, csi_plugin_config_dir=tmp_path / "plugins", isolation=f"{flags['isolation']},volume/csi"))
+    made = Node(daemons, target, **dict(LINUX, csi_plugin_config_dir=tmp_path / "plugins", isolation=f"{LINUX['isolation']},volume/csi"))
     if request.param == "configured later":
         configure()
     yield made
@@ -47,14 +45,6 @@ def node(request, target, daemons, tmp_path):
     if process:
         process.kill()
         process.wait()
-    unmount_below(made.agent.directory)
-
-
-def volume(name="a", access="SINGLE_NODE_WRITER", **secrets):
-    capability = {"mount": {}, "access_mode": {"mode": access}}
-    given = dict(volume_id=name, volume_capability=capability, **secrets)
-    return {"container_path": "data", "mode": "RW", "source": {
-        "type": "CSI_VOLUME", "csi_volume": {"plugin_name": "org.apache.mesos.compat", "static_provisioning": given}}}
 
 
 def launch(node, name, command, *volumes):

@@ -7,21 +7,20 @@ import re
 import shutil
 import signal
 import socket
-import sys
 
 import pytest
 
-from formats.machine import own_network
 from harness import dockerd, http, messages
 from harness.cluster import BIN_DIR, REPOSITORY, Cluster
+from harness.docker_tasks import HOST_FILES, container, daemon, text_of  # noqa: F401
 from harness.dockerd import IMAGE, docker
 from harness.golden import steady
+from harness.takeover import ORDERS, node  # noqa: F401
 from harness.tasks import command_task, custom_task
+from harness.updates import essence, follow, sandbox_has
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.v1_tasks import group
 from harness.waiting import eventually
-from suites.running_tasks import essence, follow, sandbox_has
-from suites.takeover import ORDERS, node  # noqa: F401
 
 ANY_MASTER = True
 NAME_SERVERS = {"docker": [{"network_mode": "BRIDGE", "dns": {"nameservers": ["192.0.2.1"], "search": ["example.com"], "options": ["timeout:3"]}}]}
@@ -33,22 +32,6 @@ RAN = ["TASK_STARTING", "TASK_RUNNING"]
 #: For containers that end on SIGTERM, so that a stall does not get them killed.
 LONG_GRACE = {"grace_period": {"nanoseconds": 60_000_000_000}}
 pytestmark = [pytest.mark.skipif(bool(dockerd.why_not()), reason=str(dockerd.why_not())), pytest.mark.needs("mesos-docker-executor")]
-
-
-@pytest.fixture(scope="module", autouse=True)
-def daemon():
-    """Starts before the agents, which ask it for containers and share its network."""
-    with own_network():
-        try:
-            started = dockerd.Dockerd().start()
-        except dockerd.Unavailable as why:
-            pytest.skip(str(why))
-        yield started
-        started.stop()
-
-
-def container(volumes=(), more=None, **info):
-    return dict({"type": "DOCKER", "docker": dict(dict(image=IMAGE), **info), "volumes": list(volumes)}, **(more or {}))
 
 
 def start(v1, **more):
@@ -199,13 +182,6 @@ def test_an_image_is_given_up_when_its_framework_goes(cluster, v1):
             assert [task["phase"] for task in tasks if task["framework_id"] == scheduler.framework_id] == ["provisioning"]
         scheduler.call("TEARDOWN")
         eventually(lambda: not pulls(), 20, "nobody wants the image any more")
-
-
-def text_of(path):
-    try:
-        return path.read_bytes()
-    except OSError:
-        return b""
 
 
 # upstream: DockerContainerizerTest.ROOT_DOCKER_Kill
@@ -392,11 +368,6 @@ def shown(line):
         words.append(re.sub("[^ ]*/runs/<uuid>", "<sandbox>", steady(line[position], socket=str(dockerd.SOCKET))))
         position += 1
     return words
-
-
-# What Python needs, and the program of the executor.
-HOST_FILES = [{"host_path": path, "container_path": path, "mode": "RO"} for path in sorted(
-    {"/usr", "/lib", "/lib64", "/bin", str(REPOSITORY), os.path.realpath(sys.prefix), sys.base_prefix})]
 
 
 # upstream: DockerContainerizerTest.ROOT_DOCKER_Launch_Executor

@@ -9,14 +9,12 @@ from collections.abc import Iterator
 import pytest
 
 from harness import dockerd, guarded
+from harness.cni import addresses
+from harness.docker_tasks import REASON, container, daemon, text_of  # noqa: F401
 from harness.images import AUTH
 from harness.linux_agent import LinuxAgent, linux_agent
 from harness.scripted_registry import Registry
-from suites.cgroups import why_not
-from suites.docker import container, daemon, text_of  # noqa: F401
-from suites.networks import addresses
 
-REASON = why_not() or dockerd.why_not()
 pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("deliberate differences: see docs/differences.md")]
 CLIENTS = sorted({os.path.realpath(found) for directory in os.get_exec_path() if (found := shutil.which("docker", path=directory))})
 DOCKER = {"containerizers": "docker", "docker_socket": dockerd.SOCKET}

@@ -10,12 +10,12 @@ import pytest
 
 from harness import cgroups, dockerd, http
 from harness.cli import Mesos, Terminal
+from harness.docker_tasks import container, daemon  # noqa: F401
 from harness.dockerd import IMAGE, docker
 from harness.hung import freeze, is_gone
 from harness.linux_agent import linux_agent
 from harness.long import long
 from harness.waiting import eventually
-from suites.docker import container, daemon  # noqa: F401
 
 REASON = cgroups.why_not() or dockerd.why_not()
 pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.needs("mesos", "mesos-agent")]

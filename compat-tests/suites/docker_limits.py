@@ -10,10 +10,10 @@ from formats.machine import own_network
 from harness import cgroups, dockerd
 from harness.cgroups import V2, disposable
 from harness.cluster import BIN_DIR
+from harness.docker_tasks import HOST_FILES, container
 from harness.linux_agent import linux_agent
 from harness.tasks import custom_task
 from harness.waiting import eventually
-from suites.docker import HOST_FILES, container
 
 REASON = cgroups.why_not() or dockerd.why_not()
 pytestmark = [

@@ -5,16 +5,16 @@ import contextlib
 import pytest
 
 from harness import dockerd
+from harness.docker_tasks import REASON, container, daemon  # noqa: F401
 from harness.linux_agent import linux_agent, secret
+from harness.loggers import GATE, start, write_while_the_agent_is_down
 from harness.long import long
 from harness.ports import free_port
 from harness.secret_tasks import environment, leaks, reference
 from harness.tasks import command_task
 from harness.waiting import eventually
 from suites import plugin_loggers
-from suites.container_loggers import GATE, FluentBit, external, journald_logger, start, write_while_the_agent_is_down
-from suites.docker import container, daemon  # noqa: F401
-from suites.docker_clients import REASON
+from suites.container_loggers import FluentBit, external, journald_logger
 from suites.secret_resolvers import files
 
 pytestmark = [long, pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("Apache Mesos has none of these modules")]

@@ -8,10 +8,10 @@ import pytest
 
 from formats.machine import own_network
 from harness import cgroups, dockerd, hung
+from harness.docker_tasks import container
 from harness.linux_agent import linux_agent
 from harness.long import long
 from harness.waiting import eventually
-from suites.docker import container
 
 REASON = cgroups.why_not() or dockerd.why_not()
 pytestmark = [

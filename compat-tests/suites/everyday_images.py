@@ -10,10 +10,10 @@ import pytest
 from formats.machine import GATEWAY, own_network
 from harness import dockerd, guarded
 from harness.cluster import BIN_DIR
+from harness.cni import PLUGINS, why_not
 from harness.images import AUTH
 from harness.linux_agent import linux_agent, secret
 from harness.scripted_registry import Registry, container, digest, layer, refusal, special
-from suites.networks import PLUGINS, why_not
 
 REASON = why_not() or dockerd.why_not()
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))

@@ -5,7 +5,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from suites.running_tasks import run, start
+from harness.updates import run, start
+
 
 AGENT_FLAGS = {"fetcher_cache_size": "1MB"}
 SIZE = 2 * 1024 * 1024

@@ -7,8 +7,8 @@ import pytest
 from harness import dockerd
 from harness.cgroups import why_not
 from harness.cluster import BIN_DIR, Cluster
+from harness.docker_tasks import container, daemon  # noqa: F401
 from harness.linux_agent import linux_agent
-from suites.docker import container, daemon  # noqa: F401
 
 REASON = why_not() or dockerd.why_not()
 pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("deliberate differences: see docs/differences.md")]

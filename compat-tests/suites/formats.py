@@ -12,12 +12,12 @@ from harness import http
 from harness.cgroups import disposable
 from harness.messages import make
 from harness.pid_scheduler import PidScheduler
+from harness.resource_provider import disks, subscribed
+from harness.storage import find, perform
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import NO_FILTER
 from harness.waiting import eventually
-from suites.agent_resource_providers import disks, subscribed
-from suites.storage_profiles import find, perform
 
 FORMATS = sorted((path.name for path in (pathlib.Path(clusters.__file__).parent).glob("[0-9]*/")), key=int)
 pytestmark = [pytest.mark.ours_only("samples are of our programs"), pytest.mark.skipif(bool(why_not()), reason=str(why_not())),

@@ -12,13 +12,13 @@ from formats.machine import own_network
 from harness import cluster as clusters
 from harness import dockerd, images
 from harness.cgroups import why_not, why_not_v1
+from harness.docker_tasks import HOST_FILES
 from harness.gpu_machine import MINORS, VERSION, gpu_machine, run
 from harness.gpu_tasks import ISOLATION, RESOURCES, gpu_agent, serve, with_gpus
 from harness.long import long
 from harness.ports import free_port
 from harness.preflight import preflight
 from harness.tasks import custom_task
-from suites.docker import HOST_FILES
 
 pytestmark = [
     pytest.mark.skipif(bool(why_not()), reason=str(why_not())),

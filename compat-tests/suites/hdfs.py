@@ -9,8 +9,8 @@ import pytest
 from harness import cluster as clusters
 from harness import guarded
 from harness import hadoop as installations
+from harness.guarded import REASON
 from harness.long import long
-from suites.task_files import REASON
 
 pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.needs("mesos-execute")]
 

@@ -13,6 +13,7 @@ import pytest
 from harness import acl_routes, http
 from harness import cluster as clusters
 from harness.batch import Batch
+from harness.cgroups import why_not
 from harness.election import server  # noqa: F401
 from harness.images import forge
 from harness.linux_agent import linux_agent
@@ -21,10 +22,9 @@ from harness.reference_pages import DIRECTORY, Shell, entries
 from harness.resource_provider import ResourceProvider
 from harness.sim_agent import SimAgent
 from harness.tasks import command_task
+from harness.tls import certificates, client  # noqa: F401
 from harness.waiting import eventually
 from harness.zookeeper import ElectedMaster
-from suites.cgroups import why_not
-from suites.tls import certificates, client  # noqa: F401
 
 ours = pytest.mark.ours_only("the manual is ours")
 PAGES = ["master-endpoints", "master-calls", "agent-endpoints", "agent-calls"]

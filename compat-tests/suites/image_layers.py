@@ -10,9 +10,9 @@ import tarfile
 import pytest
 
 from harness import http, scripted_registry
+from harness.docker_tasks import REASON
 from harness.linux_agent import linux_agent
 from harness.scripted_registry import Registry, container, digest, layer, special
-from suites.image_registries import REASON
 
 pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("deliberate differences: see docs/differences.md")]
 FLAGS = {"isolation": "filesystem/linux,docker/runtime,volume/image", "image_providers": "docker"}

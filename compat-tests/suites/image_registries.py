@@ -7,16 +7,13 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness import dockerd
+from harness.docker_tasks import IMAGES, REASON
 from harness.images import AUTH, NAME, PASSWORD
 from harness.linux_agent import LinuxAgent, linux_agent, secret
 from harness.ports import free_port
 from harness.scripted_registry import MANIFEST, Registry, Request, Response, container, layer, programs, refusal
-from suites.cgroups import why_not
 
-REASON = why_not() or dockerd.why_not()
 pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("deliberate differences: see docs/differences.md")]
-IMAGES = {"isolation": "filesystem/linux,docker/runtime,disk/du", "image_providers": "docker"}
 PORTS = {way: free_port(keep=True) for way in ("auths", "credHelpers", "credsStore", "identitytoken", "broken")}
 HOSTS = {way: f"127.0.0.1:{port}" for way, port in PORTS.items()}
 

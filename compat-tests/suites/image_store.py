@@ -15,11 +15,11 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import guarded, http
+from harness.docker_tasks import IMAGES, REASON
 from harness.images import AUTH
 from harness.linux_agent import LinuxAgent, linux_agent, secret
 from harness.scripted_registry import Registry, container, digest, layer, programs
 from harness.waiting import eventually
-from suites.image_registries import IMAGES, REASON
 
 pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("1.11.0 has none of these guards")]
 NOBODY = 65534

@@ -11,15 +11,15 @@ import pytest
 from formats.machine import own_network
 from harness import http
 from harness import images
+from harness.cgroups import V2, matching, why_not
 from harness.cluster import SCRATCH, Cluster
 from harness.ports import free_port
+from harness.task_groups import launch, task
 from harness.tasks import command_task
+from harness.updates import acknowledge_all
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.v1_tasks import dev
 from harness.waiting import eventually
-from suites.cgroups import V2, matching, why_not
-from suites.running_tasks import acknowledge_all
-from suites.task_groups import launch, task
 
 ROOT, PORT = f"compat-images-{os.getpid()}", free_port(keep=True)
 STORE, ARCHIVES = SCRATCH / f"{ROOT}-store", SCRATCH / f"{ROOT}-archives"

@@ -20,7 +20,7 @@ from harness.hosts import NAMES, Host
 from harness.waiting import eventually
 from harness.zookeeper import ZooKeeper
 from harness.cgroups import why_not
-from suites.package import PROGRAMS, make
+from harness.packages import PROGRAMS, make
 
 pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs(*PROGRAMS)]
 long = pytest.mark.skipif(not os.environ.get("COMPAT_LONG"), reason="long: set COMPAT_LONG=1, as scripts/compat does")

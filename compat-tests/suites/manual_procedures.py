@@ -13,6 +13,7 @@ from formats.machine import own_network
 from harness import cluster as clusters
 from harness import http
 from harness.batch import Batch
+from harness.cgroups import why_not
 from harness.cli import Mesos
 from harness.cluster import REPOSITORY
 from harness.ensemble import run
@@ -21,7 +22,6 @@ from harness.long import long
 from harness.ports import free_port
 from harness.waiting import eventually
 from harness.zookeeper import missing
-from suites.cgroups import why_not
 
 pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs("mesos", "mesos-execute", "mesos-master", "mesos-agent")]
 

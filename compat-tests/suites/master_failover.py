@@ -1,5 +1,4 @@
 """Leaders and agents die in a row while tasks run: every task, framework and agent comes back each time, nothing is told twice."""
-import contextlib
 import json
 import os
 import queue
@@ -7,7 +6,6 @@ import signal
 import time
 
 import pytest
-from kazoo.exceptions import NoNodeError
 
 from harness import cluster as clusters
 from harness import http
@@ -15,15 +13,13 @@ from harness.driver import Driver
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.waiting import eventually
-from harness.zookeeper import AGENTS, MASTERS, ZooKeeper, closing, missing, wait_nodes
+from harness.zookeeper import AGENTS, MASTERS, SESSION, ZooKeeper, delete_nodes, missing, wait_nodes
 
 pytestmark = pytest.mark.needs("mesos-executor", "mesos-containerizer", "mesos-fetcher")
 
 #: How often the leader dies; scripts/compat has it die 50 times.
 ROUNDS = int(os.environ.get("COMPAT_FAILOVERS", "5"))
 
-#: Outlasts the stalls of a busy machine. `delete_nodes` saves the wait for its end.
-SESSION = "10secs"
 #: Such a run measures failovers, so its sessions are short and really expire.
 MEASURES = "COMPAT_FAILOVERS" in os.environ
 #: By target: whose masters and agents there are at first, where the registry is, and whether who dies comes back as the other
@@ -39,16 +35,6 @@ AWARE = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT")
 FOR_EVER = {"refuse_seconds": 1e6}
 
 PROGRAMS = {"master": MASTERS, "agent": AGENTS}
-
-
-def delete_nodes(zookeeper, path, *masters):
-    """Does what ZooKeeper does when the sessions of these dead masters expire."""
-    with closing(zookeeper.client()) as client:
-        for group in (f"{path}/log_replicas", path):
-            for name in client.get_children(group) if client.exists(group) else ():
-                with contextlib.suppress(NoNodeError):
-                    if any(master.address.encode() in (client.get(f"{group}/{name}")[0] or b"") for master in masters):
-                        client.delete(f"{group}/{name}")
 
 
 class World:

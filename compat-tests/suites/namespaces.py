@@ -6,12 +6,13 @@ import subprocess
 import pytest
 
 from harness import http
+from harness.cgroups import V2, forgotten, hierarchy, matching, read, why_not
+from harness.task_groups import launch, task  # noqa: F401
 from harness.tasks import command_task
 from harness.v1_scheduler import capabilities
 from harness.v1_tasks import dev
 from harness.waiting import eventually
-from suites.cgroups import V2, hierarchy, matching, read, forgotten, why_not
-from suites.task_groups import launch, task, test_a_command_checks_a_task_from_within_its_container  # noqa: F401
+from suites.task_groups import test_a_command_checks_a_task_from_within_its_container  # noqa: F401
 
 ROOT = f"compat-{os.getpid()}"
 AGENT_FLAGS = dict(launcher="linux", isolation="filesystem/linux,namespaces/pid,cgroups/cpu,cgroups/mem", cgroups_root=ROOT)

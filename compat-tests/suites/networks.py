@@ -11,16 +11,16 @@ import pytest
 
 from formats.machine import own_network
 from harness import http
+from harness.cgroups import no_cgroup_is_left, why_not as why_no_cgroups  # noqa: F401
 from harness.cluster import BIN_DIR, SCRATCH, OurAgent, OurMaster
+from harness.cni import PLUGINS, addresses, container, ip, nat, why_not
 from harness.golden import steady
+from harness.task_groups import launch, task
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.v1_tasks import dev
 from harness.waiting import eventually
-from suites.cgroups import no_cgroup_is_left, why_not as why_no_cgroups  # noqa: F401
-from suites.task_groups import launch, task
 
-PLUGINS = pathlib.Path("/usr/lib/cni")
 PID = os.getpid()
 ROOT = f"compat-{PID}"
 BRIDGE, CHAIN = f"compat{PID}", f"COMPAT-{PID}"
@@ -34,16 +34,7 @@ ANY_MASTER = True
 MULTI = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT")
 
 
-def why_not():
-    missing = [name for name in ("ip", "iptables") if not shutil.which(name)] + [name for name in ("bridge", "ptp") if not (PLUGINS / name).exists()]
-    return f"not installed: {', '.join(missing)} (scripts/install-test-dependencies)" if missing else why_no_cgroups()
-
-
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
-
-
-def ip(*arguments):
-    return subprocess.run(["ip", *map(str, arguments)], check=True, capture_output=True, text=True).stdout
 
 
 def network(name, kind="bridge", subnet=f"{PREFIX}.0/25", **more):
@@ -84,10 +75,6 @@ def mounts():
     return pathlib.Path("/proc/self/mountinfo").read_text()
 
 
-def nat():
-    return subprocess.run(["iptables", "-w", "-t", "nat", "-S"], check=True, capture_output=True, text=True).stdout
-
-
 def runtime(cluster):
     return cluster.agent_work_dir.parent / "run"
 
@@ -95,11 +82,6 @@ def runtime(cluster):
 def attached(cluster):
     """Where the agent writes down which container is in which network."""
     return runtime(cluster) / "isolators/network/cni"
-
-
-def container(*networks, **more):
-    infos = [{"name": one} if isinstance(one, str) else one for one in networks]
-    return dict({"type": "MESOS", "network_infos": infos}, **more)
 
 
 def start(v1, command, *networks, scheduler=None, **more):
@@ -115,10 +97,6 @@ def run(cluster, v1, command, *networks, **more):
     status = scheduler.update_to("t", ["TASK_FINISHED", "TASK_FAILED"])
     assert status["state"] == "TASK_FINISHED", status
     return cluster.read(scheduler.framework_id, "t", "out"), status
-
-
-def addresses(status):
-    return [[a["ip_address"] for a in info["ip_addresses"]] for info in status["container_status"]["network_infos"]]
 
 
 def test_a_task_has_the_address_that_its_statuses_tell(cluster, v1):

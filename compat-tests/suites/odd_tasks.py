@@ -4,11 +4,11 @@ import errno
 import socket
 
 import pytest
+from harness import task_groups
 from harness.tasks import command_task
 from harness.v1_tasks import dev
 from harness.waiting import eventually
 
-from suites import task_groups
 
 ANY_MASTER = True
 TIMING = {"delay_seconds": 0, "interval_seconds": 0.1, "timeout_seconds": 60}

@@ -10,13 +10,12 @@ import pytest
 
 from harness import cluster as clusters
 from harness import dockerd, guarded, old_kernel
-from harness.cgroups import v2_only
+from harness.cgroups import v2_only, why_not
 from harness.cluster import under
+from harness.docker_tasks import container, daemon  # noqa: F401
 from harness.linux_agent import linux_agent
 from harness.neighbour import WithNeighbour
 from harness.waiting import eventually, never
-from suites.cgroups import why_not
-from suites.docker import container, daemon  # noqa: F401
 
 REASON = why_not() or dockerd.why_not()
 pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("tests the fallbacks of this build")]

@@ -6,13 +6,13 @@ import signal
 
 import pytest
 
+from harness.cgroups import why_not
 from harness.linux_agent import linux_agent, secret
+from harness.loggers import GATE, start, write_while_the_agent_is_down
 from harness.long import long
 from harness.plugins import Plugin, is_running, modules
 from harness.secret_tasks import environment
 from harness.waiting import eventually
-from suites.cgroups import why_not
-from suites.container_loggers import GATE, start, write_while_the_agent_is_down
 
 pytestmark = [pytest.mark.skipif(bool(why_not()), reason=str(why_not())), pytest.mark.ours_only("Apache Mesos has no plug-ins")]
 METHOD = "PrepareLogs"

@@ -4,12 +4,12 @@ import contextlib
 
 import pytest
 
+from harness.cgroups import why_not
 from harness.linux_agent import linux_agent
 from harness.long import long
 from harness.plugins import Plugin, modules
 from harness.secret_tasks import environment, failure, launch_group, leaks, read, reference
 from harness.waiting import eventually
-from suites.cgroups import why_not
 
 pytestmark = [pytest.mark.skipif(bool(why_not()), reason=str(why_not())), pytest.mark.ours_only("Apache Mesos has no plug-ins")]
 METHOD = "ResolveSecret"

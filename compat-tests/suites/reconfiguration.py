@@ -11,11 +11,11 @@ from harness.cluster import OurAgent, agent_active
 from harness.long import long
 from harness.messages import ranges, resources, scalar
 from harness.own_cluster import OwnCluster
+from harness.preflight import preflight
+from harness.takeover import POSIX, Node
 from harness.tasks import command_task
 from harness.v1_tasks import dev, group
 from harness.waiting import eventually
-from suites.preflight import preflight
-from suites.takeover import POSIX, Node
 
 pytestmark = [pytest.mark.ours_only("the policy is ours"), pytest.mark.needs("mesos", "mesos-agent", "mesos-preflight")]
 LARGE = "cpus:8;mem:4096;disk:1000;disk(dev):100;ports:[31000-32000];licenses:{a,b}"

@@ -16,8 +16,7 @@ from harness.peer import Peer
 from harness.sim_agent import CAPABILITIES, SimAgent
 from harness.election import kazoo, path, zookeeper  # noqa: F401
 from harness.waiting import eventually, never
-from harness.zookeeper import ElectedMaster
-from suites.master_failover import SESSION, delete_nodes
+from harness.zookeeper import SESSION, ElectedMaster, delete_nodes
 
 MASTERS = {"upstream": OracleMaster, "ours": OurMaster}
 

@@ -1,9 +1,8 @@
 """Agents whose flags an earlier agent read differently keep their id and their tasks; the master keeps knowing them by the same host name."""
 import pytest
 
-from harness import cluster as clusters
+from harness import cluster as clusters, takeover
 from harness import http
-from suites import takeover
 
 pytestmark = [pytest.mark.ours_only("both builds take part"), pytest.mark.needs("mesos-agent", "mesos-master", *clusters.Cluster.HELPERS)]
 

@@ -17,50 +17,12 @@ import pytest
 from harness import http, shapes
 from harness.golden import steady
 from harness.tasks import command_task, custom_task
+from harness.updates import acknowledge_all, essence, follow, run, sandbox_has, start
 from harness.v1_scheduler import capabilities
+from harness.v1_tasks import NO_FILTER
 from harness.waiting import eventually
 
 pytestmark = pytest.mark.guest
-MULTI = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT", "TASK_KILLING_STATE")
-NO_FILTER = {"refuse_seconds": 0.0}
-
-
-def start(v1, **more):
-    return v1(**dict(dict(name="runs", roles=["compat"], capabilities=MULTI), **more)).subscribe()
-
-
-def follow(scheduler, task_id, *states, seconds=20):
-    """Acknowledges the task's updates until its last state of `states`; its states must be exactly these. Returns the last status."""
-    seen, position = [], 0
-    while not seen or seen[-1]["state"] != states[-1]:
-        event = scheduler.wait("UPDATE", lambda e: e["update"]["status"]["task_id"]["value"] == task_id, position, seconds)
-        position = scheduler.events.index(event, position) + 1
-        status = event["update"]["status"]
-        if "uuid" in status:
-            scheduler.acknowledge(status)
-        if status["uuid"] not in [s["uuid"] for s in seen]:
-            seen.append(status)
-        assert [s["state"] for s in seen] == list(states)[:len(seen)], [(s["state"], s.get("reason"), s.get("message")) for s in seen]
-    return seen[-1]
-
-
-def run(scheduler, command, *states, name="t", **more):
-    """Launches one command task and follows it."""
-    offers = scheduler.offers()
-    scheduler.launch(offers, [command_task(name, offers[0], command, **more)], filters=NO_FILTER)
-    return follow(scheduler, name, *states)
-
-
-def sandbox_has(cluster, scheduler, executor, file):
-    """Its text once it is there; a space for an empty one."""
-    try:
-        return cluster.read(scheduler.framework_id, executor, file) or " "
-    except AssertionError:
-        return None
-
-
-def essence(status):
-    return {k: status.get(k) for k in ("state", "source", "reason", "message", "healthy")}
 
 
 OUTCOMES = {
@@ -213,20 +175,6 @@ def test_fifty_tasks_at_once_all_finish(cluster, v1):
 
 def healths(scheduler):
     return [(e["update"]["status"]["state"], e["update"]["status"].get("healthy"), e["update"]["status"].get("reason")) for e in scheduler.of_type("UPDATE")]
-
-
-def acknowledge_all(scheduler, until, seconds=20):
-    """Acknowledges updates as they come, until `until(statuses)`."""
-    done = set()
-
-    def step():
-        for event in scheduler.of_type("UPDATE"):
-            status = event["update"]["status"]
-            if "uuid" in status and status["uuid"] not in done:
-                done.add(status["uuid"])
-                scheduler.acknowledge(status)
-        return until([e["update"]["status"] for e in scheduler.of_type("UPDATE")])
-    return eventually(step, seconds, "the awaited updates")
 
 
 HEALTH = {"delay_seconds": 0.0, "interval_seconds": 0.2, "timeout_seconds": 5.0, "consecutive_failures": 2, "grace_period_seconds": 0.0}

@@ -16,8 +16,8 @@ from harness.cluster import BIN_DIR, REPOSITORY
 from harness.election import agent, elect, enter, path, zookeeper  # noqa: F401
 from harness.logs import logged
 from harness.long import long
+from harness.tls import certificates, start  # noqa: F401
 from harness.waiting import eventually
-from suites.tls import certificates, start  # noqa: F401
 
 pytestmark = pytest.mark.needs(*(f"examples/{api}_{part}" for api in ("v0", "v1") for part in ("scheduler", "executor")))
 ANY_MASTER = True

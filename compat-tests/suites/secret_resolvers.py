@@ -10,17 +10,17 @@ import pytest
 
 from harness import vault as vaults
 from harness.cluster import mounts_below
+from harness.docker_tasks import IMAGES, REASON
 from harness.http import post_json
 from harness.images import AUTH
 from harness.linux_agent import linux_agent, secret
 from harness.long import long
 from harness.scripted_registry import Registry, container
 from harness.secret_tasks import built_in, environment, failure, launch_group, leaks, read, reference
+from harness.storage import config
 from harness.tasks import command_task
 from harness.waiting import eventually
 from suites.csi_plugins import PLUGIN, using
-from suites.image_registries import IMAGES, REASON
-from suites.storage_providers import config
 
 pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("Apache Mesos has no secret resolver module")]
 

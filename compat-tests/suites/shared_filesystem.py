@@ -6,9 +6,8 @@ import pathlib
 import pytest
 
 from harness import guarded
-from harness.guarded import mapped, with_volumes
+from harness.guarded import REASON, mapped, with_volumes
 from harness.waiting import eventually
-from suites.task_files import REASON
 
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
 PRIVATE_TMP = with_volumes(mapped(".private/tmp", "/var/tmp"))

@@ -5,7 +5,6 @@ two genuine masters are compared, which shows that no difference is chance. What
 COMPAT_SEEDS (1) is how many sequences are played."""
 import copy
 import json
-import os
 import random
 import urllib.parse
 
@@ -14,22 +13,11 @@ import pytest
 from harness import http, messages
 from harness.cluster import OracleMaster
 from harness.nearly_right import NearlyRight, is_of_nothing
-from harness.twins import JSON, Twins
+from harness.twins import JSON, SEEDS, Twins, amount
 from harness.v1_tasks import MULTI, task
 from harness.waiting import eventually
 
-SEEDS = range(1, 1 + int(os.environ.get("COMPAT_SEEDS", "1")))
 WINDOW = {"start": {"nanoseconds": 1900000000000000000}, "duration": {"nanoseconds": 3600000000000}}
-
-
-def amount(name, value, role=None, volume=None, **more):
-    """A scalar resource; `role` may be a list: one reservation refines the other."""
-    result = messages.scalar(name, value, **more)
-    if role:
-        result["reservations"] = [{"type": "DYNAMIC", "role": r} for r in ([role] if isinstance(role, str) else role)]
-    if volume:
-        result["disk"] = {"persistence": {"id": volume}, "volume": {"mode": "RW", "container_path": "data"}}
-    return result
 
 
 def furnish(side):

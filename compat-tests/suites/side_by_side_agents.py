@@ -17,9 +17,8 @@ from harness.drawn_tasks import Drawn, container_call, executor_call
 from harness.nearly_right import NearlyRight
 from harness.tasks import command_task
 from harness.twin_agents import TwinAgents
-from harness.twins import JSON
+from harness.twins import JSON, SEEDS
 from harness.waiting import eventually
-from suites.side_by_side import SEEDS
 
 pytestmark = pytest.mark.needs("mesos-agent", "mesos-executor", "mesos-default-executor", "mesos-containerizer", "mesos-io-switchboard", "mesos-fetcher")
 ISOLATION = "posix/cpu,posix/mem,posix/rlimits,volume/sandbox_path"

@@ -9,10 +9,9 @@ import pytest
 
 from harness import http, messages
 from harness.nearly_right import NearlyRight, is_of_nothing
-from harness.twins import Twins
+from harness.twins import SEEDS, Twins, amount
 from harness.v1_tasks import MULTI
 from harness.waiting import eventually
-from suites.side_by_side import SEEDS, amount
 
 ANY_OFFERS = re.compile(r'\{"value": "\$offers"\}')
 NO_WAIT = {"refuse_seconds": 0.0}

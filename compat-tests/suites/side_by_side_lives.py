@@ -12,10 +12,9 @@ from harness import http
 from harness.messages import internal, resources, scalar
 from harness.pid_scheduler import Driver
 from harness.sim_agent import CAPABILITIES, ENDED
-from harness.twins import JSON, Twins
+from harness.twins import JSON, SEEDS, Twins
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.waiting import eventually
-from suites.side_by_side import SEEDS
 
 FLAGS = dict(allocation_interval="50ms", agent_ping_timeout="1secs", max_agent_ping_timeouts="3", max_completed_frameworks="2")
 LONG = 100000.0

@@ -9,10 +9,9 @@ import pytest
 from harness import http
 from harness.messages import internal
 from harness.sim_agent import CAPABILITIES
-from harness.twins import Twins
+from harness.twins import SEEDS, Twins, amount
 from harness.v1_scheduler import capabilities
 from harness.waiting import eventually
-from suites.side_by_side import SEEDS, amount
 
 ROLES = ["a", "b", "b/x", "b/y", "c"]
 HOME = {"fault_domain": {"region": {"name": "home"}, "zone": {"name": "z"}}}

@@ -13,6 +13,7 @@ import pytest
 from harness import cluster as clusters
 from harness import http, messages
 from harness.breakages import FAKETIME
+from harness.cgroups import why_not
 from harness.linux_agent import linux_agent
 from harness.long import long
 from harness.plugins import is_running
@@ -21,7 +22,6 @@ from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, dev, task
 from harness.waiting import eventually
 
-from suites.cgroups import why_not
 
 MASTER_FLAGS = {"agent_ping_timeout": "1secs", "max_agent_ping_timeouts": 8, "allocation_interval": "50ms"}
 MACHINES = [{"hostname": "spare"}]

@@ -9,13 +9,13 @@ import pytest
 from harness import http, java, spark
 from harness.cluster import BIN_DIR, REPOSITORY, scratch
 from harness.ports import free_port
+from harness.spark import SUM
 from harness.waiting import eventually
 from suites.master_failover import World
 
 pytestmark = java.installed
 #: The others take minutes.
 long = pytest.mark.skipif(not os.environ.get("COMPAT_LONG"), reason="long: set COMPAT_LONG=1, as scripts/compat does")
-SUM = "sum 500000500000\n"
 
 
 @pytest.fixture

@@ -5,8 +5,8 @@ from harness import http, java, jvm, jvm_packages, spark
 from harness.frameworks import framework
 from harness.long import long
 from harness.ports import free_port
+from harness.spark import SUM
 from harness.waiting import eventually
-from suites.spark import SUM
 
 pytestmark = [long, java.usable]
 ANY_MASTER = True

@@ -1,19 +1,17 @@
 """Disks that are made of the storage of a CSI plugin, by disk profiles; filled by tasks, and kept while agents of either build come and go."""
 import json
-import pathlib
-import subprocess
 
 import pytest
 
 from harness import http
+from harness.cgroups import no_cgroup_is_left, why_not  # noqa: F401
 from harness.reboot import powered_off
+from harness.resource_provider import create_disk, disks, subscribed
+from harness.storage import LINUX, config, find, perform, standing
+from harness.takeover import Node
 from harness.tasks import command_task
 from harness.v1_tasks import NO_FILTER
 from harness.waiting import eventually
-from suites.agent_resource_providers import create_disk, disks, subscribed
-from suites.cgroups import ROOT, no_cgroup_is_left, why_not  # noqa: F401
-from suites.storage_providers import AGENT_FLAGS, config
-from suites.takeover import Node
 
 pytestmark = [pytest.mark.skipif(bool(why_not()), reason=str(why_not())),
               pytest.mark.ours_only("disk profiles need a module, which the oracle does not have")]
@@ -31,54 +29,16 @@ def profiles(file):
     return dict(modules=json.dumps({"libraries": [{"file": "uri.so", "modules": [{"name": name, "parameters": parameters}]}]}), disk_profile_adaptor=name)
 
 
-def unmount_below(directory):
-    for mount in reversed([line.split()[4] for line in pathlib.Path("/proc/self/mountinfo").read_text().splitlines()]):
-        if mount.startswith(str(directory)):
-            subprocess.run(["umount", "--lazy", mount], check=True)
-
-
 @pytest.fixture
 def node(daemons, tmp_path):
     """An agent of ours with the profile `fast` and a plugin with room for 200 MB."""
     (tmp_path / "profiles").write_text(json.dumps(PROFILES))
     (tmp_path / "configs").mkdir()
     (tmp_path / "configs/disks.json").write_text(json.dumps(config(tmp_path, capacity=200)))
-    made = Node(daemons, "ours", **dict(AGENT_FLAGS, cgroups_root=ROOT, resource_provider_config_dir=tmp_path / "configs", **profiles(tmp_path / "profiles")))
+    made = Node(daemons, "ours", **dict(LINUX, resource_provider_config_dir=tmp_path / "configs", **profiles(tmp_path / "profiles")))
     yield made
     made.agent.kill()
     made.agent.reap()
-    unmount_below(made.agent.directory)
-
-
-def find(offers, kind):
-    """The first disk of that kind in the offers."""
-    found = (disk for offer in offers for disk in disks(offer["resources"]) if disk["disk"]["source"]["type"] == kind)
-    return next(found, None)
-
-
-def standing(node, kind):
-    """All offers that stand, once there are cpus and such a disk in them. Others go back: disks are not offered alone."""
-    def found():
-        events = node.scheduler.events
-        gone = node.used + [e["rescind"]["offer_id"] for e in events if e["type"] == "RESCIND"]
-        offers = [o for e in events if e["type"] == "OFFERS" for o in e["offers"]["offers"] if o["id"] not in gone]
-        node.used += [offer["id"] for offer in offers]
-        if find(offers, kind) and any(r["name"] == "cpus" for o in offers for r in o["resources"]):
-            return offers
-        if offers:
-            node.scheduler.decline(offers, **NO_FILTER)
-    return eventually(found, 30, f"a {kind} disk is offered")
-
-
-def perform(node, kind, operations, answer):
-    """Has operations performed on a disk of that kind; returns the status of `answer`. What a provider tells of itself can
-    take offers back at any time: then it is tried again."""
-    while True:
-        offers, since = standing(node, kind), node.scheduler.mark()
-        node.scheduler.accept(offers, operations(offers), filters=NO_FILTER)
-        status = node.scheduler.wait(answer, since=since, seconds=30)[answer.lower()]["status"]
-        if "no longer valid" not in status.get("message", ""):
-            return status
 
 
 def make(offers):

@@ -11,27 +11,16 @@ import tempfile
 import pytest
 
 from harness import http
+from harness.cgroups import ROOT, matching, why_not
 from harness.golden import steady
+from harness.resource_provider import ask, create_disk, disks, offered, subscribed
+from harness.storage import LINUX, PLUGIN, TYPE, config
 from harness.v1_tasks import NO_FILTER, dev
 from harness.waiting import eventually
-from suites.agent_resource_providers import ask, create_disk, disks, offered, subscribed
-from suites.cgroups import matching, why_not
 
-ROOT = f"compat-{os.getpid()}"
 CONFIGS = tempfile.mkdtemp(prefix="compat-providers-")
-AGENT_FLAGS = dict(launcher="linux", isolation="filesystem/linux,cgroups/cpu,cgroups/mem", cgroups_root=ROOT, resource_provider_config_dir=CONFIGS)
-TYPE, PLUGIN = "org.apache.mesos.rp.local.storage", pathlib.Path(__file__).resolve().parents[1] / "csi/plugin.py"
-MB = 1 << 20
+AGENT_FLAGS = dict(LINUX, resource_provider_config_dir=CONFIGS)
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
-
-
-def config(work, version="v1", name="disks", capacity=0, volumes=(), **more):
-    """A resource provider with the test's plugin; sizes in MB."""
-    arguments = [sys.executable, str(PLUGIN), version, str(work), str(capacity * MB), *(f"{name}:{size * MB}" for name, size in volumes)]
-    container = {"services": ["CONTROLLER_SERVICE", "NODE_SERVICE"], "command": {"shell": False, "value": sys.executable, "arguments": arguments},
-                 "resources": [{"name": "cpus", "type": "SCALAR", "scalar": {"value": 0.1}}, {"name": "mem", "type": "SCALAR", "scalar": {"value": 256}}]}
-    return dict(dict(type=TYPE, name=name, default_reservations=[{"type": "DYNAMIC", "role": "dev"}],
-                     storage={"plugin": {"type": "org.apache.mesos.compat", "name": "plugin", "containers": [container]}}), **more)
 
 
 @pytest.fixture(scope="module", autouse=True)

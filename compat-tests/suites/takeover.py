@@ -2,62 +2,29 @@
 
 The genuine agent is that of 1.11.0 from PyPI with our executors and helpers, or the one of COMPAT_UPSTREAM_PREFIX with its own.
 COMPAT_RELEASED names the directory of the programs of an earlier release of ours, if its agents are to be replaced by today's, too."""
-import base64
 import os
-import pathlib
 import shutil
 import signal
-import subprocess
 
 import pytest
 
 from harness import cluster as clusters
 from harness import http, messages
+from harness.cgroups import matching
 from harness.resource_provider import ResourceProvider
+from harness.takeover import ORDERS, POSIX, ROOT, Node, node  # noqa: F401
 from harness.tasks import command_task, custom_task
-from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.waiting import eventually
-from harness.zookeeper import AGENTS, FollowingAgent
-from suites.cgroups import matching, why_not
 from suites.nested_containers import TERMINAL, talk
-from suites.preflight import preflight
 
 pytestmark = [pytest.mark.ours_only("both builds take part"), pytest.mark.needs("mesos-agent", "mesos-master", "mesos-preflight", *clusters.Cluster.HELPERS)]
 
-ROOT = f"takeover-{os.getpid()}"
-POSIX = dict(launcher="posix", isolation="posix/cpu,posix/mem,disk/du,volume/sandbox_path")
 #: The default of root, with what is usually asked for.
 LINUX = dict(launcher="linux", cgroups_root=ROOT, cgroups_enable_cfs="true",
              isolation="filesystem/linux,namespaces/pid,cgroups/cpu,cgroups/mem,cgroups/pids,disk/du,volume/sandbox_path")
-#: Each goes there and back. With COMPAT_LONG the other one begins, too.
-ORDERS = [("upstream", "ours"), ("ours", "upstream")][:2 if os.environ.get("COMPAT_LONG") else 1]
 LAUNCHERS = {"linux": LINUX, "posix": POSIX} if os.environ.get("COMPAT_LONG") else {"linux": LINUX}
-AWARE = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT", "TASK_KILLING_STATE")
 #: Starts nothing, so that the processes of containers stay the same ones.
 WAITS = "mkfifo end; echo said; read line < end"
-
-
-class InstalledAgent(FollowingAgent):
-    kind, program, launcher_dir = "upstream", clusters.InstalledAgent.program, clusters.InstalledAgent.launcher_dir
-
-
-RELEASED = pathlib.Path(os.environ.get("COMPAT_RELEASED", "/nowhere"))
-
-
-class ReleasedAgent(FollowingAgent):
-    program, launcher_dir = RELEASED / "mesos-agent", RELEASED
-
-
-BUILDS = dict(AGENTS, released=ReleasedAgent, **({"upstream": InstalledAgent} if clusters.INSTALLED.exists() else {}))
-if RELEASED.exists():
-    ORDERS.append(("released", "ours"))
-
-
-def content(path):
-    try:
-        return path.read_bytes()
-    except OSError:
-        return b""
 
 
 def disk(**more):
@@ -67,113 +34,6 @@ def disk(**more):
 
 def volume(name):
     return disk(disk={"persistence": {"id": name, "principal": "p"}, "volume": {"container_path": "data", "mode": "RW"}})
-
-
-class Node:
-    """The place of an agent: flags, port and directories stay, programs come and go. Its tasks are those of one framework."""
-
-    def __init__(self, daemons, first, **flags):
-        self.daemons = daemons
-        self.master = daemons(clusters.OurMaster(dict(agent_ping_timeout="1secs", max_agent_ping_timeouts="60", allocation_interval="200ms"))).start()
-        self.flags = dict(dict(resources=clusters.Cluster.RESOURCES, registration_backoff_factor="50ms"), **flags)
-        self.agent = daemons(BUILDS[first](self.master.address, self.flags)).start()
-        self.id, self.used = self.registered(), []
-        self.scheduler = V1Scheduler(self.master.address, name="takeover", roles=["dev"], principal="p", capabilities=AWARE, checkpoint=True,
-                                     failover_timeout=1000.0).subscribe()
-
-    def registered(self):
-        return clusters.agent_active(self.master.address)["id"]
-
-    def replace(self, kind, end=lambda agent: agent.kill(), wait=True, **flags):
-        """The agent ends, and one of `kind` takes its place."""
-        end(self.agent)
-        eventually(lambda: not clusters.agent_active(self.master.address), 20, "the master noticed")
-        self.flags.update(flags)
-        place = dict(port=self.agent.port, directory=self.agent.directory)
-        self.agent = self.daemons(BUILDS[kind](self.master.address, self.flags, **place)).start(wait)
-
-    def foreseen(self, status=0, **flags):
-        """What mesos-preflight says of our agent in this place."""
-        place = dict(port=self.agent.port, directory=self.agent.directory)
-        return preflight("agent", *FollowingAgent(self.master.address, dict(self.flags, **flags), **place).arguments(), status=status)
-
-    def offer(self):
-        """One that stands, and was not given before."""
-        def standing():
-            events = self.scheduler.events
-            gone = self.used + [e["rescind"]["offer_id"] for e in events if e["type"] == "RESCIND"]
-            return [o for e in events if e["type"] == "OFFERS" for o in e["offers"]["offers"] if o["id"] not in gone]
-        offer = eventually(standing, 20, "there is an offer")[-1]
-        self.used.append(offer["id"])
-        return offer
-
-    def run(self, command):
-        """A task `t`; its status when it runs."""
-        offer = self.offer()
-        self.scheduler.launch([offer], [command_task("t", offer, command)], filters={"refuse_seconds": 0.0})
-        return self.scheduler.update_to("t", "TASK_RUNNING")
-
-    agent_address = property(lambda self: self.agent.address)
-
-    def call(self, type, **fields):
-        answer = http.post_json(self.agent_address, "/api/v1", dict({"type": type}, **({type.lower(): fields} if fields else {})))
-        assert answer.status == 200, f"{type}: {answer}"
-        return answer.json()[type.lower()] if answer.body else {}
-
-    def containers(self):
-        """What the agent says of each executor, but for what changes by itself."""
-        def essence(container):
-            statistics = container["statistics"]
-            assert statistics["timestamp"] and statistics["mem_rss_bytes"] and "cpus_user_time_secs" in statistics, statistics
-            return container["container_id"], container["status"]["executor_pid"], {k: v for k, v in statistics.items() if "limit" in k}
-        return {c["executor_id"]: essence(c) for c in http.get_json(self.agent_address, "/containers")}
-
-    def processes(self):
-        """Of all containers: their command lines."""
-        sandboxes = b"=%s/" % bytes(self.agent.work_dir / "slaves")
-        return {int(p.parent.name): content(p.with_name("cmdline")) for p in pathlib.Path("/proc").glob("[0-9]*/environ") if sandboxes in content(p)}
-
-    def wait_nothing_left(self):
-        eventually(lambda: not list(matching(f"{ROOT}/*/")), 20, "no control group is left")
-        eventually(lambda: not self.processes(), 20, "no process is left")
-
-    def tear_down(self):
-        self.scheduler.call("TEARDOWN")
-        # An agent of 1.11.0 may never answer /containers if it destroys a container meanwhile.
-        eventually(lambda: not self.agent.state()["frameworks"], 30, "all executors have ended")
-        assert not http.get_json(self.agent_address, "/containers")
-        self.wait_nothing_left()
-
-    def wait_acknowledged(self, status):
-        """Until the agent has checkpointed the acknowledgement."""
-        record = messages.encode(messages.internal("StatusUpdateRecord", type="ACK", uuid=base64.b64decode(status["uuid"])))
-        files = f"meta/slaves/latest/frameworks/*/executors/*/runs/latest/tasks/{status['task_id']['value']}/task.updates"
-        eventually(lambda: any(record in content(file) for file in self.agent.work_dir.glob(files)), 20, "the acknowledgement is stored")
-
-    def wait_noted(self):
-        """Until the agent has written down that an executor ended."""
-        eventually(lambda: list(self.agent.work_dir.glob("meta/**/executor.sentinel")), 20, "the executor's end is noted")
-
-
-@pytest.fixture
-def node(daemons):
-    """node(build, flag=value, ...)"""
-    made = []
-
-    def make(first, **flags):
-        if flags["launcher"] == "linux" and why_not():
-            pytest.skip(why_not())
-        made.append(Node(daemons, first, **flags))
-        return made[-1]
-    yield make
-    for one in made:
-        one.scheduler.close()
-        one.agent.kill()
-        one.agent.reap()
-        # What an agent leaves on purpose: its work directory as a mount, and the root of its control groups.
-        subprocess.run(["umount", "--lazy", one.agent.work_dir], stderr=subprocess.DEVNULL)
-        for group in sorted(matching(f"{ROOT}/**/"), reverse=True):
-            eventually(lambda: group.rmdir() or True, 10, f"{group} can be removed")
 
 
 class Tasks:

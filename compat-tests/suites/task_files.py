@@ -10,12 +10,10 @@ import urllib.parse
 import pytest
 
 from harness import guarded, http
-from harness.guarded import NOBODY, PRIVATE, image, sandbox_path, with_volumes
+from harness.guarded import NOBODY, PRIVATE, REASON, image, sandbox_path, with_volumes
 from harness.messages import scalar
 from harness.waiting import eventually
-from suites.cgroups import why_not
 
-REASON = why_not() or (None if guarded.BUSYBOX else "not installed: busybox")
 pytestmark = [pytest.mark.ours_only("Apache Mesos has no guards"), pytest.mark.skipif(bool(REASON), reason=str(REASON))]
 REFUSAL = "refused by the guard 'sandbox_links'; --disabled_guards=sandbox_links"
 linux = pytest.mark.parametrize("site", ["linux"], indirect=True)

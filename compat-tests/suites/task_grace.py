@@ -8,8 +8,8 @@ import subprocess
 import pytest
 
 from harness import guarded
+from harness.guarded import REASON
 from harness.waiting import eventually
-from suites.task_files import REASON
 
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
 executors = pytest.mark.parametrize("executor", ["command", pytest.param("default", marks=pytest.mark.ours_only("1.11.0 destroys the container"))])

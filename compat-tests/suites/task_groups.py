@@ -4,29 +4,13 @@ import os
 import pytest
 
 from harness import cluster as clusters
-from harness import messages
-from harness.tasks import command_task
+from harness.task_groups import executor_ended, launch, task
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, dev
 from harness.waiting import eventually
 
 
-
 AGENT_FLAGS = {"isolation": "posix/cpu,posix/mem,volume/sandbox_path"}
-
-
-def launch(scheduler, *tasks, executor_id="group", offers=None, **executor):
-    """Launches a group of tasks, which are functions of the offer."""
-    offers = offers or scheduler.offers()
-    executor = dict(dict(type="DEFAULT", executor_id={"value": executor_id}, framework_id={"value": scheduler.framework_id},
-                         resources=messages.resources(0.1, 32, 32, role="dev")), **executor)
-    group = {"executor": executor, "task_group": {"tasks": [task(offers[0]) for task in tasks]}}
-    scheduler.accept(offers, [{"type": "LAUNCH_GROUP", "launch_group": group}], filters={"refuse_seconds": 0.0})
-    return scheduler
-
-
-def task(name, command, **more):
-    return lambda offer: command_task(name, offer, command, **more)
 
 
 def running(v1, **commands):
@@ -41,12 +25,6 @@ def states(scheduler, task):
     """Without what an agent repeats because it was not acknowledged in time."""
     updates = [e["update"]["status"] for e in scheduler.of_type("UPDATE") if e["update"]["status"]["task_id"]["value"] == task]
     return list({u["uuid"]: u["state"] for u in updates}.values())
-
-
-def executor_ended(cluster, scheduler):
-    """The executor's end, as the master tells it."""
-    failure = scheduler.wait("FAILURE", seconds=20.0)["failure"]
-    assert failure == {"agent_id": {"value": cluster.agent_id}, "executor_id": {"value": "group"}, "status": 0}
 
 
 def test_a_kill_of_one_task_ends_its_group(cluster, v1):

@@ -8,10 +8,10 @@ import pytest
 from harness import guarded, http
 from harness.batch import Batch
 from harness.cli import Mesos
+from harness.guarded import REASON
 from harness.scripted_registry import Registry, container
 from harness.tasks import custom_task
 from harness.waiting import eventually
-from suites.task_files import REASON
 
 pytestmark = pytest.mark.needs("mesos")
 ANY_MASTER = True

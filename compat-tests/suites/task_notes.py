@@ -8,9 +8,8 @@ import shutil
 import pytest
 
 from harness import guarded
-from harness.guarded import image, mapped, variables, with_volumes
+from harness.guarded import REASON, image, mapped, variables, with_volumes
 from harness.waiting import eventually
-from suites.task_files import REASON
 
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
 logger = pytest.mark.ours_only("the release build of Apache Mesos here comes without its modules")

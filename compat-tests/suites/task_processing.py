@@ -5,10 +5,10 @@ import json
 import pytest
 from harness import dockerd
 from harness.cluster import CACHE, REPOSITORY, Cluster
+from harness.docker_tasks import daemon  # noqa: F401
 from harness.frameworks import Json, framework, result_of
 from harness.long import long_with
 from harness.waiting import eventually
-from suites.docker import daemon  # noqa: F401
 
 VENV = CACHE / "task-processing-venv"
 pytestmark = [*long_with(VENV), pytest.mark.skipif(bool(dockerd.why_not()), reason=str(dockerd.why_not()))]

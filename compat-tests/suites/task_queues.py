@@ -5,9 +5,9 @@ import threading
 import pytest
 
 from harness import guarded
+from harness.guarded import REASON
 from harness.scripted_registry import Registry, container
 from harness.waiting import eventually
-from suites.task_files import REASON
 
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
 

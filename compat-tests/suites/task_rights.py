@@ -7,11 +7,12 @@ import shutil
 import pytest
 
 from harness import guarded, http
-from harness.guarded import NOBODY, image, sandbox_path, secret, with_volumes
+from harness.guarded import NOBODY, REASON, image, sandbox_path, secret, with_volumes
 from harness.ports import free_port
 from harness.v1_scheduler import V1Scheduler
 from harness.waiting import eventually
-from suites.task_files import pytestmark  # noqa: F401
+
+pytestmark = [pytest.mark.ours_only("Apache Mesos has no guards"), pytest.mark.skipif(bool(REASON), reason=str(REASON))]
 
 PASSWORD = "a-password-of-the-task"
 VARIABLES = {"environment": {"variables": [{"name": "PLAIN", "value": "plain"}, {"name": "PASSWORD", "type": "SECRET", "secret": secret(PASSWORD)}]}}

@@ -5,9 +5,8 @@ from pathlib import Path
 import pytest
 
 from harness import guarded, http
-from harness.guarded import image, mapped, sandbox_path, with_volumes
+from harness.guarded import REASON, image, mapped, sandbox_path, with_volumes
 from harness.waiting import eventually
-from suites.task_files import REASON
 
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
 guard = pytest.mark.ours_only("Apache Mesos has no guards")

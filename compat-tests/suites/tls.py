@@ -3,7 +3,6 @@ both have by default."""
 import contextlib
 import json
 import os
-import shutil
 import socket
 import ssl
 import subprocess
@@ -13,52 +12,10 @@ import pytest
 from harness import cluster as clusters
 from harness import http, java, messages
 from harness.sim_agent import CAPABILITIES
+from harness.tls import certificates, client, start  # noqa: F401
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, task
 from harness.waiting import eventually, never
-
-
-@pytest.fixture(scope="module")
-def certificates(tmp_path_factory):
-    """An authority, and what it signed for `localhost`; a certificate that nobody signed."""
-    if not shutil.which("openssl"):
-        pytest.skip("the program openssl is not installed")
-    directory = tmp_path_factory.mktemp("certificates")
-
-    def openssl(*arguments):
-        subprocess.run(["openssl", *arguments], cwd=directory, check=True, capture_output=True)
-    openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "ca.key", "-out", "ca", "-days", "30", "-subj", "/CN=authority")
-    (directory / "names").write_text("subjectAltName=DNS:localhost,IP:127.0.0.1")
-    openssl("req", "-newkey", "rsa:2048", "-nodes", "-keyout", "key", "-out", "request", "-subj", "/CN=localhost")
-    openssl("x509", "-req", "-in", "request", "-CA", "ca", "-CAkey", "ca.key", "-CAcreateserial", "-out", "certificate", "-days", "30", "-extfile", "names")
-    openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "other.key", "-out", "other", "-days", "30", "-subj", "/CN=localhost")
-    return directory
-
-
-def client(certificates, own=True):
-    """Trusts the authority; shows its own certificate if wanted. Without forward secrecy, as Apache Mesos has it by default."""
-    context = ssl.create_default_context(cafile=certificates / "ca")
-    context.set_ciphers("AES128-SHA:AES256-SHA:@SECLEVEL=0")
-    if own:
-        context.load_cert_chain(certificates / "certificate", certificates / "key")
-    return context
-
-
-@pytest.fixture
-def start(target, daemons, certificates, monkeypatch):
-    """start(SSL variable=value, ...) -> a master with TLS, and the variables; the harness speaks TLS from then on."""
-    def variables(**more):
-        found = dict(dict(enabled="1", cert_file=certificates / "certificate", key_file=certificates / "key"), **more)
-        return {f"LIBPROCESS_SSL_{k.upper()}": str(v) for k, v in found.items()}
-
-    def master(kind=None, **more):
-        monkeypatch.setattr(http, "TLS", client(certificates))
-        environment = variables(**more)
-        if (kind or target) == "upstream":
-            return daemons(clusters.OracleMaster(flags={"registry": "in_memory"}, environment=clusters.with_openssl() | environment)).start()
-        return daemons(clusters.OurMaster(environment=environment)).start()
-    master.variables = variables
-    return master
 
 
 def answers(master, tls):

@@ -9,6 +9,7 @@ import pytest
 
 from harness import browser, http, messages
 from harness.batch import Batch
+from harness.browser import chromium, window  # noqa: F401
 from harness.cli import Mesos
 from harness.cluster import OurAgent
 from harness.long import long
@@ -17,7 +18,6 @@ from harness.sim_master import SimMaster
 from harness.tasks import custom_task
 from harness.v1_tasks import dev, task
 from harness.waiting import eventually
-from suites.webui import chromium, window  # noqa: F401
 
 pytestmark = [pytest.mark.needs("mesos"), pytest.mark.ours_only("the pages and the phases are ours")]
 UUID = "0b2f6c1e-7d4a-11ee-9c3b-0242ac120002"

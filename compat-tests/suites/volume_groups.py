@@ -6,11 +6,10 @@ import pytest
 
 from harness import guarded, http, messages
 from harness.cluster import under
-from harness.guarded import NOBODY, image, sandbox_path, with_volumes
+from harness.guarded import NOBODY, REASON, image, sandbox_path, with_volumes
 from harness.long import long
 from harness.waiting import eventually
 from harness.zookeeper import FollowingAgent
-from suites.task_files import REASON
 
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
 # Without headroom, the frequent disk checks delete no sandbox on a machine whose disk is nearly full.

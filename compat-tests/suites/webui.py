@@ -9,6 +9,7 @@ import urllib.parse
 import pytest
 
 from harness import browser, cluster as clusters, http
+from harness.browser import chromium, window  # noqa: F401
 from harness.cluster import BIN_DIR, plain_environment
 from harness.operator import Operator
 from harness.peopled import ODD, Peopled
@@ -102,23 +103,6 @@ def test_people_find_their_way_to_what_a_task_wrote(busy):
         window.see("written by the task")
         assert window.run("return typeof harmed") == "undefined"
         assert window.complaints() == []
-
-
-@pytest.fixture(scope="module")
-def chromium():
-    if not browser.DRIVER:
-        pytest.skip("no chromedriver (Debian package chromium-driver)")
-    with browser.Browser() as started:
-        yield started
-
-
-@pytest.fixture
-def window(chromium):
-    """A new tab, in which no script may fail."""
-    yield chromium
-    complaints = [text for text in chromium.complaints() if re.search("Uncaught|TypeError|ReferenceError|Content Security", text)]
-    chromium.new_tab(close=True)
-    assert complaints == []
 
 
 ours = pytest.mark.ours_only("the pages are ours")

@@ -15,7 +15,7 @@ from harness.pid_scheduler import PidScheduler
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import task, with_executor
 from harness.waiting import eventually
-from suites.master_failover import SESSION, delete_nodes
+from harness.zookeeper import SESSION, delete_nodes
 
 pytestmark = pytest.mark.ours_only("1.11.0 has neither fields nor an audit file")
 

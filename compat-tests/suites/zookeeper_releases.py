@@ -13,8 +13,7 @@ from harness.driver import Driver
 from harness.election import agent, enter, path  # noqa: F401
 from harness.ports import free_port
 from harness.waiting import eventually
-from harness.zookeeper import ElectedMaster, GenuineMaster, ZooKeeper, closing, missing
-from suites.master_failover import SESSION, delete_nodes
+from harness.zookeeper import SESSION, ElectedMaster, GenuineMaster, ZooKeeper, closing, delete_nodes, missing
 
 pytestmark = pytest.mark.needs("mesos-master", "mesos-agent")
 

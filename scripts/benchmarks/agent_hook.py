@@ -6,7 +6,7 @@ import statistics
 import sys
 
 from harness import http
-from harness.cluster import OurAgent, OurMaster, scratch
+from harness.cluster import Daemon, scratch
 from harness.module_agent import Node
 from harness.plugins import modules, stubs
 
@@ -53,16 +53,15 @@ def agent_hook() -> int:
     program = directory / "labeler"
     program.write_text(f"#!{sys.executable}\nimport sys\nsys.path.insert(0, {str(stubs())!r})\n{PROGRAM}")
     program.chmod(0o755)
-    master = OurMaster({"allocation_interval": "50ms"}).start()
-    flags = {"modules": modules({"file": str(program), "modules": [{"name": "bench"}]}), "hooks": "bench"}
-    agent = OurAgent(master.address, flags, environment={"LIBPROCESS_METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT": ""})
+    libraries = modules({"file": str(program), "modules": [{"name": "bench"}]})
+    daemons: list[Daemon] = []
     try:
-        node = Node(master, agent.start())
+        node = Node(daemons.append, environment={"LIBPROCESS_METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT": ""}, modules=libraries, hooks="bench")
         times = round_trips(node)
         node.end()
     finally:
-        agent.remove()
-        master.remove()
+        for daemon in reversed(daemons):
+            daemon.remove()
         shutil.rmtree(directory, ignore_errors=True)
     median = statistics.median(times)
     print(f"\na label decorator in Python ({len(times)} launches): median {median:.2f} ms, fastest {min(times):.2f} ms")

@@ -1,0 +1,46 @@
+"""The Docker daemon as a fixture, and the containers and flags of suites that use it."""
+
+import os
+import pathlib
+import sys
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from formats.machine import own_network
+
+from . import dockerd
+from .batch import Json
+from .cgroups import why_not
+from .cluster import REPOSITORY
+from .dockerd import IMAGE
+
+# What Python needs, and the program of the executor.
+HOST_FILES = [{"host_path": path, "container_path": path, "mode": "RO"} for path in sorted(
+    {"/usr", "/lib", "/lib64", "/bin", str(REPOSITORY), os.path.realpath(sys.prefix), sys.base_prefix})]
+REASON = why_not() or dockerd.why_not()
+IMAGES = {"isolation": "filesystem/linux,docker/runtime,disk/du", "image_providers": "docker"}
+
+
+@pytest.fixture(scope="module", autouse=True)
+def daemon() -> Iterator[dockerd.Dockerd]:
+    """Starts before the agents, which ask it for containers and share its network."""
+    with own_network():
+        try:
+            started = dockerd.Dockerd().start()
+        except dockerd.Unavailable as why:
+            pytest.skip(str(why))
+        yield started
+        started.stop()
+
+
+def container(volumes: Any = (), more: Any = None, **info: Any) -> Json:
+    return dict({"type": "DOCKER", "docker": dict(dict(image=IMAGE), **info), "volumes": list(volumes)}, **(more or {}))
+
+
+def text_of(path: pathlib.Path) -> bytes:
+    try:
+        return path.read_bytes()
+    except OSError:
+        return b""
