@@ -5,8 +5,8 @@
 use bytes::Bytes;
 use prost::{Message, Name};
 
-use crate::DecodeError;
 use crate::descriptor::MessageDescriptor;
+use crate::{DecodeError, UnknownFields};
 
 /// Deeper messages are left to the general check.
 const DEPTH: u32 = 32;
@@ -36,10 +36,19 @@ pub(crate) enum Shape {
 /// The message without unknown fields, with fields in the order of their numbers, strings in UTF-8 and bools as 0 or 1.
 /// Refuses what [`crate::decode`] refuses.
 pub fn canonical<M: Message + Name + Default>(bytes: Bytes) -> Result<Bytes, DecodeError> {
+    canonical_reporting::<M>(bytes, &mut UnknownFields::default())
+}
+
+/// [`canonical`], which also sets `unknown` if it drops anything.
+pub fn canonical_reporting<M: Message + Name + Default>(
+    bytes: Bytes,
+    unknown: &mut UnknownFields,
+) -> Result<Bytes, DecodeError> {
     if MessageDescriptor::of::<M>().is_some_and(|descriptor| is_canonical(descriptor, &bytes)) {
         return Ok(bytes);
     }
-    Ok(crate::decode::<M>(bytes)?.encode_to_vec().into())
+    let message: M = crate::decode_reporting(bytes, unknown)?;
+    Ok(message.encode_to_vec().into())
 }
 
 pub(crate) fn is_canonical(descriptor: MessageDescriptor, bytes: &[u8]) -> bool {

@@ -24,13 +24,15 @@ mod name_index;
 pub mod number;
 pub mod recordio;
 mod required;
+mod unknown;
 mod wire;
 mod writer;
 
-pub use canonical::canonical;
+pub use canonical::{canonical, canonical_reporting};
 pub use fields::Fields;
 pub use message_set::Member;
-pub use required::{DecodeError, decode, decode_as, initialization_error};
+pub use required::{DecodeError, decode, decode_as, decode_reporting, initialization_error};
+pub use unknown::{UnknownField, UnknownFields};
 pub use writer::Writer;
 
 /// The number of each field: `mesos.Task.name` is `numbers::mesos::task::NAME`.

@@ -7,6 +7,11 @@ pub trait Member: Sized {
 
     fn from_body(body: bytes::Bytes) -> Result<Self, crate::DecodeError>;
 
+    /// [`Self::from_body`], which may also report the fields that it drops.
+    fn from_body_reporting(body: bytes::Bytes, _: &mut crate::UnknownFields) -> Result<Self, crate::DecodeError> {
+        Self::from_body(body)
+    }
+
     fn to_body(&self) -> Vec<u8>;
 }
 
@@ -15,6 +20,10 @@ impl<M: prost::Name + Default> Member for M {
 
     fn from_body(body: bytes::Bytes) -> Result<Self, crate::DecodeError> {
         crate::decode(body)
+    }
+
+    fn from_body_reporting(body: bytes::Bytes, unknown: &mut crate::UnknownFields) -> Result<Self, crate::DecodeError> {
+        crate::decode_reporting(body, unknown)
     }
 
     fn to_body(&self) -> Vec<u8> {
@@ -64,8 +73,13 @@ macro_rules! message_set {
 
             /// Decodes a message by its full name. `None`: it is none of this set.
             pub fn decode(name: &str, body: &bytes::Bytes) -> Option<Result<Self, $crate::DecodeError>> {
+                Self::decode_reporting(name, body, &mut $crate::UnknownFields::default())
+            }
+
+            /// [`Self::decode`], which also sets `unknown` if it drops anything.
+            pub fn decode_reporting(name: &str, body: &bytes::Bytes, unknown: &mut $crate::UnknownFields) -> Option<Result<Self, $crate::DecodeError>> {
                 $(if $crate::is_name_of::<<$type as $crate::Member>::Wire>(name) {
-                    return Some(<$type as $crate::Member>::from_body(body.clone()).map(|message| Self::$variant(Box::new(message))));
+                    return Some(<$type as $crate::Member>::from_body_reporting(body.clone(), unknown).map(|message| Self::$variant(Box::new(message))));
                 })*
                 None
             }

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use prost::{Message, Name};
 
 use crate::descriptor::{FieldDescriptor, Kind, Label, MessageDescriptor};
+use crate::unknown::{UnknownField, UnknownFields};
 use crate::wire::{self, MAX_DEPTH, Malformed, Payload, Reader};
 
 /// Why bytes are not the message they should be.
@@ -31,14 +32,24 @@ pub fn decode<M: Message + Name + Default>(bytes: impl Into<Bytes>) -> Result<M,
     decode_as::<M>(&M::full_name(), bytes.into())
 }
 
+/// [`decode`], which also sets `unknown` if it drops anything.
+pub fn decode_reporting<M: Message + Name + Default>(bytes: Bytes, unknown: &mut UnknownFields) -> Result<M, DecodeError> {
+    check_and_decode(&M::full_name(), bytes, unknown)
+}
+
 /// Decodes bytes that are checked as the type `full_name`, into the Rust type `M`. The two differ only when
 /// converting between v0 and v1.
 pub fn decode_as<M: Message + Default>(full_name: &str, bytes: Bytes) -> Result<M, DecodeError> {
+    check_and_decode(full_name, bytes, &mut UnknownFields::default())
+}
+
+fn check_and_decode<M: Message + Default>(full_name: &str, bytes: Bytes, unknown: &mut UnknownFields) -> Result<M, DecodeError> {
     let descriptor = MessageDescriptor::find(full_name).ok_or_else(|| DecodeError::UnknownType(full_name.to_owned()))?;
     let malformed = || DecodeError::Malformed(full_name.to_owned());
     let mut check = Check::default();
     if !crate::canonical::is_canonical(descriptor, &bytes) {
         check.message(descriptor, &bytes, 0).map_err(|_| malformed())?;
+        *unknown = check.unknown;
     }
     if check.incomplete {
         return Err(DecodeError::MissingRequired(initialization_error(descriptor, &bytes)?));
@@ -76,6 +87,7 @@ struct Check {
     invalid_utf8: bool,
     unknown_enum: bool,
     other_wire_type: bool,
+    unknown: UnknownFields,
 }
 
 /// A hostile message must not make us list millions of missing fields.
@@ -90,10 +102,15 @@ impl Check {
         let mut reader = Reader::new(bytes);
         let mut nested = false;
         while let Some((number, payload)) = reader.field()? {
-            let Some(ordinal) = descriptor.ordinal_of(number) else { continue };
+            let unknown = |enum_value| UnknownField { message: descriptor, number, enum_value };
+            let Some(ordinal) = descriptor.ordinal_of(number) else {
+                self.unknown.insert(unknown(None));
+                continue;
+            };
             let field = descriptor.field_at(ordinal);
             if !field.accepts(&payload) {
                 self.other_wire_type = true;
+                self.unknown.insert(unknown(None));
                 continue;
             }
             match (field.kind(), payload) {
@@ -106,9 +123,13 @@ impl Check {
                 (Kind::String, Payload::Bytes(text)) => self.invalid_utf8 |= !text.is_ascii() && std::str::from_utf8(text).is_err(),
                 (Kind::Enum, Payload::Varint(value)) if !known(descriptor, field, value) => {
                     self.unknown_enum = true;
+                    self.unknown.insert(unknown(Some(value as i32)));
                     continue;
                 }
-                (Kind::Enum, Payload::Bytes(packed)) => self.unknown_enum |= known_packed(descriptor, field, packed)? != packed,
+                (Kind::Enum, Payload::Bytes(packed)) => {
+                    let report = |value| _ = self.unknown.insert(unknown(Some(value)));
+                    self.unknown_enum |= known_packed(descriptor, field, packed, report)? != packed;
+                }
                 _ => {}
             }
             seen |= 1 << ordinal;
@@ -185,12 +206,14 @@ fn known(message: MessageDescriptor, field: FieldDescriptor, value: u64) -> bool
 }
 
 /// A packed list of enum numbers without the unknown ones.
-fn known_packed(message: MessageDescriptor, field: FieldDescriptor, packed: &[u8]) -> Result<Vec<u8>, Malformed> {
+fn known_packed(message: MessageDescriptor, field: FieldDescriptor, packed: &[u8], mut dropped: impl FnMut(i32)) -> Result<Vec<u8>, Malformed> {
     let (mut reader, mut kept) = (Reader::new(packed), Vec::new());
     while !reader.is_empty() {
         let value = reader.varint()?;
         if known(message, field, value) {
             wire::put_varint(&mut kept, value);
+        } else {
+            dropped(value as i32);
         }
     }
     Ok(kept)
@@ -220,7 +243,7 @@ fn repair(descriptor: MessageDescriptor, bytes: &[u8], out: &mut Vec<u8>, depth:
                 out.extend_from_slice(&value.to_le_bytes());
             }
             Payload::Bytes(inner) => match field.map(|f| (f.kind(), f.message(), f)) {
-                Some((Kind::Enum, _, field)) => wire::put_bytes(out, number, &known_packed(descriptor, field, inner)?),
+                Some((Kind::Enum, _, field)) => wire::put_bytes(out, number, &known_packed(descriptor, field, inner, |_| {})?),
                 Some((Kind::String, ..)) => wire::put_bytes(out, number, String::from_utf8_lossy(inner).as_bytes()),
                 Some((_, Some(child), _)) => {
                     let mut copy = Vec::with_capacity(inner.len() + 8);
