@@ -10,13 +10,29 @@ const MARK: &str = "EXIT with status 1: ";
 const TAIL: u64 = 16 << 10;
 const LONGEST_CAUSE: usize = 1000;
 
+/// The `user:password@` of a URI. An `@` in the path ends no login, unless the path began within an unescaped password.
+fn login(uri: &str) -> Option<&str> {
+    let (scheme, rest) = uri.split_once("://")?;
+    let authority = rest.split(['/', '?']).next()?;
+    let port = authority
+        .rsplit(['@', ']'])
+        .next()?
+        .split_once(':')
+        .map(|(_, port)| port);
+    // S3 has no ports, and its keys often contain slashes.
+    let is_cut = port.is_some_and(|port| scheme.starts_with("s3") || port.parse::<u16>().is_err());
+    let end = if is_cut {
+        rest.split('?').next()?.rfind('@').or(rest.find('@'))
+    } else {
+        authority.rfind('@')
+    };
+    rest.get(..=end?)
+}
+
 /// A URI without credentials and query.
 pub(super) fn redacted(uri: &str) -> String {
-    let uri = uri.split('?').next().unwrap_or(uri);
-    match uri.split_once("://") {
-        Some((scheme, rest)) => format!("{scheme}://{}", rest.rsplit('@').next().unwrap_or(rest)),
-        None => uri.to_owned(),
-    }
+    let uri = uri.replacen(login(uri).unwrap_or_default(), "", 1);
+    uri.split('?').next().unwrap_or_default().to_owned()
 }
 
 /// `log` is open only for writing. Blocks.
@@ -43,12 +59,8 @@ fn find(log: &str, uris: &[String]) -> Option<String> {
         .iter()
         .fold(cause, |cause, uri| cause.replace(uri, &redacted(uri)));
     // Hadoop quotes the authority without the path.
-    let logins = uris
-        .iter()
-        .filter_map(|uri| uri.split_once("://")?.1.split('?').next()?.rsplit_once('@'));
-    let cause = logins.fold(cause, |cause, (login, _)| {
-        cause.replace(&format!("{login}@"), "")
-    });
+    let logins = uris.iter().filter_map(|uri| login(uri));
+    let cause = logins.fold(cause, |cause, login| cause.replace(login, ""));
     let queries = uris
         .iter()
         .filter_map(|uri| uri.split_once('?'))
@@ -62,6 +74,24 @@ fn find(log: &str, uris: &[String]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_redacted_uri_keeps_its_host_and_path() {
+        for (uri, shown) in [
+            ("http://host/@shop/a.tgz", "http://host/@shop/a.tgz"),
+            (
+                "http://me:p@ss@host:81/a@1.tgz?k=x@y",
+                "http://host:81/a@1.tgz",
+            ),
+            ("http://[::1]/a@1", "http://[::1]/a@1"),
+            ("file:///srv/a@1", "file:///srv/a@1"),
+            ("http://me:pa/ss@host/a", "http://host/a"),
+            ("http://me:pa?ss@host/a", "http://host/a"),
+            ("s3a://key:12/secret@bucket/a", "s3a://bucket/a"),
+        ] {
+            assert_eq!(super::redacted(uri), shown);
+        }
+    }
+
     #[test]
     fn a_cause_has_no_credentials() {
         let uri = "https://me:hunter2@host/a.tar?token=hunter2";
