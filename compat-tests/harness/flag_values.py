@@ -258,6 +258,7 @@ AGENT: dict[str, Group] = {
         **each("cgroups_destroy_timeout perf_interval perf_duration", TIME),
         **each("cgroups_enable_cfs cgroups_limit_swap cgroups_cpu_enable_pids_and_tids_count revocable_cpu_low_priority "
                "systemd_enable_support", SWITCH),
+        "cgroups_pids_limit": values("", "0 100 many"),
         "cgroups_net_cls_primary_handle": values("0x0012", "handle"),
         "cgroups_net_cls_secondary_handles": values("0x0001,0x0010", "handles"),
         "allowed_devices": message({"allowed_devices": []}),

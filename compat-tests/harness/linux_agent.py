@@ -4,7 +4,7 @@ import base64
 import contextlib
 import itertools
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from . import cluster as clusters
@@ -74,8 +74,8 @@ class LinuxAgent:
 
 
 @contextlib.contextmanager
-def linux_agent(environment: dict[str, str] | None = None, target: str = "ours", **flags: Any) -> Iterator[LinuxAgent]:
-    """The agent is of `target`. Leaves no process, mount or cgroup behind."""
+def linux_agent(environment: dict[str, str] | None = None, target: str = "ours", prefix: Sequence[str] = (), **flags: Any) -> Iterator[LinuxAgent]:
+    """The agent is of `target`, and runs under the command `prefix`. Leaves no process, mount or cgroup behind."""
     root = f"compat-linux-{os.getpid()}-{next(NUMBERS)}"
     usual: Json = {"launcher": "linux", "isolation": "filesystem/linux", "cgroups_root": root}
     kind = clusters.OracleAgent if target == "upstream" else clusters.OurAgent
@@ -85,6 +85,7 @@ def linux_agent(environment: dict[str, str] | None = None, target: str = "ours",
         started.append(daemon)
         if isinstance(daemon, kind):
             daemon.flags.setdefault("fetcher_cache_dir", daemon.directory / "cache")
+            daemon.enter = (*daemon.enter, *prefix)
             daemon.directory.chmod(0o755)
 
     try:

@@ -25,7 +25,7 @@ pub fn main() -> ExitCode {
     if let Some(code) = process_one::split_off() {
         return code;
     }
-    containerizer::umask::tighten();
+    containerizer::umask::adjust();
     daemon::main("mesos-agent", plan::flags_of_process(), |flags| &flags.logging, |flags, log| async move {
         match Plan::new(&flags, &Machine::local()) {
             Ok(plan) => run(&flags, plan, log).await.unwrap_or_else(|error| Ended { code: 1, text: error.to_string() }),

@@ -45,6 +45,8 @@ pub struct Settings {
     pub enable_cfs: bool,
     /// Whether swap counts as memory.
     pub limit_swap: bool,
+    /// The most processes and threads of one container.
+    pub pids_limit: Option<u64>,
     /// Whether processes and threads are counted in statistics.
     pub count_processes: bool,
     /// Whether revocable `cpus` get next to nothing when others want to run.
@@ -78,6 +80,7 @@ impl Default for Settings {
             destroy_timeout: Duration::from_secs(60),
             enable_cfs: false,
             limit_swap: false,
+            pids_limit: None,
             count_processes: false,
             revocable_low_priority: true,
             net_cls_primary: None,

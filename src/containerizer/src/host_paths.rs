@@ -37,6 +37,7 @@ impl Creatable {
 
     /// Creates the directory `path` below `allowed`. Blocks.
     pub fn create(&self, allowed: &Path, path: &Path) -> io::Result<()> {
+        let _umask = crate::umask::Scope::private();
         std::fs::create_dir_all(allowed)?;
         let (top, work_dir) = (allowed.canonicalize()?, self.work_dir.canonicalize()?);
         let (mut base, mut rest) = (

@@ -34,7 +34,7 @@ pub enum Launcher {
 }
 
 fn start(command: &Command<'_>, namespaces: i32, enter: Option<Enter>) -> Result<i32, String> {
-    let _given = umask::Given::restore();
+    let _given = umask::Scope::given();
     let started = match enter {
         None if namespaces == 0 => spawn(command),
         _ => spawn_in(command, namespaces, enter),

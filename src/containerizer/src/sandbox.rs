@@ -5,12 +5,24 @@
 
 use std::fs::File;
 use std::io;
+use std::os::fd::BorrowedFd;
 use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::Path;
 
 use guards::{Guard, Held};
 use nix::mount::{MntFlags, umount2};
 use nix::unistd::User;
+
+/// The directories above an executor's sandbox: `slaves/ID/frameworks/ID/executors/ID/runs`.
+const LEVELS_ABOVE: usize = 7;
+
+/// Lets the container's user open these pipes by name, such as `/dev/stdout`. After a failure, they still work as descriptors.
+pub(crate) fn give_pipes(pipes: &[BorrowedFd<'_>], user: Option<&str>) {
+    let Some(Ok((uid, _))) = user.map(ids) else { return };
+    for pipe in pipes {
+        let _ = fchown(pipe, Some(uid), None);
+    }
+}
 
 /// Gives a path, not what is below it, to a user and the user's group. The error is upstream's text after
 /// `Failed to chown ...: `.
@@ -126,6 +138,9 @@ pub fn make(directory: &Path, user: Option<&str>) -> Result<(), String> {
     let (outermost, nested) = split(directory);
     // No task can write above the outermost sandbox.
     std::fs::create_dir_all(outermost.parent().unwrap_or(outermost)).map_err(failed("create"))?;
+    if let Some(runs) = outermost.parent().filter(|parent| parent.ends_with("runs")) {
+        runs.ancestors().take(LEVELS_ABOVE).try_for_each(crate::umask::repair).map_err(failed("chmod"))?;
+    }
     let owner = user.map(ids).transpose().map_err(not_given)?;
     let outermost = std::fs::create_dir_all(outermost).and_then(|()| Held::trusted(outermost)).map_err(failed("create"))?;
     let made = outermost.make_directories(nested).map_err(failed("create"))?;

@@ -67,6 +67,8 @@ impl Steps {
             "fetch",
         );
         let fetcher = Fetcher::new(&config);
+        crate::umask::warn_if_closed("work_dir", &config.work_dir);
+        crate::umask::warn_if_closed("fetcher_cache_dir", &config.fetcher_cache_dir);
         let provisioner = Provisioner::new(&config.work_dir, &config.images);
         let provisioner = Arc::new(
             provisioner

@@ -4,7 +4,7 @@
 //! Upstream: `IOSwitchboard` in `src/slave/containerizer/mesos/io/switchboard.cpp`; the helper is `launch::switchboard`.
 
 use std::fs::File;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
@@ -18,7 +18,7 @@ use proto::mesos::task_status::Reason;
 use tokio::sync::watch;
 
 use crate::process::{Handle, Leader, bears_name};
-use crate::sandbox::{Output, chown_to_user};
+use crate::sandbox::{Output, chown_to_user, give_pipes};
 use crate::spawn::Command;
 use crate::{Config, checkpoint, paths};
 
@@ -64,10 +64,11 @@ struct Wires {
     switchboard: Vec<OwnedFd>,
 }
 
-fn pipes() -> std::io::Result<Wires> {
+fn pipes(user: Option<&str>) -> std::io::Result<Wires> {
     let (stdin, to) = std::io::pipe()?;
     let (out, stdout) = std::io::pipe()?;
     let (err, stderr) = std::io::pipe()?;
+    give_pipes(&[stdin.as_fd(), stdout.as_fd(), stderr.as_fd()], user);
     let container =
         ContainerIo { stdin: stdin.into(), stdout: stdout.into(), stderr: stderr.into(), terminal: None };
     Ok(Wires { container, switchboard: vec![to.into(), out.into(), err.into()] })
@@ -129,7 +130,7 @@ impl Switchboard {
         let wires = if tty {
             terminal(config.user.as_deref())?
         } else {
-            pipes().map_err(|error| format!("Failed to create pipes: {}", stout::strerror(&error)))?
+            pipes(config.user.as_deref()).map_err(|error| format!("Failed to create pipes: {}", stout::strerror(&error)))?
         };
         let number = |index: usize| wires.switchboard.get(index).or(wires.switchboard.first()).map_or(-1, |fd| fd.as_raw_fd());
         let program = settings.launcher_dir.join("mesos-io-switchboard");

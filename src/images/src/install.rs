@@ -95,7 +95,9 @@ async fn install(installer: &Installer, id: &str, source: Source) -> Result<(), 
 
     let create = move |directory: &Path| {
         std::fs::create_dir(directory)?;
-        std::fs::create_dir(directory.join(format.directory()))?;
+        let root = directory.join(format.directory());
+        std::fs::create_dir(&root)?;
+        guards::Held::trusted(root)?.chmod(0o755)?;
         for (name, content) in metadata {
             std::fs::write(directory.join(name), content)?;
         }

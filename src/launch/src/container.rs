@@ -20,6 +20,7 @@ pub mod refusal;
 mod root;
 mod supervise;
 pub mod system_files;
+mod umask;
 mod untrusted;
 mod vfork;
 

@@ -5,7 +5,12 @@
 //!
 //! Upstream: `src/linux/seccomp/seccomp.cpp`.
 
+mod program;
+mod verdict;
+
 use std::ffi::{CString, c_char, c_int, c_uint, c_void};
+use std::io::{Read, Seek};
+use std::os::fd::AsRawFd;
 
 use caps::CapsHashSet;
 use libloading::Library;
@@ -13,6 +18,9 @@ use nix::errno::Errno;
 use proto::mesos::seccomp::ContainerSeccompProfile;
 use proto::mesos::seccomp::container_seccomp_profile::syscall::{Action, Filter as Condition};
 use proto::mesos::seccomp::container_seccomp_profile::{Architecture, Syscall};
+
+pub use program::Program;
+pub use verdict::Verdict;
 
 const LIBRARY: &str = "libseccomp.so.2";
 
@@ -43,13 +51,12 @@ struct Comparison {
 struct Functions {
     init: unsafe extern "C" fn(u32) -> *mut c_void,
     release: unsafe extern "C" fn(*mut c_void),
-    set: unsafe extern "C" fn(*mut c_void, c_int, u32) -> c_int,
     native: unsafe extern "C" fn() -> u32,
     architecture: unsafe extern "C" fn(*const c_char) -> u32,
     add_architecture: unsafe extern "C" fn(*mut c_void, u32) -> c_int,
-    call: unsafe extern "C" fn(*const c_char) -> c_int,
+    call: unsafe extern "C" fn(u32, *const c_char) -> c_int,
     add_rule: unsafe extern "C" fn(*mut c_void, u32, c_int, c_uint, *const Comparison) -> c_int,
-    load: unsafe extern "C" fn(*mut c_void) -> c_int,
+    export: unsafe extern "C" fn(*mut c_void, c_int) -> c_int,
     /// Last: the functions are in it.
     _library: Library,
 }
@@ -64,16 +71,27 @@ impl Functions {
             Ok(Functions {
                 init: *library.get(c"seccomp_init").map_err(missing)?,
                 release: *library.get(c"seccomp_release").map_err(missing)?,
-                set: *library.get(c"seccomp_attr_set").map_err(missing)?,
                 native: *library.get(c"seccomp_arch_native").map_err(missing)?,
                 architecture: *library.get(c"seccomp_arch_resolve_name").map_err(missing)?,
                 add_architecture: *library.get(c"seccomp_arch_add").map_err(missing)?,
-                call: *library.get(c"seccomp_syscall_resolve_name").map_err(missing)?,
+                call: *library.get(c"seccomp_syscall_resolve_name_arch").map_err(missing)?,
                 add_rule: *library.get(c"seccomp_rule_add_array").map_err(missing)?,
-                load: *library.get(c"seccomp_load").map_err(missing)?,
+                export: *library.get(c"seccomp_export_bpf").map_err(missing)?,
                 _library: library,
             })
         }
+    }
+
+    fn native(&self) -> u32 {
+        // SAFETY: takes nothing.
+        unsafe { (self.native)() }
+    }
+
+    /// Negative for a call that only other architectures have; `None` if the library does not know the name.
+    fn number(&self, architecture: u32, name: &str) -> Option<c_int> {
+        let name = CString::new(name).ok()?;
+        // SAFETY: the text is a live local.
+        Some(unsafe { (self.call)(architecture, name.as_ptr()) }).filter(|number| *number != -1)
     }
 
     fn architecture(&self, architecture: Architecture) -> Result<u32, String> {
@@ -89,9 +107,11 @@ impl Functions {
 }
 
 /// A filter that is not in force yet.
-pub struct Filter {
+struct Filter {
     functions: Functions,
     context: *mut c_void,
+    default: Verdict,
+    architectures: Vec<u32>,
 }
 
 impl Drop for Filter {
@@ -101,17 +121,8 @@ impl Drop for Filter {
     }
 }
 
-fn action(action: Action) -> Result<u32, String> {
-    // As in seccomp.h; the lower half is the error that the caller sees.
-    let refused = Errno::EPERM as u32;
-    match action {
-        Action::ActKill => Ok(0),
-        Action::ActTrap => Ok(0x0003_0000),
-        Action::ActErrno => Ok(0x0005_0000 | refused),
-        Action::ActTrace => Ok(0x7ff0_0000 | refused),
-        Action::ActAllow => Ok(0x7fff_0000),
-        Action::Unknown => Err(format!("Unknown action: {}", action.as_str_name())),
-    }
+fn verdict(action: Action, next: Option<&Syscall>) -> Result<Verdict, SeccompError> {
+    Verdict::refined(action, next).ok_or_else(|| SeccompError::Profile(format!("Unknown action: {}", action.as_str_name())))
 }
 
 /// Whether a rule counts for a container that can have the capabilities in `bounding`.
@@ -125,48 +136,73 @@ fn counts(rule: &Syscall, bounding: &CapsHashSet) -> bool {
 /// The number of the kernel's first capability in `CapabilityInfo`.
 const FIRST_CAPABILITY: i32 = proto::mesos::capability_info::Capability::Chown as i32;
 
+/// Whether the library accepts the profile, both with all capabilities and with none.
+pub fn validate(profile: &ContainerSeccompProfile) -> Result<(), SeccompError> {
+    [caps::all(), CapsHashSet::new()].iter().try_for_each(|bounding| Filter::new(profile, bounding).map(drop))
+}
+
+/// `bounding` are the capabilities that the container can have.
+pub fn compile(profile: &ContainerSeccompProfile, bounding: &CapsHashSet) -> Result<Program, SeccompError> {
+    let filter = Filter::new(profile, bounding)?;
+    if !filter.default.denies() {
+        return filter.export();
+    }
+    let names = || profile.syscalls.iter().flat_map(|rule| &rule.names);
+    // Many lists gained later calls but not this one, with which glibc starts threads.
+    if !names().any(|name| name == "clone3") {
+        filter.add(&Syscall { names: vec!["clone3".to_owned()], ..Syscall::default() }, Verdict::ENOSYS)?;
+    }
+    let newest = filter.architectures.iter().filter_map(|&architecture| {
+        let numbers = names().filter_map(|name| u32::try_from(filter.functions.number(architecture, name)?).ok());
+        Some((architecture, numbers.filter(|number| *number < program::ORDERED_CALLS).max()?))
+    });
+    let mut program = filter.export()?;
+    program.hide_newer_calls(filter.default, newest);
+    Ok(program)
+}
+
 impl Filter {
-    /// `bounding` are the capabilities that the container can have; without them all rules count.
-    pub fn new(profile: &ContainerSeccompProfile, bounding: Option<&CapsHashSet>) -> Result<Filter, SeccompError> {
-        /// `SCMP_FLTATR_CTL_NNP`: whether loading the filter also forbids new privileges.
-        const NO_NEW_PRIVILEGES: c_int = 3;
+    fn new(profile: &ContainerSeccompProfile, bounding: &CapsHashSet) -> Result<Filter, SeccompError> {
         let functions = Functions::open()?;
         let refuse = SeccompError::Profile;
-        let default = action(profile.default_action()).map_err(refuse)?;
+        let default = verdict(profile.default_action(), profile.syscalls.first())?;
         // SAFETY: takes an integer.
-        let context = unsafe { (functions.init)(default) };
+        let context = unsafe { (functions.init)(default.0) };
         if context.is_null() {
             return Err(refuse("Failed to initialize Seccomp filter".to_owned()));
         }
-        let filter = Filter { functions, context };
-        // SAFETY: the context is valid as long as `filter`.
-        check(unsafe { (filter.functions.set)(context, NO_NEW_PRIVILEGES, 0) }, || {
-            "Failed to set no_new_privs bit".to_owned()
-        })?;
+        let mut filter = Filter { architectures: vec![functions.native()], functions, context, default };
         for architecture in profile.architectures() {
             let token = filter.functions.architecture(architecture).map_err(refuse)?;
-            // SAFETY: as above.
+            // SAFETY: the context is valid as long as `filter`.
             let added = unsafe { (filter.functions.add_architecture)(context, token) };
             if added != -(Errno::EEXIST as i32) {
                 check(added, || format!("Failed to add Seccomp architecture '{}'", architecture.as_str_name()))?;
+                filter.architectures.push(token);
             }
         }
-        let counting = profile.syscalls.iter().filter(|rule| bounding.is_none_or(|bounding| counts(rule, bounding)));
-        counting.into_iter().try_for_each(|rule| filter.add(rule))?;
+        for (index, rule) in profile.syscalls.iter().enumerate().filter(|(_, rule)| counts(rule, bounding)) {
+            filter.add(rule, verdict(rule.action(), profile.syscalls.get(index + 1))?)?;
+        }
         Ok(filter)
     }
 
-    /// Puts the filter in force for this process and all that it starts, for good.
-    pub fn load(&self) -> Result<(), SeccompError> {
-        // SAFETY: the context is valid as long as `self`.
-        match unsafe { (self.functions.load)(self.context) } {
-            result if result < 0 => Err(SeccompError::Load(Errno::from_raw(result.saturating_neg()).desc())),
-            _ => Ok(()),
-        }
+    fn export(&self) -> Result<Program, SeccompError> {
+        const FAILED: &str = "Failed to compile the profile";
+        let failed = |error| SeccompError::Profile(format!("{FAILED}: {}", stout::strerror(&error)));
+        let mut file = linux::memory_file::create(c"seccomp").map_err(failed)?;
+        // SAFETY: the context is valid as long as `self`, and the file is open.
+        check(unsafe { (self.functions.export)(self.context, file.as_raw_fd()) }, || FAILED.to_owned())?;
+        let mut bytes = Vec::new();
+        file.rewind().and_then(|()| file.read_to_end(&mut bytes)).map_err(failed)?;
+        Ok(Program::from_bytes(&bytes))
     }
 
-    fn add(&self, rule: &Syscall) -> Result<(), SeccompError> {
-        let number = action(rule.action()).map_err(SeccompError::Profile)?;
+    fn add(&self, rule: &Syscall, verdict: Verdict) -> Result<(), SeccompError> {
+        // The library refuses a rule that repeats the default.
+        if verdict == self.default {
+            return Ok(());
+        }
         // The numbers of operators are those of the library.
         let comparisons: Vec<Comparison> = rule
             .args
@@ -174,18 +210,17 @@ impl Filter {
             .map(|one| Comparison { index: one.index, operator: one.op, value: one.value, value_two: one.value_two })
             .collect();
         for name in &rule.names {
-            let unknown = || SeccompError::Profile(format!("Unrecognized syscall '{name}'"));
-            let text = CString::new(name.as_str()).map_err(|_| unknown())?;
-            // SAFETY: the text is a live local.
-            let call = unsafe { (self.functions.call)(text.as_ptr()) };
-            if call == -1 {
-                return Err(unknown());
-            }
+            let call = match self.functions.number(self.functions.native(), name) {
+                Some(call) => call,
+                // Skipping it allows nothing that the profile denies.
+                None if self.default.denies() || verdict.action() == Action::ActAllow => continue,
+                None => return Err(SeccompError::Profile(format!("Unrecognized syscall '{name}'"))),
+            };
             let length = comparisons.len() as c_uint;
             // SAFETY: the context is valid as long as `self`, the array is a live local of that length.
-            let added = unsafe { (self.functions.add_rule)(self.context, number, call, length, comparisons.as_ptr()) };
+            let added = unsafe { (self.functions.add_rule)(self.context, verdict.0, call, length, comparisons.as_ptr()) };
             check(added, || {
-                format!("Failed to add rule for syscall '{name}' with action '{}'", rule.action().as_str_name())
+                format!("Failed to add rule for syscall '{name}' with action '{}'", verdict.action().as_str_name())
             })?;
         }
         Ok(())
@@ -203,7 +238,5 @@ fn check(result: c_int, what: impl Fn() -> String) -> Result<(), SeccompError> {
 /// Whether this machine is one of that kind.
 pub fn is_native(architecture: Architecture) -> Result<bool, SeccompError> {
     let functions = Functions::open()?;
-    // SAFETY: takes nothing.
-    let native = unsafe { (functions.native)() };
-    functions.architecture(architecture).map(|token| token == native).map_err(SeccompError::Profile)
+    Ok(functions.architecture(architecture) == Ok(functions.native()))
 }

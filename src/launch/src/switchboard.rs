@@ -77,6 +77,9 @@ impl Given<'_> {
         if !flags.tty {
             outputs.push(Output::stderr(own(self.stderr.0), self.stderr.1));
         }
+        if flags.wait_for_connection {
+            outputs.iter_mut().for_each(Output::limit_log);
+        }
         let unblock = termination_signals().map_err(|errno| errno.desc().to_owned())?;
         let stdin = Stdin::new(stdin, flags.tty).map_err(|errno| errno.desc().to_owned())?;
         Server::new(self.socket, stdin, outputs, unblock, flags)?.run()

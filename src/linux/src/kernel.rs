@@ -59,6 +59,12 @@ fn version(release: &str) -> Option<(u32, u32)> {
     Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
 }
 
+/// Whether the running kernel is at least `wanted`, such as `4.8`; `None` if that is not a version.
+pub fn is_at_least(wanted: &str) -> Option<bool> {
+    let wanted = version(wanted)?;
+    Some(version(&release()).is_none_or(|running| running >= wanted))
+}
+
 /// Linux 3.18 and 3.19 take only one lower layer. Backports to earlier versions are from 4.0 or later.
 fn stacks_layers(release: &str) -> bool {
     !matches!(version(release), Some((3, 18 | 19)))

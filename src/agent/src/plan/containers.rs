@@ -163,6 +163,7 @@ fn cgroups(flags: &CgroupsFlags) -> Settings {
         destroy_timeout: flags.cgroups_destroy_timeout.to_std(),
         enable_cfs: flags.cgroups_enable_cfs,
         limit_swap: flags.cgroups_limit_swap,
+        pids_limit: flags.cgroups_pids_limit,
         count_processes: flags.cgroups_cpu_enable_pids_and_tids_count,
         revocable_low_priority: flags.revocable_cpu_low_priority,
         net_cls_primary: flags.cgroups_net_cls_primary_handle.clone(),

@@ -94,7 +94,24 @@ impl Selection {
             (selection.isolation, selection.isolator_modules) =
                 (resolved.isolation, resolved.modules);
         }
+        errors.keep(check_pids_limit(flags, &selection.isolation));
         selection
+    }
+}
+
+fn check_pids_limit(flags: &AgentFlags, isolation: &Isolation) -> Result<(), PlanError> {
+    /// The kernel's `PID_MAX_LIMIT`.
+    const MAX: u64 = 1 << 22;
+    match flags.cgroups.cgroups_pids_limit {
+        Some(limit) if !(1..=MAX).contains(&limit) => Err(PlanError::flag(format!(
+            "--cgroups_pids_limit must be between 1 and {MAX}"
+        ))),
+        Some(_) if !isolation.has("cgroups/pids") && !isolation.has("cgroups/all") => {
+            Err(PlanError::flag(
+                "--cgroups_pids_limit requires the Mesos containerizer with the isolator 'cgroups/pids' or 'cgroups/all'",
+            ))
+        }
+        _ => Ok(()),
     }
 }
 

@@ -148,7 +148,11 @@ fn create(work_dir: &Path, path: &Path) -> Result<(), WriteError> {
     if path.is_dir() {
         return Ok(());
     }
-    std::fs::create_dir_all(path).map_err(|error| failed(&format!("create the persistent volume at '{}'", path.display()), &error))?;
+    let created = path.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| {
+        let _umask = containerizer::umask::Scope::private();
+        std::fs::create_dir_all(path)
+    });
+    created.map_err(|error| failed(&format!("create the persistent volume at '{}'", path.display()), &error))?;
     sync_names(path, work_dir)
 }
 

@@ -13,6 +13,7 @@ mod exceeded;
 mod memory;
 mod net_cls;
 mod perf_event;
+mod pids;
 mod requirements;
 mod sharing;
 mod subsystem;
@@ -75,7 +76,10 @@ pub fn check_flags(config: &Config) -> Result<(), String> {
 /// Whether this machine has the controllers that `isolation` names.
 pub fn check(config: &Config) -> Result<(), String> {
     let hierarchies = Hierarchies::at(&config.cgroups.hierarchy);
-    controllers(&config.isolation, &hierarchies)?.into_iter().try_for_each(|controller| {
+    let mut wanted = controllers(&config.isolation, &hierarchies)?;
+    // `cgroups/all` must not leave it out.
+    wanted.extend(config.cgroups.pids_limit.map(|_| "pids"));
+    wanted.into_iter().try_for_each(|controller| {
         match hierarchies.find(controller) {
             Some(hierarchy) => requirements::check(controller, &hierarchy, &config.cgroups)?,
             None if hierarchies.can_have(controller) => {}
@@ -316,6 +320,9 @@ impl Isolator for Cgroups {
     }
 
     fn isolate(&self, id: &ContainerId, pid: i32) -> Result<(), Error> {
+        if self.mounted.iter().flat_map(|one| &one.subsystems).any(|subsystem| subsystem.name() == "memory") {
+            memory::make_killable(pid);
+        }
         let own = self.subsystems(id).unwrap_or_default();
         let errors = own.iter().filter_map(|(subsystem, cgroup)| subsystem.isolate(id, cgroup, pid).err()).collect();
         together("Failed to isolate subsystems", ";", errors)?;

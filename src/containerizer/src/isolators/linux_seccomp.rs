@@ -26,7 +26,7 @@ fn read(path: &Path) -> Result<ContainerSeccompProfile, String> {
         .map_err(|error| format!("Failed to read Seccomp profile file '{shown}': {}", stout::strerror(&error)))?;
     let profile = profile::parse(&text).and_then(|profile| {
         // Better now than when a container starts.
-        launch::seccomp::Filter::new(&profile, None).map_err(|error| error.to_string())?;
+        launch::seccomp::validate(&profile).map_err(|error| error.to_string())?;
         Ok(profile)
     });
     profile.map_err(|error| format!("Failed to parse Seccomp profile '{shown}': {error}"))

@@ -7,6 +7,7 @@
 
 mod attachment;
 mod chain;
+mod host_dns;
 mod names;
 mod networks;
 mod orphans;
@@ -232,17 +233,17 @@ impl NetworkCni {
         }
         self.containers().insert(id.clone(), container.clone());
         let hostname = container.hostname.as_ref().unwrap_or(&id.value);
-        let write = |name: &str, text: &str| {
+        let write = |name: &str, text: &[u8]| {
+            let _umask = crate::umask::Scope::usual();
             let path = attachment.directory.join(name);
             let failed = |error| Error::io(format!("Failed to write the '{name}' file at '{}'", path.display()), &error);
             std::fs::write(&path, text).map_err(failed)
         };
-        write("hostname", hostname)?;
-        write("hosts", &names::hosts(hostname, &container.networks)?)?;
+        write("hostname", hostname.as_bytes())?;
+        write("hosts", names::hosts(hostname, &container.networks)?.as_bytes())?;
         match names::resolvers(&container.networks, &self.dns) {
-            Some(dns) => write("resolv.conf", &names::resolv_conf(&dns))?,
-            None if Path::new("/etc/resolv.conf").exists() => {}
-            None => return Err(Error::system("Cannot find host's /etc/resolv.conf")),
+            Some(dns) => write("resolv.conf", names::resolv_conf(&dns).as_bytes())?,
+            None => write("resolv.conf", &host_dns::resolv_conf(id)?)?,
         }
         let name = format!("--hostname={hostname}");
         self.set_up(container, pid, &attachment.directory, &[&name, "--bind_host_files"])

@@ -102,6 +102,7 @@ impl Reader<'_> {
         inherit: &[RawFd],
     ) -> io::Result<File> {
         let (reader, writer) = io::pipe()?;
+        sandbox::give_pipes(&[writer.as_fd()], self.config.user.as_deref());
         let null = File::options().write(true).open("/dev/null")?;
         let standard = [
             reader.as_raw_fd(),

@@ -9,8 +9,10 @@ const MEMORY: u32 = 4 << 20;
 
 /// A call of a program with that limit.
 pub fn confined(name: &str, arguments: &[impl AsRef<std::ffi::OsStr>]) -> Call {
+    // For directories that a layer only implies. The store is closed to other users.
+    let umask = if name == "tar" { "umask 022; " } else { "" };
     let mut command = program::command("sh");
-    command.args(["-c", &format!("ulimit -v {MEMORY}; exec \"$@\""), "sh", name]).args(arguments);
+    command.args(["-c", &format!("{umask}ulimit -v {MEMORY}; exec \"$@\""), "sh", name]).args(arguments);
     launch::fetcher::without_options(&mut command);
     command.into()
 }

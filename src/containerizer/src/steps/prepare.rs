@@ -38,6 +38,7 @@ fn record(
     is_standalone: bool,
     origin: Option<Origin>,
 ) -> Result<(), String> {
+    let _umask = crate::umask::Scope::private();
     std::fs::create_dir_all(directory).map_err(|error| {
         format!(
             "Failed to make the containerizer runtime directory '{}': {}",

@@ -24,8 +24,8 @@ use super::capabilities::Capabilities;
 use super::command::{self, Executable};
 use super::flags::LaunchFlags;
 use super::untrusted::Untrusted;
-use super::{Failure, cgroup_namespace, files, identity, limits, older_agents, refusal, root, supervise};
-use crate::seccomp::Filter;
+use super::{Failure, cgroup_namespace, files, identity, limits, older_agents, refusal, root, supervise, umask};
+use crate::seccomp::{self, Program};
 
 /// Becomes the container, or its parent. Comes back only if `--help`-like checks fail early; any later failure
 /// ends the process with exit status 1.
@@ -78,7 +78,7 @@ fn try_execute(flags: &LaunchFlags) -> Result<std::convert::Infallible, Failure>
     }
     if let Some(directory) = &info.rootfs {
         eprintln!("Changing root to {directory}");
-        root::enter(directory)?;
+        umask::with_usual(|| root::enter(directory))?;
     }
     if let Some(rlimits) = &info.rlimits {
         limits::install(rlimits)?;
@@ -106,9 +106,9 @@ fn try_execute(flags: &LaunchFlags) -> Result<std::convert::Infallible, Failure>
     start(flags, &executable)
 }
 
-fn filter(profile: &ContainerSeccompProfile, capabilities: Option<&Capabilities>) -> Result<Filter, Failure> {
+fn filter(profile: &ContainerSeccompProfile, capabilities: Option<&Capabilities>) -> Result<Program, Failure> {
     let bounding = Capabilities::bounding(capabilities)?;
-    Filter::new(profile, Some(&bounding)).map_err(|error| Failure(format!("Failed to create Seccomp filter: {error}")))
+    seccomp::compile(profile, &bounding).map_err(|error| Failure(format!("Failed to create Seccomp filter: {error}")))
 }
 
 fn launch_info(flags: &LaunchFlags) -> Result<ContainerLaunchInfo, Failure> {
@@ -180,16 +180,16 @@ fn prepare(flags: &LaunchFlags, info: &ContainerLaunchInfo) -> Result<(), Failur
     let bare_rootfs = older_agents::bare_rootfs(info);
     bare_rootfs.filter(|_| !info.mounts.is_empty()).map_or(Ok(()), older_agents::complete)?;
     let mut untrusted = Untrusted::inherited();
-    files::prepare_mounts(info, &mut untrusted).map_err(|Failure(why)| Failure(format!("Failed to prepare mounts: {why}")))?;
+    umask::with_usual(|| files::prepare_mounts(info, &mut untrusted)).map_err(|Failure(why)| Failure(format!("Failed to prepare mounts: {why}")))?;
     for target in &info.masked_paths {
         if let Err(Failure(why)) = files::mask(target, &untrusted) {
             eprintln!("Failed to mask container paths: {why}");
         }
     }
-    info.file_operations.iter().try_for_each(|operation| files::execute(operation, &untrusted))?;
+    umask::with_usual(|| info.file_operations.iter().try_for_each(|operation| files::execute(operation, &untrusted)))?;
     info.pre_exec_commands.iter().try_for_each(run_preparation)?;
     bare_rootfs.filter(|_| info.mounts.is_empty()).map_or(Ok(()), older_agents::complete)?;
-    files::cover_host(info, untrusted).map_err(|Failure(why)| Failure(format!("Failed to prepare mounts: {why}")))
+    umask::with_usual(|| files::cover_host(info, untrusted)).map_err(|Failure(why)| Failure(format!("Failed to prepare mounts: {why}")))
 }
 
 /// Runs a preparation command, as the agent's user.
@@ -239,7 +239,7 @@ fn enter_directory(directory: &str, in_image: bool, report: impl Fn(&Failure)) -
             // Links count by their text: those in `/proc` would lead root out of the image.
             let path = guards::within(Path::new("/"), &std::path::absolute(directory).map_err(failed)?).map_err(Failure)?;
             let (root, path) = (Held::trusted("/").map_err(failed)?, path.strip_prefix("/").unwrap_or(&path));
-            if let Err(error) = root.make_directories(path) {
+            if let Err(error) = umask::with_usual(|| root.make_directories(path)) {
                 eprintln!("Failed to create working directory '{directory}': {}", stout::strerror(&error));
             }
             root.find(path).map_err(failed)?

@@ -3,10 +3,12 @@
 //!
 //! Upstream: `NetworkCniIsolatorSetup` in `src/slave/containerizer/mesos/isolators/network/cni/cni.cpp`.
 
+use std::ffi::CStr;
 use std::fs::File;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::path::{Path, PathBuf};
 
+use nix::NixPath;
 use nix::errno::Errno;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, setns};
@@ -16,7 +18,7 @@ use super::flags::NetworkFlags;
 
 /// Returns the status for the end of the program.
 pub fn execute(flags: &NetworkFlags) -> i32 {
-    match set_up(flags) {
+    match super::umask::with_usual(|| set_up(flags)) {
         Ok(()) => 0,
         Err(Failure(text)) => {
             eprintln!("{text}");
@@ -56,6 +58,10 @@ fn set_up(flags: &NetworkFlags) -> Result<(), Failure> {
                 File::create(target).map_err(|error| Failure::io(what(), &error))?;
             }
             bind(source, target, flags.bind_readonly)?;
+            if target.is_symlink() {
+                // Fails before Linux 5.2, which leaves the mount on the link's target.
+                let _ = target.with_nix_path(cover_link);
+            }
         }
         if let Some(rootfs) = &flags.rootfs {
             bind(source, &mount_point(Path::new(rootfs), file)?, flags.bind_readonly)?;
@@ -87,6 +93,20 @@ fn bind(source: &Path, target: &Path, read_only: bool) -> Result<(), Failure> {
     }
     let what = || format!("Failed to bind mount from '{}' to '{}'", source.display(), target.display());
     bound.map_err(|errno| Failure::errno(what(), errno))
+}
+
+/// Mounts the file that a symbolic link leads to on the link itself. The kernel removes the mounts on a file in all namespaces
+/// when the file is replaced, and resolvers replace the target of `/etc/resolv.conf` at every change.
+fn cover_link(link: &CStr) -> Result<(), Errno> {
+    const OPEN_TREE_CLONE: libc::c_int = 1;
+    const MOVE_MOUNT_F_EMPTY_PATH: libc::c_int = 4;
+    // SAFETY: the calls read only texts that end with NUL; the descriptor is new.
+    unsafe {
+        let copy = Errno::result(libc::syscall(libc::SYS_open_tree, libc::AT_FDCWD, link.as_ptr(), OPEN_TREE_CLONE | libc::O_CLOEXEC))?;
+        let copy = OwnedFd::from_raw_fd(copy as libc::c_int);
+        let moved = libc::syscall(libc::SYS_move_mount, copy.as_raw_fd(), c"".as_ptr(), libc::AT_FDCWD, link.as_ptr(), MOVE_MOUNT_F_EMPTY_PATH);
+        Errno::result(moved).map(drop)
+    }
 }
 
 /// The place of a file in the container's root file system, made if it is missing. An image may hold links that lead

@@ -46,7 +46,7 @@ pub fn make(directory: &Path, user: Option<&User>) -> Result<(), CacheError> {
     let (Some(user), Some(name)) = (user, directory.file_name()) else {
         return Ok(());
     };
-    match mkdirat(&opened, name, Mode::from_bits_truncate(0o755)) {
+    match mkdirat(&opened, name, Mode::from_bits_truncate(0o700)) {
         Ok(()) | Err(Errno::EEXIST) => {}
         Err(errno) => return Err(io::Error::from(errno).into()),
     }

@@ -19,7 +19,8 @@ stout::flags! {
         stderr_from_fd: Option<i32>, Implemented;
         /// File descriptor to which '--stderr_from_fd' is copied.
         stderr_to_fd: Option<i32>, Implemented;
-        /// Do not read the container's output until the first client attaches.
+        /// Do not read the container's output until the first client attaches, and
+        /// copy only the first 64 KiB of each stream to its log.
         wait_for_connection: bool = false, Implemented;
         /// The path of the socket to listen on.
         socket_address: Option<String>, Implemented;

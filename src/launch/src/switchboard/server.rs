@@ -20,6 +20,9 @@ const ABANDONED: Duration = Duration::from_secs(15 * 60);
 /// How long clients may take to read what is left.
 const FAREWELL: Duration = Duration::from_secs(60);
 
+/// How much of each stream of a session is logged.
+const SESSION_LOG_BYTES: usize = 64 << 10;
+
 /// One of the container's outputs.
 #[derive(Debug)]
 pub struct Output {
@@ -27,17 +30,34 @@ pub struct Output {
     /// Nothing once the container has closed it.
     from: Option<OwnedFd>,
     to: RawFd,
+    /// How many more bytes the log gets; `None` once it is truncated.
+    room: Option<usize>,
 }
 
 impl Output {
     /// Standard output, or all output of a terminal.
     pub fn stdout(from: OwnedFd, to: RawFd) -> Output {
-        Output { kind: data::Type::Stdout, from: Some(from), to }
+        Output { kind: data::Type::Stdout, from: Some(from), to, room: Some(usize::MAX) }
     }
 
     /// Standard error.
     pub fn stderr(from: OwnedFd, to: RawFd) -> Output {
-        Output { kind: data::Type::Stderr, from: Some(from), to }
+        Output { kind: data::Type::Stderr, from: Some(from), to, room: Some(usize::MAX) }
+    }
+
+    /// A session's output is meant for its client, while its log counts toward the task's disk quota.
+    pub fn limit_log(&mut self) {
+        self.room = Some(SESSION_LOG_BYTES);
+    }
+
+    fn log(&mut self, bytes: &[u8]) -> nix::Result<()> {
+        let Some(room) = self.room else { return Ok(()) };
+        write_all(self.to, bytes.get(..room).unwrap_or(bytes))?;
+        self.room = room.checked_sub(bytes.len());
+        if self.room.is_none() {
+            write_all(self.to, b"\nMesos: The rest of this session's output went only to its client\n")?;
+        }
+        Ok(())
     }
 }
 
@@ -158,7 +178,7 @@ impl Server {
                 Ok(0) | Err(_) => output.from = None,
                 Ok(length) => {
                     let bytes = buffer.get(..length).unwrap_or_default();
-                    write_all(output.to, bytes).map_err(|errno| {
+                    output.log(bytes).map_err(|errno| {
                         format!("Failed redirecting {}: {}", output.kind.as_str_name().to_lowercase(), errno.desc())
                     })?;
                     heard.push(protocol::output(output.kind, bytes));

@@ -102,6 +102,16 @@ fn oom_score(requested: u64, total: u64) -> u64 {
     1000 - (1000 * u128::from(requested) / u128::from(total.max(1))).min(1000) as u64
 }
 
+/// A process inherits the agent's score. With -1000 the kernel could not kill it at its memory limit, and it would hang.
+pub fn make_killable(pid: i32) {
+    let file = format!("/proc/{pid}/oom_score_adj");
+    if std::fs::read_to_string(&file).is_ok_and(|score| score.trim() == "-1000")
+        && let Err(error) = std::fs::write(&file, "-999")
+    {
+        tracing::warn!("Process {pid} stays exempt from the OOM killer: {error}");
+    }
+}
+
 /// The hard limit to set; `None` for none.
 fn hard_limit(requested: Bytes, limits: &Limits) -> Option<Bytes> {
     match limits.get("mem").map(|limit| limit.value) {
@@ -173,16 +183,17 @@ impl Subsystem for Memory {
     }
 
     fn isolate(&self, id: &ContainerId, cgroup: &Cgroup, pid: i32) -> Result<(), Error> {
-        let memory = cgroups::Memory(cgroup);
-        let (soft, hard) = (memory.soft_limit().map_err(Error::from)?, memory.limit().map_err(Error::from)?);
-        let command_task = self.containers().get(id).is_some_and(|container| container.command_task);
+        let hard = cgroups::Memory(cgroup).limit().map_err(Error::from)?;
+        // Not read from the cgroup: new kernels ignore the soft limit of cgroups v1.
+        let known = self.containers().get(id).map(|container| (container.soft_limit, container.command_task));
+        let Some((requested, command_task)) = known else { return Ok(()) };
         // Who may use more than was asked for is the first to go. Other executors are spared: their tasks have
         // containers of their own.
-        if soft >= hard || !(command_task || id.parent.is_some()) {
+        if requested >= hard || !(command_task || id.parent.is_some()) {
             return Ok(());
         }
         let total = detect::memory().ok_or_else(|| Error::system("Failed to auto-detect the size of main memory"))?;
-        std::fs::write(format!("/proc/{pid}/oom_score_adj"), oom_score(soft, total).to_string())
+        std::fs::write(format!("/proc/{pid}/oom_score_adj"), oom_score(requested, total).to_string())
             .map_err(|error| Error::io("Failed to set OOM score adjustment", &error))
     }
 

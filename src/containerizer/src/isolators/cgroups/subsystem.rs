@@ -10,7 +10,7 @@ use proto::mesos::slave::{ContainerConfig, ContainerLimitation};
 use proto::mesos::{ContainerStatus, ResourceStatistics, value};
 use resources::Resources;
 
-use super::{blkio, cpu, cpuacct, devices, memory, net_cls, perf_event};
+use super::{blkio, cpu, cpuacct, devices, memory, net_cls, perf_event, pids};
 use crate::error::Error;
 use crate::ContainerId;
 use crate::cgroups::Settings;
@@ -110,6 +110,7 @@ pub fn create(controller: &'static str, settings: &Settings, root: &Cgroup) -> R
         "memory" => Box::new(memory::Memory::new(settings, root)?),
         "net_cls" => Box::new(net_cls::NetCls::new(settings)?),
         "perf_event" => Box::new(perf_event::PerfEvent::new(settings)?),
+        "pids" => Box::new(pids::Pids { limit: settings.pids_limit }),
         other => Box::new(Plain(other)),
     })
 }
