@@ -1,4 +1,6 @@
 """What the registry costs with many agents, and schedulers that collect their offers."""
+import contextlib
+import itertools
 import os
 import re
 import statistics
@@ -9,10 +11,9 @@ from harness import messages as wire
 from harness.peer import Peer
 from harness.pid_scheduler import PidScheduler
 from harness.sim_agent import CAPABILITIES
-from harness.waiting import Timeout, eventually
 
-from .fleet import Fleet
-from .masters import MASTERS, cpu
+from .large.small_tasks import register, small_tasks
+from .masters import MASTERS, cpu, running
 
 
 WRITES = 60
@@ -22,31 +23,13 @@ def registry():
     """One more agent is admitted, by the number of those in the registry."""
     sizes = [int(size) for size in os.environ.get("BENCH_REGISTRY", "1,1000,5000,20000").split(",")]
     times = {size: [] for size in sizes}
-    fleet = Fleet(max(sizes), 0)
-    for name, kind in MASTERS:
-        master, peer, admitted = kind(flags={"registry": "replicated_log"}).start(), Peer(), 0
-
-        def leads():
-            try:
-                return admit(master.address, peer, "first", 1)
-            except Timeout:
-                return None
-        try:
-            # Before it has read the registry it drops what agents say.
-            eventually(leads, 60, f"{name}: the first agent is registered")
-            fleet.connect(master.address)
-            for size in sizes:
-                fleet.reregister(admitted, size)
-                admitted, before = size, cpu(master)
-                times[size].append((name, [admit(master.address, peer, f"new-{size}-{number}") for number in range(WRITES)]))
-                print(f"{name}: {(cpu(master) - before) * 1000 / WRITES:.2f} ms CPU for an agent beyond {size:,}")
-            values = http.get_json(master.address, "/metrics/snapshot")
-            print(f"{name}: a registry of {values['registrar/registry_size_bytes']:,.0f} bytes at the end")
-        finally:
-            peer.close()
-            fleet.disconnect()
-            master.remove()
-    fleet.close()
+    for size, (name, kind) in itertools.product(sizes, MASTERS):
+        with small_tasks(size) as fleet, running(kind(flags={"registry": "replicated_log"})) as master, contextlib.closing(Peer()) as peer:
+            register(fleet, master, tasks=False)
+            before = cpu(master)
+            times[size].append((name, [admit(master.address, peer, f"new-{number}") for number in range(WRITES)]))
+            print(f"{name}: {(cpu(master) - before) * 1000 / WRITES:.2f} ms CPU for an agent beyond {size:,}")
+            print(f"{name}: a registry of {http.get_json(master.address, '/metrics/snapshot')['registrar/registry_size_bytes']:,.0f} bytes")
     worst = 0
     for size, results in times.items():
         print(f"\nOne more agent is registered, {size:,} admitted before ({WRITES} times)")

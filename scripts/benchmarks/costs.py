@@ -11,8 +11,9 @@ from harness import messages as wire
 from harness.cluster import Daemon, OurMaster
 
 from .agents import Offers
-from .fleet import Fleet
-from .masters import AGENTS, ROUNDS, TASKS, all_back, cpu
+from .large.generator import Generator
+from .large.small_tasks import register, small_tasks
+from .masters import AGENTS, ROUNDS, TASKS, cpu, running
 from .readers import VIEWS, read
 
 LEVELS = ("INFO", "ERROR")
@@ -35,10 +36,10 @@ class CountedMaster(OurMaster):
         return self.total
 
 
-def registration(master: Daemon, fleet: Fleet, meter: Callable[[Any], float]) -> float:
+def registration(master: Daemon, fleet: Generator, meter: Callable[[Any], float]) -> float:
     """What one agent adds to the meter."""
     before = meter(master)
-    all_back(master, fleet)
+    register(fleet, master)
     return (meter(master) - before) / AGENTS
 
 
@@ -65,9 +66,8 @@ def allocation_and_launch(master: CountedMaster) -> None:
 
 
 def instructions() -> int:
-    fleet, master = Fleet(AGENTS, TASKS), CountedMaster().start()
     print(f"\ninstructions per agent with {TASKS} tasks ({AGENTS:,} agents)")
-    try:
+    with small_tasks(AGENTS) as fleet, running(CountedMaster()) as master:
         print(f"  {'it registers':34}{registration(master, fleet, CountedMaster.instructions):12,.0f}")
         # The first pongs arrive after the registrations, and are no part of a read.
         time.sleep(3)
@@ -78,32 +78,22 @@ def instructions() -> int:
                 read(master, *view)
                 print(f"  {what + ', ' + when:34}{(master.instructions() - before) / AGENTS:12,.0f}")
         allocation_and_launch(master)
-    finally:
-        fleet.close()
-        master.remove()
     return 0
 
 
 def logging() -> int:
     """Agents register, at each level in turn."""
-    fleet = Fleet(AGENTS, TASKS)
     meters: list[tuple[str, type[OurMaster], Callable[[Any], float], int]] = [
         ("us CPU", OurMaster, lambda master: cpu(master) * 1e6, ROUNDS),
         ("instructions", CountedMaster, CountedMaster.instructions, 1),
     ]
     print(f"\nan agent with {TASKS} tasks registers ({AGENTS:,} agents, medians)")
-    try:
+    with small_tasks(AGENTS) as fleet:
         for unit, kind, meter, rounds in meters:
             costs: dict[str, list[float]] = {level: [] for level in LEVELS}
             for level in LEVELS * rounds:
-                master = kind(flags={"logging_level": level}).start()
-                try:
+                with running(kind(flags={"logging_level": level})) as master:
                     costs[level].append(registration(master, fleet, meter))
-                finally:
-                    fleet.disconnect()
-                    master.remove()
             info, error = (statistics.median(costs[level]) for level in LEVELS)
             print(f"  {unit:14} INFO {info:12,.1f}   ERROR {error:12,.1f}   {info / error - 1:+.1%}", flush=True)
-    finally:
-        fleet.close()
     return 0

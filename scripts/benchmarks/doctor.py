@@ -8,8 +8,8 @@ from harness import http
 from harness.cluster import BIN_DIR, Daemon, OurMaster, plain_environment
 from harness.waiting import eventually
 
-from .fleet import Fleet
-from .masters import AGENTS, TASKS, all_back
+from .large.small_tasks import register, small_tasks
+from .masters import AGENTS, TASKS, running
 
 LIMIT_SECONDS = 5.0
 SURVEY_REUSE_SECONDS = 1 + 0.006 * AGENTS
@@ -30,19 +30,15 @@ def timed(master: Daemon, situation: str) -> tuple[float, dict[str, int]]:
 
 def doctor() -> int:
     """Simulated agents do not reply to the survey, so a new one waits for all its timeouts."""
-    fleet, master = Fleet(AGENTS, TASKS), OurMaster(flags={"max_agent_ping_timeouts": 100}).start()
     print(f"\n{AGENTS:,} agents with {TASKS} tasks: mesos doctor, and a scrape with the findings")
-    try:
-        all_back(master, fleet)
+    with small_tasks(AGENTS, agents_per_address=1) as fleet, running(OurMaster(flags={"max_agent_ping_timeouts": 100})) as master:
+        register(fleet, master)
         rows = [timed(master, "a new survey, to which no agent replies"), timed(master, "the cached survey")]
-        fleet.close()
+        fleet.process.kill()
         eventually(lambda: http.get_json(master.address, "/metrics/snapshot")["master/slaves_connected"] == 0, 120, interval=1)
         time.sleep(SURVEY_REUSE_SECONDS)
         rows.append(timed(master, "a new survey, with all agents disconnected"))
         assert rows[-1][1]["dead_agents"] == min(AGENTS, 1000), rows
-    finally:
-        fleet.close()
-        master.remove()
     slowest = max(took for took, _ in rows)
     print(f"  slowest: {slowest:.3f} s (limit {LIMIT_SECONDS:.0f} s)")
     return 0 if slowest <= LIMIT_SECONDS else 1

@@ -1,5 +1,6 @@
 """How long `mesos explain offers` takes in a large cluster."""
 
+import contextlib
 import json
 import os
 import subprocess
@@ -9,8 +10,8 @@ from harness import http
 from harness.cluster import BIN_DIR, Daemon, OurMaster, plain_environment
 
 from .agents import Offers
-from .fleet import Fleet
-from .masters import AGENTS, ROUNDS, TASKS, all_back
+from .large.small_tasks import register, small_tasks
+from .masters import AGENTS, ROUNDS, TASKS, running
 
 LIMIT_SECONDS = 1.0
 FRAMEWORKS, ROLES = int(os.environ.get("BENCH_FRAMEWORKS", "100")), int(os.environ.get("BENCH_ROLES", "20"))
@@ -39,11 +40,11 @@ def limit_roles(master: Daemon) -> None:
 
 def explain() -> int:
     # Without periodic allocations, what is declined stays free, so a dry run has every agent to allocate.
-    fleet, master = Fleet(AGENTS, TASKS), OurMaster(flags={"allocation_interval": "1hrs"}).start()
+    master = OurMaster(flags={"allocation_interval": "1hrs"})
     offers = Offers(master)
     print(f"\nmesos explain offers, {AGENTS:,} agents with {TASKS} tasks, {FRAMEWORKS} frameworks in {ROLES} roles")
-    try:
-        all_back(master, fleet)
+    with small_tasks(AGENTS) as fleet, running(master), contextlib.closing(offers.peer):
+        register(fleet, master)
         holder = offers.scheduler("holder", "holder")
         offers.wait(AGENTS, 0, seconds=600)
         for number in range(FRAMEWORKS):
@@ -58,9 +59,5 @@ def explain() -> int:
         limit_roles(master)
         took.append(timed(master, "a quota limit rules out 4 CPUs", "quota_limit", "other-0", "--resources=cpus:4"))
         took.append(timed(master, "a dry run with a quota limit on every role", "quota_limit", "other-0", "--resources=cpus:1"))
-    finally:
-        offers.peer.close()
-        fleet.close()
-        master.remove()
     print(f"  slowest: {max(took):.3f} s (limit {LIMIT_SECONDS:.0f} s)")
     return 0 if max(took) <= LIMIT_SECONDS else 1

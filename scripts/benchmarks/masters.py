@@ -1,4 +1,5 @@
 """The two masters that are compared, and what is measured of them."""
+import contextlib
 import os
 import time
 
@@ -25,9 +26,9 @@ def settled(master, seconds=30):
     return last
 
 
-def all_back(master, fleet):
-    """(seconds, seconds of the master's processor time) until all agents are back."""
-    fleet.connect(master.address)
-    before = cpu(master)
-    took = fleet.reregister()
-    return took, cpu(master) - before
+@contextlib.contextmanager
+def running(master):
+    try:
+        yield master.start()
+    finally:
+        master.remove()

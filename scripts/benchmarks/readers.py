@@ -10,9 +10,11 @@ import time
 from harness import http
 from harness.peer import Peer
 from harness.pid_scheduler import PidScheduler
+from harness.sim_agent import SimAgent
 
-from .fleet import Fleet
-from .masters import AGENTS, MASTERS, ROUNDS, TASKS, all_back, cpu
+from .large.small_tasks import register, small_tasks
+from .masters import AGENTS, MASTERS, ROUNDS, TASKS, cpu, running
+from .working_day.run import reserve_descriptors
 
 
 VIEWS = [("GET /state", "GET", "/master/state", None, None),
@@ -49,12 +51,10 @@ sys.stdin.read()
 def polled():
     """How long a message takes while others read the whole state again and again."""
     clients, results = int(os.environ.get("BENCH_CLIENTS", "10")), []
-    fleet = Fleet(AGENTS, TASKS)
-    try:
+    with small_tasks(AGENTS) as fleet:
         for name, kind in MASTERS:
-            master = kind(flags={"registry": "in_memory"}).start()
-            try:
-                all_back(master, fleet)
+            with running(kind(flags={"registry": "in_memory"})) as master:
+                register(fleet, master)
                 alone = latencies(master, 200, 5)
                 poller = subprocess.Popen([sys.executable, "-c", POLL, master.address, str(clients)], stdin=subprocess.PIPE,
                                           stdout=subprocess.PIPE)
@@ -66,11 +66,6 @@ def polled():
                 finally:
                     poller.kill()
                     poller.communicate()
-            finally:
-                fleet.disconnect()
-                master.remove()
-    finally:
-        fleet.close()
     print(f"\na message to the master and its answer, {AGENTS:,} agents with {TASKS} tasks")
     for name, *both in results:
         for figures, when in zip(both, ("alone", f"while {clients} clients poll /state")):
@@ -98,22 +93,24 @@ def latencies(master, count, seconds):
 def events():
     """How long an event takes to reach every operator who follows them."""
     subscribers, results = int(os.environ.get("BENCH_SUBSCRIBERS", "1000")), []
+    reserve_descriptors(subscribers)
     for name, kind in MASTERS:
-        master, fleet = kind(flags={"registry": "in_memory"}).start(), Fleet(ROUNDS, 0, connections=1)
+        master = kind(flags={"registry": "in_memory"}).start()
+        agents = [SimAgent(master.address) for _ in range(ROUNDS)]
         streams = Streams(master.address, subscribers)
         try:
             streams.wait(Streams.SUBSCRIBED, subscribers)
-            fleet.connect(master.address)
             took, before = [], cpu(master)
             for number in range(ROUNDS):
                 started = time.perf_counter()
-                fleet.to_master[0].sendall(fleet.reregistrations[number])
+                agents[number].register(wait=False)
                 streams.wait(Streams.ADDED, subscribers * (number + 1))
                 took.append((time.perf_counter() - started) * 1000)
             results.append((name, took, (cpu(master) - before) * 1000 / ROUNDS))
         finally:
             streams.close()
-            fleet.close()
+            for agent in agents:
+                agent.close()
             master.remove()
     print(f"\nan event (an agent is added) until all {subscribers:,} subscribers have it")
     for name, took, processor in results:

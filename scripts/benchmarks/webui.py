@@ -1,40 +1,30 @@
 """How long the pages of the web UI take to load in a large cluster."""
 
 import pathlib
-import string
 import time
 
-from harness import browser
+from harness import browser, http
 from harness.cluster import Daemon, OurMaster
 
-from .fleet import Fleet
-from .masters import AGENTS, ROUNDS, TASKS, all_back, cpu
+from .large.small_tasks import register, small_tasks
+from .masters import AGENTS, ROUNDS, TASKS, cpu, running
 
 LIMIT_SECONDS = 3.0
-AGENTS_PER_SERVICE = 5
-FRAMEWORK = "frameworks/bench-framework"
-# Name: the address, and the element that shows that the data has arrived.
+# Name: the address with the fields of a task, and the element that shows that the data has arrived.
 PAGES = {
     "cluster": ("", "#table-tasks tbody tr"),
     "services": ("services", "#table-services tbody tr"),
-    "services, filtered": ("services?state=running&agent=bench-S00000000", "#table-services tbody tr"),
+    "services, filtered": ("services?state=running&agent={slave_id}", "#table-services tbody tr"),
     "agents": ("agents", "#table-agents tbody tr:not(:has(.quiet))"),
-    "agent": ("agents/bench-S00000000", "#table-tasks tbody tr"),
-    "framework": (FRAMEWORK, "#table-tasks tbody tr"),
-    "task": (f"{FRAMEWORK}/tasks/aaaa-00000000-0", "#history tbody tr"),
+    "agent": ("agents/{slave_id}", "#table-tasks tbody tr"),
+    "framework": ("frameworks/{framework_id}", "#table-tasks tbody tr"),
+    "task": ("frameworks/{framework_id}/tasks/{id}", "#history tbody tr"),
 }
 # Milliseconds from the start of the navigation to the frame after the one that has the element.
 SHOWN = """return new Promise((resolve) => {
   const look = () => requestAnimationFrame(document.querySelector(arguments[0]) ? () => resolve(performance.now()) : look)
   look()
 })"""
-
-
-def name_services(fleet: Fleet) -> None:
-    """Gives each few agents' tasks a name of four letters in place of "task"."""
-    for number, request in enumerate(fleet.reregistrations):
-        letters = "".join(string.ascii_lowercase[number // AGENTS_PER_SERVICE // 26**place % 26] for place in range(4))
-        fleet.reregistrations[number] = request.replace(b"task-", f"{letters}-".encode())
 
 
 def family_cpu(pid: int) -> float:
@@ -50,11 +40,12 @@ def family_cpu(pid: int) -> float:
 def load(master: Daemon, name: str) -> tuple[float, float, float]:
     """Seconds, and the CPU seconds of Chromium and the master. The browser is new, so that no other tab has the state."""
     address, element = PAGES[name]
+    (task,) = http.get_json(master.address, "/tasks?limit=1")["tasks"]
     with browser.Browser() as window:
         window.call("POST", window.session + "/timeouts", script=55_000)
         window.open(f"http://{master.address}/version")
         before = family_cpu(window.process.pid), cpu(master)
-        window.open(f"http://{master.address}/#/{address}")
+        window.open(f"http://{master.address}/#/{address.format(**task)}")
         seconds = window.run(SHOWN, element) / 1000
         used = family_cpu(window.process.pid) - before[0], cpu(master) - before[1]
         window.picture(f"large-{name.replace(', ', '-')}")
@@ -63,17 +54,13 @@ def load(master: Daemon, name: str) -> tuple[float, float, float]:
 
 def webui() -> int:
     assert browser.DRIVER, "no chromedriver (Debian package chromium-driver)"
-    fleet, master, slowest = Fleet(AGENTS, TASKS), OurMaster().start(), 0.0
+    slowest = 0.0
     print(f"\nThe web UI in a new Chromium, {AGENTS:,} agents with {TASKS} tasks: seconds (CPU seconds of Chromium + master)")
-    try:
-        name_services(fleet)
-        all_back(master, fleet)
+    with small_tasks(AGENTS) as fleet, running(OurMaster()) as master:
+        register(fleet, master)
         for name in PAGES:
             rounds = [load(master, name) for _ in range(ROUNDS)]
             slowest = max(slowest, *(seconds for seconds, _, _ in rounds))
             print(f"  {name:20}" + "".join("{:8.2f} ({:.2f} + {:.2f})".format(*one) for one in rounds), flush=True)
-    finally:
-        fleet.close()
-        master.remove()
     print(f"  slowest: {slowest:.2f} s (limit {LIMIT_SECONDS:.0f} s)")
     return 0 if slowest <= LIMIT_SECONDS else 1

@@ -131,7 +131,7 @@ class Generator:
 
 
 @contextlib.contextmanager
-def generator(size: Size, secured: security.Security | None = None) -> Iterator[Generator]:
+def generator(size: Size, secured: security.Security | None = None, **overrides: Any) -> Iterator[Generator]:
     """Also raises the limit of descriptors, so start masters afterwards. Returns when all messages are prepared."""
     reserve_descriptors(2 * math.ceil(size.agents / size.agents_per_address))
     config = dict(seed=random.getrandbits(63), agents=size.agents, agents_per_address=size.agents_per_address, tasks_per_agent=TASKS_PER_AGENT,
@@ -141,7 +141,7 @@ def generator(size: Size, secured: security.Security | None = None) -> Iterator[
     with subprocess.Popen([program()], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         try:
             started = Generator(process, size)
-            started.exchange(config | catalog())
+            started.exchange(config | catalog() | overrides)
             yield started
         finally:
             process.kill()
