@@ -93,6 +93,8 @@ def pytest_runtest_setup(item):
     for found in item.iter_markers("needs"):
         for binary in found.args:
             if not (clusters.BIN_DIR / binary).exists():
+                if is_guest(item.config) or "COMPAT_FORK" in os.environ:
+                    pytest.skip(f"needs {binary}, which is not part of this target")
                 pytest.skip(f"{binary} is not in {clusters.BIN_DIR}: build it first")
 
 

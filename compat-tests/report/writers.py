@@ -33,10 +33,10 @@ def text(about, cases, areas):
         lines.append(f"{suite:24}{n['passed']:8}{n['failed']:8}{n['skipped']:8}{sum(c.seconds for c in mine):9.1f}")
     reasons = collections.Counter(c.reason for c in cases if c.outcome == "skipped")
     lines += [""] + [f"SKIPPED {n}: {shortened(reason)}" for reason, n in reasons.most_common()]
-    lines += [f"UNSTEADY {c.id} passed only when retried: {headline(c.reason)}" for c in cases if c.unsteady]
-    lines += [f"FAILED {c.id}" + " (a program of ours died)" * c.died + f": {headline(c.reason)}" for c in cases if c.outcome == "failed"]
+    lines += failures(cases)
+    areas = interface(areas)
     if areas:
-        lines += ["", f"{'rows of ledger.toml':44}{'covered':>8}{'of':>5}{'passed':>8}{'failed':>8}{'skipped':>8}{'not run':>8}"]
+        lines += ["", f"{'interface of Apache Mesos 1.11.0':44}{'covered':>8}{'of':>5}{'passed':>8}{'failed':>8}{'skipped':>8}{'not run':>8}"]
     for area, rows in areas.items():
         n = collections.Counter(row["outcome"] for row in rows.values())
         lines.append(f"{area:44}{len(rows) - n['uncovered']:8}{len(rows):5}" + "".join(f"{n[o]:8}" for o in ("passed", "failed", "skipped", "not run")))
@@ -45,19 +45,39 @@ def text(about, cases, areas):
         lines += ["", f"{'could not be shown on this machine, which lacks':56}{'cases':>6}  suites"]
     for name, mine in lacking.items():
         lines.append(f"{name:56}{len(mine):6}  {', '.join(by_suite(mine))}")
+    return "\n".join(lines + verdict(about, cases)) + "\n"
+
+
+def summary(about, cases, areas):
+    """The short form of `text`, for people who test their own cluster or build."""
+    reasons = collections.Counter("not applicable to this target" if c.reason.startswith(("ours_only:", "upstream_only:")) else c.reason
+                                  for c in cases if c.outcome == "skipped")
+    lines = [f"SKIPPED {n}: {shortened(reason)}" for reason, n in reasons.most_common()] + failures(cases)
+    if rows := [row["outcome"] for area in interface(areas).values() for row in area.values()]:
+        tested = rows.count("passed") + rows.count("failed")
+        lines.append(f"This run tested {tested} of the {len(rows)} calls, events, messages, endpoints and capabilities of Apache Mesos 1.11.0.")
+    return "\n".join(lines + ["--report-dir=DIR writes the full report."] + verdict(about, cases)) + "\n"
+
+
+def interface(areas):
+    """Without upstream's tests: only the cited ones have rows, so their share would say nothing."""
+    return {area: rows for area, rows in areas.items() if area != ledger.CITED}
+
+
+def failures(cases):
+    lines = [f"UNSTEADY {c.id} passed only when retried: {headline(c.reason)}" for c in cases if c.unsteady]
+    return lines + [f"FAILED {c.id}" + " (a program under test died)" * c.died + f": {headline(c.reason)}" for c in cases if c.outcome == "failed"]
+
+
+def verdict(about, cases):
     n = count(cases)
-    lines += ["", *(f"{name}: {value}" for name, value in about.items()),
-              f"{n['passed']} passed, {n['failed']} failed, {n['skipped']} skipped"]
-    return "\n".join(lines) + "\n"
+    return ["", *(f"{name}: {value}" for name, value in about.items()), f"{n['passed']} passed, {n['failed']} failed, {n['skipped']} skipped"]
 
 
 def uncovered(areas):
-    """One line for each reason of an area, with the rows or, if they are many, their number. (Cited tests that are not cases have theirs
-    in Rust.)"""
+    """One line for each reason of an area, with the rows or, if they are many, their number."""
     lines = []
     for area, rows in areas.items():
-        if area == ledger.CITED:
-            continue
         reasons = collections.defaultdict(list)
         for name, row in rows.items():
             if row["outcome"] == "uncovered":

@@ -77,7 +77,7 @@ def test_a_json_endpoint_has_upstreams_headers_keys_and_types(agent, golden, pat
         golden.check("order of state", [k for k in shapes.key_order(value)])
 
 
-@pytest.mark.ours_only("an in-process agent of the oracle aborts when asked for this")
+@pytest.mark.ours_only("an in-process agent of Apache Mesos aborts when asked for this")
 def test_containerizer_debug_lists_pending_operations(agent):
     assert http.get_json(agent.address, "/slave(1)/containerizer/debug") == {"pending": []}
 
@@ -220,7 +220,7 @@ def test_a_probe_gets_upstreams_answer(agent, golden, name):
     golden.check(name, summary(response))
 
 
-@pytest.mark.ours_only("an in-process agent of the oracle has no delegate: its endpoints exist only under /slave(1)")
+@pytest.mark.ours_only("an in-process agent of Apache Mesos has its endpoints only under /slave(1)")
 @pytest.mark.parametrize("path", ["/state", "/flags", "/containers", "/health", "/monitor/statistics"])
 def test_the_agents_endpoints_answer_without_the_process_id(agent, path):
     assert http.get(agent.address, path).status == 200
