@@ -1,5 +1,6 @@
 """The test runner's own verdicts: which failures are retried, how the reports show a retry or a hang, and which programs are out of date."""
 
+import ast
 import json
 import os
 import xml.etree.ElementTree as xml
@@ -8,7 +9,7 @@ import pytest
 
 from harness import deadline
 from harness.waiting import Timeout
-from report import age, retries, writers
+from report import age, catalog, ledger, retries, writers
 from report.outcomes import Case
 
 pytestmark = pytest.mark.ours_only("tests the runner, not a target")
@@ -64,3 +65,18 @@ def test_a_missed_deadline_is_not_blamed_on_a_program_that_has_exited():
     reader, writer = os.pipe()
     with open(reader), open(writer, "w"), pytest.raises(Timeout, match="exited with 4, but another process keeps its output open"):
         deadline.run(["sh", "-c", "exec 3<&0; cat <&3 & exit 4"], 3, stdin=reader)
+
+
+def test_the_summary_counts_only_the_interface_that_ran_and_ends_with_the_verdict():
+    cases = [failure(), Case("suites/example.py::test_1", "skipped", 0.0, "ours_only: an internal reason")]
+    areas = {"calls": {"A": {"outcome": "failed"}, "B": {"outcome": "skipped"}}, ledger.CITED: {"Suite.Case": {"outcome": "passed"}}}
+    lines = writers.summary({"target": "master.example:5050"}, cases, areas).splitlines()
+    assert lines[:2] == ["SKIPPED 1: not applicable to this target", "FAILED example::test_0: no offers"]
+    assert lines[2].startswith("This run tested 1 of the 2 calls")
+    assert lines[-1] == "0 passed, 1 failed, 1 skipped"
+    assert ledger.CITED not in writers.text({}, cases, areas)
+
+
+def test_an_import_of_a_suite_is_found_in_every_form():
+    source = "import suites.a; from suites import b; from suites.c import x; from .d import x; from harness import x\ndef f(): from . import e"
+    assert catalog.imported_suites(ast.parse(source)) == set("abcde")
