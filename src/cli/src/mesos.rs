@@ -4,16 +4,13 @@
 //!
 //! [`commands`] declares the top level; each group of commands has a module with its declarations and its work. They share:
 //! [`settings`] (which cluster is meant), [`client`] (HTTP), [`cluster`] and [`model`] (what the master lists), [`names`] (what a
-//! typed name means), [`plan`] (previews and questions), [`table`] and [`output`], [`failure`] (exit statuses).
+//! typed name means), [`plan`] (previews and questions), [`table`] and [`output`], [`Kind`] (exit statuses).
 //!
 //! To add a command, add a variant with an example to its group's enum: help, completions and manual pages follow.
 //!
 //! Upstream: `src/cli/mesos.cpp`, `src/cli/mesos-{ps,cat,tail,scp}`, `src/cli/resolve.cpp`, `src/python/cli_new`.
 
-mod acl_names;
 mod agent;
-pub mod candidates;
-pub mod client;
 pub mod cluster;
 mod commands;
 mod copy;
@@ -21,7 +18,6 @@ mod doctor;
 mod drain;
 mod events;
 pub(crate) mod explain;
-mod failure;
 mod files;
 mod forgotten;
 mod framework;
@@ -35,7 +31,6 @@ mod manual;
 mod masking;
 mod master;
 pub mod migrate;
-pub mod model;
 mod names;
 pub mod options;
 pub mod output;
@@ -65,8 +60,8 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser as _};
 
+pub use ::client::{self, Failure, Kind, model};
 use commands::Arguments;
-pub use failure::{Failure, Kind};
 
 /// Runs the program.
 pub fn main() -> ExitCode {

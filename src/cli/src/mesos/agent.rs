@@ -90,9 +90,9 @@ async fn list(cluster: &Cluster, all: bool) -> Result<(), Failure> {
     if cluster.format.is_piped_table() && !all {
         return list_as_upstream(cluster).await;
     }
-    let mut agents = cluster.admitted_agents(None).await?;
+    let mut agents = cluster.master.admitted_agents(None).await?;
     if all {
-        agents.extend(cluster.removed_agents().await?);
+        agents.extend(cluster.master.removed_agents().await?);
     }
     let mut table = Table::new(
         &["Agent ID", "Hostname", "State", "CPUs", "Mem (MB)"],

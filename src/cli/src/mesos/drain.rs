@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 pub use self::selection::Selection;
 use super::cluster::Cluster;
-use super::model::{Agent, name_and_id};
+use super::model::{Agent, AgentState, name_and_id};
 use super::names::Named as _;
 use super::output::{counted, note};
 use super::plan::{Preview, Touched};
@@ -23,9 +23,9 @@ const GONE: &str = "it can never register again, and its reservations and volume
 const STILL_DRAINING: &str = "The agent is still draining, and a drain cannot be cancelled: \
     'mesos agent undrain --wait' reactivates it when its tasks have ended";
 /// The master's response after it has stored the reactivation of an unreachable or recovering agent.
-const STORED_BUT_NOT_REGISTERED: &str = "(409): Agent removed while processing the call";
-const NOT_DEACTIVATED: &str = "(400): Agent is not deactivated";
-const NOT_DRAINED: &str = "(400): Agent is still in the DRAINING state";
+const STORED_BUT_NOT_REGISTERED: &str = "Agent removed while processing the call";
+const NOT_DEACTIVATED: &str = "Agent is not deactivated";
+const NOT_DRAINED: &str = "Agent is still in the DRAINING state";
 
 #[derive(clap::Args)]
 pub struct Target {
@@ -77,7 +77,7 @@ impl Target {
         let agent = self.preview.find(&snapshot.agents, &self.agent)?;
         // The name of a reinstalled machine could mean its dead agent or its new one.
         let namesake = snapshot.agents.iter().find(|other| {
-            other.state == "unreachable" && other.hostname == agent.hostname && other.id != agent.id
+            other.state == AgentState::Unreachable && other.hostname == agent.hostname && other.id != agent.id
         });
         if let Some(dead) = namesake.filter(|_| verb == REMOVE && !agent.id.ends_with(&self.agent))
         {
@@ -128,9 +128,9 @@ impl Drain {
         cluster.change("DRAIN_AGENT", self.call(&agent)).await?;
         let state = match self.wait.wait {
             Some(limit) => wait(cluster, &agent.id, limit).await?,
-            None => "draining".to_owned(),
+            None => AgentState::Draining,
         };
-        report(cluster, &agent, &state)
+        report(cluster, &agent, state.as_str())
     }
 
     fn call(&self, agent: &Agent) -> Value {
@@ -178,10 +178,10 @@ pub async fn reactivate(
     else {
         return Ok(());
     };
-    if agent.state == "active" {
+    if agent.state == AgentState::Active {
         return report(cluster, &agent, "already active");
     }
-    if agent.state == "draining" {
+    if agent.state == AgentState::Draining {
         let limit = patience.wait.ok_or_else(|| Failure::new(STILL_DRAINING))?;
         wait(cluster, &agent.id, limit).await?;
     }
@@ -196,13 +196,13 @@ async fn reactivate_when_drained(
     patience: Wait,
 ) -> Result<String, Failure> {
     match send_reactivation(cluster, agent).await {
-        Err(failure) if failure.to_string().ends_with(NOT_DRAINED) && is_away(agent) => {
+        Err(failure) if failure.is_refusal(NOT_DRAINED) && agent.state.is_away() => {
             let hint = format!(
                 "{STILL_DRAINING}. It is {} and must return first",
                 agent.state
             );
             let limit = patience.wait.ok_or_else(|| Failure::new(hint))?;
-            if wait(cluster, &agent.id, limit).await? == "gone" {
+            if wait(cluster, &agent.id, limit).await? == AgentState::Gone {
                 return Err(Failure::new("The drain has marked the agent gone"));
             }
             send_reactivation(cluster, agent).await
@@ -211,23 +211,18 @@ async fn reactivate_when_drained(
     }
 }
 
-fn is_away(agent: &Agent) -> bool {
-    ["disconnected", "recovering", "unreachable"].contains(&agent.state.as_str())
-}
-
 /// Returns the agent's new state.
 async fn send_reactivation(cluster: &Cluster, agent: &Agent) -> Result<String, Failure> {
     let Err(failure) = cluster.change("REACTIVATE_AGENT", part(agent)).await else {
         return Ok("reactivated".to_owned());
     };
-    let says = |text: &str| failure.to_string().ends_with(text);
-    if says(STORED_BUT_NOT_REGISTERED) {
+    if failure.is_refusal(STORED_BUT_NOT_REGISTERED) {
         let name = name_and_id(&agent.hostname, &agent.id);
         note(&format!(
             "Agent {name} is not registered. Its resources are offered if it returns."
         ));
         Ok("reactivated".to_owned())
-    } else if says(NOT_DEACTIVATED) && is_away(agent) {
+    } else if failure.is_refusal(NOT_DEACTIVATED) && agent.state.is_away() {
         Ok(format!("{}, but not deactivated", agent.state))
     } else {
         Err(failure)
@@ -248,12 +243,12 @@ pub async fn gone(cluster: &Cluster, target: &Target) -> Result<(), Failure> {
 
 enum Progress {
     /// `drained` or `gone`.
-    Reached(String),
+    Reached(AgentState),
     WaitingFor(String),
 }
 
 /// Returns the state that the agent has reached. Outlasts a change of leader.
-async fn wait(cluster: &mut Cluster, id: &str, limit: Option<Duration>) -> Result<String, Failure> {
+async fn wait(cluster: &mut Cluster, id: &str, limit: Option<Duration>) -> Result<AgentState, Failure> {
     let polling = async {
         let (mut interval, mut said) = (INTERVALS.0, String::new());
         loop {
@@ -279,25 +274,25 @@ async fn wait(cluster: &mut Cluster, id: &str, limit: Option<Duration>) -> Resul
     tokio::time::timeout(limit, polling).await.map_err(late)?
 }
 
-async fn state_of(cluster: &Cluster, id: &str) -> Result<String, Failure> {
-    let mut agents = cluster.admitted_agents(Some(id)).await?;
+async fn state_of(cluster: &Cluster, id: &str) -> Result<AgentState, Failure> {
+    let mut agents = cluster.master.admitted_agents(Some(id)).await?;
     if agents.is_empty() {
-        agents = cluster.removed_agents().await?;
+        agents = cluster.master.removed_agents().await?;
     }
     let state = agents
         .iter()
         .find(|agent| agent.id == id)
-        .map_or("removed", |agent| &agent.state);
-    Ok(state.to_owned())
+        .map(|agent| agent.state.clone());
+    Ok(state.unwrap_or_else(|| "removed".into()))
 }
 
 async fn progress(cluster: &Cluster, id: &str) -> Result<Progress, Failure> {
     let state = state_of(cluster, id).await?;
-    let what = match state.as_str() {
-        "drained" | "gone" => return Ok(Progress::Reached(state)),
-        "recovering" | "unreachable" => format!("the agent, which is {state}"),
-        "draining" => {
-            let mut tasks = cluster.tasks(None).await?;
+    let what = match state {
+        AgentState::Drained | AgentState::Gone => return Ok(Progress::Reached(state)),
+        AgentState::Recovering | AgentState::Unreachable => format!("the agent, which is {state}"),
+        AgentState::Draining => {
+            let mut tasks = cluster.master.tasks(None).await?;
             tasks.retain(|task| task.slave_id == id && task.is_current());
             let some: Vec<_> = tasks.iter().take(3).map(|task| task.id()).collect();
             let more = if tasks.len() > some.len() {

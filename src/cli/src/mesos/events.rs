@@ -244,7 +244,7 @@ impl Query {
             self.agent = Some(names::find(&cluster.all_agents().await?, typed)?.id.clone());
         }
         if let Some(prefix) = &self.task {
-            let tasks = cluster.tasks(None).await?;
+            let tasks = cluster.master.tasks(None).await?;
             if !tasks.iter().any(|task| task.id.starts_with(prefix)) {
                 super::output::note(&format!("Warning: no task's ID begins with '{prefix}'"));
             }

@@ -4,13 +4,12 @@ use std::time::Duration;
 
 use libprocess::http::percent_encode;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 use super::client::Server;
 use super::cluster::Cluster;
-use super::model::Task;
+use super::model::{AgentReport, Task};
 use super::output::{counted, note};
 use super::{Failure, Kind};
 
@@ -46,16 +45,9 @@ pub async fn read<T: DeserializeOwned>(
     }
 }
 
-async fn state(mut agent: Server, master: Server, id: String) -> Result<Value, Failure> {
+async fn state(mut agent: Server, master: Server, id: String) -> Result<AgentReport, Failure> {
     agent.access.timeout.get_or_insert(TIMEOUT / 3);
     read(agent, master, &id, "/state").await
-}
-
-fn children<'a>(parent: &'a Value, key: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
-    [&parent[key], &parent[format!("completed_{key}")]]
-        .into_iter()
-        .filter_map(Value::as_array)
-        .flatten()
 }
 
 /// The agents' tasks whose ID or name has this prefix, the newest last.
@@ -77,11 +69,7 @@ pub async fn search(cluster: &Cluster, prefix: &str) -> Result<Vec<Task>, Failur
         };
         let Ok(Ok(state)) = response else { continue };
         unanswered -= 1;
-        let executors =
-            children(&state, "frameworks").flat_map(|framework| children(framework, "executors"));
-        let tasks = executors
-            .flat_map(|executor| children(executor, "tasks"))
-            .filter_map(|task| serde::Deserialize::deserialize(task).ok());
+        let tasks = state.into_tasks();
         found
             .extend(tasks.filter(|task: &Task| {
                 task.id.starts_with(prefix) || task.name.starts_with(prefix)

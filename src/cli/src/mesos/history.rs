@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::cluster::{Cluster, add_names};
 use super::files::Route;
 use super::launch_time::{self, LaunchTime};
-use super::model::{Task, health, name_and_id};
+use super::model::{Task, TaskState, health, name_and_id};
 use super::names::Named as _;
 use super::output::{self, Format, escaped, note, painted, say};
 use super::{Failure, Kind, launch_phase, sandbox, time};
@@ -102,9 +102,9 @@ struct Life {
 pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(), Failure> {
     let (agents, frameworks, history) = tokio::try_join!(
         async {
-            let admitted = cluster.admitted_agents(Some(&task.slave_id)).await?;
+            let admitted = cluster.master.admitted_agents(Some(&task.slave_id)).await?;
             if admitted.is_empty() {
-                return Ok(cluster.removed_agents().await.unwrap_or_default());
+                return Ok(cluster.master.removed_agents().await.unwrap_or_default());
             }
             Ok(admitted)
         },
@@ -133,7 +133,7 @@ pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(),
     );
     if cluster.format != Format::Json {
         output::heading("Launch")?;
-        phase.iter().try_for_each(|phase| say(&phase.to_string()))?;
+        phase.iter().try_for_each(|phase| say(&launch_phase::line(phase)))?;
         say(&launch.as_ref().map_or_else(
             |failure| format!("Not available: {failure}"),
             ToString::to_string,
@@ -141,7 +141,7 @@ pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(),
     }
     life.launch = launch.ok();
     life.task.launch_phase = phase;
-    if !life.task.is_current() && life.task.state != "TASK_FINISHED" {
+    if !life.task.is_current() && life.task.state != TaskState::Finished {
         match end_of_stderr(cluster, &life.task, route).await {
             Ok(text) => life.stderr = Some(text),
             Err(failure) => note(&failure.and("The task's stderr is left out").to_string()),
@@ -227,7 +227,7 @@ async fn history(cluster: &Cluster, task: &Task) -> Result<Vec<Step>, Failure> {
     }
     let steps = task.statuses.iter().map(|status| Step {
         healthy: status.healthy,
-        ..Step::new(status.timestamp.as_f64().unwrap_or(0.0), &status.state)
+        ..Step::new(status.timestamp.as_f64().unwrap_or(0.0), status.state.as_str())
     });
     Ok(steps.collect())
 }

@@ -9,13 +9,13 @@ use bytes::Bytes;
 use libprocess::http::{HeaderValue, StatusCode, percent_encode};
 
 use super::cluster::{Cluster, Snapshot};
-use super::model::{Task, name_or};
+use super::model::{AgentState, Task, TaskState, name_or};
 use super::names::Named as _;
 use super::output::{Format, counted, note, say};
 use super::plan::{Preview, Touched};
 use super::{Failure, Kind, time};
 
-pub const ROUTE: &str = "/master/kill-task";
+const ROUTE: &str = "/master/kill-task";
 const NO_ROUTE: &str = "cannot kill single tasks (Apache Mesos has no such endpoint). \
     Ask the task's framework to kill it, or use 'mesos framework teardown' or 'mesos agent drain'";
 const NO_FORCE: &str = "is an earlier release, which does not support --force";
@@ -57,8 +57,8 @@ fn is_same(one: &Task, other: &Task) -> bool {
 fn may_run(task: &Task, snapshot: &Snapshot) -> bool {
     let mut agents = snapshot.agents.iter();
     task.is_current()
-        || task.state == "TASK_LOST"
-            && agents.any(|agent| agent.id == task.slave_id && agent.state == "unreachable")
+        || task.state == TaskState::Lost
+            && agents.any(|agent| agent.id == task.slave_id && agent.state == AgentState::Unreachable)
 }
 
 /// Lines are printed as they come, or as one JSON message at the end.
@@ -301,7 +301,7 @@ async fn wait_for_all(
 }
 
 /// Returns the state in which the task ended. Outlasts a change of leader.
-async fn wait(cluster: &mut Cluster, task: &Task) -> Result<String, Failure> {
+async fn wait(cluster: &mut Cluster, task: &Task) -> Result<TaskState, Failure> {
     let mut interval = INTERVALS.0;
     let mut said = false;
     loop {
@@ -318,30 +318,31 @@ async fn wait(cluster: &mut Cluster, task: &Task) -> Result<String, Failure> {
     }
 }
 
-async fn state_if_ended(cluster: &Cluster, task: &Task) -> Result<Option<String>, Failure> {
-    let mut runs = cluster.tasks(Some(&task.id)).await?;
+async fn state_if_ended(cluster: &Cluster, task: &Task) -> Result<Option<TaskState>, Failure> {
+    let mut runs = cluster.master.tasks(Some(&task.id)).await?;
     runs.retain(|run| is_same(run, task));
     // The framework may already have launched the ID again, in another container.
     let container = |task: &Task| task.container_id().map(|id| id.value.clone());
     let is_it = |run: &&Task| container(task).is_none() || container(run) == container(task);
     let Some(run) = runs.iter().filter(is_it).max_by_key(|run| run.is_current()) else {
         // A new leader knows the task only when its agent is back, and not at all if it has ended.
-        let agents = cluster.admitted_agents(Some(&task.slave_id)).await?;
+        let agents = cluster.master.admitted_agents(Some(&task.slave_id)).await?;
         let is_back = agents.iter().any(|agent| !agent.pid.is_empty());
         let is_unknown = is_back
             && !cluster
+                .master
                 .tasks(Some(&task.id))
                 .await?
                 .iter()
                 .filter(is_it)
                 .any(|run| is_same(run, task));
-        return Ok(is_unknown.then(|| "TASK_UNKNOWN".to_owned()));
+        return Ok(is_unknown.then_some(TaskState::Unknown));
     };
-    if run.state == "TASK_LOST" {
-        let agents = cluster.removed_agents().await?;
+    if run.state == TaskState::Lost {
+        let agents = cluster.master.removed_agents().await?;
         if agents
             .iter()
-            .any(|agent| agent.id == task.slave_id && agent.state == "unreachable")
+            .any(|agent| agent.id == task.slave_id && agent.state == AgentState::Unreachable)
         {
             return Ok(None);
         }

@@ -1,17 +1,16 @@
 //! What tasks in TASK_STAGING and TASK_STARTING are waiting for, as their agents report.
 
 use std::collections::{HashMap, HashSet};
-use std::fmt;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 use super::cluster::Cluster;
 use super::files::Route;
 use super::launch_time::{self, ENDPOINT};
-use super::model::{Agent, Task};
+use super::model::{Agent, LaunchPhase, Task};
 use super::{Failure, Kind, forgotten, time};
 
 const PARALLEL: usize = 32;
@@ -19,38 +18,10 @@ const PARALLEL: usize = 32;
 const TIMEOUT: Duration = Duration::from_secs(4);
 const NO_ANSWER: &str = "no answer from the agent";
 
-#[derive(Debug, Clone, PartialEq, Deserialize, Serialize)]
-pub struct LaunchPhase {
-    phase: String,
-    description: String,
-    /// Seconds since the master launched the task, or else since the agent received it.
-    pub age: Option<f64>,
-}
-
-impl LaunchPhase {
-    fn new(phase: &str, description: String) -> Self {
-        Self {
-            phase: phase.to_owned(),
-            description,
-            age: None,
-        }
-    }
-
-    fn unknown(why: &str) -> Self {
-        Self::new("unknown", format!("unknown: {why}"))
-    }
-
-    pub fn description(&self) -> &str {
-        &self.description
-    }
-}
-
-impl fmt::Display for LaunchPhase {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Phase: {}", self.description)?;
-        self.age
-            .map_or(Ok(()), |age| write!(f, " (age {})", time::span(age)))
-    }
+/// The line of `task show`.
+pub fn line(phase: &LaunchPhase) -> String {
+    let age = phase.age.map(|age| format!(" (age {})", time::span(age)));
+    format!("Phase: {}{}", phase.description(), age.unwrap_or_default())
 }
 
 #[derive(Deserialize)]
@@ -125,13 +96,9 @@ fn key(task: &Task) -> (String, String) {
     (task.framework_id.clone(), task.id.clone())
 }
 
-fn is_launching(task: &Task) -> bool {
-    ["TASK_STAGING", "TASK_STARTING"].contains(&task.state.as_str())
-}
-
 /// The phase of one task, unless its launch is over.
 pub async fn of(cluster: &Cluster, task: &Task, route: Route) -> Option<LaunchPhase> {
-    if !is_launching(task) {
+    if !task.state.is_launching() {
         return None;
     }
     let response = launch_time::ask(cluster, &task.slave_id, route, "").await;
@@ -140,7 +107,7 @@ pub async fn of(cluster: &Cluster, task: &Task, route: Route) -> Option<LaunchPh
 
 /// Gives each task that is being launched its phase, with one request to each of their agents.
 pub async fn add(cluster: &Cluster, agents: &[Agent], tasks: &mut [Task]) {
-    let launching: Vec<_> = tasks.iter_mut().filter(|task| is_launching(task)).collect();
+    let launching: Vec<_> = tasks.iter_mut().filter(|task| task.state.is_launching()).collect();
     if launching.is_empty() {
         return;
     }

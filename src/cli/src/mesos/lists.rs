@@ -14,19 +14,6 @@ use super::table::Table;
 /// How long one agent may take to say what its containers use.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-#[derive(Deserialize)]
-struct State {
-    slaves: Vec<Agent>,
-    frameworks: Vec<Framework>,
-}
-
-#[derive(Deserialize)]
-struct Framework {
-    name: String,
-    user: String,
-    tasks: Vec<Task>,
-}
-
 /// What one executor's container uses (`/monitor/statistics`).
 #[derive(Deserialize)]
 struct Usage {
@@ -48,15 +35,15 @@ struct Statistics {
 pub async fn processes(options: &Options) -> Result<(), Failure> {
     let patience = options.timeout.unwrap_or(PATIENCE);
     let cluster = Cluster::find(options).await?;
-    let state: State = cluster.master.get("/state").await?;
-    let busy = |agent: &&Agent| state.frameworks.iter().flat_map(|framework| &framework.tasks).any(|task| task.slave_id == agent.id);
-    let asked: Vec<_> = state.slaves.iter().filter(busy).map(|agent| {
+    let (agents, frameworks) = tokio::try_join!(cluster.agents(), cluster.master.frameworks::<Task>())?;
+    let busy = |agent: &&Agent| frameworks.iter().flat_map(|framework| &framework.tasks).any(|task| task.slave_id == agent.id);
+    let asked: Vec<_> = agents.iter().filter(busy).map(|agent| {
         let server = cluster.agent(agent);
         let path = format!("/{}/monitor/statistics", server.process);
         tokio::spawn(async move { tokio::time::timeout(patience, server.get::<Vec<Usage>>(&path)).await })
     }).collect();
     let mut table = Table::new(&["USER", "FRAMEWORK", "TASK", "SLAVE", "MEM", "TIME", "CPU (allocated)"], &["ID"]);
-    for (agent, asked) in state.slaves.iter().filter(busy).zip(asked) {
+    for (agent, asked) in agents.iter().filter(busy).zip(asked) {
         let used = match asked.await {
             Ok(Ok(Ok(used))) => used,
             Ok(Ok(Err(failure))) => {
@@ -68,7 +55,7 @@ pub async fn processes(options: &Options) -> Result<(), Failure> {
                 Vec::new()
             }
         };
-        for framework in &state.frameworks {
+        for framework in &frameworks {
             for task in framework.tasks.iter().filter(|task| task.slave_id == agent.id) {
                 let of = |usage: &&Usage| usage.framework_id == task.framework_id && usage.executor_id == task.executor();
                 let used = used.iter().find(of).map(|usage| &usage.statistics);

@@ -9,8 +9,8 @@ use proto::mesos::v1::maintenance::{Schedule, Window};
 use proto::mesos::v1::{DurationInfo, MachineId, TimeInfo, Unavailability};
 use serde_json::{Value, json};
 
-use super::client::to_json;
-use super::cluster::{Cluster, REGISTRY};
+use super::client::{REGISTRY, to_json};
+use super::cluster::Cluster;
 use super::model::{Agent, name_and_id};
 use super::names::{Named, short_hostname};
 use super::options::Options;

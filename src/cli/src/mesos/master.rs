@@ -75,19 +75,7 @@ impl Command {
     }
 }
 
-/// The head of `/state`.
-#[derive(Default, serde::Deserialize)]
-#[serde(default)]
-struct Leader {
-    id: String,
-    hostname: String,
-    cluster: String,
-    version: String,
-    start_time: f64,
-    elected_time: f64,
-}
-
-fn tally<'a>(states: impl Iterator<Item = &'a String>) -> BTreeMap<String, usize> {
+fn tally<'a>(states: impl Iterator<Item = &'a str>) -> BTreeMap<String, usize> {
     let mut counts = BTreeMap::new();
     for state in states {
         *counts
@@ -99,7 +87,7 @@ fn tally<'a>(states: impl Iterator<Item = &'a String>) -> BTreeMap<String, usize
 
 async fn status(cluster: &Cluster) -> Result<(), Failure> {
     let (leader, snapshot) = tokio::try_join!(
-        cluster.master.get::<Leader>("/master/state"),
+        cluster.master.leader(),
         cluster.snapshot()
     )?;
     let health = Report::of(cluster.master.clone()).await;
@@ -107,9 +95,9 @@ async fn status(cluster: &Cluster) -> Result<(), Failure> {
         Ok(report) => (report.masters(), report.verdict()),
         Err(failure) => (format!("unknown. {failure}"), String::new()),
     };
-    let agents = tally(snapshot.agents.iter().map(|agent| &agent.state));
-    let frameworks = tally(snapshot.frameworks.iter().map(|framework| &framework.state));
-    let tasks = tally(snapshot.tasks.iter().map(|task| &task.state));
+    let agents = tally(snapshot.agents.iter().map(|agent| agent.state.as_str()));
+    let frameworks = tally(snapshot.frameworks.iter().map(|framework| framework.state.as_str()));
+    let tasks = tally(snapshot.tasks.iter().map(|task| task.state.as_str()));
     let mut table = Table::new(&["Resource", "Total", "Allocated", "Offered"], &[]);
     let mut resources = json!({});
     for name in ["cpus", "mem", "disk", "gpus"] {

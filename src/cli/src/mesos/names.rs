@@ -2,6 +2,7 @@
 
 use std::io::{IsTerminal as _, stderr};
 
+use super::model::{Agent, AgentState, Framework, FrameworkState, Task};
 use super::output::escaped;
 use super::{Failure, Kind, terminal};
 
@@ -152,6 +153,57 @@ fn best<'a, T: Named>(items: &'a [T], typed: &str) -> Result<(&'a T, Match), Fai
         }
     };
     Err(Kind::NotFound.because(text))
+}
+
+impl Named for Agent {
+    const NOUN: &str = "agent";
+    const NUMBERED: bool = true;
+    fn id(&self) -> &str {
+        &self.id
+    }
+    fn name(&self) -> &str {
+        &self.hostname
+    }
+    fn short_name(&self) -> &str {
+        short_hostname(&self.hostname)
+    }
+    fn is_current(&self) -> bool {
+        // A reinstalled machine has the host name of its unreachable predecessor.
+        !matches!(self.state, AgentState::Gone | AgentState::Unreachable)
+    }
+    fn detail(&self) -> String {
+        format!("{}  {}", self.hostname, self.state)
+    }
+}
+
+impl Named for Framework {
+    const NOUN: &str = "framework";
+    const NUMBERED: bool = true;
+    fn id(&self) -> &str {
+        &self.id
+    }
+    fn name(&self) -> &str {
+        &self.name
+    }
+    fn is_current(&self) -> bool {
+        self.state != FrameworkState::Completed
+    }
+}
+
+impl Named for Task {
+    const NOUN: &str = "task";
+    fn id(&self) -> &str {
+        &self.id
+    }
+    fn name(&self) -> &str {
+        &self.name
+    }
+    fn is_current(&self) -> bool {
+        !self.state.has_ended()
+    }
+    fn detail(&self) -> String {
+        format!("{}  --framework={}", self.state, self.framework_id)
+    }
 }
 
 #[cfg(test)]

@@ -85,7 +85,7 @@ async fn select(
         Some(typed) => Some(names::find(&cluster.frameworks().await?, typed)?.id.clone()),
         None => None,
     };
-    let mut tasks = cluster.tasks(None).await?;
+    let mut tasks = cluster.master.tasks(None).await?;
     let mut selection = Selection {
         name: name.to_owned(),
         framework,
@@ -225,7 +225,7 @@ async fn follow(
 /// All tasks. Outlasts a change of leader.
 async fn list(cluster: &mut Rc<Cluster>) -> Result<Vec<Task>, Failure> {
     loop {
-        match cluster.tasks(None).await {
+        match cluster.master.tasks(None).await {
             Ok(tasks) => return Ok(tasks),
             Err(failure) => Rc::make_mut(cluster).recover(failure).await?,
         }

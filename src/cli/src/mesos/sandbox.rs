@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use super::cluster::Cluster;
 use super::files::{Extent, Remote, Route};
-use super::model::Task;
+use super::model::{Task, TaskState};
 use super::names::Named as _;
 use super::options::Options;
 use super::table::Table;
@@ -42,7 +42,7 @@ pub async fn tail(options: &Options, file: &File) -> Result<(), Failure> {
 
 async fn find(options: &Options, file: &File) -> Result<Remote, Failure> {
     let cluster = Cluster::find(options).await?;
-    let tasks = cluster.tasks(Some(&file.task)).await?;
+    let tasks = cluster.master.tasks(Some(&file.task)).await?;
     let task = tasks
         .iter()
         .rev()
@@ -65,7 +65,7 @@ pub async fn logs(
         if checked.elapsed() < CHECK_INTERVAL {
             return !task.is_current();
         }
-        let tasks = cluster.tasks(Some(&task.id)).await.unwrap_or_default();
+        let tasks = cluster.master.tasks(Some(&task.id)).await.unwrap_or_default();
         checked = Instant::now();
         // A new leader does not know the task until its agent is back.
         tasks
@@ -95,7 +95,7 @@ pub async fn files(
     if entries.is_empty() {
         match remote.download().await {
             // It is an empty one.
-            Err(failure) if failure.to_string().contains("Cannot download a directory") => {}
+            Err(failure) if failure.is_refusal("Cannot download a directory") => {}
             printed => return printed.map(drop),
         }
     }
@@ -119,7 +119,7 @@ pub fn explained(failure: Failure, task: &Task) -> Failure {
         Kind::NotFound if !task.is_current() => {
             failure.and("The task has ended: its sandbox may have been removed")
         }
-        Kind::NotFound if task.state == "TASK_STAGING" => {
+        Kind::NotFound if task.state == TaskState::Staging => {
             failure.and("The task has not started yet")
         }
         _ => failure,

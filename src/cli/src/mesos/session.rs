@@ -100,7 +100,7 @@ pub async fn exec(cluster: &Cluster, words: &[String], framework: Option<&str>, 
 
 /// `None` for a Docker container, whose user the agent looks up and authorizes itself.
 async fn user_of(cluster: &Cluster, task: &model::Task) -> Option<String> {
-    if task.container.as_ref().is_some_and(|container| container.r#type.as_deref() == Some("DOCKER")) {
+    if task.container_type().as_deref() == Some("DOCKER") {
         return None;
     }
     if task.user.is_some() {
@@ -114,22 +114,16 @@ async fn user_of(cluster: &Cluster, task: &model::Task) -> Option<String> {
 async fn find(cluster: &Cluster, task: &str, framework: Option<&str>, types: &[&str]) -> Result<(Server, ContainerId, model::Task), Failure> {
     let absent = || Failure::new(format!("Unable to find running task '{task}' from leading master '{}'", cluster.master.address()));
     let task = match cluster.find_task(task, framework, Prefix::Confirm).await {
-        Ok(task) if task.state != "TASK_RUNNING" => return Err(absent().and(&format!("Its state is {}", task.state))),
+        Ok(task) if task.state != model::TaskState::Running => return Err(absent().and(&format!("Its state is {}", task.state))),
         Err(failure) if matches!(failure.kind, Kind::NotFound | Kind::NotConfirmed) => return Err(absent().and(&failure.to_string())),
         found => found?,
     };
-    if task.container.as_ref().and_then(|container| container.r#type.as_deref()).is_some_and(|kind| !types.contains(&kind)) {
+    if task.container_type().as_deref().is_some_and(|kind| !types.contains(&kind)) {
         return Err(Failure::new("This command is only supported for tasks launched by the Universal Container Runtime (UCR)"));
     }
     let unknown = || Failure::new("No container found for the specified task. It might still be spinning up. Please try again");
     let container = task.container_id().ok_or_else(unknown)?.into();
     Ok((cluster.agent_of(&task.slave_id).await?, container, task))
-}
-
-impl From<&model::ContainerId> for ContainerId {
-    fn from(id: &model::ContainerId) -> Self {
-        Self { value: id.value.clone(), parent: id.parent.as_deref().map(|parent| Box::new(parent.into())) }
-    }
 }
 
 struct Session {
@@ -147,9 +141,9 @@ impl Session {
         headers.insert("Message-Accept", HeaderValue::from_static(ContentType::Protobuf.as_str()));
         headers.insert("Content-Type", HeaderValue::from_static(ContentType::Protobuf.as_str()));
         let answer = self.agent.send(&self.agent.api(), headers, serialize(ContentType::Protobuf, &call)).await?;
-        let mut answer = self.agent.accepted(call.r#type().as_str_name(), answer).await.map_err(|failure| match failure.to_string() {
-            text if text.contains(NOT_ATTACHABLE) => Failure::new("Unable to attach to a task launched without a TTY"),
-            text if text.contains(NOT_NESTED) => Failure::new(NO_DOCKER_EXEC),
+        let mut answer = self.agent.accepted(call.r#type().as_str_name(), answer).await.map_err(|failure| match failure {
+            _ if failure.is_refusal(NOT_ATTACHABLE) => Failure::new("Unable to attach to a task launched without a TTY"),
+            _ if failure.is_refusal(NOT_NESTED) => Failure::new(NO_DOCKER_EXEC),
             _ => failure,
         })?;
         let _raw = if self.interactive && self.tty { Some(Raw::enter()?) } else { None };

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use super::client::{Access, CONNECT_TIMEOUT, Server};
 use super::options::Options;
 use super::table::Table;
-use super::tls::{Connector, TlsSettings};
+use super::tls::TlsSettings;
 use super::{Failure, Kind, terminal, time};
 
 const DEFAULT_MASTER: &str = "127.0.0.1:5050";
@@ -58,7 +58,7 @@ impl Daemon {
 
     /// `given` is the credential of the command line.
     fn access(&self, options: &Options, given: Option<(String, String)>, tls: TlsSettings) -> Result<Access, Failure> {
-        let tls = Connector::new(TlsSettings::from_options(options).or(tls), options.insecure)?;
+        let tls = TlsSettings::from_options(options).or(tls).connector(options.insecure)?;
         let timeout = self.timeout.map(|seconds| time::duration(&seconds.to_string())).transpose();
         let timeout = timeout.map_err(|error| Failure::new(format!("'timeout' of the settings file: {error}")))?;
         let credential = given.or_else(|| Some((self.principal.clone()?, self.secret.clone().unwrap_or_default())));
@@ -196,7 +196,7 @@ impl Settings {
             place = text.trim_start_matches('\u{feff}').trim().to_owned();
         }
         if place.starts_with("zk://") {
-            return super::candidates::at(&place, &self.master).await;
+            return client::candidates::at(&place, &self.master).await;
         }
         place.split(',').map(|one| Ok(Server::new(&address(one)?, self.master.clone()))).collect()
     }

@@ -2,12 +2,11 @@
 
 use std::fmt::Display;
 
-use proto::mesos::TaskState;
 
 use super::cluster::{Cluster, Snapshot};
 use super::files::{Extent, Route};
-use super::launch_phase::{self, LaunchPhase};
-use super::model::{Task, name_or};
+use super::launch_phase;
+use super::model::{LaunchPhase, Task, TaskState, name_or};
 use super::names::{self, Named as _};
 use super::options::Options;
 use super::output::say;
@@ -105,7 +104,7 @@ pub struct Filter {
     all: bool,
     /// Tasks in these states, such as failed,lost
     #[arg(long, value_delimiter = ',', value_parser = state)]
-    state: Vec<String>,
+    state: Vec<TaskState>,
     /// Only tasks of this framework
     #[arg(long)]
     framework: Option<String>,
@@ -114,11 +113,12 @@ pub struct Filter {
     agent: Option<String>,
 }
 
-fn state(text: &str) -> Result<String, &'static str> {
+fn state(text: &str) -> Result<TaskState, &'static str> {
     let name = format!("TASK_{}", text.to_uppercase().trim_start_matches("TASK_"));
-    TaskState::from_str_name(&name)
-        .map(|_| name)
-        .ok_or("expected a task state such as running, failed or killed")
+    match name.into() {
+        TaskState::Other(_) => Err("expected a task state such as running, failed or killed"),
+        known => Ok(known),
+    }
 }
 
 impl Command {
@@ -195,7 +195,7 @@ async fn list(cluster: &Cluster, filter: &Filter) -> Result<(), Failure> {
         Snapshot {
             agents: Vec::new(),
             frameworks: Vec::new(),
-            tasks: cluster.tasks(None).await?,
+            tasks: cluster.master.tasks(None).await?,
         }
     } else {
         cluster.snapshot().await?
@@ -217,7 +217,7 @@ async fn list(cluster: &Cluster, filter: &Filter) -> Result<(), Failure> {
     } else if !filter.all {
         tasks.retain(|task| {
             if piped {
-                last_status(task) == "TASK_RUNNING"
+                last_status(task) == TaskState::Running.as_str()
             } else {
                 task.is_current()
             }
@@ -245,7 +245,7 @@ async fn list(cluster: &Cluster, filter: &Filter) -> Result<(), Failure> {
 fn last_status(task: &Task) -> &str {
     task.statuses
         .last()
-        .map_or("UNKNOWN", |status| &status.state)
+        .map_or("UNKNOWN", |status| status.state.as_str())
 }
 
 /// Has the column Phase only if a task has one.

@@ -3,17 +3,13 @@
 //! Options override the settings file, which overrides the `LIBPROCESS_SSL_*` variables. Only `--insecure` turns off
 //! verification against a CA that any of them names.
 
-use std::io;
-use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
-use std::sync::{Arc, Once};
 
-use libprocess::Stream;
-use libprocess::tls::{HostnameValidation, Tls, TlsConfig};
+use client::Connector;
+use libprocess::tls::{HostnameValidation, TlsConfig};
 
 use super::Failure;
 use super::options::Options;
-use super::output::note;
 
 /// The TLS settings of one source.
 #[derive(Clone, Default)]
@@ -85,26 +81,16 @@ impl TlsSettings {
         config.enabled |= required;
         config
     }
-}
 
-/// Opens TLS connections.
-#[derive(Clone)]
-pub struct Connector {
-    tls: Tls,
-    verifies: bool,
-    warning: Arc<Once>,
-}
-
-impl Connector {
     /// Reads the certificates and the key. Returns `None` if TLS is off.
-    pub fn new(settings: TlsSettings, insecure: bool) -> Result<Option<Self>, Failure> {
+    pub fn connector(self, insecure: bool) -> Result<Option<Connector>, Failure> {
         let mut environment =
             libprocess::Config::from_env().map_err(|error| Failure::new(error.to_string()))?;
         // `SSL_CERT_FILE` is an old name of our variable, but without a key it is OpenSSL's: a bundle of CAs.
         if environment.tls.key_file.is_none() {
             environment.tls.cert_file = std::env::var("LIBPROCESS_SSL_CERT_FILE").ok();
         }
-        let config = settings.apply(environment.tls, insecure);
+        let config = self.apply(environment.tls, insecure);
         if !config.enabled {
             return Ok(None);
         }
@@ -117,48 +103,6 @@ impl Connector {
         for path in ca.chain(&config.cert_file).chain(&config.key_file) {
             std::fs::metadata(path).map_err(|error| Failure::of_file(path.as_ref(), &error))?;
         }
-        Ok(Some(Self {
-            tls: Tls::for_client(&config).map_err(|error| Failure::new(error.to_string()))?,
-            verifies: config.verify_server_cert,
-            warning: Arc::new(Once::new()),
-        }))
-    }
-
-    /// Connects to `host:port`. If the host is an IP address, a certificate for `hostname` is accepted too.
-    pub async fn connect(
-        &self,
-        authority: &str,
-        hostname: Option<&str>,
-    ) -> io::Result<(Stream, SocketAddr)> {
-        if !self.verifies {
-            self.warning.call_once(|| {
-                note(&format!(
-                    "Warning: the certificate of {authority} is not verified; see --ca"
-                ));
-            });
-        }
-        let host = authority
-            .rsplit_once(':')
-            .map_or(authority, |(host, _)| host);
-        let names = match (host.trim_matches(['[', ']']).parse::<IpAddr>(), hostname) {
-            (Err(_), _) => vec![Some(host)],
-            (Ok(_), Some(name)) if !name.is_empty() && self.verifies => vec![None, Some(name)],
-            (Ok(_), _) => vec![None],
-        };
-        let mut errors = Vec::new();
-        for address in tokio::net::lookup_host(authority).await? {
-            for name in &names {
-                match self.tls.connect(address, *name).await {
-                    Ok(stream) => return Ok((stream, address)),
-                    Err(error) => errors.push(error),
-                }
-            }
-        }
-        // A failed handshake says more than a refused connection to another address of the host.
-        let error = errors
-            .into_iter()
-            .min_by_key(|error| error.raw_os_error().is_some());
-        Err(error
-            .unwrap_or_else(|| io::Error::other("the host name does not resolve to an address")))
+        Connector::new(&config).map(Some)
     }
 }

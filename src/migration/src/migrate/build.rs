@@ -2,14 +2,11 @@
 
 use std::fmt;
 
-use cli::mesos::Failure;
-use cli::mesos::client::Server;
+use client::model::{Flags, Version};
+use client::{Failure, Server};
 use daemon::forks::{self, Fork};
 use libprocess::http::HeaderMap;
-use serde::Deserialize;
 
-use super::fleet::Flags;
-use super::survey;
 use crate::preflight::release::Release;
 
 /// Every release of this build has this page, and no other Mesos does. It needs no credentials.
@@ -82,12 +79,7 @@ impl fmt::Display for Build {
 
 /// `flags` are the daemon's, if they can be read.
 pub async fn identify(server: &Server, flags: Option<&Flags>) -> Build {
-    #[derive(Deserialize)]
-    struct Version {
-        version: String,
-        git_sha: Option<String>,
-    }
-    let Ok(Version { version, git_sha }) = survey::get(server, "/version").await else {
+    let Ok(Version { version, git_sha, .. }) = server.version().await else {
         return Build::Unknown;
     };
     let page = server
@@ -113,7 +105,7 @@ pub async fn identify(server: &Server, flags: Option<&Flags>) -> Build {
 
 /// The release number of a daemon of this build. The first releases do not report one.
 pub async fn release(server: Server) -> Result<Option<String>, Failure> {
-    let metrics = survey::read(&server, "/metrics/prometheus").await?;
+    let metrics = server.read("/metrics/prometheus").await?;
     Ok(release_label(&String::from_utf8_lossy(&metrics)).map(str::to_owned))
 }
 

@@ -1,21 +1,16 @@
 //! The masters and agents of a cluster, and what each says about itself.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use cli::mesos::client::Server;
 use cli::mesos::cluster::{Cluster, follow_leader};
-use cli::mesos::model::Agent;
 use cli::mesos::options::Options;
-use cli::mesos::{Failure, Kind};
+use client::model::Agent;
+pub use client::model::Flags;
+use client::{Failure, Kind, Server};
 use daemon::forks::Daemon;
-use serde::Deserialize;
 
 use super::build::{self, Build};
 use super::survey;
-
-/// A daemon's `/flags`.
-pub type Flags = BTreeMap<String, String>;
 
 /// A daemon. The same host can have a master and an agent.
 pub struct Machine {
@@ -91,7 +86,7 @@ pub async fn connect(options: &Options) -> Result<Cluster, Failure> {
 /// The masters that the options or ZooKeeper name, the leader, and then the agents that it has admitted.
 pub async fn examine(cluster: &Cluster) -> Result<Vec<Machine>, Failure> {
     let mut machines = masters(cluster).await?;
-    for agent in cluster.admitted_agents(None).await? {
+    for agent in cluster.master.admitted_agents(None).await? {
         let server = (!agent.pid.is_empty()).then(|| cluster.agent(&agent));
         machines.push(Machine::new(
             agent.hostname.clone(),
@@ -116,13 +111,9 @@ pub async fn examine(cluster: &Cluster) -> Result<Vec<Machine>, Failure> {
 }
 
 async fn describe(server: Server) -> Result<(Build, Result<Flags, Failure>), Failure> {
-    #[derive(Deserialize)]
-    struct Listed {
-        flags: Flags,
-    }
-    let flags = match survey::get::<Listed>(&server, &format!("/{}/flags", server.process)).await {
+    let flags = match server.flags().await {
         Err(failure) if failure.kind == Kind::Unreachable => return Err(failure),
-        answered => answered.map(|listed| listed.flags),
+        answered => answered,
     };
     Ok((build::identify(&server, flags.as_ref().ok()).await, flags))
 }
@@ -131,16 +122,14 @@ async fn masters(cluster: &Cluster) -> Result<Vec<Machine>, Failure> {
     let mut servers = cluster.settings.masters().await?;
     servers.push(cluster.master.clone());
     let ask = |server: Server| async move {
-        let metrics =
-            survey::get::<BTreeMap<String, Option<f64>>>(&server, "/metrics/snapshot").await;
-        let metric = |name| Some((*metrics.as_ref().ok()?.get(name)?)? == 1.0);
+        let metrics = server.metrics().await.unwrap_or_default();
         let addresses = tokio::net::lookup_host(server.address())
             .await
             .into_iter()
             .flatten();
         Ok((
-            metric("master/elected"),
-            metric("registrar/log/recovered"),
+            metrics.is_set("master/elected"),
+            metrics.is_set("registrar/log/recovered"),
             addresses.collect::<Vec<SocketAddr>>(),
         ))
     };

@@ -1,6 +1,7 @@
 //! The next safe step of a migration: masters before agents, the leader last, and no restart while a master is missing.
 
 use cli::mesos::output::counted;
+use client::model::AgentState;
 use serde::Serialize;
 
 use super::build::Build;
@@ -128,7 +129,7 @@ fn wait_for_agents(machines: &[Machine]) -> Option<Step<'_>> {
     let is_awaited = |machine: &&Machine| {
         machine
             .agent()
-            .is_some_and(|agent| agent.state == "recovering")
+            .is_some_and(|agent| agent.state == AgentState::Recovering)
     };
     step(
         "wait_for_agents",
@@ -144,7 +145,7 @@ fn of_agents(machines: &[Machine]) -> Option<Step<'_>> {
     let is_disconnected = |machine: &&Machine| {
         machine
             .agent()
-            .is_some_and(|agent| agent.state == "disconnected")
+            .is_some_and(|agent| agent.state == AgentState::Disconnected)
     };
     let left = agents().filter(is_other_build).count();
     let has_started = agents().any(|agent| matches!(agent.build, Build::Ours { .. }));
@@ -179,7 +180,7 @@ fn of_agents(machines: &[Machine]) -> Option<Step<'_>> {
 
 #[cfg(test)]
 mod tests {
-    use cli::mesos::model::Agent;
+    use client::model::Agent;
 
     use super::*;
 
@@ -210,7 +211,7 @@ mod tests {
         });
         let agents = agents.iter().enumerate().map(|(number, (version, state))| {
             let agent = Agent {
-                state: (*state).to_owned(),
+                state: (*state).into(),
                 ..Agent::default()
             };
             Machine::example(

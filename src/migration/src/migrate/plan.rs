@@ -27,7 +27,7 @@ const ONLY_PREFLIGHT: &str = "Only mesos-preflight can check a machine's files, 
 
 pub async fn run(options: &Options) -> Result<u8, Failure> {
     let cluster = fleet::connect(options).await?;
-    let frameworks = tasks::read(&cluster).await?;
+    let frameworks = cluster.master.frameworks().await?;
     let machines = fleet::examine(&cluster).await?;
     let mut report = Report::new(&machines);
     let mut checker = flags::Checker::new();

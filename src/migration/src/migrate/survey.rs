@@ -3,8 +3,7 @@
 use std::io::{IsTerminal as _, Write as _};
 use std::time::{Duration, Instant};
 
-use cli::mesos::client::Server;
-use cli::mesos::{Failure, Kind};
+use client::{Failure, Kind, Server};
 use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 
@@ -17,6 +16,7 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(100);
 /// Calls `ask` for each server, and returns the results in the servers' order. `label` names the work on a terminal.
 ///
 /// `ask` must hold one connection at a time. It is cancelled after `--timeout`, also if the server keeps sending.
+/// Its reads send the password only on demand.
 pub async fn ask_all<T, F>(
     label: &str,
     servers: Vec<Server>,
@@ -34,7 +34,7 @@ where
             let limit = server.access.timeout.unwrap_or(TIMEOUT);
             let silent =
                 Kind::Unreachable.because(format!("{server} does not answer within {limit:?}"));
-            let work = tokio::time::timeout(limit, ask(server));
+            let work = tokio::time::timeout(limit, ask(server.with_password_on_demand()));
             running.spawn(async move { (index, work.await.unwrap_or(Err(silent))) });
         }
         progress.show(results.len());
@@ -48,21 +48,9 @@ where
     results.into_iter().map(|(_, result)| result).collect()
 }
 
-/// A GET that sends the password only if the daemon refuses without it.
-///
-/// Agents choose the addresses that the master lists, and the address of a dead agent may belong to another program by now.
-pub async fn read(server: &Server, path: &str) -> Result<Vec<u8>, Failure> {
-    let mut anonymous = server.clone();
-    let has_credential = anonymous.access.credential.take().is_some();
-    match anonymous.read(path).await {
-        Err(failure) if failure.kind == Kind::Denied && has_credential => server.read(path).await,
-        answered => answered,
-    }
-}
-
-/// [`read`] for JSON.
+/// A GET that sends the password only on demand.
 pub async fn get<T: DeserializeOwned>(server: &Server, path: &str) -> Result<T, Failure> {
-    server.parse(&read(server, path).await?)
+    server.clone().with_password_on_demand().get(path).await
 }
 
 /// A counter on standard error, if that is a terminal. It is erased at the end.

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use agent::flags::AgentFlags;
 use daemon::forks::{self, Daemon};
-use serde_json::Value;
 
 use super::{Report, peers};
 
@@ -16,16 +15,14 @@ pub async fn check_predecessor(
     given: BTreeMap<String, String>,
     report: &Report,
 ) {
-    let version: Value = peers::json(address, "/version").await.unwrap_or_default();
-    let shown: Value = peers::json(address, "/flags").await.unwrap_or_default();
-    let shown = serde_json::from_value(shown["flags"].clone());
-    let mut flags = shown.unwrap_or(given);
+    let server = peers::server(daemon, address);
+    let version = peers::ask(server.version()).await.unwrap_or_default();
+    let mut flags = peers::ask(server.flags()).await.unwrap_or(given);
     // This build has the flag too. Its tag is that of Apache Mesos, and clusterd's is not.
-    if version["git_tag"] == stout::MESOS_VERSION {
+    if version.git_tag.as_deref() == Some(stout::MESOS_VERSION) {
         flags.remove("cleanup_log_files");
     }
-    let version = version["version"].as_str().unwrap_or_default();
-    let Some(fork) = forks::identify(version, &flags) else {
+    let Some(fork) = forks::identify(&version.version, &flags) else {
         return;
     };
     report.fine(format!("{address} runs {fork}: see docs/forks.md"));

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use libprocess::http::{HeaderMap, Method, client::Connection};
+use client::{Access, Failure, Server};
+use daemon::forks::Daemon;
 use proto::mesos::MasterInfo;
 use zookeeper::MasterDetector;
 
@@ -21,30 +22,27 @@ impl std::fmt::Display for Master {
     }
 }
 
-/// The version of the master or agent at `host:port`; `None` if nobody answers as one would.
-pub async fn version(address: &str) -> Option<String> {
-    let ask = async {
-        let connection = Connection::connect(address).await.ok()?;
-        let mut answer = connection
-            .request(Method::GET, "/version", HeaderMap::new(), "")
-            .await
-            .ok()?;
-        let body = answer.read_all(1 << 20).await.ok()?;
-        let shown = proto::json::from_str::<proto::mesos::VersionInfo>(&body).ok()?;
-        Some(shown.version)
-    };
-    tokio::time::timeout(PATIENCE, ask).await.ok().flatten()
+/// No credentials, and TLS as the daemon's environment says.
+fn access() -> Access {
+    Access { timeout: Some(PATIENCE), ..Access::default() }
 }
 
-/// The JSON at `path`; `None` if it is not served without credentials.
-pub async fn json<T: serde::de::DeserializeOwned>(address: &str, path: &str) -> Option<T> {
-    let ask = async {
-        let connection = Connection::connect(address).await.ok()?;
-        let request = connection.request(Method::GET, path, HeaderMap::new(), "");
-        let body = request.await.ok()?.read_all(1 << 30).await.ok()?;
-        serde_json::from_str(&String::from_utf8_lossy(&body)).ok()
-    };
-    tokio::time::timeout(PATIENCE, ask).await.ok().flatten()
+/// The daemon at `host:port`.
+pub fn server(daemon: Daemon, address: &str) -> Server {
+    match daemon {
+        Daemon::Master => Server::new(address, access()),
+        Daemon::Agent => Server::new(&format!("slave(1)@{address}"), access()),
+    }
+}
+
+/// `None` if the read fails or takes too long.
+pub async fn ask<T>(read: impl Future<Output = Result<T, Failure>>) -> Option<T> {
+    tokio::time::timeout(PATIENCE, read).await.ok()?.ok()
+}
+
+/// The version of the master or agent at `host:port`; `None` if nobody answers as one would.
+pub async fn version(address: &str) -> Option<String> {
+    Some(ask(Server::new(address, access()).version()).await?.version)
 }
 
 /// Whether anything accepts connections at `host:port`.
@@ -81,22 +79,7 @@ pub async fn leader(place: &str) -> Result<Master, String> {
 
 /// All masters that are registered in ZooKeeper; none if `place` is no ZooKeeper that answers.
 pub async fn candidates(place: &str) -> Vec<Master> {
-    let read = async {
-        let group = zookeeper::Group::start(zookeeper::Url::parse(place).ok()?, PATIENCE);
-        let mut changes = group.watch();
-        // The group is empty until it has connected.
-        loop {
-            let members = changes.recv().await?.ok()?;
-            if !members.is_empty() {
-                return Some(zookeeper::candidates::read(&group, &members).await);
-            }
-        }
-    };
-    let found = tokio::time::timeout(PATIENCE, read)
-        .await
-        .ok()
-        .flatten()
-        .unwrap_or_default();
+    let found = client::candidates::records(place, &access()).await.unwrap_or_default();
     found
         .iter()
         .map(|info| Master {
@@ -108,27 +91,13 @@ pub async fn candidates(place: &str) -> Vec<Master> {
 
 /// The host name and version of each agent of the leading master; `None` if it does not list them.
 pub async fn agents(leader: &str) -> Option<Vec<(String, String)>> {
-    let ask = async {
-        let connection = Connection::connect(leader).await.ok()?;
-        let mut headers = HeaderMap::new();
-        headers.insert("content-type", "application/json".parse().ok()?);
-        headers.insert("accept", "application/x-protobuf".parse().ok()?);
-        let mut answer = connection
-            .request(Method::POST, "/api/v1", headers, r#"{"type":"GET_AGENTS"}"#)
-            .await
-            .ok()?;
-        let response: proto::mesos::master::Response =
-            proto::decode(answer.read_all(1 << 30).await.ok()?).ok()?;
-        Some(
-            response
-                .get_agents?
-                .agents
-                .into_iter()
-                .map(|agent| (agent.agent_info.hostname, agent.version))
-                .collect(),
-        )
+    let leader = server(Daemon::Master, leader);
+    // Either API may require credentials while the other does not.
+    let agents = match ask(leader.admitted_agents(None)).await {
+        Some(agents) => agents,
+        None => ask(leader.cluster_state()).await?.agents,
     };
-    tokio::time::timeout(PATIENCE, ask).await.ok().flatten()
+    Some(agents.into_iter().map(|agent| (agent.hostname, agent.version)).collect())
 }
 
 fn address_of(leader: &MasterInfo) -> String {

@@ -8,50 +8,13 @@ use std::path::Path;
 
 use agent::flags::AgentFlags;
 use cli::mesos::output::escaped;
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use client::model::{AgentReport, Executor, Task, TaskState};
+use daemon::forks::Daemon;
+use serde::Serialize;
 
 use super::executors::{self, Key};
 use super::{Report, peers};
 use crate::restart::{self, Cause, Facts};
-
-/// An agent's `/state`.
-#[derive(Deserialize)]
-struct State {
-    id: String,
-    /// Empty if ACLs hide them.
-    #[serde(default)]
-    flags: BTreeMap<String, String>,
-    frameworks: Vec<Framework>,
-}
-
-#[derive(Deserialize)]
-struct Framework {
-    id: String,
-    name: String,
-    checkpoint: bool,
-    executors: Vec<Executor>,
-}
-
-#[derive(Deserialize)]
-struct Executor {
-    id: String,
-    r#type: Option<String>,
-    tasks: Vec<Task>,
-    queued_tasks: Vec<Task>,
-}
-
-#[derive(Deserialize)]
-struct Task {
-    id: String,
-    /// Queued tasks have none.
-    state: Option<String>,
-    /// Empty or absent for a command task.
-    #[serde(default)]
-    executor_id: String,
-    #[serde(default)]
-    container: Value,
-}
 
 /// A task in the JSON output.
 #[derive(Debug, Serialize)]
@@ -71,22 +34,21 @@ struct Candidate {
     facts: Facts,
 }
 
-impl State {
-    fn is_set(&self, flag: &str) -> Option<bool> {
-        self.flags.get(flag).map(|value| value == "true")
+    fn is_set(state: &AgentReport, flag: &str) -> Option<bool> {
+        state.flags.get(flag).map(|value| value == "true")
     }
 
-    fn may_hide_tasks(&self) -> bool {
-        self.flags.contains_key("acls")
-            || self
+    fn may_hide_tasks(state: &AgentReport) -> bool {
+        state.flags.contains_key("acls")
+            || state
                 .flags
                 .get("authorizer")
                 .is_none_or(|name| name != "local")
     }
 
-    fn candidates(&self, flags: &AgentFlags) -> Vec<Candidate> {
+    fn candidates(state: &AgentReport, flags: &AgentFlags) -> Vec<Candidate> {
         let mut candidates = Vec::new();
-        for framework in &self.frameworks {
+        for framework in &state.frameworks {
             for executor in &framework.executors {
                 candidates.extend(executor.tasks.iter().chain(&executor.queued_tasks).map(
                     |task| Candidate {
@@ -95,7 +57,7 @@ impl State {
                         framework_name: Some(framework.name.clone()),
                         facts: Facts {
                             lacks_checkpoint: !framework.checkpoint,
-                            ..self.facts(executor, task, flags)
+                            ..facts(state, executor, task, flags)
                         },
                     },
                 ));
@@ -104,11 +66,11 @@ impl State {
         candidates
     }
 
-    fn facts(&self, executor: &Executor, task: &Task, flags: &AgentFlags) -> Facts {
+    fn facts(state: &AgentReport, executor: &Executor, task: &Task, flags: &AgentFlags) -> Facts {
         let is_pod = executor.r#type.as_deref() == Some("DEFAULT");
         // The containerizer and the API of a custom executor are not shown.
         let containerizer = match task.executor_id.is_empty() {
-            true if task.container["type"] == "DOCKER" => Some("docker"),
+            true if task.container_type().as_deref() == Some("DOCKER") => Some("docker"),
             is_command => (is_command || is_pod).then_some("mesos"),
         };
         let is_enabled = |name: &&str| {
@@ -119,18 +81,15 @@ impl State {
                 .any(|enabled| enabled == *name)
         };
         let uses_http = is_pod
-            || containerizer == Some("mesos") && self.is_set("http_command_executor") == Some(true);
+            || containerizer == Some("mesos") && is_set(state, "http_command_executor") == Some(true);
         let starts_authenticating = flags.security.authenticate_http_executors
-            && self.is_set("authenticate_http_executors") == Some(false)
+            && is_set(state, "authenticate_http_executors") == Some(false)
             && !["jwt_secret_key", "executor_secret_key"]
                 .iter()
-                .any(|key| self.flags.contains_key(*key));
+                .any(|key| state.flags.contains_key(*key));
         Facts {
-            is_staging: task
-                .state
-                .as_deref()
-                .is_none_or(|state| state == "TASK_STAGING"),
-            recovery_timeout: self
+            is_staging: task.state == TaskState::Staging,
+            recovery_timeout: state
                 .flags
                 .get("recovery_timeout")
                 .and_then(|text| restart::parse_timeout(text)),
@@ -139,7 +98,6 @@ impl State {
             ..Facts::default()
         }
     }
-}
 
 /// The ID of the agent that `work_dir` holds. The error is a directory that cannot be read.
 fn checkpointed_id(work_dir: &str) -> std::io::Result<Option<String>> {
@@ -154,8 +112,8 @@ fn checkpointed_id(work_dir: &str) -> std::io::Result<Option<String>> {
 
 /// `flags` are those of the new agent. `running` is the address of the agent that it replaces, if that answers.
 pub async fn check(flags: &AgentFlags, running: Option<&str>, report: &mut Report) {
-    let state: Option<State> = match running {
-        Some(address) => peers::json(address, "/slave(1)/state").await,
+    let state = match running {
+        Some(address) => peers::ask(peers::server(Daemon::Agent, address).agent_report()).await,
         None => None,
     };
     let checkpointed = checkpointed_id(&flags.directories.work_dir);
@@ -166,9 +124,9 @@ pub async fn check(flags: &AgentFlags, running: Option<&str>, report: &mut Repor
     let processes = agent_id.map(|id| executors::find(&id)).unwrap_or_default();
     let mut candidates = state
         .as_ref()
-        .map(|state| state.candidates(flags))
+        .map(|state| candidates(state, flags))
         .unwrap_or_default();
-    let is_complete = state.as_ref().is_some_and(|state| !state.may_hide_tasks());
+    let is_complete = state.as_ref().is_some_and(|state| !may_hide_tasks(state));
     if !is_complete {
         add_unlisted(&mut candidates, &processes);
     }

@@ -12,7 +12,7 @@ use super::{
     Drain, INTERVALS, STILL_DRAINING, Wait, part, reactivate_when_drained, state_of, wait,
 };
 use crate::mesos::cluster::{Cluster, Snapshot};
-use crate::mesos::model::{Agent, name_and_id, name_or};
+use crate::mesos::model::{Agent, AgentState, name_and_id, name_or};
 use crate::mesos::output::{self, Format, counted, note, say};
 use crate::mesos::plan::Touched;
 use crate::mesos::{Failure, Kind, time};
@@ -168,7 +168,7 @@ pub async fn drain(cluster: &mut Cluster, command: &Drain) -> Result<(), Failure
     let snapshot = cluster.snapshot().await?;
     let mut agents = command.selection.among(&snapshot.agents)?;
     // Drains that are already running count towards the limit.
-    agents.sort_by_key(|agent| agent.state != DRAINING);
+    agents.sort_by_key(|agent| agent.state != AgentState::Draining);
     let afterwards = if command.mark_gone {
         "they can never register again, and their reservations and volumes are lost"
     } else {
@@ -282,11 +282,11 @@ async fn forget_drained(
                 Err(failure) => cluster.recover(failure).await?,
             }
         };
-        match state.as_str() {
-            DRAINING | "recovering" | "unreachable" => {}
-            "drained" | "gone" => {
+        match state {
+            AgentState::Draining | AgentState::Recovering | AgentState::Unreachable => {}
+            AgentState::Drained | AgentState::Gone => {
                 running.retain(|(other, _)| *other != index);
-                results.set(index, &state)?;
+                results.set(index, state.as_str())?;
             }
             _ => {
                 "failed".clone_into(&mut results.entries[index].result);
@@ -342,7 +342,7 @@ pub async fn reactivate(
     let snapshot = cluster.snapshot().await?;
     let mut agents = selection.among(&snapshot.agents)?;
     // The others need not wait for those that are still draining.
-    agents.sort_by_key(|agent| agent.state == DRAINING);
+    agents.sort_by_key(|agent| agent.state == AgentState::Draining);
     let (change, touched) = preview(
         &snapshot,
         &agents,
@@ -358,10 +358,10 @@ pub async fn reactivate(
     let mut results = Results::new(&agents, cluster.format);
     let all = async {
         for (index, agent) in agents.iter().enumerate() {
-            match agent.state.as_str() {
-                "active" => results.set(index, "already active")?,
+            match &agent.state {
+                AgentState::Active => results.set(index, "already active")?,
                 state => {
-                    if state == DRAINING {
+                    if *state == AgentState::Draining {
                         let limit = patience
                             .wait
                             .ok_or_else(|| results.about(index, &Failure::new(STILL_DRAINING)))?;

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use serde_json::Value;
 
 use super::Target;
-use crate::mesos::model::{Agent, name_and_id};
+use crate::mesos::model::{Agent, AgentState, name_and_id};
 use crate::mesos::names::Named as _;
 use crate::mesos::output::note;
 use crate::mesos::plan::Preview;
@@ -88,7 +88,7 @@ impl Selection {
             .iter()
             .map(|typed| self.preview.find(agents, typed));
         let mut chosen = named.collect::<Result<Vec<_>, _>>()?;
-        if let Some(gone) = chosen.iter().find(|agent| agent.state == "gone") {
+        if let Some(gone) = chosen.iter().find(|agent| agent.state == AgentState::Gone) {
             let name = name_and_id(&gone.hostname, &gone.id);
             return Err(Failure::new(format!(
                 "Agent {name} is gone. Nothing was changed"
@@ -102,7 +102,7 @@ impl Selection {
     fn by_attributes<'a>(&self, agents: &'a [Agent]) -> Result<Vec<&'a Agent>, Failure> {
         let unreachable = agents
             .iter()
-            .filter(|agent| agent.state == "unreachable")
+            .filter(|agent| agent.state == AgentState::Unreachable)
             .count();
         if unreachable > 0 {
             note(&format!(

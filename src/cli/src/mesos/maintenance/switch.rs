@@ -76,7 +76,7 @@ pub(super) async fn up(
             Err(failure)
                 if NOT_DOWN
                     .iter()
-                    .any(|text| failure.to_string().contains(text)) => {}
+                    .any(|text| failure.is_refusal(text)) => {}
             sent => sent?,
         }
     }

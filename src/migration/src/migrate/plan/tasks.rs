@@ -2,64 +2,17 @@
 
 use std::collections::HashMap;
 
-use cli::mesos::Failure;
-use cli::mesos::cluster::Cluster;
-use serde::Deserialize;
-use serde_json::Value;
+use client::model::{Framework, Task, TaskState};
 
 use super::launches::{self, Launch};
 use super::report::{Finding, Report, Severity, TaskName};
 use crate::migrate::fleet::Machine;
 use crate::restart::{self, Facts};
 
-const ACTIVE: [&str; 4] = [
-    "TASK_STAGING",
-    "TASK_STARTING",
-    "TASK_RUNNING",
-    "TASK_KILLING",
-];
 const UNSEEN: &str = "The APIs do not show the commands, variables, URIs and files of tasks, nor the containers of custom executors. \
                       Guards such as sandbox_links and image_secrets can stop such tasks too: try them on one agent first";
 
-#[derive(Deserialize)]
-pub struct Framework {
-    id: String,
-    name: String,
-    user: String,
-    checkpoint: bool,
-    tasks: Vec<Task>,
-}
-
-#[derive(Deserialize)]
-struct Task {
-    id: String,
-    name: String,
-    state: String,
-    slave_id: String,
-    /// Empty for a command task.
-    executor_id: String,
-    user: Option<String>,
-    /// Forks have enum values that the schema lacks, so these are not parsed as messages.
-    #[serde(default)]
-    container: Value,
-    /// Masters before 1.8 do not show it.
-    #[serde(default)]
-    health_check: Value,
-}
-
-pub async fn read(cluster: &Cluster) -> Result<Vec<Framework>, Failure> {
-    #[derive(Deserialize)]
-    struct Listed {
-        frameworks: Vec<Framework>,
-    }
-    Ok(cluster
-        .master
-        .get::<Listed>("/master/frameworks")
-        .await?
-        .frameworks)
-}
-
-pub fn check<'a>(frameworks: &'a [Framework], machines: &'a [Machine], report: &mut Report<'a>) {
+pub fn check<'a>(frameworks: &'a [Framework<Task>], machines: &'a [Machine], report: &mut Report<'a>) {
     let agents: HashMap<_, _> = machines
         .iter()
         .filter_map(|machine| Some((machine.agent()?.id.as_str(), machine)))
@@ -72,7 +25,7 @@ pub fn check<'a>(frameworks: &'a [Framework], machines: &'a [Machine], report: &
         for task in framework
             .tasks
             .iter()
-            .filter(|task| ACTIVE.contains(&task.state.as_str()))
+            .filter(|task| task.state.is_active())
         {
             let agent = agents.get(task.slave_id.as_str()).copied();
             let name = TaskName {
@@ -84,8 +37,8 @@ pub fn check<'a>(frameworks: &'a [Framework], machines: &'a [Machine], report: &
                 hostname: agent.map(|agent| agent.name.as_str()),
             };
             let launch = Launch {
-                container: &task.container,
-                health_check: &task.health_check,
+                container: &task.container.value(),
+                health_check: &task.health_check.value(),
                 user: task.user.as_deref().unwrap_or(&framework.user),
                 has_own_executor: !task.executor_id.is_empty(),
                 agent,
@@ -107,10 +60,10 @@ pub fn check<'a>(frameworks: &'a [Framework], machines: &'a [Machine], report: &
     }
 }
 
-fn at_restart(framework: &Framework, task: &Task, agent: Option<&Machine>) -> Option<Finding> {
+fn at_restart(framework: &Framework<Task>, task: &Task, agent: Option<&Machine>) -> Option<Finding> {
     let cause = restart::cause(&Facts {
         lacks_checkpoint: !framework.checkpoint,
-        is_staging: task.state == "TASK_STAGING",
+        is_staging: task.state == TaskState::Staging,
         recovery_timeout: agent
             .and_then(|agent| restart::parse_timeout(agent.flag("recovery_timeout")?)),
         ..Facts::default()

@@ -12,8 +12,7 @@ use libprocess::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use serde::de::DeserializeOwned;
 use tokio::time::{sleep, timeout};
 
-use super::tls::Connector;
-use super::{Failure, Kind};
+use crate::{Connector, Failure, Kind};
 
 /// Default limit for finding the leader and for connecting.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -23,6 +22,25 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 pub const LARGEST_RESPONSE: usize = 4 << 30;
 const MOST_REDIRECTS: usize = 3;
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+/// The pauses before a read is repeated.
+const PAUSES: [Duration; 3] = [Duration::from_millis(20), Duration::from_millis(100), Duration::from_millis(400)];
+
+/// Whether a request may be sent twice.
+#[derive(Clone, Copy, PartialEq)]
+enum Effect {
+    Read,
+    Write,
+}
+
+impl Effect {
+    fn of_call(call: &str) -> Self {
+        if call.starts_with("GET_") || call.starts_with("WAIT_") || call == "SUBSCRIBE" {
+            Self::Read
+        } else {
+            Self::Write
+        }
+    }
+}
 
 /// Who we are to a daemon, and how long we wait for it.
 #[derive(Clone, Default)]
@@ -30,20 +48,6 @@ pub struct Access {
     pub credential: Option<(String, String)>,
     pub timeout: Option<Duration>,
     pub tls: Option<Connector>,
-}
-
-impl Access {
-    /// Names invisible characters in the secret, a likely cause of its rejection.
-    fn secret_hint(&self) -> &'static str {
-        match self.credential.as_ref().map_or("", |(_, secret)| secret) {
-            "" => ": the secret is empty",
-            secret if secret.trim() != secret => {
-                ": the secret begins or ends with whitespace, which was sent as part of it"
-            }
-            secret if secret.contains(['\r', '\n']) => ": the secret has more than one line",
-            _ => "",
-        }
-    }
 }
 
 /// A master or an agent.
@@ -56,6 +60,7 @@ pub struct Server {
     pub access: Access,
     /// The advertised host name, which the certificate may have in place of the IP address.
     hostname: Option<String>,
+    is_password_on_demand: bool,
 }
 
 impl std::fmt::Display for Server {
@@ -73,6 +78,7 @@ impl Server {
             process: process.to_owned(),
             access,
             hostname: None,
+is_password_on_demand: false,
         }
     }
 
@@ -81,7 +87,15 @@ impl Server {
         self
     }
 
-    fn kind(&self) -> &str {
+    /// Reads send the password only if the daemon refuses without it.
+    ///
+    /// Agents choose the addresses that the master lists, and the address of a dead agent may belong to another program by now.
+    pub fn with_password_on_demand(mut self) -> Self {
+        self.is_password_on_demand = true;
+        self
+    }
+
+    pub(crate) fn kind(&self) -> &str {
         if self.process == "master" {
             "master"
         } else {
@@ -131,7 +145,7 @@ impl Server {
             ClientError::Connect(_, error) => stout::strerror(error),
             ClientError::Request(_) | ClientError::Connection(_) => error.to_string(),
         };
-        Kind::Unreachable.because(format!("{self} does not answer: {cause}"))
+        Kind::Unreachable.because(format!("{self} does not answer: {cause}")).transient_if(matches!(error, ClientError::Connection(_)))
     }
 
     pub fn malformed(&self, error: impl std::fmt::Display) -> Failure {
@@ -162,13 +176,19 @@ impl Server {
             .map_err(|error| self.broken(&error))
     }
 
-    /// The head of the response to a GET, or to a POST if there is a body. Waits for an election to end.
+    /// The head of the response to a GET, or to a POST if there is a body.
     pub async fn send(
         &self,
         path: &str,
         headers: HeaderMap,
         body: Bytes,
     ) -> Result<Answer, Failure> {
+        let effect = if body.is_empty() { Effect::Read } else { Effect::Write };
+        self.exchange(effect, path, headers, body).await
+    }
+
+    /// Follows redirects to the leader. A read waits for an election or a recovery to end.
+    async fn exchange(&self, effect: Effect, path: &str, headers: HeaderMap, body: Bytes) -> Result<Answer, Failure> {
         let method = if body.is_empty() {
             Method::GET
         } else {
@@ -190,7 +210,7 @@ impl Server {
                 .map_err(|_| self.silent(limit))?
                 .map_err(|error| self.broken(&error))?;
             match response.status {
-                StatusCode::SERVICE_UNAVAILABLE if Instant::now() < deadline => {
+                StatusCode::SERVICE_UNAVAILABLE if effect == Effect::Read && Instant::now() < deadline => {
                     sleep(RETRY_INTERVAL).await
                 }
                 StatusCode::TEMPORARY_REDIRECT if self.process == "master" => {
@@ -211,55 +231,6 @@ impl Server {
         }
     }
 
-    /// Passes a successful response, and explains any other. `what` names the request.
-    pub async fn accepted(&self, what: &str, response: Answer) -> Result<Answer, Failure> {
-        let status = response.status;
-        if status.is_success() {
-            return Ok(response);
-        }
-        let body = self.body(response).await.unwrap_or_default();
-        let text: String = String::from_utf8_lossy(&body)
-            .trim()
-            .chars()
-            .take(2000)
-            .collect();
-        let says_more = !text.is_empty() && !text.starts_with(status.as_str());
-        let detail = if says_more {
-            format!(": {text}")
-        } else {
-            String::new()
-        };
-        let principal = self
-            .access
-            .credential
-            .as_ref()
-            .map(|(principal, _)| principal);
-        let acl = super::acl_names::hint(what);
-        let (kind, text) = match (status.as_u16(), principal) {
-            (401, Some(who)) => (
-                Kind::Denied,
-                format!(
-                    "does not accept the credentials of '{who}'{}",
-                    self.access.secret_hint()
-                ),
-            ),
-            (401, None) => {
-                let remedy = format!("use --principal, or [{}] in the settings file", self.kind());
-                (Kind::Denied, format!("requires credentials: {remedy}"))
-            }
-            (403, Some(who)) => (
-                Kind::Denied,
-                format!("does not allow {what} for '{who}'{detail}{acl}"),
-            ),
-            (403, None) => (Kind::Denied, format!("does not allow {what}{detail}{acl}")),
-            (404, _) => (Kind::NotFound, format!("has no {what} (404){detail}")),
-            (501, _) => (Kind::Other, format!("does not implement {what}")),
-            (502..=504, _) => (Kind::Unreachable, format!("cannot serve {what}{detail}")),
-            (code, _) => (Kind::Other, format!("refused {what} ({code}){detail}")),
-        };
-        Err(kind.because(format!("{self} {text}")))
-    }
-
     /// The next piece of a body, unless the server is silent for `limit`.
     pub async fn piece(
         &self,
@@ -272,7 +243,7 @@ impl Server {
         piece.transpose().map_err(|_| {
             Kind::Unreachable.because(format!(
                 "{self} closed the connection before the response was complete"
-            ))
+            )).transient_if(true)
         })
     }
 
@@ -287,11 +258,47 @@ impl Server {
         Ok(body)
     }
 
-    /// The body of a successful GET.
-    pub async fn read(&self, path: &str) -> Result<Vec<u8>, Failure> {
+    /// Repeats a read after transient errors, and with the password if that is demanded.
+    async fn with_retries<T, F>(&self, attempt: impl Fn(Self) -> F) -> Result<T, Failure>
+    where
+        F: Future<Output = Result<T, Failure>>,
+    {
+        let deadline = Instant::now() + self.access.timeout.unwrap_or(CONNECT_TIMEOUT);
+        let (mut server, mut pauses) = (self.clone(), PAUSES.into_iter());
+        let mut withheld = server.access.credential.take_if(|_| self.is_password_on_demand);
+        loop {
+            let failure = match attempt(server.clone()).await {
+                Ok(response) => return Ok(response),
+                Err(failure) => failure,
+            };
+            if failure.kind == Kind::Denied && withheld.is_some() {
+                server.access.credential = withheld.take();
+                continue;
+            }
+            match pauses.next() {
+                Some(pause) if failure.is_transient && Instant::now() + pause < deadline => sleep(pause).await,
+                _ => return Err(failure),
+            }
+        }
+    }
+
+    async fn open_once(&self, what: &str, path: &str) -> Result<Answer, Failure> {
         let response = self.send(path, self.headers()?, Bytes::new()).await?;
-        let endpoint = path.split('?').next().unwrap_or(path);
-        self.body(self.accepted(endpoint, response).await?).await
+        self.accepted(what, response).await
+    }
+
+    /// The head of a successful GET. `what` names the request in a failure.
+    pub async fn open(&self, what: &str, path: &str) -> Result<Answer, Failure> {
+        self.with_retries(|server| async move { server.open_once(what, path).await }).await
+    }
+
+    /// The body of a successful GET. `what` names the request in a failure.
+    pub async fn read_as(&self, what: &str, path: &str) -> Result<Vec<u8>, Failure> {
+        self.with_retries(|server| async move { server.body(server.open_once(what, path).await?).await }).await
+    }
+
+    pub async fn read(&self, path: &str) -> Result<Vec<u8>, Failure> {
+        self.read_as(path.split('?').next().unwrap_or(path), path).await
     }
 
     pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
@@ -325,7 +332,7 @@ impl Server {
             HeaderValue::from_static(ContentType::Json.as_str()),
         );
         let response = self
-            .send(&self.api(), headers, body.to_string().into())
+            .exchange(Effect::of_call(call), &self.api(), headers, body.to_string().into())
             .await?;
         self.accepted(call, response).await
     }
@@ -336,8 +343,21 @@ impl Server {
         call: &str,
         part: Option<serde_json::Value>,
     ) -> Result<M, Failure> {
-        let body = self.body(self.post(call, part).await?).await?;
-        self.message(&body)
+        self.message(&self.response_to(call, part).await?)
+    }
+
+    /// A call without arguments, of whose response only some fields are needed.
+    pub async fn query<T: DeserializeOwned>(&self, call: &str) -> Result<T, Failure> {
+        self.parse(&self.response_to(call, None).await?)
+    }
+
+    async fn response_to(&self, call: &str, part: Option<serde_json::Value>) -> Result<Vec<u8>, Failure> {
+        let part = &part;
+        let attempt = |server: Self| async move { server.body(server.post(call, part.clone()).await?).await };
+        match Effect::of_call(call) {
+            Effect::Read => self.with_retries(attempt).await,
+            Effect::Write => attempt(self.clone()).await,
+        }
     }
 
     pub fn message<M: prost::Name + Default>(&self, json: &[u8]) -> Result<M, Failure> {

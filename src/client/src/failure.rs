@@ -2,6 +2,8 @@
 
 use std::io;
 
+use crate::Refusal;
+
 /// Its value is the exit status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
@@ -21,6 +23,8 @@ impl Kind {
         Failure {
             kind: self,
             text: text.into(),
+refusal: None,
+is_transient: false,
         }
     }
 }
@@ -30,6 +34,10 @@ impl Kind {
 pub struct Failure {
     pub kind: Kind,
     text: String,
+    /// The daemon's response, if it sent one.
+    pub refusal: Option<Refusal>,
+    /// Whether the same request may succeed in a moment.
+    pub(crate) is_transient: bool,
 }
 
 impl Failure {
@@ -43,8 +51,17 @@ impl Failure {
 
     /// Adds a sentence.
     pub fn and(self, more: &str) -> Self {
-        self.kind
-            .because(format!("{}. {more}", self.text.trim_end_matches('.')))
+        let text = format!("{}. {more}", self.text.trim_end_matches('.'));
+        Self { text, ..self }
+    }
+
+    pub(crate) fn transient_if(self, is_transient: bool) -> Self {
+        Self { is_transient, ..self }
+    }
+
+    /// Whether the daemon refused with this text in the body. Mesos gives many different refusals the same status.
+    pub fn is_refusal(&self, text: &str) -> bool {
+        self.refusal.as_ref().is_some_and(|refusal| refusal.body.contains(text))
     }
 }
 

@@ -1,0 +1,28 @@
+//! The HTTP client of `mesos`, `mesos migrate` and `mesos-preflight`.
+//!
+//! A [`Server`] is a master or an agent. Its typed reads (`reads.rs`, `v1.rs`) return the one [`model`], whichever API they
+//! use. A [`Failure`] has a [`Kind`], and the status and body of the [`Refusal`] if the daemon answered.
+//!
+//! * Every release since Mesos 1.4 and the forks can be read: missing fields have defaults, and unknown states are kept.
+//! * A read is repeated after a transient error. A write is never repeated, because it may have been applied.
+//! * A refused connection or an expired time limit fails at once. Callers that wait decide when to try again.
+//!
+//! Does not answer for: settings, credentials and output (`cli`), or the scheduler API (`scheduler`).
+//!
+//! Upstream: none.
+
+mod acl_names;
+pub mod candidates;
+mod failure;
+pub mod model;
+mod reads;
+mod refusal;
+mod server;
+mod tls;
+mod v1;
+
+pub use failure::{Failure, Kind};
+pub use reads::REGISTRY;
+pub use refusal::Refusal;
+pub use server::{Access, CONNECT_TIMEOUT, LARGEST_RESPONSE, Server, to_json};
+pub use tls::Connector;

@@ -1,0 +1,104 @@
+//! Typed reads of the read-only endpoints, which many clusters leave open while the v1 API requires credentials.
+
+use libprocess::http::percent_encode;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use crate::model::{Agent, AgentReport, AgentState, Flags, Framework, Leader, Metrics, Task, Version};
+use crate::{Failure, Kind, Server};
+
+pub const REGISTRY: &str = "/registrar(1)/registry";
+
+impl Server {
+    pub async fn version(&self) -> Result<Version, Failure> {
+        self.get("/version").await
+    }
+
+    pub async fn metrics(&self) -> Result<Metrics, Failure> {
+        self.get("/metrics/snapshot").await
+    }
+
+    pub async fn flags(&self) -> Result<Flags, Failure> {
+        #[derive(Deserialize)]
+        struct Listed {
+            flags: Flags,
+        }
+        let listed: Listed = self.get(&format!("/{}/flags", self.process)).await?;
+        Ok(listed.flags)
+    }
+
+    pub async fn agent_report(&self) -> Result<AgentReport, Failure> {
+        self.get(&format!("/{}/state", self.process)).await
+    }
+
+    pub async fn leader(&self) -> Result<Leader, Failure> {
+        self.get("/master/state").await
+    }
+
+    /// The registered agents and those that a new leader waits for: all, or the one with this ID.
+    pub async fn admitted_agents(&self, id: Option<&str>) -> Result<Vec<Agent>, Failure> {
+        #[derive(Deserialize)]
+        struct Listed {
+            slaves: Vec<Agent>,
+            #[serde(default)]
+            recovered_slaves: Vec<Agent>,
+        }
+        let only = id
+            .map(|id| format!("?slave_id={}", percent_encode(id)))
+            .unwrap_or_default();
+        let listed: Listed = self.get(&format!("/master/slaves{only}")).await?;
+        let registered = listed.slaves.into_iter().map(Agent::registered);
+        let mut agents: Vec<_> = registered.chain(listed.recovered_slaves).collect();
+        agents.sort_by(|a, b| (&a.hostname, &a.id).cmp(&(&b.hostname, &b.id)));
+        Ok(agents)
+    }
+
+    /// The agents that are unreachable or gone. Apache Mesos keeps only their IDs, in the registry.
+    pub async fn removed_agents(&self) -> Result<Vec<Agent>, Failure> {
+        match self.get("/master/removed-agents").await {
+            Err(failure) if failure.kind == Kind::NotFound => {}
+            listed => return listed,
+        }
+        let registry: Value = self.get(REGISTRY).await?;
+        let mut agents = Vec::new();
+        for state in [AgentState::Unreachable, AgentState::Gone] {
+            let listed = registry[state.as_str()]["slaves"].as_array().into_iter().flatten();
+            let ids = listed.filter_map(|agent| agent["id"]["value"].as_str());
+            agents.extend(ids.map(|id| Agent {
+                id: id.to_owned(),
+                state: state.clone(),
+                ..Agent::default()
+            }));
+        }
+        Ok(agents)
+    }
+
+    /// All frameworks, the completed ones last. With `T` = [`Task`] they have their active tasks.
+    pub async fn frameworks<T: DeserializeOwned + Default>(&self) -> Result<Vec<Framework<T>>, Failure> {
+        #[derive(Deserialize)]
+        struct Listed<F> {
+            frameworks: Vec<F>,
+            #[serde(default = "Vec::new")]
+            completed_frameworks: Vec<F>,
+        }
+        let mut listed: Listed<Framework<T>> = self.get("/master/frameworks").await?;
+        listed.frameworks.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
+        let current = listed.frameworks.into_iter().map(Framework::current);
+        let completed = listed.completed_frameworks.into_iter().map(Framework::completed);
+        Ok(current.chain(completed).collect())
+    }
+
+    /// Tasks, the newest last; without an ID all that the master remembers.
+    pub async fn tasks(&self, id: Option<&str>) -> Result<Vec<Task>, Failure> {
+        #[derive(Deserialize)]
+        struct Listed {
+            tasks: Vec<Task>,
+        }
+        let only = id
+            .map(|id| format!("&task_id={}", percent_encode(id)))
+            .unwrap_or_default();
+        let path = format!("/master/tasks?limit=1000000000&order=asc{only}");
+        Ok(self.get::<Listed>(&path).await?.tasks)
+    }
+}

@@ -1,0 +1,64 @@
+//! TLS connections to masters and agents.
+
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Once};
+
+use libprocess::Stream;
+use libprocess::tls::{Tls, TlsConfig};
+
+use crate::Failure;
+
+/// Opens TLS connections.
+#[derive(Clone)]
+pub struct Connector {
+    tls: Tls,
+    verifies: bool,
+    warning: Arc<Once>,
+}
+
+impl Connector {
+    pub fn new(config: &TlsConfig) -> Result<Self, Failure> {
+        Ok(Self {
+            tls: Tls::for_client(config).map_err(|error| Failure::new(error.to_string()))?,
+            verifies: config.verify_server_cert,
+            warning: Arc::new(Once::new()),
+        })
+    }
+
+    /// Connects to `host:port`. If the host is an IP address, a certificate for `hostname` is accepted too.
+    pub async fn connect(
+        &self,
+        authority: &str,
+        hostname: Option<&str>,
+    ) -> io::Result<(Stream, SocketAddr)> {
+        if !self.verifies {
+            self.warning.call_once(|| {
+                logging::errln!("Warning: the certificate of {} is not verified; see --ca", authority.escape_debug());
+            });
+        }
+        let host = authority
+            .rsplit_once(':')
+            .map_or(authority, |(host, _)| host);
+        let names = match (host.trim_matches(['[', ']']).parse::<IpAddr>(), hostname) {
+            (Err(_), _) => vec![Some(host)],
+            (Ok(_), Some(name)) if !name.is_empty() && self.verifies => vec![None, Some(name)],
+            (Ok(_), _) => vec![None],
+        };
+        let mut errors = Vec::new();
+        for address in tokio::net::lookup_host(authority).await? {
+            for name in &names {
+                match self.tls.connect(address, *name).await {
+                    Ok(stream) => return Ok((stream, address)),
+                    Err(error) => errors.push(error),
+                }
+            }
+        }
+        // A failed handshake says more than a refused connection to another address of the host.
+        let error = errors
+            .into_iter()
+            .min_by_key(|error| error.raw_os_error().is_some());
+        Err(error
+            .unwrap_or_else(|| io::Error::other("the host name does not resolve to an address")))
+    }
+}
