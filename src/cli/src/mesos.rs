@@ -42,7 +42,6 @@ mod replicas;
 mod reservation;
 mod role;
 mod sandbox;
-mod service;
 mod session;
 pub mod settings;
 mod settings_file;

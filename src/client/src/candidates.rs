@@ -6,7 +6,8 @@ use crate::{Access, CONNECT_TIMEOUT, Failure, Kind, Server};
 
 pub async fn at(place: &str, access: &Access) -> Result<Vec<Server>, Failure> {
     let found = records(place, access).await?;
-    let server = |info: &MasterInfo| Server::new(info.pid(), access.clone()).with_hostname(info.hostname());
+    let server =
+        |info: &MasterInfo| Server::new(info.pid(), access.clone()).with_hostname(info.hostname());
     Ok(found.iter().map(server).collect())
 }
 

@@ -23,8 +23,8 @@ impl Kind {
         Failure {
             kind: self,
             text: text.into(),
-refusal: None,
-is_transient: false,
+            refusal: None,
+            is_transient: false,
         }
     }
 }
@@ -56,12 +56,17 @@ impl Failure {
     }
 
     pub(crate) fn transient_if(self, is_transient: bool) -> Self {
-        Self { is_transient, ..self }
+        Self {
+            is_transient,
+            ..self
+        }
     }
 
     /// Whether the daemon refused with this text in the body. Mesos gives many different refusals the same status.
     pub fn is_refusal(&self, text: &str) -> bool {
-        self.refusal.as_ref().is_some_and(|refusal| refusal.body.contains(text))
+        self.refusal
+            .as_ref()
+            .is_some_and(|refusal| refusal.body.contains(text))
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! A [`Server`] is a master or an agent. Its typed reads (`reads.rs`, `v1.rs`) return the one [`model`], whichever API they
 //! use. A [`Failure`] has a [`Kind`], and the status and body of the [`Refusal`] if the daemon answered.
+//! [`Server::observe`] reads the input of the assessment in `outcomes`.
 //!
 //! * Every release since Mesos 1.4 and the forks can be read: missing fields have defaults, and unknown states are kept.
 //! * A read is repeated after a transient error. A write is never repeated, because it may have been applied.
@@ -15,6 +16,7 @@ mod acl_names;
 pub mod candidates;
 mod failure;
 pub mod model;
+mod observe;
 mod reads;
 mod refusal;
 mod server;
@@ -22,6 +24,7 @@ mod tls;
 mod v1;
 
 pub use failure::{Failure, Kind};
+pub use observe::Observed;
 pub use reads::REGISTRY;
 pub use refusal::Refusal;
 pub use server::{Access, CONNECT_TIMEOUT, LARGEST_RESPONSE, Server, to_json};

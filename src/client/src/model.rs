@@ -10,9 +10,13 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use self::daemon::{AgentFramework, AgentReport, ClusterState, Executor, Flags, Leader, Metrics, Version};
+pub use self::daemon::{
+    AgentFramework, AgentReport, ClusterState, Executor, Flags, Leader, Metrics, Version,
+};
 pub use self::states::{AgentState, FrameworkState, Source, TaskState};
-pub use self::task::{ContainerId, ContainerStatus, Json, Label, LaunchPhase, Status, Task, health};
+pub use self::task::{
+    ContainerId, ContainerStatus, Json, Label, LaunchPhase, Status, Task, health,
+};
 
 /// Resources or attributes by name: numbers, and texts for ranges and sets.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize, Serialize)]
@@ -131,7 +135,10 @@ impl<T> Framework<T> {
     }
 
     pub(crate) fn completed(self) -> Self {
-        Self { state: FrameworkState::Completed, ..self.current() }
+        Self {
+            state: FrameworkState::Completed,
+            ..self.current()
+        }
     }
 }
 
@@ -148,4 +155,3 @@ pub fn name_and_id(name: &str, id: &str) -> String {
         format!("{name} ({id})")
     }
 }
-

@@ -5,7 +5,9 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::model::{Agent, AgentReport, AgentState, Flags, Framework, Leader, Metrics, Task, Version};
+use crate::model::{
+    Agent, AgentReport, AgentState, Flags, Framework, Leader, Metrics, Task, Version,
+};
 use crate::{Failure, Kind, Server};
 
 pub const REGISTRY: &str = "/registrar(1)/registry";
@@ -63,7 +65,10 @@ impl Server {
         let registry: Value = self.get(REGISTRY).await?;
         let mut agents = Vec::new();
         for state in [AgentState::Unreachable, AgentState::Gone] {
-            let listed = registry[state.as_str()]["slaves"].as_array().into_iter().flatten();
+            let listed = registry[state.as_str()]["slaves"]
+                .as_array()
+                .into_iter()
+                .flatten();
             let ids = listed.filter_map(|agent| agent["id"]["value"].as_str());
             agents.extend(ids.map(|id| Agent {
                 id: id.to_owned(),
@@ -75,7 +80,9 @@ impl Server {
     }
 
     /// All frameworks, the completed ones last. With `T` = [`Task`] they have their active tasks.
-    pub async fn frameworks<T: DeserializeOwned + Default>(&self) -> Result<Vec<Framework<T>>, Failure> {
+    pub async fn frameworks<T: DeserializeOwned + Default>(
+        &self,
+    ) -> Result<Vec<Framework<T>>, Failure> {
         #[derive(Deserialize)]
         struct Listed<F> {
             frameworks: Vec<F>,
@@ -83,9 +90,14 @@ impl Server {
             completed_frameworks: Vec<F>,
         }
         let mut listed: Listed<Framework<T>> = self.get("/master/frameworks").await?;
-        listed.frameworks.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
+        listed
+            .frameworks
+            .sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
         let current = listed.frameworks.into_iter().map(Framework::current);
-        let completed = listed.completed_frameworks.into_iter().map(Framework::completed);
+        let completed = listed
+            .completed_frameworks
+            .into_iter()
+            .map(Framework::completed);
         Ok(current.chain(completed).collect())
     }
 

@@ -78,5 +78,4 @@ impl Server {
         // 503 has been waited out already, and 504 means that a proxy's time limit has expired.
         Err(failure.transient_if(matches!(status, 429 | 502)))
     }
-
 }

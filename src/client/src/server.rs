@@ -23,7 +23,11 @@ pub const LARGEST_RESPONSE: usize = 4 << 30;
 const MOST_REDIRECTS: usize = 3;
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// The pauses before a read is repeated.
-const PAUSES: [Duration; 3] = [Duration::from_millis(20), Duration::from_millis(100), Duration::from_millis(400)];
+const PAUSES: [Duration; 3] = [
+    Duration::from_millis(20),
+    Duration::from_millis(100),
+    Duration::from_millis(400),
+];
 
 /// Whether a request may be sent twice.
 #[derive(Clone, Copy, PartialEq)]
@@ -78,7 +82,7 @@ impl Server {
             process: process.to_owned(),
             access,
             hostname: None,
-is_password_on_demand: false,
+            is_password_on_demand: false,
         }
     }
 
@@ -145,7 +149,9 @@ is_password_on_demand: false,
             ClientError::Connect(_, error) => stout::strerror(error),
             ClientError::Request(_) | ClientError::Connection(_) => error.to_string(),
         };
-        Kind::Unreachable.because(format!("{self} does not answer: {cause}")).transient_if(matches!(error, ClientError::Connection(_)))
+        Kind::Unreachable
+            .because(format!("{self} does not answer: {cause}"))
+            .transient_if(matches!(error, ClientError::Connection(_)))
     }
 
     pub fn malformed(&self, error: impl std::fmt::Display) -> Failure {
@@ -183,12 +189,22 @@ is_password_on_demand: false,
         headers: HeaderMap,
         body: Bytes,
     ) -> Result<Answer, Failure> {
-        let effect = if body.is_empty() { Effect::Read } else { Effect::Write };
+        let effect = if body.is_empty() {
+            Effect::Read
+        } else {
+            Effect::Write
+        };
         self.exchange(effect, path, headers, body).await
     }
 
     /// Follows redirects to the leader. A read waits for an election or a recovery to end.
-    async fn exchange(&self, effect: Effect, path: &str, headers: HeaderMap, body: Bytes) -> Result<Answer, Failure> {
+    async fn exchange(
+        &self,
+        effect: Effect,
+        path: &str,
+        headers: HeaderMap,
+        body: Bytes,
+    ) -> Result<Answer, Failure> {
         let method = if body.is_empty() {
             Method::GET
         } else {
@@ -210,7 +226,9 @@ is_password_on_demand: false,
                 .map_err(|_| self.silent(limit))?
                 .map_err(|error| self.broken(&error))?;
             match response.status {
-                StatusCode::SERVICE_UNAVAILABLE if effect == Effect::Read && Instant::now() < deadline => {
+                StatusCode::SERVICE_UNAVAILABLE
+                    if effect == Effect::Read && Instant::now() < deadline =>
+                {
                     sleep(RETRY_INTERVAL).await
                 }
                 StatusCode::TEMPORARY_REDIRECT if self.process == "master" => {
@@ -241,9 +259,11 @@ is_password_on_demand: false,
             .await
             .map_err(|_| self.silent(limit))?;
         piece.transpose().map_err(|_| {
-            Kind::Unreachable.because(format!(
-                "{self} closed the connection before the response was complete"
-            )).transient_if(true)
+            Kind::Unreachable
+                .because(format!(
+                    "{self} closed the connection before the response was complete"
+                ))
+                .transient_if(true)
         })
     }
 
@@ -265,7 +285,10 @@ is_password_on_demand: false,
     {
         let deadline = Instant::now() + self.access.timeout.unwrap_or(CONNECT_TIMEOUT);
         let (mut server, mut pauses) = (self.clone(), PAUSES.into_iter());
-        let mut withheld = server.access.credential.take_if(|_| self.is_password_on_demand);
+        let mut withheld = server
+            .access
+            .credential
+            .take_if(|_| self.is_password_on_demand);
         loop {
             let failure = match attempt(server.clone()).await {
                 Ok(response) => return Ok(response),
@@ -276,7 +299,9 @@ is_password_on_demand: false,
                 continue;
             }
             match pauses.next() {
-                Some(pause) if failure.is_transient && Instant::now() + pause < deadline => sleep(pause).await,
+                Some(pause) if failure.is_transient && Instant::now() + pause < deadline => {
+                    sleep(pause).await
+                }
                 _ => return Err(failure),
             }
         }
@@ -289,16 +314,21 @@ is_password_on_demand: false,
 
     /// The head of a successful GET. `what` names the request in a failure.
     pub async fn open(&self, what: &str, path: &str) -> Result<Answer, Failure> {
-        self.with_retries(|server| async move { server.open_once(what, path).await }).await
+        self.with_retries(|server| async move { server.open_once(what, path).await })
+            .await
     }
 
     /// The body of a successful GET. `what` names the request in a failure.
     pub async fn read_as(&self, what: &str, path: &str) -> Result<Vec<u8>, Failure> {
-        self.with_retries(|server| async move { server.body(server.open_once(what, path).await?).await }).await
+        self.with_retries(
+            |server| async move { server.body(server.open_once(what, path).await?).await },
+        )
+        .await
     }
 
     pub async fn read(&self, path: &str) -> Result<Vec<u8>, Failure> {
-        self.read_as(path.split('?').next().unwrap_or(path), path).await
+        self.read_as(path.split('?').next().unwrap_or(path), path)
+            .await
     }
 
     pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
@@ -332,7 +362,12 @@ is_password_on_demand: false,
             HeaderValue::from_static(ContentType::Json.as_str()),
         );
         let response = self
-            .exchange(Effect::of_call(call), &self.api(), headers, body.to_string().into())
+            .exchange(
+                Effect::of_call(call),
+                &self.api(),
+                headers,
+                body.to_string().into(),
+            )
             .await?;
         self.accepted(call, response).await
     }
@@ -351,9 +386,14 @@ is_password_on_demand: false,
         self.parse(&self.response_to(call, None).await?)
     }
 
-    async fn response_to(&self, call: &str, part: Option<serde_json::Value>) -> Result<Vec<u8>, Failure> {
+    async fn response_to(
+        &self,
+        call: &str,
+        part: Option<serde_json::Value>,
+    ) -> Result<Vec<u8>, Failure> {
         let part = &part;
-        let attempt = |server: Self| async move { server.body(server.post(call, part.clone()).await?).await };
+        let attempt =
+            |server: Self| async move { server.body(server.post(call, part.clone()).await?).await };
         match Effect::of_call(call) {
             Effect::Read => self.with_retries(attempt).await,
             Effect::Write => attempt(self.clone()).await,

@@ -34,7 +34,10 @@ impl Connector {
     ) -> io::Result<(Stream, SocketAddr)> {
         if !self.verifies {
             self.warning.call_once(|| {
-                logging::errln!("Warning: the certificate of {} is not verified; see --ca", authority.escape_debug());
+                logging::errln!(
+                    "Warning: the certificate of {} is not verified; see --ca",
+                    authority.escape_debug()
+                );
             });
         }
         let host = authority

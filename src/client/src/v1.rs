@@ -19,13 +19,27 @@ impl Server {
             get_state: Parts,
         }
         let parts = self.query::<Response>("GET_STATE").await?.get_state;
-        let Agents { agents, recovered_agents } = parts.get_agents;
-        let Frameworks { frameworks, completed_frameworks } = parts.get_frameworks;
+        let Agents {
+            agents,
+            recovered_agents,
+        } = parts.get_agents;
+        let Frameworks {
+            frameworks,
+            completed_frameworks,
+        } = parts.get_frameworks;
         let recovered = recovered_agents.into_iter().map(Agent::from);
-        let current = frameworks.into_iter().map(|one| Framework::from(one).current());
-        let completed = completed_frameworks.into_iter().map(|one| Framework::from(one).completed());
+        let current = frameworks
+            .into_iter()
+            .map(|one| Framework::from(one).current());
+        let completed = completed_frameworks
+            .into_iter()
+            .map(|one| Framework::from(one).completed());
         Ok(ClusterState {
-            agents: agents.into_iter().map(Agent::from).chain(recovered).collect(),
+            agents: agents
+                .into_iter()
+                .map(Agent::from)
+                .chain(recovered)
+                .collect(),
             frameworks: current.chain(completed).collect(),
             tasks: flatten(parts.get_tasks),
         })
@@ -108,7 +122,11 @@ struct ListedAgent {
 
 impl From<AgentInfo> for Agent {
     fn from(info: AgentInfo) -> Self {
-        Self { id: info.id.value, hostname: info.hostname, ..Self::default() }
+        Self {
+            id: info.id.value,
+            hostname: info.hostname,
+            ..Self::default()
+        }
     }
 }
 

@@ -155,7 +155,7 @@ pub fn add_names(tasks: &mut [Task], agents: &[Agent], frameworks: &[Framework])
         .map(|framework| (framework.id(), framework.name()))
         .collect();
     for task in tasks {
-        task.service = super::service::of(&task.name, &task.id);
+        task.service = outcomes::service::of(&task.name, &task.id);
         task.hostname = hostnames
             .get(&*task.slave_id)
             .copied()

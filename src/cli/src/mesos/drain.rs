@@ -77,7 +77,9 @@ impl Target {
         let agent = self.preview.find(&snapshot.agents, &self.agent)?;
         // The name of a reinstalled machine could mean its dead agent or its new one.
         let namesake = snapshot.agents.iter().find(|other| {
-            other.state == AgentState::Unreachable && other.hostname == agent.hostname && other.id != agent.id
+            other.state == AgentState::Unreachable
+                && other.hostname == agent.hostname
+                && other.id != agent.id
         });
         if let Some(dead) = namesake.filter(|_| verb == REMOVE && !agent.id.ends_with(&self.agent))
         {
@@ -248,7 +250,11 @@ enum Progress {
 }
 
 /// Returns the state that the agent has reached. Outlasts a change of leader.
-async fn wait(cluster: &mut Cluster, id: &str, limit: Option<Duration>) -> Result<AgentState, Failure> {
+async fn wait(
+    cluster: &mut Cluster,
+    id: &str,
+    limit: Option<Duration>,
+) -> Result<AgentState, Failure> {
     let polling = async {
         let (mut interval, mut said) = (INTERVALS.0, String::new());
         loop {

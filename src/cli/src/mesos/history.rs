@@ -133,7 +133,9 @@ pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(),
     );
     if cluster.format != Format::Json {
         output::heading("Launch")?;
-        phase.iter().try_for_each(|phase| say(&launch_phase::line(phase)))?;
+        phase
+            .iter()
+            .try_for_each(|phase| say(&launch_phase::line(phase)))?;
         say(&launch.as_ref().map_or_else(
             |failure| format!("Not available: {failure}"),
             ToString::to_string,
@@ -227,7 +229,10 @@ async fn history(cluster: &Cluster, task: &Task) -> Result<Vec<Step>, Failure> {
     }
     let steps = task.statuses.iter().map(|status| Step {
         healthy: status.healthy,
-        ..Step::new(status.timestamp.as_f64().unwrap_or(0.0), status.state.as_str())
+        ..Step::new(
+            status.timestamp.as_f64().unwrap_or(0.0),
+            status.state.as_str(),
+        )
     });
     Ok(steps.collect())
 }

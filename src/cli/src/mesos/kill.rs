@@ -58,7 +58,8 @@ fn may_run(task: &Task, snapshot: &Snapshot) -> bool {
     let mut agents = snapshot.agents.iter();
     task.is_current()
         || task.state == TaskState::Lost
-            && agents.any(|agent| agent.id == task.slave_id && agent.state == AgentState::Unreachable)
+            && agents
+                .any(|agent| agent.id == task.slave_id && agent.state == AgentState::Unreachable)
 }
 
 /// Lines are printed as they come, or as one JSON message at the end.

@@ -107,7 +107,10 @@ pub async fn of(cluster: &Cluster, task: &Task, route: Route) -> Option<LaunchPh
 
 /// Gives each task that is being launched its phase, with one request to each of their agents.
 pub async fn add(cluster: &Cluster, agents: &[Agent], tasks: &mut [Task]) {
-    let launching: Vec<_> = tasks.iter_mut().filter(|task| task.state.is_launching()).collect();
+    let launching: Vec<_> = tasks
+        .iter_mut()
+        .filter(|task| task.state.is_launching())
+        .collect();
     if launching.is_empty() {
         return;
     }

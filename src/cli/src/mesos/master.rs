@@ -86,17 +86,19 @@ fn tally<'a>(states: impl Iterator<Item = &'a str>) -> BTreeMap<String, usize> {
 }
 
 async fn status(cluster: &Cluster) -> Result<(), Failure> {
-    let (leader, snapshot) = tokio::try_join!(
-        cluster.master.leader(),
-        cluster.snapshot()
-    )?;
+    let (leader, snapshot) = tokio::try_join!(cluster.master.leader(), cluster.snapshot())?;
     let health = Report::of(cluster.master.clone()).await;
     let (masters, verdict) = match &health {
         Ok(report) => (report.masters(), report.verdict()),
         Err(failure) => (format!("unknown. {failure}"), String::new()),
     };
     let agents = tally(snapshot.agents.iter().map(|agent| agent.state.as_str()));
-    let frameworks = tally(snapshot.frameworks.iter().map(|framework| framework.state.as_str()));
+    let frameworks = tally(
+        snapshot
+            .frameworks
+            .iter()
+            .map(|framework| framework.state.as_str()),
+    );
     let tasks = tally(snapshot.tasks.iter().map(|task| task.state.as_str()));
     let mut table = Table::new(&["Resource", "Total", "Allocated", "Offered"], &[]);
     let mut resources = json!({});

@@ -11,7 +11,8 @@ use proto::mesos::internal::log::{Action, Metadata, Record, action, metadata, re
 use proto::mesos::internal::state::{Entry, Operation, operation};
 use replicated_log::Write;
 
-use super::cluster::{Cluster, REGISTRY, follow_leader};
+use super::client::REGISTRY;
+use super::cluster::{Cluster, follow_leader};
 use super::options::Options;
 use super::output::{Format, counted, note, print};
 use super::plan::{Preview, Touched};

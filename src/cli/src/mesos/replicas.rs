@@ -15,7 +15,7 @@ use super::files::{Extent, Route};
 use super::model::Task;
 use super::names::{self, Named as _};
 use super::output::{counted, note, print};
-use super::{Failure, Kind, sandbox, service};
+use super::{Failure, Kind, sandbox};
 
 /// Each followed task costs its agent a few requests a second.
 const MOST_FOLLOWED: usize = 256;
@@ -71,7 +71,7 @@ impl Selection {
             .as_ref()
             .is_none_or(|id| *id == task.framework_id)
             && ([&task.name, &task.id].into_iter().any(matches)
-                || service::of(&task.name, &task.id) == self.name)
+                || outcomes::service::of(&task.name, &task.id) == self.name)
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::fmt::Display;
 
-
 use super::cluster::{Cluster, Snapshot};
 use super::files::{Extent, Route};
 use super::launch_phase;

@@ -106,7 +106,10 @@ open_enum! {
 impl AgentState {
     /// Whether the agent has no connection to the leader, but may return.
     pub fn is_away(&self) -> bool {
-        matches!(self, Self::Disconnected | Self::Recovering | Self::Unreachable)
+        matches!(
+            self,
+            Self::Disconnected | Self::Recovering | Self::Unreachable
+        )
     }
 }
 

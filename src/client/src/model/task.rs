@@ -90,7 +90,10 @@ pub struct ContainerId {
 
 impl From<&ContainerId> for proto::mesos::v1::ContainerId {
     fn from(id: &ContainerId) -> Self {
-        Self { value: id.value.clone(), parent: id.parent.as_deref().map(|parent| Box::new(parent.into())) }
+        Self {
+            value: id.value.clone(),
+            parent: id.parent.as_deref().map(|parent| Box::new(parent.into())),
+        }
     }
 }
 
@@ -112,11 +115,16 @@ impl Json {
 
     /// Null if it is absent.
     pub fn value(&self) -> Value {
-        self.0.as_ref().and_then(|text| text.parse().ok()).unwrap_or_default()
+        self.0
+            .as_ref()
+            .and_then(|text| text.parse().ok())
+            .unwrap_or_default()
     }
 
     fn serialize_type<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let shown = self.is_present().then(|| json!({ "type": self.value()["type"] }));
+        let shown = self
+            .is_present()
+            .then(|| json!({ "type": self.value()["type"] }));
         shown.serialize(to)
     }
 }
@@ -184,4 +192,3 @@ impl LaunchPhase {
         &self.description
     }
 }
-

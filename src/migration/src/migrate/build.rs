@@ -79,7 +79,10 @@ impl fmt::Display for Build {
 
 /// `flags` are the daemon's, if they can be read.
 pub async fn identify(server: &Server, flags: Option<&Flags>) -> Build {
-    let Ok(Version { version, git_sha, .. }) = server.version().await else {
+    let Ok(Version {
+        version, git_sha, ..
+    }) = server.version().await
+    else {
         return Build::Unknown;
     };
     let page = server

@@ -24,7 +24,10 @@ impl std::fmt::Display for Master {
 
 /// No credentials, and TLS as the daemon's environment says.
 fn access() -> Access {
-    Access { timeout: Some(PATIENCE), ..Access::default() }
+    Access {
+        timeout: Some(PATIENCE),
+        ..Access::default()
+    }
 }
 
 /// The daemon at `host:port`.
@@ -79,7 +82,9 @@ pub async fn leader(place: &str) -> Result<Master, String> {
 
 /// All masters that are registered in ZooKeeper; none if `place` is no ZooKeeper that answers.
 pub async fn candidates(place: &str) -> Vec<Master> {
-    let found = client::candidates::records(place, &access()).await.unwrap_or_default();
+    let found = client::candidates::records(place, &access())
+        .await
+        .unwrap_or_default();
     found
         .iter()
         .map(|info| Master {
@@ -97,7 +102,12 @@ pub async fn agents(leader: &str) -> Option<Vec<(String, String)>> {
         Some(agents) => agents,
         None => ask(leader.cluster_state()).await?.agents,
     };
-    Some(agents.into_iter().map(|agent| (agent.hostname, agent.version)).collect())
+    Some(
+        agents
+            .into_iter()
+            .map(|agent| (agent.hostname, agent.version))
+            .collect(),
+    )
 }
 
 fn address_of(leader: &MasterInfo) -> String {

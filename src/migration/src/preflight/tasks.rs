@@ -34,24 +34,28 @@ struct Candidate {
     facts: Facts,
 }
 
-    fn is_set(state: &AgentReport, flag: &str) -> Option<bool> {
-        state.flags.get(flag).map(|value| value == "true")
-    }
+fn is_set(state: &AgentReport, flag: &str) -> Option<bool> {
+    state.flags.get(flag).map(|value| value == "true")
+}
 
-    fn may_hide_tasks(state: &AgentReport) -> bool {
-        state.flags.contains_key("acls")
-            || state
-                .flags
-                .get("authorizer")
-                .is_none_or(|name| name != "local")
-    }
+fn may_hide_tasks(state: &AgentReport) -> bool {
+    state.flags.contains_key("acls")
+        || state
+            .flags
+            .get("authorizer")
+            .is_none_or(|name| name != "local")
+}
 
-    fn candidates(state: &AgentReport, flags: &AgentFlags) -> Vec<Candidate> {
-        let mut candidates = Vec::new();
-        for framework in &state.frameworks {
-            for executor in &framework.executors {
-                candidates.extend(executor.tasks.iter().chain(&executor.queued_tasks).map(
-                    |task| Candidate {
+fn candidates(state: &AgentReport, flags: &AgentFlags) -> Vec<Candidate> {
+    let mut candidates = Vec::new();
+    for framework in &state.frameworks {
+        for executor in &framework.executors {
+            candidates.extend(
+                executor
+                    .tasks
+                    .iter()
+                    .chain(&executor.queued_tasks)
+                    .map(|task| Candidate {
                         key: (framework.id.clone(), executor.id.clone()),
                         task_id: Some(task.id.clone()),
                         framework_name: Some(framework.name.clone()),
@@ -59,45 +63,45 @@ struct Candidate {
                             lacks_checkpoint: !framework.checkpoint,
                             ..facts(state, executor, task, flags)
                         },
-                    },
-                ));
-            }
+                    }),
+            );
         }
-        candidates
     }
+    candidates
+}
 
-    fn facts(state: &AgentReport, executor: &Executor, task: &Task, flags: &AgentFlags) -> Facts {
-        let is_pod = executor.r#type.as_deref() == Some("DEFAULT");
-        // The containerizer and the API of a custom executor are not shown.
-        let containerizer = match task.executor_id.is_empty() {
-            true if task.container_type().as_deref() == Some("DOCKER") => Some("docker"),
-            is_command => (is_command || is_pod).then_some("mesos"),
-        };
-        let is_enabled = |name: &&str| {
-            flags
-                .containerizer
-                .containerizers
-                .split(',')
-                .any(|enabled| enabled == *name)
-        };
-        let uses_http = is_pod
-            || containerizer == Some("mesos") && is_set(state, "http_command_executor") == Some(true);
-        let starts_authenticating = flags.security.authenticate_http_executors
-            && is_set(state, "authenticate_http_executors") == Some(false)
-            && !["jwt_secret_key", "executor_secret_key"]
-                .iter()
-                .any(|key| state.flags.contains_key(*key));
-        Facts {
-            is_staging: task.state == TaskState::Staging,
-            recovery_timeout: state
-                .flags
-                .get("recovery_timeout")
-                .and_then(|text| restart::parse_timeout(text)),
-            missing_containerizer: containerizer.filter(|name| !is_enabled(name)),
-            lacks_token: uses_http && starts_authenticating,
-            ..Facts::default()
-        }
+fn facts(state: &AgentReport, executor: &Executor, task: &Task, flags: &AgentFlags) -> Facts {
+    let is_pod = executor.r#type.as_deref() == Some("DEFAULT");
+    // The containerizer and the API of a custom executor are not shown.
+    let containerizer = match task.executor_id.is_empty() {
+        true if task.container_type().as_deref() == Some("DOCKER") => Some("docker"),
+        is_command => (is_command || is_pod).then_some("mesos"),
+    };
+    let is_enabled = |name: &&str| {
+        flags
+            .containerizer
+            .containerizers
+            .split(',')
+            .any(|enabled| enabled == *name)
+    };
+    let uses_http = is_pod
+        || containerizer == Some("mesos") && is_set(state, "http_command_executor") == Some(true);
+    let starts_authenticating = flags.security.authenticate_http_executors
+        && is_set(state, "authenticate_http_executors") == Some(false)
+        && !["jwt_secret_key", "executor_secret_key"]
+            .iter()
+            .any(|key| state.flags.contains_key(*key));
+    Facts {
+        is_staging: task.state == TaskState::Staging,
+        recovery_timeout: state
+            .flags
+            .get("recovery_timeout")
+            .and_then(|text| restart::parse_timeout(text)),
+        missing_containerizer: containerizer.filter(|name| !is_enabled(name)),
+        lacks_token: uses_http && starts_authenticating,
+        ..Facts::default()
     }
+}
 
 /// The ID of the agent that `work_dir` holds. The error is a directory that cannot be read.
 fn checkpointed_id(work_dir: &str) -> std::io::Result<Option<String>> {

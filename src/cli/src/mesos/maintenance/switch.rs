@@ -73,10 +73,7 @@ pub(super) async fn up(
     // These are up already, unless ACLs hide their windows. Only the master's refusal tells which.
     for machine in others {
         match send(cluster, "STOP_MAINTENANCE", &[machine]).await {
-            Err(failure)
-                if NOT_DOWN
-                    .iter()
-                    .any(|text| failure.is_refusal(text)) => {}
+            Err(failure) if NOT_DOWN.iter().any(|text| failure.is_refusal(text)) => {}
             sent => sent?,
         }
     }

@@ -12,7 +12,11 @@ use crate::restart::{self, Facts};
 const UNSEEN: &str = "The APIs do not show the commands, variables, URIs and files of tasks, nor the containers of custom executors. \
                       Guards such as sandbox_links and image_secrets can stop such tasks too: try them on one agent first";
 
-pub fn check<'a>(frameworks: &'a [Framework<Task>], machines: &'a [Machine], report: &mut Report<'a>) {
+pub fn check<'a>(
+    frameworks: &'a [Framework<Task>],
+    machines: &'a [Machine],
+    report: &mut Report<'a>,
+) {
     let agents: HashMap<_, _> = machines
         .iter()
         .filter_map(|machine| Some((machine.agent()?.id.as_str(), machine)))
@@ -22,11 +26,7 @@ pub fn check<'a>(frameworks: &'a [Framework<Task>], machines: &'a [Machine], rep
         leader.flag("acls").is_some() || leader.flag("authorizers") != Some("local")
     });
     for framework in frameworks {
-        for task in framework
-            .tasks
-            .iter()
-            .filter(|task| task.state.is_active())
-        {
+        for task in framework.tasks.iter().filter(|task| task.state.is_active()) {
             let agent = agents.get(task.slave_id.as_str()).copied();
             let name = TaskName {
                 id: &task.id,
@@ -60,7 +60,11 @@ pub fn check<'a>(frameworks: &'a [Framework<Task>], machines: &'a [Machine], rep
     }
 }
 
-fn at_restart(framework: &Framework<Task>, task: &Task, agent: Option<&Machine>) -> Option<Finding> {
+fn at_restart(
+    framework: &Framework<Task>,
+    task: &Task,
+    agent: Option<&Machine>,
+) -> Option<Finding> {
     let cause = restart::cause(&Facts {
         lacks_checkpoint: !framework.checkpoint,
         is_staging: task.state == TaskState::Staging,
