@@ -1,7 +1,7 @@
 //! The records of HTTP requests: who asked for what, and the answer. The audit file gets those of changes and refusals.
 
 use std::fmt::Display;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use libprocess::Node;
 use libprocess::http::observe::{Exchange, Hold, Observer, Purpose};
@@ -14,10 +14,24 @@ use record::{About, Field, Fields, Level, Outcome, info, record};
 /// Bytes of a refusal's body that count as its reason.
 const REASON: usize = 1000;
 
+/// Is told of each response with a 4xx status. It runs on the network thread, so it must be fast.
+pub trait Refusals: std::fmt::Debug + Send + Sync {
+    fn refused(&self, exchange: &Exchange, response: &Response);
+}
+
+/// Set once the daemon is ready for them.
+pub type RefusalSlot = Arc<OnceLock<Box<dyn Refusals>>>;
+
 /// Records the requests to a node. The error is why the audit file cannot be opened: each line tries again.
-pub fn observe(node: &Node, audit_log: Option<&str>, audit_reads: bool) -> Result<(), String> {
+pub fn observe(
+    node: &Node,
+    audit_log: Option<&str>,
+    audit_reads: bool,
+    refusals: RefusalSlot,
+) -> Result<(), String> {
     node.observe(Arc::new(Requests {
         audit_reads: audit_reads && audit_log.is_some(),
+        refusals,
     }));
     let Some(path) = audit_log else {
         if audit_reads {
@@ -45,6 +59,7 @@ pub fn measure(metrics: &Metrics) {
 #[derive(Debug)]
 struct Requests {
     audit_reads: bool,
+    refusals: RefusalSlot,
 }
 
 fn endpoint(exchange: &Exchange) -> &str {
@@ -224,6 +239,11 @@ impl Observer for Requests {
                 took.as_millis(),
                 took.subsec_micros() % 1000
             );
+        }
+        if let Some(response) = response.filter(|response| response.status.is_client_error())
+            && let Some(refusals) = self.refusals.get()
+        {
+            refusals.refused(exchange, response);
         }
         let outcome = self.outcome(purpose, status.map(|status| status.as_u16()));
         if let Some(outcome) = outcome {

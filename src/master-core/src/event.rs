@@ -123,6 +123,12 @@ pub enum Event {
         /// The subscription has failed, so the scheduler has to retry.
         failed: bool,
     },
+    /// A scheduler failed to authenticate, or its HTTP request was refused.
+    SchedulerRefused {
+        ip: std::net::IpAddr,
+        what: String,
+        message: String,
+    },
     /// `--whitelist` names other hosts than before: only their agents are offered. `None` means all.
     Whitelist(Option<BTreeSet<String>>),
     /// The file of `--acls` was reloaded.

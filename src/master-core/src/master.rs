@@ -144,6 +144,7 @@ impl Master {
             Event::PingRound { observer, answered } => self.ping_round(observer, answered),
             Event::Pong(observer) => self.pong(observer),
             Event::AgentNotAuthenticated { pid, reason } => self.note_refusal(&pid, None, &reason),
+            Event::SchedulerRefused { ip, what, message } => self.note_refused_client(ip, &what, &message),
             Event::HeartbeatSent(connection) => self.count_heartbeat(connection),
             Event::Exited { pid } => self.exited(&pid),
             Event::SchedulerCall { client, request, call, stream_id, stream, principal } => {
@@ -207,6 +208,7 @@ impl Master {
                 self.warn("Whitelist is empty, no offers will be made!".to_owned());
             }
         }
+        std::sync::Arc::make_mut(&mut self.state.trouble).whitelist = hosts.clone().map(Into::into);
         self.allocator.update_whitelist(hosts);
     }
 

@@ -2,21 +2,27 @@
 //!
 //! [`Doctor`] gathers a [`Survey`] of the other daemons. The checks, which `report` lists with causes before symptoms, turn it and a snapshot
 //! of the state into findings, without I/O and off the master's loop. Any master reports on masters; only the leader knows the rest.
+//! `work` asks the crate `outcomes` whether work gets done, and `rounds` keeps the `history`.
 
+mod blocked;
 mod contact;
 mod countdowns;
 mod evidence;
-mod failures;
+mod history;
+mod hosts;
 mod machines;
 mod masters;
 mod metrics;
-mod outcomes;
+mod observation;
 mod overdue;
 pub(crate) mod probe;
 pub mod report;
+mod rounds;
 mod scene;
+mod schedulers;
 mod silence;
 mod starvation;
+mod work;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,7 +61,7 @@ pub struct Survey {
     vitals: BTreeMap<Address, Vitals>,
     /// Of some of the daemons that did not reply.
     silences: BTreeMap<Address, Silence>,
-    starved: Option<Vec<starvation::Starved>>,
+    offers: Option<starvation::Offers>,
     /// When it began, in seconds since 1970.
     time: f64,
     expires: Instant,
@@ -68,6 +74,9 @@ pub struct Doctor {
     membership: Membership,
     ping_timeout: Duration,
     adaptive_offers: bool,
+    /// `--agent_removal_rate_limit`.
+    removal_limit: Option<String>,
+    history: watch::Sender<history::History>,
     outages: Outages,
     survey: Mutex<Option<Arc<Survey>>>,
     /// Host names from earlier leaders, by agent ID.
@@ -105,6 +114,8 @@ impl Doctor {
             membership,
             ping_timeout: flags.agents.agent_ping_timeout.to_std(),
             adaptive_offers: flags.allocation.has_adaptive_offers(),
+            removal_limit: flags.agents.agent_removal_rate_limit.clone(),
+            history: watch::Sender::default(),
             outages: Outages::watch(plugins, metrics),
             survey: Mutex::default(),
             inherited: watch::Sender::default(),
@@ -113,6 +124,11 @@ impl Doctor {
         daemon::vitals::serve(node, work_dir, move |asker| answering.vitals_for(asker))?;
         metrics::install(metrics, &doctor);
         tokio::spawn(doctor.clone().copy_hostnames());
+        // The history has status messages only if every reader of the report may see them.
+        let security = &flags.security;
+        let shows_messages =
+            security.authenticate_http_readonly || !security.authenticate_http_readwrite;
+        tokio::spawn(doctor.clone().make_rounds(shows_messages));
         Ok(doctor)
     }
 
@@ -182,7 +198,7 @@ impl Doctor {
             .agents
             .values()
             .filter_map(|agent| agent_address(agent));
-        let (starved, replicas, vitals) = tokio::join!(
+        let (offers, replicas, vitals) = tokio::join!(
             starvation::examine(self),
             probe::replicas(&self.node, &members.replicas),
             probe::vitals(&self.node, agents.chain(masters.clone()).collect())
@@ -205,7 +221,7 @@ impl Doctor {
                 replicas,
                 vitals,
                 silences,
-                starved,
+                offers,
                 time,
                 expires,
             }))

@@ -17,7 +17,7 @@ use master_core::{Resources, State};
 use serde::Serialize;
 
 use evidence::{Evidence, Witness};
-use kinds::Kind;
+pub(crate) use kinds::Kind;
 pub use rights::Rights;
 
 /// Agents that one group names; the rest are counted.

@@ -1,5 +1,7 @@
 //! Messages on their way to the loop, in the order in which they came. The loop decodes each at its turn.
 
+use libprocess::http::observe::Exchange;
+use libprocess::http::{Body, Response};
 use libprocess::{Charge, Event as Arrival, Mailbox, Message, Node, Upid};
 use master_core::dispatch::Source;
 use master_core::ids::{ObserverId, Pid, Principal};
@@ -96,15 +98,57 @@ fn identified(arrival: Arrival, charge: Charge, authenticator: &Authenticator) -
 /// While this many inputs wait for the loop, failed authentications are only logged.
 const BUSY: usize = 1000;
 
+/// Anybody can be refused at will, and these events are not charged to a budget.
+fn report_refusal(shell: &Handle, source: Source, event: Event) {
+    if shell.waiting() < BUSY {
+        shell.deliver(source, PeerInput::Event(event));
+    }
+}
+
+/// Tells the core of refused requests to the scheduler API, many of which reach no handler.
+pub struct RefusedRequests(pub Handle);
+
+impl std::fmt::Debug for RefusedRequests {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("RefusedRequests")
+    }
+}
+
+impl daemon::requests::Refusals for RefusedRequests {
+    fn refused(&self, exchange: &Exchange, response: &Response) {
+        let Self(shell) = self;
+        if exchange.method != "POST" || !exchange.uri.path().ends_with("/api/v1/scheduler") {
+            return;
+        }
+        let message = match &response.body {
+            Body::Bytes(body) if response.status != 401 => String::from_utf8_lossy(&body[..body.len().min(1000)]).into_owned(),
+            _ => String::new(),
+        };
+        let mut what = format!("HTTP {}", response.status);
+        if response.status == 401 {
+            what += " (authentication failed)";
+        }
+        if let Some(id) = exchange.call.get().and_then(|(_, fields)| fields.get(record::Field::Framework)) {
+            let state = shell.state();
+            if let Some(framework) = state.frameworks.get(&master_core::ids::FrameworkId::from(id)) {
+                what += &format!(" for framework {:.100}", framework.info.name);
+            }
+        }
+        report_refusal(shell, Source::Client(exchange.client), Event::SchedulerRefused { ip: exchange.client.ip(), what, message });
+    }
+}
+
 /// Forwards what arrives in `mailbox` until the process is terminated or the loop has ended.
 pub fn forward(node: &Node, mut mailbox: Mailbox, shell: Handle, authenticator: Authenticator) {
     let observed = shell.clone();
     authenticator.on_failure(move |peer, why| {
-        // Drivers authenticate too. Anybody can fail at will, and these events are not charged to a budget.
-        if peer.id.starts_with("slave") && observed.waiting() < BUSY {
-            let event = Event::AgentNotAuthenticated { pid: pid_of(peer), reason: format!("its authentication failed: {why}") };
-            observed.deliver(Source::Process(pid_of(peer)), PeerInput::Event(event));
-        }
+        let (pid, reason) = (pid_of(peer), format!("its authentication failed: {why}"));
+        let event = if peer.id.starts_with("slave") {
+            Event::AgentNotAuthenticated { pid: pid.clone(), reason }
+        } else {
+            Event::SchedulerRefused { ip: pid.address.ip(), what: reason, message: String::new() }
+        };
+        report_refusal(&observed, Source::Process(pid), event);
     });
     // Each run empties the mailbox, which `Handle::after_calls_of` relies on.
     node.network_thread().spawn(tokio::task::unconstrained(async move {

@@ -31,7 +31,7 @@ pub async fn follow(path: String, inputs: Inputs) {
 async fn tell(path: &str, known: &mut Option<BTreeSet<String>>, inputs: &Inputs) {
     match stout::text::of_file(tokio::fs::read(path).await) {
         Ok(text) => {
-            let hosts = Some(text.lines().map(str::trim).filter(|host| !host.is_empty()).map(str::to_owned).collect());
+            let hosts = Some(text.split(['\n', '\r']).map(str::trim).filter(|host| !host.is_empty()).map(str::to_owned).collect());
             if hosts != *known {
                 known.clone_from(&hosts);
                 let _ = inputs.send(Input::Event(Event::Whitelist(hosts))).await;

@@ -68,6 +68,8 @@ pub enum Cause {
     /// Tasks fail on one agent.
     AgentFails,
     CrashLoop,
+    /// Jobs hang, or launches are given up.
+    Stalled,
     Rejected,
     Unsubscribed,
     NoOffers,
@@ -114,7 +116,9 @@ impl Check {
     pub(crate) fn failed(subject: Subject, cause: Cause, detail: impl Into<String>) -> Self {
         let question = match cause {
             Cause::Unhealthy | Cause::Starting | Cause::NotRelaunched => Question::Replicas,
-            Cause::AgentFails | Cause::CrashLoop | Cause::Rejected => Question::Launches,
+            Cause::AgentFails | Cause::CrashLoop | Cause::Stalled | Cause::Rejected => {
+                Question::Launches
+            }
             Cause::Unsubscribed | Cause::NoOffers => Question::Schedulers,
             Cause::VotesMissing => Question::Quorum,
         };

@@ -3,6 +3,7 @@
 //! Some jobs fail in any cluster. Failures count only if similar tasks, elsewhere or earlier, make them too unlikely to be chance.
 
 mod agents;
+mod stalls;
 
 use std::collections::BTreeMap;
 
@@ -23,6 +24,10 @@ const FRAMEWORK_STREAK: usize = 8;
 
 pub(crate) fn assess(index: &Index<'_>, before: Option<&Baseline>) -> Vec<Check> {
     let mut checks = agents::assess(index, before);
+    // A job that is merely long must not stop a change.
+    if before.is_none() {
+        checks.extend(stalls::assess(index));
+    }
     // By the framework's name, because a scheduler that is run once for each job gets a new ID each time.
     let mut frameworks = BTreeMap::<_, BTreeMap<_, Vec<_>>>::new();
     for ((framework, name), tasks) in &index.services {

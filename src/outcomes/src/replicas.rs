@@ -79,7 +79,7 @@ fn unreplaced<'a>(index: &Index<'_>, tasks: &[&'a Task<'a>]) -> Vec<&'a Task<'a>
         return Vec::new();
     }
     // A scheduler may launch the replacement while the old replica is still stopping.
-    const OVERLAP_SECONDS: f64 = 1.0;
+    let overlap = |task: &Task<'_>| ((task.updated - task.started) / 10.0).min(60.0);
     let launched = |task: &&Task<'_>| {
         if task.started == 0.0 {
             index.now.time
@@ -92,7 +92,7 @@ fn unreplaced<'a>(index: &Index<'_>, tasks: &[&'a Task<'a>]) -> Vec<&'a Task<'a>
     lost.sort_by(|a, b| a.updated.total_cmp(&b.updated));
     let mut launches = launches.into_iter();
     lost.retain(|task| {
-        !launches.any(|time| time > task.started && time > task.updated - OVERLAP_SECONDS)
+        !launches.any(|time| time > task.started && time > task.updated - overlap(task))
     });
     lost
 }

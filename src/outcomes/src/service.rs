@@ -92,3 +92,13 @@ pub fn of(name: &str, id: &str) -> String {
         stem => stem,
     }
 }
+
+/// A cheap hash of a task's name without all that may be generated. Replicas of a service share it, and other services rarely do.
+pub fn fingerprint(name: &str) -> u64 {
+    let letters = name
+        .bytes()
+        .filter(|byte| !byte.is_ascii_hexdigit() && !is_separator(char::from(*byte)));
+    letters.fold(0, |hash: u64, byte| {
+        hash.wrapping_mul(257).wrapping_add(byte.into())
+    })
+}

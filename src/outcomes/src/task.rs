@@ -22,7 +22,7 @@ pub struct Task<'a> {
     pub has_run: bool,
     /// The time of the first status, or 0.
     pub started: f64,
-    /// The time of the last status, or 0.
+    /// The time of the last status, or 0. For an unhealthy task, that of the first failed check, if known.
     pub updated: f64,
     pub reason: Option<Reason>,
     pub source: Option<Source>,

@@ -156,7 +156,7 @@ async fn listen(flags: &Loaded<AgentFlags>) -> Result<(Node, Option<Ipv4Addr>), 
     tracing::info!("Flags at startup: {flags}");
     let audit_log = security.audit_log.as_ref().map(|path| path.0.as_str());
     // Tasks may be running: the agent starts all the same.
-    daemon::requests::observe(&node, audit_log, security.audit_reads)
+    daemon::requests::observe(&node, audit_log, security.audit_reads, Default::default())
         .unwrap_or_else(logging::audit::failed);
     daemon::warn_of_loopback(node.address(), "Agent", "master(s)");
     if security.legacy_json_endpoints {

@@ -1,5 +1,7 @@
 //! `mesos doctor`: prints the report of the leader, or of any master that still answers.
 
+mod history;
+
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -32,8 +34,13 @@ pub struct Doctor {
         "agents_refused", "agents_unresponsive", "agents_flapping", "launches_failing",
         "frameworks_disconnected", "kills_overdue", "launches_overdue", "drains_overdue",
         "maintenance_due", "containers_stuck", "frameworks_starved", "subroles_outside_quota",
+        "schedulers_refused", "frameworks_removed", "frameworks_flapping", "offers_blocked",
+        "launches_rejected", "work_stalled", "services_unhealthy", "hosts_unmatched",
     ])]
     ignore: Vec<String>,
+    /// Also list the findings of this period, such as 12h, including those that have cleared
+    #[arg(long, value_name = "DURATION", value_parser = super::time::duration)]
+    since: Option<Duration>,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -66,6 +73,8 @@ pub struct Report {
     masters: Vec<Master>,
     findings: Vec<Finding>,
     not_checked: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    history: Option<history::History>,
     /// These two outlast `--ignore`.
     #[serde(skip)]
     quorum_lost: bool,
@@ -74,11 +83,18 @@ pub struct Report {
 }
 
 impl Report {
-    pub async fn of(mut master: Server) -> Result<Self, Failure> {
+    pub async fn of(master: Server) -> Result<Self, Failure> {
+        Self::with_history(master, None).await
+    }
+
+    async fn with_history(mut master: Server, since: Option<Duration>) -> Result<Self, Failure> {
+        let query = since
+            .map(|since| format!("?since={}", since.as_secs_f64()))
+            .unwrap_or_default();
         master.access.timeout.get_or_insert(TIMEOUT);
         let mut report: Self =
             master
-                .get("/master/doctor")
+                .get(&format!("/master/doctor{query}"))
                 .await
                 .map_err(|failure| {
                     match failure.kind {
@@ -211,6 +227,7 @@ impl Report {
                 .try_for_each(|line| say(&format!("  - {line}")))?;
             say(&format!("  Remedy: {}", finding.remedy))?;
         }
+        self.history.iter().try_for_each(history::History::print)?;
         output::heading(&format!("{}.", counted(self.findings.len(), "finding")))?;
         self.not_checked
             .iter()
@@ -219,7 +236,8 @@ impl Report {
 }
 
 /// Asks all known masters at once, and the leader that they name.
-async fn examine(options: &Options) -> Result<Report, Failure> {
+async fn examine(options: &Options, since: Option<Duration>) -> Result<Report, Failure> {
+    let ask = |master| Report::with_history(master, since);
     let (mut failures, mut partial) = (Vec::new(), None::<Report>);
     let masters = Settings::new(options)?
         .masters()
@@ -233,7 +251,7 @@ async fn examine(options: &Options) -> Result<Report, Failure> {
         .map(|master| master.access.clone())
         .unwrap_or_default();
     let mut addresses: Vec<_> = masters.iter().map(Server::address).collect();
-    let mut asked: JoinSet<_> = masters.into_iter().map(Report::of).collect();
+    let mut asked: JoinSet<_> = masters.into_iter().map(ask).collect();
     while let Some(Ok(response)) = asked.join_next().await {
         match response {
             Ok(report) if report.complete => return Ok(report),
@@ -244,10 +262,8 @@ async fn examine(options: &Options) -> Result<Report, Failure> {
                     .find(|one| one.state == "leader" && !addresses.contains(&one.address))
                 {
                     addresses.push(leader.address.clone());
-                    asked.spawn(Report::of(
-                        Server::new(&leader.address, access.clone())
-                            .with_hostname(&leader.hostname),
-                    ));
+                    asked.spawn(ask(Server::new(&leader.address, access.clone())
+                        .with_hostname(&leader.hostname)));
                 }
                 partial = Some(match partial {
                     Some(earlier) => earlier.merged(report),
@@ -280,7 +296,7 @@ async fn examine(options: &Options) -> Result<Report, Failure> {
 impl Doctor {
     /// Returns the exit status.
     pub async fn run(self, options: &Options) -> Result<u8, Failure> {
-        let mut report = match examine(options).await {
+        let mut report = match examine(options, self.since).await {
             Ok(report) => report,
             Err(failure) => {
                 output::note(&format!("Error: {failure}"));
@@ -290,6 +306,13 @@ impl Doctor {
         report
             .findings
             .retain(|finding| !self.ignore.contains(&finding.id));
+        match &mut report.history {
+            Some(history) => history.ignore(&self.ignore),
+            None if self.since.is_some() => report
+                .not_checked
+                .push("History: it needs a working leader of release 0.5 or later.".to_owned()),
+            None => {}
+        }
         match report.print(options.output) {
             Err(failure) if failure.kind != Kind::OutputClosed => return Err(failure),
             _ => {}

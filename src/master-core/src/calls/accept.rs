@@ -219,6 +219,8 @@ impl Master {
             let agent = AgentId::from(&task.slave_id);
             let update = self.make_update(id, Some(&agent), &TaskId::from(&task.task_id), None, update);
             self.count_end(&update.status);
+            let what = format!("{} for task {}", update.status.reason().as_str_name(), task.task_id.value);
+            self.note_rejection(id, &task.name, &what, update.status.message());
             info!(self, [update, self.refusal("LAUNCH", update.status.reason().as_str_name())], "{}", words::task_end(&update));
             self.forward_own(id, update);
         }

@@ -44,6 +44,7 @@ impl Master {
     pub(crate) fn drop_operation(&mut self, id: &FrameworkId, operation: &Operation, text: &str) {
         let name = operation.r#type().as_str_name();
         warning!(self, [id, self.refusal(name, text)], "Dropping {name} operation from framework {}: {text}", self.framework_name(id));
+        self.note_rejection(id, name, name, text);
         let ended = (operation.r#type() as i32, OperationState::OperationError as i32);
         *self.state.counters.operations_over.entry(ended).or_insert(0) += 1;
         let http = self.framework(id).is_some_and(|framework| framework.http().is_some());

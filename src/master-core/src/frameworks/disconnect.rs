@@ -49,6 +49,9 @@ impl Master {
             return;
         }
         info!(self, [id], "Framework failover timeout, removing framework {framework}");
+        if let Some(framework) = self.framework_mut(id) {
+            framework.timed_out = true;
+        }
         self.remove_framework(id);
     }
 

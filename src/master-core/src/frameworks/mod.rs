@@ -12,6 +12,7 @@ mod roles;
 mod subscribe;
 mod subscribe_http;
 mod subscribe_pid;
+mod trouble;
 mod update;
 
 pub(crate) use heartbeat::heartbeat;

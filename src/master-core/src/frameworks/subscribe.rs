@@ -14,7 +14,7 @@ use crate::event::NewStream;
 use crate::ids::{FrameworkId, Pid};
 use crate::master::Master;
 use crate::records::ALLOCATOR;
-use crate::state::{Connection, Framework, FrameworkState, HttpConnection};
+use crate::state::{Attempts, Connection, Framework, FrameworkState, HttpConnection};
 use crate::time::WallTime;
 use crate::timers::Timer;
 use crate::validation;
@@ -157,7 +157,10 @@ impl Master {
             }
             Connection::None | Connection::HttpClosed => {}
         }
+        let now = self.now.instant;
         if let Some(framework) = self.framework_mut(id) {
+            framework.last_served = now;
+            framework.subscriptions = Some(Attempts::continued(framework.subscriptions, now));
             framework.connection = connection;
             framework.state = FrameworkState::Connected;
             if let Some(deadline) = framework.failover_deadline.take() {

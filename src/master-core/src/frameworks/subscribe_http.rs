@@ -41,6 +41,7 @@ impl Master {
                     "Refusing subscription of framework '{}': {text}",
                     call.framework_info.name
                 );
+                self.note_refused_subscription(&call.framework_info, &text);
                 self.refuse_stream(&stream, text);
                 return;
             }
@@ -73,6 +74,7 @@ impl Master {
                     "Refusing subscription of framework '{}': {text}",
                     subscription.info.name
                 );
+                self.note_refused_subscription(&subscription.info, &text);
                 self.refuse_stream(&stream, text);
                 return;
             }

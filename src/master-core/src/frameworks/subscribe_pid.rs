@@ -69,6 +69,7 @@ impl Master {
                     "Refusing subscription of framework '{}' at {from}: {text}",
                     call.framework_info.name
                 );
+                self.note_refused_subscription(&call.framework_info, &text);
                 self.refuse(from, text);
                 return;
             }
@@ -86,6 +87,7 @@ impl Master {
                 "Refusing subscription of framework '{}' at {from}: {text}",
                 call.framework_info.name
             );
+            self.note_refused_subscription(&call.framework_info, &text);
             self.refuse(from, text);
             return;
         }
@@ -154,6 +156,7 @@ impl Master {
                 "Refusing subscription of framework '{}' at {from}: {text}",
                 subscription.info.name
             );
+            self.note_refused_subscription(&subscription.info, &text);
             self.refuse(from, text);
             return;
         }

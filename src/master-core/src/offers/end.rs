@@ -7,7 +7,7 @@ use crate::Resources;
 use crate::frameworks::FrameworkMessage;
 use crate::ids::{AgentId, FrameworkId, OfferId};
 use crate::master::Master;
-use crate::state::Agent;
+use crate::state::{Agent, Attempts};
 use crate::timers::Timer;
 
 impl Master {
@@ -16,7 +16,14 @@ impl Master {
         if self.is_being_accepted(&id) {
             return self.timers.set(self.now.instant + std::time::Duration::from_secs(1), Timer::Offer(id));
         }
+        let holder = self.state.offers.get(&id).and_then(|offer| self.framework(&offer.framework_id));
+        let expired = holder.map(|framework| (framework.id.clone(), Attempts::continued(framework.expired_offers, self.now.instant)));
         self.record_response(&id, false);
+        if let Some((holder, expired)) = expired
+            && let Some(framework) = self.framework_mut(&holder)
+        {
+            framework.expired_offers = Some(expired);
+        }
         self.rescind_offer(&id);
     }
 

@@ -49,18 +49,23 @@ impl Master {
 
 impl Framework {
     pub(super) fn end_wait(&mut self, offer: &Offer) {
-        if self.waits.contains_key(&offer.role) && is_usable(&offer.resources) {
+        let is_news = self.last_served != offer.since || self.waits.contains_key(&offer.role);
+        if is_news && is_usable(&offer.resources) {
+            self.last_served = offer.since;
             self.waits.remove(&offer.role);
         }
     }
 
     pub(super) fn record_response(&mut self, offer: &Offer, is_used: bool, now: Instant) {
+        self.expired_offers = None;
         if is_used {
+            self.last_served = now;
             self.last_launch = Some(now);
         }
         if is_used && !self.suppressed_roles.contains(&offer.role) {
             self.waits.insert(offer.role.clone(), now);
         } else if !is_used && is_usable(&offer.resources) {
+            self.last_served = now;
             self.last_decline = Some(now);
             // It has not waited while it held this offer.
             if let Some(since) = self.waits.get_mut(&offer.role) {

@@ -42,7 +42,10 @@ impl Master {
                 .and_then(|conversions| budget.convert(kind, conversions, || self.total_after(agent, &operation))),
         };
         match converted {
-            Ok(total) => self.apply_operation(Some(id), agent, operation, total),
+            Ok(total) => {
+                self.note_acceptance(id, kind.as_str_name());
+                self.apply_operation(Some(id), agent, operation, total);
+            }
             Err(text) => self.drop_operation(id, &operation, &text),
         }
     }

@@ -16,6 +16,7 @@ use proto::mesos::{ExecutorInfo, FrameworkInfo, framework_info};
 use super::bounded::{BoundedMap, BoundedVec};
 use super::agent::Agent;
 use super::task::Task;
+use super::trouble::{Attempts, MOST_REJECTIONS, Rejection};
 use crate::Resources;
 use crate::event::ContentType;
 use crate::ids::{AgentId, ConnectionId, ExecutorId, FrameworkId, OfferId, Pid, TaskId};
@@ -128,6 +129,15 @@ pub struct Framework {
     pub last_decline: Option<Instant>,
     /// When it last used an offer.
     pub last_launch: Option<Instant>,
+    /// When it subscribed, or last received or responded to an offer of CPUs and memory.
+    pub last_served: Instant,
+    /// The offers that timed out since it last responded to one.
+    pub expired_offers: Option<Attempts>,
+    pub subscriptions: Option<Attempts>,
+    /// By the fingerprint of a task's name or an operation's type, until a similar one is accepted.
+    pub rejections: BoundedMap<u64, Rejection>,
+    /// Its failover timeout has removed it.
+    pub timed_out: bool,
     pub unreachable_tasks: BoundedMap<TaskId, Arc<Task>>,
     pub completed_tasks: BoundedVec<Arc<Task>>,
     pub executors: OrdMap<AgentId, OrdMap<ExecutorId, Arc<ExecutorInfo>>>,
@@ -170,6 +180,11 @@ impl Framework {
             waits: OrdMap::new(),
             last_decline: None,
             last_launch: None,
+            last_served: Instant::default(),
+            expired_offers: None,
+            subscriptions: None,
+            rejections: BoundedMap::new(MOST_REJECTIONS),
+            timed_out: false,
             unreachable_tasks: BoundedMap::new(config.max_unreachable_tasks_per_framework),
             completed_tasks: BoundedVec::new(config.max_completed_tasks_per_framework),
             executors: OrdMap::new(),

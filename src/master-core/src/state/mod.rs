@@ -32,7 +32,7 @@ pub use operation::{Hold, Operation};
 pub(crate) use operation_ids::OperationIds;
 pub use resources::is_final;
 pub use task::{Kill, Origin, Task, is_terminal};
-pub use trouble::{Attempts, Link, RefusedAgent, Silence, Trouble};
+pub use trouble::{Attempts, Link, RefusedAgent, Rejection, Silence, Trouble};
 
 use crate::Resources;
 use crate::ids::{AgentId, FrameworkId, MachineId, OfferId};

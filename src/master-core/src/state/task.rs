@@ -78,6 +78,8 @@ pub struct Task {
     /// Zero unless this master launched it.
     pub launched: WallTime,
     pub kill: Option<Box<Kill>>,
+    /// The first of the failed health checks in a row that this master has seen, in seconds since 1970.
+    pub unhealthy_since: Option<std::num::NonZeroU32>,
     /// The timestamp of its first status; negative infinity without one. `/tasks` sorts by it.
     pub first_status_time: f64,
     record: Box<[u8]>,
@@ -113,7 +115,8 @@ impl Task {
         let list = fields.take_all(number::RESOURCES, |cursor| pool.read(cursor, number::RESOURCES)).map_err(|text| format!("Task uses invalid resources: {text}"))?;
         let first_status_time = first_status_time(fields);
         let record = [head, &list.refined, fields.below(number::CONTAINER), &redacted(fields, secrets)].concat().into();
-        Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, reason_uncounted: false, resources: list.resources.clone(), command: None, killed_by_operator: false, launched: WallTime(0), kill: None, first_status_time, record })
+        Ok(Self { id, framework_id, agent_id, state, origin: Origin::Returned, reason_uncounted: false, resources: list.resources.clone(), command: None, killed_by_operator: false, launched: WallTime(0), kill: None,
+            unhealthy_since: None, first_status_time, record })
     }
 
     /// Its `mesos.Task`.

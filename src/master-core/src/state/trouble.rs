@@ -1,8 +1,9 @@
-//! Recent trouble with agents, for `mesos doctor`. No decision depends on it, and a healthy agent has no entry.
+//! Recent trouble with agents and schedulers, for `mesos doctor`. No decision depends on it, and a healthy agent has no entry.
 //!
 //! Agents are known here by their address, which stays the same when one registers again under a new ID.
 
-use std::net::SocketAddr;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +13,9 @@ use crate::time::Instant;
 
 const MOST_AGENTS: usize = 20_000;
 const MOST_STRANGERS: usize = 1000;
+const MOST_SCHEDULERS: usize = 100;
+/// For one framework.
+pub(super) const MOST_REJECTIONS: usize = 16;
 const MOST_RETURNS: usize = 10;
 
 /// The limit for text that a peer has chosen, in characters.
@@ -73,6 +77,11 @@ impl Attempts {
         }
     }
 
+    /// Like [`Self::add`], but the count starts again after a long pause.
+    pub(crate) fn continued(earlier: Option<Self>, now: Instant) -> Self {
+        Self::add(earlier.filter(|earlier| earlier.continue_at(now)), now)
+    }
+
     /// Whether another one can be expected.
     pub fn continue_at(&self, now: Instant) -> bool {
         now - self.last < REFUSALS_END
@@ -89,6 +98,16 @@ pub struct RefusedAgent {
     pub attempts: Attempts,
 }
 
+/// The latest of a scheduler's similar calls, tasks or operations that the master has refused.
+#[derive(Clone, Debug)]
+pub struct Rejection {
+    pub what: Arc<str>,
+    /// For a subscription, the user that the framework named.
+    pub user: Option<Arc<str>>,
+    pub message: Arc<str>,
+    pub attempts: Attempts,
+}
+
 /// See the module's documentation.
 #[derive(Clone, Debug)]
 pub struct Trouble {
@@ -99,6 +118,12 @@ pub struct Trouble {
     refused_strangers: BoundedMap<SocketAddr, RefusedAgent>,
     /// When the agents of the registry that have not registered with this leader are marked unreachable.
     pub recovery_deadline: Option<Instant>,
+    /// Subscriptions, by the framework's name.
+    pub refused_frameworks: BoundedMap<Arc<str>, Rejection>,
+    /// Authentications and HTTP requests of schedulers.
+    pub refused_clients: BoundedMap<IpAddr, Rejection>,
+    /// A copy of the allocator's.
+    pub whitelist: Option<Arc<BTreeSet<String>>>,
 }
 
 impl Default for Trouble {
@@ -108,6 +133,9 @@ impl Default for Trouble {
             refused_members: BoundedMap::new(MOST_AGENTS),
             refused_strangers: BoundedMap::new(MOST_STRANGERS),
             recovery_deadline: None,
+            refused_frameworks: BoundedMap::new(MOST_SCHEDULERS),
+            refused_clients: BoundedMap::new(MOST_SCHEDULERS),
+            whitelist: None,
         }
     }
 }
@@ -149,7 +177,7 @@ impl Trouble {
         let member = member || self.refused_members.contains(&address);
         let now = refusal.attempts.last;
         let earlier = self.forget_refusal(&address).map(|entry| entry.attempts);
-        refusal.attempts = Attempts::add(earlier.filter(|earlier| earlier.continue_at(now)), now);
+        refusal.attempts = Attempts::continued(earlier, now);
         if member {
             self.refused_members.set(address, refusal);
         } else {

@@ -60,6 +60,7 @@ fn command_line(info: &TaskInfo) -> Option<String> {
 impl Master {
     /// Enters a valid task with its framework and its agent.
     pub(crate) fn add_task(&mut self, info: &TaskInfo, framework: &FrameworkId, agent: &AgentId) {
+        self.note_acceptance(framework, &info.name);
         let message = staging_task(info, framework);
         let task = match Task::read(Fields::new(&message), &mut self.pool, Some(framework), agent, self.config.secrets) {
             Ok(mut task) => {
@@ -191,6 +192,10 @@ fn record(task: &mut Task, update: &m::StatusUpdate, encoded_status: &[u8], unre
     let stuck = task.state == TaskState::TaskUnreachable && !unreachable && !is_terminal(state);
     if !is_terminal(task.state) && !stuck {
         task.set_state(state);
+    }
+    if let Some(healthy) = update.status.healthy {
+        let since = task.unhealthy_since.or(std::num::NonZero::new(update.status.timestamp() as u32));
+        task.unhealthy_since = since.filter(|_| !healthy);
     }
     let checked = [Reason::TaskCheckStatusUpdated as i32, Reason::TaskHealthCheckStatusUpdated as i32];
     let is_new_state = task.push_status(encoded_status);

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use master_core::Instant;
 use master_core::state::{Agent, Link, Silence};
 
 use super::Doctor;
@@ -84,6 +85,25 @@ fn links<'a>(scene: &Scene<'a>) -> impl Iterator<Item = (&'a SocketAddr, &'a Lin
         })
 }
 
+/// When an agent is marked unreachable. With a rate limit, the deadline only queues it.
+fn removal(scene: &Scene<'_>, deadline: Instant) -> String {
+    let left = scene.until(deadline);
+    let Some(limit) = scene.removal_limit else {
+        return format!("is marked unreachable in about {left}");
+    };
+    let value = if scene.reader.viewer.flags {
+        format!("={limit}")
+    } else {
+        String::new()
+    };
+    let when = if deadline > scene.now.instant {
+        format!("has {left} left, and then waits")
+    } else {
+        "waits".to_owned()
+    };
+    format!("{when} for --agent_removal_rate_limit{value} to be marked unreachable")
+}
+
 fn about(link: &Link, text: String) -> Evidence {
     Object::new("agent", &link.agent, &link.hostname)
         .with(format!("{} ({}) {text}", link.hostname, link.agent))
@@ -103,8 +123,8 @@ pub(super) fn missed_pings(report: &mut Report, scene: &Scene<'_>) {
                 scene.ago(registrations.last)
             ),
             None => format!(
-                "has missed {missed} at {address}, and is marked unreachable in about {}",
-                scene.until(silence.ping_deadline)
+                "has missed {missed} at {address}, and {}",
+                removal(scene, silence.ping_deadline)
             ),
         };
         Some(about(link, text))
@@ -155,10 +175,7 @@ fn disconnected(scene: &Scene<'_>, agent: &Agent) -> Evidence {
     let mut text = format!("{} ({}) is disconnected", agent.info.hostname(), agent.id);
     if let Some(deadline) = pings.into_iter().chain(agent.reregistration_deadline).min() {
         let tasks = counted(scene.tasks_on(agent).count(), "task");
-        text += &format!(
-            "; it is marked unreachable in about {}, with {tasks}",
-            scene.until(deadline)
-        );
+        text += &format!("; it {}, with {tasks}", removal(scene, deadline));
     }
     if let Some(state) = scene.vitals(agent).and_then(|vitals| vitals.state.as_ref()) {
         text += &format!("; its process runs, in the state {state}");
@@ -169,11 +186,15 @@ fn disconnected(scene: &Scene<'_>, agent: &Agent) -> Evidence {
 pub(super) fn dead_agents(report: &mut Report, doctor: &Doctor, scene: &Scene<'_>) {
     let state = scene.state;
     let away = state.agents.values().filter(|agent| !agent.connected);
-    let left = scene.until(state.trouble.recovery_deadline.unwrap_or_default());
+    let deadline = state.trouble.recovery_deadline.unwrap_or_default();
+    let fate = match scene.removal_limit {
+        Some(_) => format!("and {}", removal(scene, deadline)),
+        None => format!("which waits another {}", scene.until(deadline)),
+    };
     let awaited = state.recovered_agents.iter().map(|(id, info)| {
         let name = info.hostname();
         Object::new("agent", id, name).with(format!(
-            "{name} ({id}) has not registered with this leader, which waits another {left}"
+            "{name} ({id}) has not registered with this leader, {fate}"
         ))
     });
     let mut unreachable: Vec<_> = state.unreachable_agents.iter().collect();

@@ -7,11 +7,14 @@ use super::evidence::Object;
 use super::report::Severity::{Critical, Warning};
 use super::report::{Report, span};
 use super::scene::{Scene, counted, named};
+use super::work::Work;
 
 /// A scheduler may take this long to restart, or half of its failover timeout if that is shorter.
 const RESTART_SECONDS: f64 = 30.0;
 /// The time for schedulers to find a new leader. They have no deadline.
-const RESUBSCRIPTION_SECONDS: f64 = 600.0;
+const RESUBSCRIPTION_SECONDS: f64 = 60.0;
+/// A framework without tasks is missed for this long after its last launch.
+const ACTIVITY_SECONDS: u64 = 3600;
 /// A deadline is near from this many seconds before it.
 const NEAR_SECONDS: f64 = 900.0;
 
@@ -27,6 +30,17 @@ fn unsubscribed(away: f64) -> Option<String> {
 
 /// For a framework that has been away for too long: the seconds until it is removed, and the end of a sentence about it.
 fn absence(scene: &Scene<'_>, framework: &Framework) -> Option<(f64, String)> {
+    if framework.connected() {
+        let cause = if framework.revoked {
+            "its credential was revoked"
+        } else {
+            "its driver was aborted"
+        };
+        return Some((
+            f64::INFINITY,
+            format!("is inactive because {cause}, so nothing manages"),
+        ));
+    }
     let Some(deadline) = framework.failover_deadline else {
         let away = scene.time() - scene.state.elected_time?.as_secs_f64();
         return Some((f64::INFINITY, unsubscribed(away)?));
@@ -44,13 +58,9 @@ fn absence(scene: &Scene<'_>, framework: &Framework) -> Option<(f64, String)> {
     (away >= RESTART_SECONDS.min(timeout / 2.0)).then_some((left, text))
 }
 
-pub(super) fn frameworks(report: &mut Report, scene: &Scene<'_>) {
-    let away = scene
-        .visible
-        .frameworks
-        .values()
-        .filter(|framework| !framework.connected());
-    let mut found: Vec<_> = away
+pub(super) fn frameworks(report: &mut Report, scene: &Scene<'_>, work: &Work<'_>) {
+    let mut found: Vec<_> = work
+        .unsubscribed()
         .filter_map(|framework| {
             let (left, text) = absence(scene, framework)?;
             let tasks = framework
@@ -59,7 +69,12 @@ pub(super) fn frameworks(report: &mut Report, scene: &Scene<'_>) {
                 .filter(|task| !is_terminal(task.state))
                 .count();
             let text = format!("{} {text} its {}", named(framework), counted(tasks, "task"));
-            (tasks > 0).then(|| (left, Object::framework(framework).with(text)))
+            let was_working = framework
+                .last_launch
+                .is_some_and(|at| scene.since(at).as_secs() < ACTIVITY_SECONDS);
+            let left = if tasks > 0 { left } else { f64::INFINITY };
+            (tasks > 0 || was_working || framework.revoked)
+                .then(|| (left, Object::framework(framework).with(text)))
         })
         .collect();
     found.sort_by(|a, b| a.0.total_cmp(&b.0));
@@ -67,7 +82,7 @@ pub(super) fn frameworks(report: &mut Report, scene: &Scene<'_>) {
     report.add(
         "frameworks_disconnected",
         if near { Critical } else { Warning },
-        "Schedulers with running tasks are disconnected.",
+        "Schedulers with running or recent tasks are disconnected or inactive.",
         found.into_iter().map(|(_, evidence)| evidence),
         "Start the scheduler with its stored framework ID, or restore its connection to the leader. With a new ID it cannot take over the tasks.",
     );
@@ -120,8 +135,8 @@ mod tests {
     use super::unsubscribed;
 
     #[test]
-    fn a_scheduler_has_ten_minutes_to_find_a_new_leader() {
-        assert_eq!(unsubscribed(599.0), None);
+    fn a_scheduler_has_a_minute_to_find_a_new_leader() {
+        assert_eq!(unsubscribed(59.0), None);
         assert!(unsubscribed(600.0).is_some_and(|text| text.contains("in the 10 minutes since")));
     }
 }

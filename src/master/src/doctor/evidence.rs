@@ -3,6 +3,8 @@
 use master_core::state::{Agent, Framework, Task};
 use serde::Serialize;
 
+use crate::views::viewer::Viewer;
+
 /// What the web UI links to.
 #[derive(Clone, Serialize)]
 pub(super) struct Object {
@@ -14,6 +16,19 @@ pub(super) struct Object {
     framework_id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     agent_id: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    service: Option<String>,
+    /// ACLs need these two when the object is gone.
+    #[serde(skip)]
+    framework_user: Option<String>,
+    #[serde(skip)]
+    task_user: Option<String>,
+}
+
+impl std::fmt::Display for Object {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} {}", self.kind, self.name)
+    }
 }
 
 impl Object {
@@ -24,6 +39,9 @@ impl Object {
             name: name.to_owned(),
             framework_id: None,
             agent_id: None,
+            service: None,
+            framework_user: None,
+            task_user: None,
         }
     }
 
@@ -32,15 +50,48 @@ impl Object {
     }
 
     pub(super) fn framework(framework: &Framework) -> Self {
-        Self::new("framework", &framework.id, &framework.info.name)
+        Self::new("framework", &framework.id, &framework.info.name).of_user(&framework.info.user)
     }
 
-    pub(super) fn task(task: &Task) -> Self {
+    pub(super) fn task(framework: &Framework, task: &Task) -> Self {
         Self {
+            service: Some(outcomes::service::of(task_name(task), task.id.as_str())),
+            framework_user: Some(framework.info.user.clone()),
+            task_user: Some(task.user().unwrap_or(&framework.info.user).to_owned()),
             framework_id: Some(task.framework_id.to_string()),
             agent_id: Some(task.agent_id.to_string()),
             ..Self::new("task", &task.id, task_name(task))
         }
+    }
+
+    pub(super) fn of_user(self, user: &str) -> Self {
+        Self {
+            framework_user: Some(user.to_owned()),
+            ..self
+        }
+    }
+
+    /// What stays the same while a finding lasts. The tasks of a service take each other's place.
+    pub(super) fn identity(&self) -> String {
+        match (&self.framework_id, &self.service) {
+            (Some(framework), Some(service)) => format!("{framework}/{service}"),
+            _ if self.id.is_empty() => self.to_string(),
+            _ => format!("{} {}", self.kind, self.id),
+        }
+    }
+
+    /// Converts the names, whose length a peer has chosen.
+    pub(super) fn with_texts(self, convert: fn(&str) -> String) -> Self {
+        Self {
+            name: convert(&self.name),
+            service: self.service.as_deref().map(convert),
+            ..self
+        }
+    }
+
+    pub(super) fn is_visible_to(&self, viewer: &Viewer) -> bool {
+        viewer.sees_users(self.framework_user.as_deref(), self.task_user.as_deref())
+            && (self.kind != "role" || viewer.sees_role(&self.id))
     }
 
     pub(super) fn with(self, text: String) -> Evidence {

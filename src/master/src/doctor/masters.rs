@@ -150,7 +150,12 @@ fn check_votes(
         with_replica("silent").count(),
     );
     let (listed, expected) = (masters.len(), ensemble(quorum));
-    report.failure_tolerance = voting.saturating_sub(quorum);
+    report.failure_tolerance = outcomes::Quorum {
+        size: quorum,
+        voting,
+        ..Default::default()
+    }
+    .tolerance();
     // This master's own replica is silent until it is admitted.
     let unreachable = with_replica("silent").filter(|master| master.key != own);
     report.add(

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use authorizer::{Authorizer, Subject};
 use libprocess::metrics::Metrics;
 use libprocess::metrics::exposition::{Exposition, Kind, Labels};
 use master_core::{Instant, State};
@@ -11,7 +10,6 @@ use master_core::{Instant, State};
 use super::Doctor;
 use super::machines;
 use super::report::{Reader, Report, check_history};
-use crate::views::viewer::Viewer;
 
 const HELP: &str = "The agents, frameworks or tasks that 'mesos doctor' names in this finding.";
 
@@ -22,10 +20,7 @@ pub(super) fn install(metrics: &Metrics, doctor: &Arc<Doctor>) {
         let Some(doctor) = doctor.upgrade() else {
             return;
         };
-        let reader = Reader {
-            viewer: Viewer::new(&Authorizer::default(), Subject::Anyone),
-            shows_messages: false,
-        };
+        let reader = Reader::unrestricted(false);
         let (mut report, state) = (Report::default(), doctor.handle.state());
         offer_waits(all, &state, doctor.handle.delays().clock().instant());
         machines::master_behind(&mut report, &doctor);

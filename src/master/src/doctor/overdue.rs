@@ -6,7 +6,7 @@ use proto::mesos::{DrainState, DurationInfo, KillPolicy, TaskState};
 use proto::numbers::mesos::task as number;
 
 use super::evidence::{Evidence, Object};
-use super::outcomes::last_update_time;
+use super::observation::last_update_time;
 use super::report::Severity::Warning;
 use super::report::{Report, span};
 use super::scene::{Scene, counted, named};
@@ -47,8 +47,8 @@ fn tasks<'a>(
 }
 
 fn about(framework: &Framework, task: &Task, agent: &Agent, text: &str) -> Evidence {
-    let (framework, host) = (&framework.info.name, agent.info.hostname());
-    Object::task(task).with(format!("task {} of {framework} on {host} {text}", task.id))
+    let (name, host) = (&framework.info.name, agent.info.hostname());
+    Object::task(framework, task).with(format!("task {} of {name} on {host} {text}", task.id))
 }
 
 /// How long a task may take to end, in seconds.

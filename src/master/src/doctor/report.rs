@@ -1,18 +1,22 @@
 //! The document of `/master/doctor`.
 
+use authorizer::{Authorizer, Subject};
 use master_core::State;
 use serde::Serialize;
 
 use super::evidence::Evidence;
+use super::history::Excerpt;
 use super::scene::Scene;
+use super::work::Work;
 use super::{
-    Doctor, Survey, contact, countdowns, failures, machines, masters, overdue, starvation, workload,
+    Doctor, Survey, contact, countdowns, hosts, machines, masters, overdue, schedulers, starvation,
+    workload,
 };
 use crate::views::viewer::Viewer;
 
 /// Lines of evidence for one finding; the rest are counted.
 const MOST_EVIDENCE: usize = 50;
-const MOST_OBJECTS: usize = 1000;
+pub(super) const MOST_OBJECTS: usize = 1000;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -22,13 +26,13 @@ pub(super) enum Severity {
 }
 
 #[derive(Serialize)]
-struct Finding {
-    id: &'static str,
-    severity: Severity,
-    summary: &'static str,
-    evidence: Vec<String>,
+pub(super) struct Finding {
+    pub(super) id: &'static str,
+    pub(super) severity: Severity,
+    pub(super) summary: &'static str,
+    pub(super) evidence: Vec<String>,
     /// The lines that are about an object, also those that `evidence` only counts.
-    objects: Vec<Evidence>,
+    pub(super) objects: Vec<Evidence>,
     remedy: &'static str,
 }
 
@@ -36,13 +40,15 @@ struct Finding {
 pub struct Report {
     pub(super) leader: Option<String>,
     /// Whether a working leader made the report. Otherwise it covers only the masters.
-    complete: bool,
+    pub(super) complete: bool,
     pub(super) quorum: Option<usize>,
     /// How many more masters may fail.
     pub(super) failure_tolerance: usize,
     pub(super) masters: Vec<masters::Master>,
-    findings: Vec<Finding>,
+    pub(super) findings: Vec<Finding>,
     pub(super) not_checked: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    history: Option<Excerpt>,
     /// The lines of evidence of each check that was made.
     #[serde(skip)]
     pub(super) counts: Vec<(&'static str, usize)>,
@@ -53,6 +59,18 @@ pub struct Reader {
     pub viewer: Viewer,
     /// Whether it may quote the messages of task statuses.
     pub shows_messages: bool,
+    /// Whether ACLs hide nothing that a finding may name.
+    pub sees_all: bool,
+}
+
+impl Reader {
+    pub(super) fn unrestricted(shows_messages: bool) -> Self {
+        Self {
+            viewer: Viewer::new(&Authorizer::default(), Subject::Anyone),
+            shows_messages,
+            sees_all: true,
+        }
+    }
 }
 
 impl Report {
@@ -105,19 +123,22 @@ pub(super) fn check_history(report: &mut Report, doctor: &Doctor, scene: &Scene<
     contact::missed_pings(report, scene);
     contact::flapping(report, scene);
     contact::dead_agents(report, doctor, scene);
-    failures::launches(report, scene);
-    countdowns::frameworks(report, scene);
+    let work = Work::assess(scene);
+    work.agents(report);
+    schedulers::check(report, scene);
+    countdowns::frameworks(report, scene, &work);
     workload::unacknowledged_updates(report, scene.visible);
     overdue::kills(report, scene);
     overdue::launches(report, scene);
     overdue::drains(report, scene);
     countdowns::maintenance(report, scene);
-    failures::crash_loops(report, scene);
+    work.frameworks(report);
+    work.services(report);
 }
 
 impl Doctor {
     pub(super) fn scene<'a>(
-        &self,
+        &'a self,
         state: &'a State,
         visible: &'a State,
         survey: Option<&'a Survey>,
@@ -129,12 +150,14 @@ impl Doctor {
             survey,
             now: self.handle.delays().clock().now(),
             ping_timeout: self.ping_timeout,
+            removal_limit: self.removal_limit.as_deref(),
             reader,
         }
     }
 
     /// The findings that the reader may see: the critical ones first, and causes before their symptoms.
-    pub fn report(&self, survey: &Survey, reader: &Reader) -> Report {
+    /// With `since`, the leader adds the history of that many seconds.
+    pub fn report(&self, survey: &Survey, reader: &Reader, since: Option<f64>) -> Report {
         let (state, viewer) = (self.handle.state(), &reader.viewer);
         let visible = viewer.frameworks(&state);
         let scene = self.scene(&state, &visible, Some(survey), reader);
@@ -148,8 +171,9 @@ impl Doctor {
         machines::check(&mut report, self, &daemons, scene.time());
         if state.is_leading() {
             check_history(&mut report, self, &scene);
-            workload::hoarded_offers(&mut report, &visible, scene.time(), self.ping_timeout * 2);
-            starvation::check(&mut report, &scene, survey.starved.as_deref());
+            workload::hoarded_offers(&mut report, &scene);
+            hosts::check(&mut report, self, &scene);
+            starvation::check(&mut report, &scene, survey.offers.as_ref());
             if !self.adaptive_offers {
                 starvation::subroles(&mut report, &scene);
             }
@@ -161,6 +185,12 @@ impl Doctor {
                     .push("Quota: the leader is still waiting for agents.".to_owned());
             }
             workload::reservations(&mut report, &state, viewer);
+            let elected = state.elected_time.unwrap_or_default().as_secs_f64();
+            report.history = since.map(|since| {
+                self.history
+                    .borrow()
+                    .excerpt(elected, scene.time() - since, reader)
+            });
         } else {
             report.not_checked.push(
                 "Agents, frameworks and roles: this check needs a working leader.".to_owned(),

@@ -18,6 +18,7 @@ pub(super) struct Scene<'a> {
     pub(super) survey: Option<&'a Survey>,
     pub(super) now: Now,
     pub(super) ping_timeout: Duration,
+    pub(super) removal_limit: Option<&'a str>,
     pub(super) reader: &'a Reader,
 }
 

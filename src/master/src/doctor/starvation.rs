@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use master_core::dispatch::Source;
-use master_core::explain::{Cause, Explainer, Reason};
+use master_core::explain::{Cause, Explainer, Extract, Reason};
 use master_core::ids::FrameworkId;
 use master_core::state::Framework;
-use master_core::{Instant, Resources};
+use master_core::{Instant, Resources, State};
 use resources::{Resource, Scalar};
 use tokio::sync::oneshot;
 
 use super::Doctor;
+use super::blocked::{self, Blocked};
 use super::evidence::Object;
 use super::report::Report;
 use super::report::Severity::Warning;
@@ -41,16 +42,27 @@ pub(super) struct Starved {
     rivals: Vec<((Conduct, FrameworkId), usize)>,
 }
 
+/// Why frameworks get no offers.
+#[derive(Default)]
+pub(super) struct Offers {
+    starved: Vec<Starved>,
+    pub(super) blocked: BTreeMap<FrameworkId, Blocked>,
+    /// There were too many blocked frameworks and agents to examine them all.
+    is_partial: bool,
+    /// The time that it took to find out.
+    pub(super) work: Duration,
+}
+
 /// Returns `None` if the core is too busy to be asked.
-pub(super) async fn examine(doctor: &Doctor) -> Option<Vec<Starved>> {
+pub(super) async fn examine(doctor: &Doctor) -> Option<Offers> {
     let (handle, limit) = (&doctor.handle, doctor.ping_timeout * 2);
     let now = handle.delays().clock().instant();
-    if handle
-        .state()
-        .offer_waits()
-        .all(|(.., since)| now - since < limit)
-    {
-        return Some(Vec::new());
+    let is_served = |state: &State| {
+        state.offer_waits().all(|(.., since)| now - since < limit)
+            && blocked::unserved(state, now, limit).next().is_none()
+    };
+    if is_served(&handle.state()) {
+        return Some(Offers::default());
     }
     let (sender, extract) = oneshot::channel();
     let asking = async {
@@ -60,12 +72,27 @@ pub(super) async fn examine(doctor: &Doctor) -> Option<Vec<Starved>> {
         extract.await.ok()
     };
     let extract = tokio::time::timeout(PATIENCE, asking).await.ok()??;
-    tokio::task::spawn_blocking(move || starved(&Explainer::new(extract), limit))
+    tokio::task::spawn_blocking(move || explain(extract, limit))
         .await
         .ok()
 }
 
-fn starved(explainer: &Explainer, limit: Duration) -> Vec<Starved> {
+fn explain(extract: Extract, limit: Duration) -> Offers {
+    let (began, explainer) = (std::time::Instant::now(), Explainer::new(extract));
+    let mut smallest_task = Resources::new();
+    for (name, amount) in [("cpus", 0.1), ("mem", 32.0)] {
+        smallest_task += &Resource::scalar(name, Scalar::from_f64(amount));
+    }
+    let mut budget = 5 * MOST_PAIRS;
+    Offers {
+        starved: starved(&explainer, &smallest_task, limit),
+        blocked: blocked::find(&explainer, &smallest_task, limit, &mut budget),
+        is_partial: budget == 0,
+        work: began.elapsed(),
+    }
+}
+
+fn starved(explainer: &Explainer, smallest_task: &Resources, limit: Duration) -> Vec<Starved> {
     let (state, now) = (&explainer.state, explainer.now.instant);
     let mut waits: Vec<_> = state
         .offer_waits()
@@ -82,12 +109,8 @@ fn starved(explainer: &Explainer, limit: Duration) -> Vec<Starved> {
                 .max(1),
         )
         .collect();
-    let mut smallest_task = Resources::new();
-    for (name, amount) in [("cpus", 0.1), ("mem", 32.0)] {
-        smallest_task += &Resource::scalar(name, Scalar::from_f64(amount));
-    }
     let examine = |(framework, role, since): (&Framework, &str, Instant)| {
-        let question = explainer.ask(framework, role, &smallest_task)?;
+        let question = explainer.ask(framework, role, smallest_task)?;
         let mut counts = BTreeMap::new();
         for rival in agents
             .iter()
@@ -133,12 +156,22 @@ fn idle_rival(
         .then_some((Conduct::Declines, rival))
 }
 
-pub(super) fn check(report: &mut Report, scene: &Scene<'_>, starved: Option<&[Starved]>) {
-    let Some(starved) = starved else {
+pub(super) fn check(report: &mut Report, scene: &Scene<'_>, offers: Option<&Offers>) {
+    let Some(Offers {
+        starved,
+        is_partial,
+        ..
+    }) = offers
+    else {
         return report
             .not_checked
             .push("Starvation: the master's core did not respond in time.".to_owned());
     };
+    if *is_partial {
+        report
+            .not_checked
+            .push("Blocked offers: only some of the frameworks were examined.".to_owned());
+    }
     let frameworks = &scene.visible.frameworks;
     let evidence = starved.iter().filter_map(
         |Starved {

@@ -1,7 +1,6 @@
 //! Findings about offers, acknowledgements, quota and reservations.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use master_core::State;
 use resources::{Resource, ResourceQuantities};
@@ -9,11 +8,24 @@ use resources::{Resource, ResourceQuantities};
 use super::evidence::Object;
 use super::report::Severity::Warning;
 use super::report::{Report, span};
-use super::scene::named;
+use super::scene::{Scene, named};
 use crate::views::viewer::Viewer;
 
-pub(super) fn hoarded_offers(report: &mut Report, state: &State, now: f64, limit: Duration) {
+pub(super) fn hoarded_offers(report: &mut Report, scene: &Scene<'_>) {
+    let (state, now, limit) = (scene.visible, scene.time(), scene.ping_timeout * 2);
     let evidence = state.frameworks.values().filter_map(|framework| {
+        let expired = framework.expired_offers.filter(|all| {
+            framework.active && all.last - all.first > limit && scene.since(all.last) < limit
+        });
+        if let Some(all) = expired {
+            let text = format!(
+                "{} has let all its {} offers of the last {} time out",
+                named(framework),
+                all.count,
+                scene.ago(all.first)
+            );
+            return Some(Object::framework(framework).with(text));
+        }
         let (mut held, mut oldest) = (ResourceQuantities::new(), 0.0_f64);
         for offer in framework
             .offers

@@ -4,9 +4,9 @@ use master_core::explain::{Cause, Mismatch, Reason};
 use serde::Serialize;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(super) struct Kind {
+pub(crate) struct Kind {
     reason: &'static str,
-    summary: &'static str,
+    pub(crate) summary: &'static str,
     remedy: &'static str,
     /// False if the framework has the offer, or is about to get it.
     blocks: bool,
@@ -34,7 +34,7 @@ impl Kind {
         "Add it to FrameworkInfo.capabilities.",
     );
 
-    pub(super) fn of(cause: &Cause) -> Self {
+    pub(crate) fn of(cause: &Cause) -> Self {
         match cause {
             Cause::Completed => blocking(
                 "completed",

@@ -79,12 +79,28 @@ async fn respond(work: impl FnOnce() -> Value + Send + 'static) -> Response {
 async fn doctor(context: Arc<Context>, request: Request) -> Response {
     // Only the operator API has status messages, and its realm may be stricter than this endpoint's.
     let protected = context.authenticates_operators();
+    let since = match request.query.get("since").map(str::parse::<f64>) {
+        None => None,
+        Some(Ok(seconds)) if seconds >= 0.0 => Some(seconds),
+        Some(_) => return Response::bad_request("'since' must be a number of seconds"),
+    };
+    let asker = context.asker(&request);
+    let may_always = |action| {
+        context
+            .authorizer
+            .approver(asker.subject(), action)
+            .approves_everything()
+    };
+    let viewer = asker.viewer();
     let reader = Reader {
-        viewer: context.asker(&request).viewer(),
+        sees_all: viewer.sees_all()
+            && may_always(Action::GetQuota)
+            && asker.approves(Action::GetMaintenanceSchedule, None),
+        viewer,
         shows_messages: !protected || request.principal.is_some(),
     };
     let survey = context.doctor.survey().await;
-    respond(move || json!(context.doctor.report(&survey, &reader))).await
+    respond(move || json!(context.doctor.report(&survey, &reader, since))).await
 }
 
 async fn show(context: Arc<Context>, request: Request, view: View) -> Response {
@@ -180,6 +196,9 @@ fn task_command(context: &Context, state: &State, request: &Request) -> Value {
         }
         let command = task.command.as_deref();
         let mut found = json!({ "command": command.filter(|_| may(Action::AccessSandbox)) });
+        if let Some(since) = task.unhealthy_since {
+            found["unhealthy_since"] = json!(since);
+        }
         let live = framework.tasks.contains_key(&id);
         let agent = state.agents.get(&task.agent_id).map(|agent| &**agent);
         if let Some((began, due)) = kill_times(framework, task, agent, None).filter(|_| live) {

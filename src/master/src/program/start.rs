@@ -5,6 +5,7 @@ use std::sync::Arc;
 use daemon::LogControl;
 use daemon::authorization::SharedAuthorizer;
 use daemon::reload::Reload;
+use daemon::requests::RefusalSlot;
 use libprocess::Node;
 use libprocess::metrics::Metrics;
 use master_core::Config;
@@ -50,7 +51,8 @@ pub async fn start(
     let hooks = Hooks::start(flags.operation.hooks.as_deref(), &plan.plugins);
     let info = plan::master_info(flags, uuid::Uuid::new_v4().to_string(), node.address());
     let config = plan.core.config(info, hooks.module_count());
-    announce(flags, &config, &node)?;
+    let refusals = RefusalSlot::default();
+    announce(flags, &config, &node, refusals.clone())?;
 
     let (metrics, membership) = (Metrics::new(), Membership::default());
     let servers = plan.election.as_ref().map(|url| url.servers.clone());
@@ -96,6 +98,7 @@ pub async fn start(
         (&authenticator, &authorizer),
         &subscribers,
     )?;
+    refusals.get_or_init(|| Box::new(intake::RefusedRequests(handle.clone())));
     intake::forward(&node, mailbox, handle.clone(), authenticator.clone());
 
     let (publish, leader) = watch::channel(None);
@@ -158,7 +161,12 @@ async fn listen(flags: &MasterFlags) -> Result<Node, StartError> {
 }
 
 /// Logs who this master is and whom it admits, and starts to record requests.
-fn announce(flags: &Loaded<MasterFlags>, config: &Config, node: &Node) -> Result<(), StartError> {
+fn announce(
+    flags: &Loaded<MasterFlags>,
+    config: &Config,
+    node: &Node,
+    refusals: RefusalSlot,
+) -> Result<(), StartError> {
     let security = &flags.security;
     tracing::info!(
         "Master {} ({}) started on {}",
@@ -169,7 +177,7 @@ fn announce(flags: &Loaded<MasterFlags>, config: &Config, node: &Node) -> Result
     daemon::hardening::warn_of_open_access(node, &security.accesses());
     tracing::info!("Flags at startup: {flags}");
     let audit_log = security.audit_log.as_ref().map(|path| path.0.as_str());
-    daemon::requests::observe(node, audit_log, security.audit_reads)
+    daemon::requests::observe(node, audit_log, security.audit_reads, refusals)
         .map_err(StartError::AuditLog)?;
     daemon::warn_of_loopback(node.address(), "Master", "schedulers or agents");
     security

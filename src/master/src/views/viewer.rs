@@ -39,6 +39,16 @@ impl Viewer {
         self.frameworks.approves(Some(&framework.user))
     }
 
+    /// Whether a framework and a task with these users are shown. An absent one needs no permission.
+    pub fn sees_users(&self, framework: Option<&str>, task: Option<&str>) -> bool {
+        (framework.is_none() || self.frameworks.approves(framework)) && (task.is_none() || self.tasks.approves(task))
+    }
+
+    /// Whether the flags and all frameworks, tasks and roles are shown.
+    pub fn sees_all(&self) -> bool {
+        self.flags && [&self.frameworks, &self.tasks, &self.roles].into_iter().all(Approver::approves_everything)
+    }
+
     /// Whether the role is shown.
     pub fn sees_role(&self, role: &str) -> bool {
         self.roles.approves(Some(role))

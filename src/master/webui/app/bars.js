@@ -1,15 +1,25 @@
 // Bars of task states and of allocation. Each has its numbers as text, and states differ in pattern as well as in color.
+import { agents } from './cluster.js'
 import { h } from './dom.js'
 import { words } from './format.js'
+import { attempt } from './sources.js'
 
 // In the order of a bar.
-export const STATES = ['running', 'unhealthy', 'starting', 'staging', 'killing', 'unreachable', 'failed', 'lost', 'killed', 'finished']
+export const STATES = ['running', 'unhealthy', 'unknown', 'starting', 'staging', 'killing', 'unreachable', 'failed', 'lost', 'killed', 'finished']
 
-const SHOWN_AS = new Map([...STATES.map((state) => [`TASK_${state.toUpperCase()}`, state]), ['TASK_ERROR', 'failed']])
+const SHOWN_AS = new Map([...STATES.map((state) => [`TASK_${state.toUpperCase()}`, state]), ['TASK_ERROR', 'failed'], ['TASK_UNKNOWN', 'lost']])
 const NEARLY_FULL = 0.9
 
-// One of STATES. Dropped, gone and unknown tasks count as lost.
-export const stateOf = ({ state, statuses }) => (state === 'TASK_RUNNING' && statuses.at(-1)?.healthy === false ? 'unhealthy' : SHOWN_AS.get(state) ?? 'lost')
+// Returns a function from a task to one of STATES. Dropped and gone tasks count as lost, and running ones on a disconnected agent as unknown.
+export function taskStates() {
+  const known = attempt(agents).made
+  const isDisconnected = (agent) => agent?.active === false && !agent.deactivated && !agent.drain_info
+  return ({ state, statuses, slave_id: agent }) => {
+    if (state !== 'TASK_RUNNING') return SHOWN_AS.get(state) ?? 'lost'
+    if (isDisconnected(known?.get(agent))) return 'unknown'
+    return statuses.at(-1)?.healthy === false ? 'unhealthy' : 'running'
+  }
+}
 
 // `numbers` by state; `to` makes the link of one of them.
 export function stateBar(numbers, to) {

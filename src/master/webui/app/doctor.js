@@ -1,8 +1,9 @@
 // The masters and the findings of `mesos doctor`. Any master reports them, also when none leads.
 import { master } from './api.js'
 import { h, link, note, section } from './dom.js'
-import { words } from './format.js'
-import { want } from './sources.js'
+import { moment, span, words } from './format.js'
+import { read, want } from './sources.js'
+import { table } from './table.js'
 
 const PAUSE = 5000
 const FIRST_LINES = 5
@@ -53,15 +54,15 @@ function allLines({ evidence, objects = [] }) {
 
 // The findings with only their lines about the `wanted` objects.
 export const findingsAbout = (wanted) => h('div', { id: 'findings' }, findings().map((one) => {
-  const lines = (one.objects ?? []).filter(wanted)
+  const lines = (one.objects ?? []).filter((object) => wanted(object, one))
   return lines.length > 0 && finding(one, lines.slice(0, MOST_LINES))
 }))
 
-// A column with each row's findings. Objects and rows with the same key belong together; `to` links to a row's page.
+// A column with each row's findings. Objects and rows with the same key belong together, and a row may have several; `to` links to a row's page.
 export function findingColumn(objectKey, rowKey, to) {
   const byKey = new Map()
-  for (const one of findings()) for (const key of (one.objects ?? []).map(objectKey)) byKey.set(key, (byKey.get(key) ?? new Set()).add(one))
-  const of = (row) => [...byKey.get(rowKey(row)) ?? []]
+  for (const one of findings()) for (const key of (one.objects ?? []).map((object) => objectKey(object, one))) byKey.set(key, (byKey.get(key) ?? new Set()).add(one))
+  const of = (row) => [...new Set([rowKey(row)].flat().flatMap((key) => [...byKey.get(key) ?? []]))]
   const text = ({ id, severity }) => `${severity === 'critical' ? 'critical: ' : ''}${LABELS.get(id) ?? words(id)}`
   return { name: 'Findings', kind: 'findings', value: (row) => of(row).reduce((sum, { severity }) => sum + (severity === 'critical' ? 100 : 1), 0),
     also: (row) => of(row).map(text).join(' '), show: (row) => of(row).map((one) => h('span', { class: `tag ${one.severity}`, title: one.summary }, to(row, text(one)))) }
@@ -85,7 +86,24 @@ export function health() {
   return section('Health',
     report.findings.map((one) => finding(one, allLines(one))),
     h('p', {}, !report.findings.length && h('span', { class: 'good' }, report.complete ? 'No findings. ' : 'No findings about the masters. '),
-      report.quorum && `The quorum is ${report.quorum}. `, `Masters that may still fail: ${report.failure_tolerance}.`),
+      report.quorum && `The quorum is ${report.quorum}. `, `Masters that may still fail: ${report.failure_tolerance}. `,
+      report.complete && link(['findings'], 'Earlier findings')),
     h('ul', {}, report.masters.map(member)),
     report.not_checked.map((text) => note('Not checked: ', text)))
+}
+
+const episodeColumns = [
+  { name: 'Started', value: (e) => e.started, show: (e) => moment(e.started) },
+  { name: 'Cleared', value: (e) => e.ended ?? Number.MAX_VALUE, show: (e) => (e.ended ? `${moment(e.ended)}, after ${span(e.ended - e.started)}` : 'ongoing') },
+  { name: 'Finding', value: (e) => LABELS.get(e.id) ?? words(e.id), show: (e) => h('span', { class: `tag ${e.severity}`, title: e.summary }, LABELS.get(e.id) ?? words(e.id)) },
+  { name: 'Object', kind: 'name', value: (e) => e.object?.name ?? '', show: ({ object }) => object && (linkTo(object, object.name) ?? object.name) },
+  { name: 'Evidence', kind: 'text', value: (e) => e.evidence },
+]
+
+// All that the leader remembers.
+export function earlierFindings() {
+  const { history } = read('doctor', { since: Number.MAX_SAFE_INTEGER })
+  return { title: 'Earlier findings', body: !history ? note('Only the leader remembers findings.') : [
+    note(`This leader knows the findings since ${moment(history.known_since)}.`),
+    table('episodes', episodeColumns, history.episodes, { sort: '-Started', empty: 'No findings in that time' })] }
 }

@@ -3,7 +3,7 @@
 import { AnotherLeads, call } from './api.js'
 import { flags, isLive, mayCall, watch } from './cluster.js'
 import { drawDialog } from './dialog.js'
-import { health } from './doctor.js'
+import { earlierFindings, health } from './doctor.js'
 import { button, h, note, patch } from './dom.js'
 import { agent, agents } from './pages/agents.js'
 import { executor, sandboxOf } from './pages/executor.js'
@@ -20,6 +20,7 @@ import { query } from './table.js'
 
 const ROUTES = [
   ['', home],
+  ['findings', earlierFindings],
   ['services', services],
   ['frameworks', frameworks],
   ['frameworks/:framework', framework],

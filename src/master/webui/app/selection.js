@@ -1,5 +1,5 @@
 // Selects tasks by state, framework and agent. The choice is in the address: ?tasks.state=failed&tasks.framework=ID&tasks.agent=node7.
-import { stateOf, STATES } from './bars.js'
+import { STATES, taskStates } from './bars.js'
 import { agents, model } from './cluster.js'
 import { h } from './dom.js'
 import { short } from './format.js'
@@ -31,6 +31,7 @@ export const carried = (name, { state, agent, ended }) => Object.entries({ state
 export function selected(tasks, { state, framework, agent, ended }) {
   const frameworks = framework && new Set([...model().frameworks.values()].filter((f) => f.id === framework || f.name === framework).map((f) => f.id))
   const hosts = agent && agentsNamed(agent)
+  const stateOf = taskStates()
   const since = { hour: Date.now() / 1000 - RECENT, all: 0, none: Infinity }[ended]
   return tasks.filter((task) => (!frameworks || frameworks.has(task.framework_id)) && (!hosts || hosts.has(task.slave_id))
     && (!state || stateOf(task) === state) && (!since || isActive(task) || task.statuses.at(-1)?.timestamp > since))

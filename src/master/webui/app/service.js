@@ -1,7 +1,7 @@
 // The service that a task is a replica of. Mesos has no such field, so it is derived from the task's name.
-// The command line applies the same rule (cli/src/mesos/service.rs); the suite `triage` compares the two.
+// This mirrors outcomes/src/service.rs, because tasks arrive by the event stream, also from Apache masters; the suite `triage` compares the two.
 
-const UUID = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/gi
+const UUID = /[\da-f]{8}(?:[-_][\da-f]{4}){3}[-_][\da-f]{12}/gi
 const MARK = '\0' // stands for a UUID
 const WORD = /[-._ :/#]+([^-._ :/#]*)|^([^-._ :/#]+)/g
 const GENERATED = /^(?:\0|\d+|(?=\D*\d)[\da-f]{8,})$/i

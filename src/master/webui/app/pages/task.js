@@ -4,7 +4,7 @@ import { mayCall, model, watch } from '../cluster.js'
 import { agentLink, frameworkLink, sandboxLink, taskTable } from '../columns.js'
 import { findingsAbout } from '../doctor.js'
 import { button, cards, facts, link, note, section, tools } from '../dom.js'
-import { health, moment, resources, span, started, state, when, words } from '../format.js'
+import { count, health, moment, resources, span, started, state, when, words } from '../format.js'
 import { launchTimes, stateAndPhase } from '../launch.js'
 import { isActive, taskKey } from '../model.js'
 import { serviceOf } from '../service.js'
@@ -36,14 +36,29 @@ function entry(task) {
   return found
 }
 
+function healthCheck({ command, http, tcp, interval_seconds: interval = 10, consecutive_failures: failures = 3 }) {
+  const probe = http ? `${http.scheme ?? 'http'} on port ${http.port}, path ${http.path ?? '/'}` : tcp ? `TCP on port ${tcp.port}`
+    : [command?.value, ...(command?.shell === false ? command.arguments?.slice(1) ?? [] : [])].join(' ')
+  return `${probe} (every ${interval} s${failures ? `; killed after ${count(failures, 'failure')} in a row` : ''})`
+}
+
+// What only the leader that launched the task, or saw it fail, knows. It needs the credentials of the operator API.
+function details(task) {
+  if (!mayCall()) return { command: note('Sign in to see it.') }
+  const isLatest = task === model().latest.get(taskKey(task.framework_id, task.id))
+  return (isLatest && attempt(() => read('task-command', { framework_id: task.framework_id, task_id: task.id })).made) || {}
+}
+
 function about(task) {
+  const { command, unhealthy_since: unhealthy } = details(task)
   const last = task.statuses.at(-1)
-  const { container, limits, statuses = [] } = entry(task) ?? {}
+  const { container, limits, health_check: check, statuses = [] } = entry(task) ?? {}
   const networks = statuses.findLast((status) => status.container_status)?.container_status.network_infos ?? []
   return facts([
     ['State', stateAndPhase(task)], ['Exit status', last?.message?.match(/exited with status (\d+)/)?.[1]],
     ['Signal', last?.message?.match(/terminated with signal (.+)/)?.[1]], ['Id', task.id], ['Name', task.name !== task.id && task.name],
-    ['Started', when(started(task))],
+    ['Started', when(started(task))], ['Command', command], ['Health check', check && healthCheck(check)],
+    ['Unhealthy since', last?.healthy === false && (unhealthy ? moment(unhealthy) : `${moment(last.timestamp)} or earlier`)],
     ['Ran for', last && !isActive(task) && span(Math.max(0, last.timestamp - started(task)))], ['Resources', resources(task.resources)],
     ['Limits', resources(limits)], ['Role', task.role], ['User', task.user], ['Image', container?.docker?.image ?? container?.mesos?.image?.docker?.name],
     ['Addresses', networks.flatMap((network) => network.ip_addresses ?? []).map((address) => address.ip_address).join(', ')],

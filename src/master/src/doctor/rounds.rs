@@ -1,0 +1,138 @@
+//! The leader's periodic examination, which feeds the history and the log. It reads snapshots, off the core's thread.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use daemon::vitals::{self, Vitals};
+use libprocess::Address;
+use master_core::State;
+
+use super::history::History;
+use super::report::Reader;
+use super::{Doctor, Survey, agent_address, probe, starvation};
+
+/// The pause after a round is this many times its work, which keeps the rounds below 0.5 % of one CPU.
+const PAUSE_PER_WORK: u32 = 200;
+const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
+const LONGEST_PAUSE: Duration = Duration::from_secs(600);
+
+/// An agent is asked for its vitals at most this often, and so many of them in one round.
+const SWEEP_SECONDS: f64 = 120.0;
+const AGENTS_PER_ROUND: usize = 500;
+
+/// The vitals of all daemons, renewed a few at a time.
+struct Sweep {
+    vitals: BTreeMap<Address, Vitals>,
+    pending: Vec<Address>,
+    began: f64,
+    /// No entry is older than this.
+    oldest: f64,
+}
+
+impl Sweep {
+    fn new() -> Self {
+        Self {
+            vitals: BTreeMap::new(),
+            pending: Vec::new(),
+            began: vitals::time(),
+            oldest: 0.0,
+        }
+    }
+
+    fn next_agents(&mut self, state: &State) -> Vec<Address> {
+        if self.pending.is_empty() && (vitals::time() - self.began).abs() >= SWEEP_SECONDS {
+            let connected = state.agents.values().filter(|agent| agent.connected);
+            let all: BTreeSet<_> = connected.filter_map(|agent| agent_address(agent)).collect();
+            self.vitals.retain(|address, _| all.contains(address));
+            (self.pending, self.began) = (all.into_iter().collect(), vitals::time());
+        }
+        let next = self
+            .pending
+            .split_off(self.pending.len().saturating_sub(AGENTS_PER_ROUND));
+        if self.pending.is_empty() {
+            self.oldest = self.began;
+        }
+        next
+    }
+}
+
+impl Doctor {
+    pub(super) async fn make_rounds(self: Arc<Self>, shows_messages: bool) {
+        let (mut work, mut term, mut sweep) = (Duration::ZERO, None, Sweep::new());
+        let mut offers = None;
+        loop {
+            tokio::time::sleep(
+                self.ping_timeout
+                    .max(work * PAUSE_PER_WORK)
+                    .clamp(SHORTEST_PAUSE, LONGEST_PAUSE),
+            )
+            .await;
+            let elected = Some(self.handle.state())
+                .filter(|state| state.is_leading())
+                .and_then(|state| state.elected_time);
+            if std::mem::replace(&mut term, elected) != elected {
+                self.history.send_replace(History::default());
+                (sweep, offers) = (Sweep::new(), None);
+            }
+            if term.is_none() {
+                continue;
+            }
+            let mut survey = self.partial_survey(&mut sweep).await;
+            let explaining = survey
+                .offers
+                .as_ref()
+                .map(|offers| offers.work)
+                .unwrap_or_default();
+            // A core that was too busy to respond has not cleared a finding.
+            survey.offers = survey.offers.or(offers.take());
+            self.handle.catch_up().await;
+            let doctor = self.clone();
+            let examine = move || (doctor.record(&survey, shows_messages), survey);
+            if let Ok((took, survey)) = tokio::task::spawn_blocking(examine).await {
+                (work, sweep.vitals, offers) = (explaining + took, survey.vitals, survey.offers);
+            }
+        }
+    }
+
+    /// Moves the sweep's vitals into the survey. A daemon that does not reply keeps its last ones.
+    async fn partial_survey(&self, sweep: &mut Sweep) -> Survey {
+        let (members, agents) = (
+            self.membership.borrow().clone(),
+            sweep.next_agents(&self.handle.state()),
+        );
+        let (offers, replicas, vitals) = tokio::join!(
+            starvation::examine(self),
+            probe::replicas(&self.node, &members.replicas),
+            probe::vitals(
+                &self.node,
+                self.masters(&members).into_iter().chain(agents).collect()
+            )
+        );
+        sweep.vitals.extend(vitals);
+        Survey {
+            members,
+            replicas,
+            vitals: std::mem::take(&mut sweep.vitals),
+            silences: BTreeMap::new(),
+            offers,
+            time: sweep.oldest,
+            expires: Instant::now(),
+        }
+    }
+
+    /// Returns the time that it took.
+    fn record(&self, survey: &Survey, shows_messages: bool) -> Duration {
+        let began = Instant::now();
+        let report = self.report(survey, &Reader::unrestricted(shows_messages), None);
+        let mut changes = Vec::new();
+        if report.complete {
+            self.history
+                .send_modify(|history| changes = history.record(&report.findings, vitals::time()));
+        }
+        for episode in changes {
+            tracing::info!("{episode}");
+        }
+        began.elapsed()
+    }
+}

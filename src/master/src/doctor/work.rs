@@ -1,0 +1,155 @@
+//! Findings from the assessment of outcomes: work that does not get done, whatever the cause.
+
+use master_core::ids::{FrameworkId, TaskId};
+use master_core::state::Framework;
+use outcomes::{Assessment, Cause, Check, Question, Subject, Verdict};
+
+use super::evidence::{Evidence, Object};
+use super::observation::observe;
+use super::report::Severity::Warning;
+use super::report::{Report, span};
+use super::scene::Scene;
+
+/// The time for a replica to recover, or for its scheduler to replace it.
+const RECOVERY_SECONDS: f64 = 30.0;
+/// The time for the first replica of a service to become healthy.
+const STARTUP_SECONDS: f64 = 600.0;
+
+pub(super) struct Work<'a> {
+    scene: &'a Scene<'a>,
+    assessment: Assessment,
+}
+
+impl<'a> Work<'a> {
+    pub(super) fn assess(scene: &'a Scene<'a>) -> Self {
+        Self {
+            scene,
+            assessment: outcomes::assess(&observe(scene)),
+        }
+    }
+
+    fn framework(&self, id: &str) -> Option<&'a Framework> {
+        let (state, id) = (self.scene.visible, FrameworkId::from(id));
+        state
+            .frameworks
+            .get(&id)
+            .or(state.completed_frameworks.get(&id))
+            .map(|one| &**one)
+    }
+
+    fn failed(&self, cause: Cause) -> impl Iterator<Item = &Check> {
+        self.assessment
+            .checks
+            .iter()
+            .filter(move |check| check.cause == Some(cause))
+    }
+
+    /// The frameworks whose schedulers are disconnected or inactive.
+    pub(super) fn unsubscribed(&self) -> impl Iterator<Item = &'a Framework> {
+        self.failed(Cause::Unsubscribed)
+            .filter_map(|check| match &check.subject {
+                Subject::Framework { id, .. } => self.framework(id),
+                _ => None,
+            })
+    }
+
+    /// The object of a service is the task that shows its failure.
+    fn object(&self, check: &Check) -> Option<Object> {
+        match &check.subject {
+            Subject::Cluster => None,
+            Subject::Agent { id, hostname } => Some(Object::new("agent", id, hostname)),
+            Subject::Framework { id, .. } => self.framework(id).map(Object::framework),
+            Subject::Service { framework_id, .. } => {
+                let (framework, id) = (
+                    self.framework(framework_id)?,
+                    TaskId::from(check.task.as_deref()?),
+                );
+                let live = framework
+                    .tasks
+                    .get(&id)
+                    .or(framework.unreachable_tasks.get(&id));
+                let task =
+                    live.or_else(|| framework.completed_tasks.iter().find(|task| task.id == id))?;
+                Some(Object::task(framework, task))
+            }
+        }
+    }
+
+    fn evidence(&self, cause: Cause) -> impl Iterator<Item = Evidence> {
+        self.failed(cause)
+            .filter_map(|check| Some(self.object(check)?.with(check.to_string())))
+    }
+
+    pub(super) fn agents(&self, report: &mut Report) {
+        report.add(
+            "launches_failing",
+            Warning,
+            "Launches fail on these agents, which keep receiving new tasks.",
+            self.evidence(Cause::AgentFails),
+            "Run 'mesos task show TASK' and read the agent's log. If many agents are named, look for what they share, such as a registry. \
+             If tasks start on other agents, 'mesos agent deactivate AGENT' stops new launches on this one and leaves its tasks running.",
+        );
+    }
+
+    pub(super) fn frameworks(&self, report: &mut Report) {
+        if self.scene.survey.is_some() {
+            report.add(
+                "offers_blocked",
+                Warning,
+                "Nothing can be offered to these frameworks, although the cluster is not full.",
+                self.evidence(Cause::NoOffers),
+                "Run 'mesos explain offers FRAMEWORK' for the cause and the remedy on each agent.",
+            );
+        }
+        report.add(
+            "launches_rejected",
+            Warning,
+            "The master keeps rejecting tasks or operations of these frameworks.",
+            self.evidence(Cause::Rejected),
+            "Fix the task's definition, the ACLs or the hook that the reason names. For invalid offers, compare --offer_timeout with the \
+             scheduler's response time. The master's log has each rejection.",
+        );
+    }
+
+    pub(super) fn services(&self, report: &mut Report) {
+        report.add(
+            "crash_loop",
+            Warning,
+            "Tasks keep failing.",
+            self.evidence(Cause::CrashLoop),
+            "Run 'mesos task show TASK' for the reason and the end of stderr.",
+        );
+        report.add(
+            "work_stalled",
+            Warning,
+            "Jobs no longer finish, or tasks are given up before they run.",
+            self.evidence(Cause::Stalled),
+            "Run 'mesos task show TASK' and 'mesos task logs TASK' to see what the task waits for.",
+        );
+        let replicas = self
+            .assessment
+            .checks
+            .iter()
+            .filter(|check| check.question == Question::Replicas);
+        let lasting = replicas.filter_map(|check| {
+            let limit = if check.verdict == Verdict::Failed {
+                RECOVERY_SECONDS
+            } else {
+                STARTUP_SECONDS
+            };
+            let age = Some(self.scene.time() - check.since.filter(|since| *since > 0.0)?)
+                .filter(|age| *age >= limit)?;
+            Some(
+                self.object(check)?
+                    .with(format!("{check} (for {})", span(age))),
+            )
+        });
+        report.add(
+            "services_unhealthy",
+            Warning,
+            "Replicas of these services are unhealthy, or were lost and not replaced.",
+            lasting,
+            "Run 'mesos task show TASK'. If no replacement starts, run 'mesos explain offers FRAMEWORK' and read the scheduler's log.",
+        );
+    }
+}

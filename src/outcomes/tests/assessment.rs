@@ -1,0 +1,219 @@
+//! Small clusters with known outcomes, and long runs of random failures.
+
+use outcomes::{
+    Agent, Baseline, Cause, Change, Framework, Gap, Observation, Question, Task, Verdict, assess,
+    brief, compare,
+};
+use proto::mesos::TaskState::{self, TaskFailed, TaskFinished, TaskKilled, TaskRunning};
+use proto::mesos::task_status::Reason;
+
+type Cluster = Observation<'static>;
+
+fn cluster() -> Cluster {
+    let agent = |id: usize| Agent {
+        id: id.to_string().into(),
+        hostname: format!("node{id}").into(),
+        connected: true,
+        active: true,
+        registered: 1.0,
+    };
+    Observation {
+        time: 1000.0,
+        agents: (0..3).map(agent).collect(),
+        frameworks: vec![Framework {
+            id: "F".into(),
+            name: "shop".into(),
+            subscribed: true,
+            ..Default::default()
+        }],
+        ..Default::default()
+    }
+}
+
+/// Launches a task, which has this state two seconds later.
+fn launch<'a>(
+    cluster: &'a mut Cluster,
+    name: &str,
+    agent: usize,
+    state: TaskState,
+) -> &'a mut Task<'static> {
+    let id = format!("{name}-{}", cluster.tasks.len());
+    cluster.time += 3.0;
+    cluster.tasks.push(Task {
+        id: id.clone().into(),
+        name: id.into(),
+        framework_id: "F".into(),
+        agent_id: agent.to_string().into(),
+        state,
+        has_run: true,
+        started: cluster.time - 2.0,
+        updated: cluster.time,
+        ..Default::default()
+    });
+    cluster.tasks.last_mut().unwrap()
+}
+
+fn with(name: &str, count: usize, state: TaskState) -> Cluster {
+    let mut cluster = cluster();
+    (0..count).for_each(|number| _ = launch(&mut cluster, name, number % 3, state));
+    cluster
+}
+
+fn kill(cluster: &mut Cluster, task: usize, reason: Option<Reason>) {
+    cluster.time += 10.0;
+    let task = &mut cluster.tasks[task];
+    (task.state, task.reason, task.updated) = (TaskKilled, reason, cluster.time);
+}
+
+fn causes(cluster: &Cluster) -> Vec<Cause> {
+    assess(cluster)
+        .blocking()
+        .filter_map(|check| check.cause)
+        .collect()
+}
+
+fn verdict(before: &Baseline, cluster: &Cluster) -> Verdict {
+    compare(before, cluster, &Change::default()).verdict()
+}
+
+#[test]
+fn scaling_down_passes_and_an_unhealthy_replica_fails_unless_it_was_so_before() {
+    let mut cluster = with("web", 3, TaskRunning);
+    let before = Baseline::of(&cluster);
+    kill(&mut cluster, 0, None);
+    assert_eq!(
+        (verdict(&before, &cluster), causes(&cluster)),
+        (Verdict::Passed, vec![])
+    );
+    cluster.tasks[1].healthy = Some(false);
+    assert_eq!(
+        (verdict(&before, &cluster), causes(&cluster)),
+        (Verdict::Failed, vec![Cause::Unhealthy])
+    );
+    assert_eq!(verdict(&Baseline::of(&cluster), &cluster), Verdict::Passed);
+}
+
+#[test]
+fn a_drain_passes_only_when_the_replacement_is_healthy() {
+    let mut cluster = with("web", 3, TaskRunning);
+    let (before, change) = (
+        Baseline::of(&cluster),
+        Change {
+            drained: ["0".to_owned()].into(),
+        },
+    );
+    let cause = |cluster: &Cluster| {
+        compare(&before, cluster, &change)
+            .blocking()
+            .find_map(|check| check.cause)
+    };
+    kill(&mut cluster, 0, Some(Reason::SlaveDraining));
+    assert_eq!(
+        (cause(&cluster), causes(&cluster)),
+        (Some(Cause::NotRelaunched), vec![Cause::NotRelaunched])
+    );
+    launch(&mut cluster, "web", 1, TaskRunning).has_health_check = true;
+    assert_eq!(
+        (cause(&cluster), causes(&cluster)),
+        (Some(Cause::Starting), vec![])
+    );
+    cluster.tasks[3].healthy = Some(true);
+    assert_eq!(cause(&cluster), None);
+}
+
+#[test]
+fn what_is_hidden_is_unknown_and_what_is_unsupported_changes_nothing() {
+    let cluster = with("web", 3, TaskRunning);
+    let after = |change: &dyn Fn(&mut Cluster)| {
+        let mut changed = cluster.clone();
+        change(&mut changed);
+        verdict(&Baseline::of(&cluster), &changed)
+    };
+    let gap = |unsupported| Gap {
+        question: Question::Quorum,
+        unsupported,
+        detail: String::new(),
+    };
+    assert_eq!(after(&|now| now.running_tasks = Some(9)), Verdict::Unknown);
+    assert_eq!(
+        after(&|now| now.agents[0].connected = false),
+        Verdict::Unknown
+    );
+    assert_eq!(after(&|now| now.gaps.push(gap(false))), Verdict::Unknown);
+    assert_eq!(after(&|now| now.gaps.push(gap(true))), Verdict::Passed);
+}
+
+#[test]
+fn an_agent_is_blamed_only_if_the_same_jobs_work_elsewhere() {
+    for (elsewhere, cause) in [
+        (TaskFinished, Cause::AgentFails),
+        (TaskFailed, Cause::CrashLoop),
+    ] {
+        let mut cluster = with("job", 100, TaskFinished);
+        for _ in 0..4 {
+            launch(&mut cluster, "job", 0, TaskFailed);
+            launch(&mut cluster, "job", 1, elsewhere);
+        }
+        assert_eq!(causes(&cluster), [cause]);
+        assert_ne!(verdict(&Baseline::of(&cluster), &cluster), Verdict::Failed);
+    }
+}
+
+#[test]
+fn a_restarted_agent_is_compared_with_its_own_past() {
+    let mut cluster = with("job", 30, TaskFinished);
+    let before = Baseline::of(&cluster);
+    cluster.agents[0].registered = cluster.time + 0.5;
+    (0..4).for_each(|_| _ = launch(&mut cluster, "job", 0, TaskFailed));
+    let after = compare(&before, &cluster, &Change::default());
+    assert!(
+        after
+            .blocking()
+            .any(|check| check.to_string().starts_with("node0 (0): its last 4"))
+    );
+}
+
+#[test]
+fn jobs_that_fail_at_random_rarely_cause_an_alarm() {
+    let alarms = (1..=40_u64).filter(|seed| {
+        let (mut cluster, mut state) = (with("job", 3, TaskFinished), *seed);
+        (0..150).any(|_| {
+            state = state
+                .wrapping_mul(6_364_136_223_846_793_005)
+                .wrapping_add(1_442_695_040_888_963_407);
+            let outcome = if (state >> 33) % 10 <= seed % 4 {
+                TaskFailed
+            } else {
+                TaskFinished
+            };
+            launch(&mut cluster, "job", (state >> 50) as usize % 3, outcome);
+            outcome == TaskFailed && !causes(&cluster).is_empty()
+        })
+    });
+    assert_eq!(alarms.collect::<Vec<_>>(), [0; 0]);
+}
+
+#[test]
+fn a_job_hangs_unless_later_ones_finish_beside_it() {
+    let mut cluster = with("job", 6, TaskFinished);
+    launch(&mut cluster, "job", 0, TaskRunning);
+    assert_eq!(causes(&cluster), []);
+    cluster.time += 61.0;
+    assert_eq!(causes(&cluster), [Cause::Stalled]);
+    launch(&mut cluster, "job", 0, TaskFinished);
+    assert_eq!(causes(&cluster), []);
+}
+
+#[test]
+fn a_shortened_message_keeps_its_cause() {
+    let text = brief(&format!(
+        "Failed to open\n'{}/x' {}: No such file",
+        "/é".repeat(200),
+        "and so on ".repeat(50)
+    ));
+    assert!(
+        text.starts_with("Failed to open '/é")
+            && text.ends_with(": No such file")
+            && text.chars().count() <= 300
+    );
+}
