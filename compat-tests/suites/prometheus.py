@@ -120,7 +120,8 @@ def test_a_query_gives_what_the_cluster_has(watched: list[Any], expression: str)
 def test_the_dashboard_and_the_alerts_ask_for_series_that_exist(watched: list[Any]) -> None:
     panels = json.loads((PACKAGED / "dashboard.json").read_text())["panels"]
     asked = [target["expr"].replace("$job", "mesos").replace("$__rate_interval", "5m") for panel in panels for target in panel["targets"]]
-    for expression in asked + re.findall(r"(?:mesos|process)_\w+", (PACKAGED / "alerts.yml").read_text()):
+    # This cluster has no TLS: the suite `certificates` checks that series.
+    for expression in asked + re.findall(r"(?:mesos|process)_(?!tls_)\w+", (PACKAGED / "alerts.yml").read_text()):
         eventually(lambda expression=expression: query(watched[2], expression), what=expression)
 
 
@@ -151,6 +152,7 @@ def test_alerts_fire_for_trouble_that_lasts(tmp_path: Path) -> None:
         case("MesosContainersStuck", {"mesos_containers_stuck": rises}),
         case("MesosPluginFailing", {"mesos_plugins_failing": rises}),
         case("MesosClockSkew", {"mesos_time_seconds": "0+60x5 400+60x10"}),
+        case("MesosCertificateExpiring", {"mesos_tls_certificate_expiry_time_seconds": f"{14 * 86400 + 360}+0x16"}),
         case("MesosReloadFailed", {"mesos_config_last_reload_successful": falls}),
         case("MesosDaemonRestarts", {"process_start_time_seconds": "1+0x5 2+1x10", "mesos_build_info": "1+0x16"}),
     ]

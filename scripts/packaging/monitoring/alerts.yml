@@ -140,6 +140,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refused a file at SIGHUP, and may not start with it."
+      - alert: MesosCertificateExpiring
+        expr: mesos_tls_certificate_expiry_time_seconds - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }}, or a CA above it, expires within 14 days. Renew it and send SIGHUP."
       - alert: MesosLogLinesLost
         expr: increase(mesos_log_lines_lost_total[15m]) > 0
         labels: {severity: info}

@@ -75,6 +75,7 @@ impl Reload {
             steps: Vec::new(),
         };
         if node.config().tls.enabled {
+            node.reload_tls_only_on_request();
             let node = node.clone();
             reload.step("the TLS certificate, key and CAs".to_owned(), move || {
                 Ok(Reread::Changed(

@@ -27,8 +27,8 @@ use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 
 use self::handshake::Handshake;
+use self::reload::{Loaded, file_versions};
 use self::workers::Workers;
-use crate::metrics::lock;
 use crate::{Address, Node, Pause, Stream};
 
 pub use config::{HostnameValidation, TlsConfig};
@@ -57,7 +57,7 @@ pub enum TlsError {
 /// What a node needs to speak TLS. Clones share it.
 #[derive(Clone)]
 pub struct Tls {
-    context: Arc<Mutex<SslContext>>,
+    loaded: Arc<Mutex<Loaded>>,
     config: Arc<TlsConfig>,
     /// Only a node has them.
     workers: Option<Arc<Workers>>,
@@ -79,6 +79,7 @@ impl Tls {
         if config.support_downgrade {
             tracing::warn!("Failed SSL connections will be downgraded to a non-SSL socket");
         }
+        let watched = Some(file_versions(config));
         let mut context = SslContext::builder(SslMethod::tls())?;
         context.set_session_cache_mode(SslSessionCacheMode::OFF);
         if config.verifies_servers() {
@@ -129,7 +130,8 @@ impl Tls {
             context.set_options(SslOptions::NO_TICKET);
             context.set_num_tickets(0)?;
         }
-        Ok(Tls { context: Arc::new(Mutex::new(context.build())), config: Arc::new(config.clone()), workers: None })
+        let loaded = Loaded { context: context.build(), watched, expiry: None };
+        Ok(Tls { loaded: Arc::new(Mutex::new(loaded)), config: Arc::new(config.clone()), workers: None })
     }
 
     /// Moves the computations of handshakes to this runtime.
@@ -155,7 +157,7 @@ impl Tls {
                 return Ok(stream.into());
             }
         }
-        let mut ssl = Ssl::new(&lock(&self.context))?;
+        let mut ssl = Ssl::new(&self.context())?;
         if self.config.require_client_cert {
             ssl.set_verify(SslVerifyMode::PEER | SslVerifyMode::FAIL_IF_NO_PEER_CERT);
         }
@@ -186,7 +188,7 @@ impl Tls {
 
     async fn handshake(&self, mut stream: TcpStream, address: SocketAddr, host: Option<&str>) -> io::Result<Stream> {
         let _ = stream.set_nodelay(true);
-        let mut ssl = Ssl::new(&lock(&self.context))?;
+        let mut ssl = Ssl::new(&self.context())?;
         if let Some(host) = host {
             ssl.set_hostname(host)?;
         }

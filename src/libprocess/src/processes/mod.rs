@@ -75,5 +75,6 @@ pub fn install(node: &Node, standard: Standard) {
         memory_profiler::install(node, standard.readwrite_realm.clone());
     }
     profiler::install(node, standard.readwrite_realm);
+    node.measure_certificates(&standard.metrics);
     system::install(node, &standard.metrics);
 }

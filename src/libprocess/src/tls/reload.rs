@@ -1,26 +1,103 @@
-//! Certificates that are renewed while a node runs.
+//! Certificates that are renewed while a program runs.
+//!
+//! A driver lives in a framework's process and gets no signal, so it rereads changed files before a handshake. A daemon rereads
+//! them only on request, so that operators can replace several files first.
 
-use super::{Tls, TlsError};
+use std::os::unix::fs::MetadataExt as _;
+
+use openssl::ssl::SslContext;
+
+use super::{Tls, TlsConfig, TlsError, expiry};
 use crate::Node;
 use crate::metrics::lock;
 
+/// The inode, size and change time of each file.
+type FileVersions = [Option<(u64, u64, i64, i64)>; 4];
+
+/// What was last read from the files.
+#[derive(Clone)]
+pub(super) struct Loaded {
+    pub context: SslContext,
+    /// The files' versions before they were read; `None` in a daemon.
+    pub watched: Option<FileVersions>,
+    /// Only a daemon computes it.
+    pub expiry: Option<i64>,
+}
+
+pub(super) fn file_versions(config: &TlsConfig) -> FileVersions {
+    [
+        &config.cert_file,
+        &config.key_file,
+        &config.ca_file,
+        &config.ca_dir,
+    ]
+    .map(|path| {
+        // A pipe can be read only once.
+        let file = std::fs::metadata(path.as_ref()?)
+            .ok()
+            .filter(|file| file.is_file() || file.is_dir())?;
+        Some((file.ino(), file.size(), file.ctime(), file.ctime_nsec()))
+    })
+}
+
+impl Tls {
+    /// The context for a new connection.
+    pub(super) fn context(&self) -> SslContext {
+        let mut loaded = lock(&self.loaded);
+        if loaded
+            .watched
+            .is_some_and(|versions| versions != file_versions(&self.config))
+        {
+            match Tls::for_client(&self.config) {
+                Ok(new) => {
+                    tracing::info!(
+                        "Reloaded the TLS certificate, key and CAs, because their files have changed"
+                    );
+                    loaded.clone_from(&lock(&new.loaded));
+                }
+                Err(error) => {
+                    tracing::warn!("Keeping the previous TLS certificate, key and CAs: {error}")
+                }
+            }
+        }
+        loaded.context.clone()
+    }
+
+    /// Uses `context` until the next call, also in the process's HTTP client.
+    fn pin(&self, context: SslContext) {
+        let expiry = context
+            .certificate()
+            .and_then(|own| expiry::of_chain(own, &self.config));
+        let loaded = Loaded {
+            context,
+            watched: None,
+            expiry,
+        };
+        if let Ok(Some(of_clients)) = Tls::of_process()
+            && of_clients.config == self.config
+        {
+            lock(&of_clients.loaded).clone_from(&loaded);
+        }
+        *lock(&self.loaded) = loaded;
+    }
+}
+
 impl Node {
-    /// Reads certificate, key and authorities again, for the connections that are made from now on. If the certificate is another
-    /// one, gives the time at which it expires. An error leaves all as it was.
+    /// From now on, only [`Node::reload_tls`] rereads the files.
+    pub fn reload_tls_only_on_request(&self) {
+        if let Some(tls) = &self.inner.tls {
+            tls.pin(tls.context());
+        }
+    }
+
+    /// Rereads the certificate, key and CAs for new connections. If the certificate has changed, returns when it expires. An
+    /// error changes nothing.
     pub fn reload_tls(&self) -> Result<Option<String>, TlsError> {
         let Some(tls) = &self.inner.tls else {
             return Ok(None);
         };
-        let Some(new) = Tls::new(&tls.config)? else {
-            return Ok(None);
-        };
-        let new = lock(&new.context).clone();
-        if let Ok(Some(of_clients)) = Tls::of_process()
-            && of_clients.config == tls.config
-        {
-            lock(&of_clients.context).clone_from(&new);
-        }
-        let old = std::mem::replace(&mut *lock(&tls.context), new.clone());
+        let (old, new) = (tls.context(), Tls::for_client(&tls.config)?.context());
+        tls.pin(new.clone());
         let other = new
             .certificate()
             .filter(|certificate| old.certificate() != Some(*certificate));
