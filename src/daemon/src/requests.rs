@@ -119,7 +119,12 @@ fn purpose(exchange: &Exchange) -> Option<Purpose> {
 }
 
 /// The first line of a refusal, without what the JSON parser quotes of the request: that may be a secret.
-fn reason(response: &Response) -> Option<String> {
+fn reason(exchange: &Exchange, response: &Response) -> Option<String> {
+    if response.status == 401
+        && let Some(name) = exchange.claimed_principal()
+    {
+        return Some(format!("invalid credentials for principal '{name}'"));
+    }
     let (Body::Bytes(body), 400..) = (&response.body, response.status.as_u16()) else {
         return None;
     };
@@ -160,7 +165,7 @@ fn record_call(exchange: &Exchange, response: Option<&Response>, outcome: Outcom
         &exchange.began.elapsed(),
         &response.map(|response| (Field::Status, response.status.as_u16())),
         &response
-            .and_then(reason)
+            .and_then(|response| reason(exchange, response))
             .map(|reason| (Field::Reason, reason)),
     ]);
     fields.set(

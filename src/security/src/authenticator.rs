@@ -60,8 +60,9 @@ struct Session {
 /// Why a session did not authenticate its peer.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
-    #[error("invalid credentials")]
-    Credentials,
+    /// With the principal that the peer has claimed.
+    #[error("invalid credentials for principal '{}'", stout::strings::untrusted(.0))]
+    Credentials(String),
     /// With the text that the peer gets.
     #[error("{0}")]
     Protocol(&'static str),
@@ -173,7 +174,7 @@ impl Authenticator {
                 let _link = self.sessions().close(*number);
                 return self.await_registration(&session).await;
             }
-            Err(Failure::Credentials) => send(node, id, client, &m::AuthenticationFailedMessage {}),
+            Err(Failure::Credentials(_)) => send(node, id, client, &m::AuthenticationFailedMessage {}),
             Err(Failure::Protocol(error)) => send(node, id, client, &m::AuthenticationErrorMessage { error: Some(error.to_owned()) }),
             Ok(_) | Err(Failure::Timeout | Failure::Disconnected | Failure::Evicted) => return drop(self.sessions().close(*number)),
         }
@@ -232,18 +233,18 @@ impl Authenticator {
                     return Err(Failure::Protocol("Unexpected authentication 'step' received"));
                 };
                 let step: Result<m::AuthenticationStepMessage, _> = proto::decode(message.body);
-                return step.ok().and_then(|step| self.check(&step.data, challenge.as_bytes())).ok_or(Failure::Credentials);
+                return self.check(&step.unwrap_or_default().data, challenge.as_bytes());
             }
         }
         Err(Failure::Disconnected)
     }
 
     /// Who answered the challenge, if the answer is right.
-    fn check(&self, answer: &[u8], challenge: &[u8]) -> Option<String> {
-        let text = std::str::from_utf8(answer).ok()?;
-        let (principal, _) = text.rsplit_once(' ')?;
+    fn check(&self, answer: &[u8], challenge: &[u8]) -> Result<String, Failure> {
+        let text = String::from_utf8_lossy(answer);
+        let (principal, _) = text.rsplit_once(' ').unwrap_or_default();
         let matches = |secret: &str| digest::same(digest::response(principal, secret, challenge).as_bytes(), answer);
-        self.0.credentials.any(principal, matches).then(|| principal.to_owned())
+        self.0.credentials.any(principal, matches).then(|| principal.to_owned()).ok_or_else(|| Failure::Credentials(principal.to_owned()))
     }
 }
 

@@ -15,6 +15,11 @@ pub fn tokenize<'a>(text: &'a str, delimiters: &'a str) -> Vec<&'a str> {
     text.split(|c| delimiters.contains(c)).filter(|token| !token.is_empty()).collect()
 }
 
+/// A name that an unauthenticated peer has sent, as it may appear in a log: escaped, and at most 64 characters of it.
+pub fn untrusted(name: &str) -> String {
+    name.chars().take(64).flat_map(char::escape_debug).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -8,7 +8,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use ::http::{HeaderMap, Method, header};
+use ::http::{HeaderMap, HeaderValue, Method, header};
 use base64::Engine as _;
 use proto::json;
 
@@ -89,14 +89,17 @@ impl BasicAuthenticator {
     }
 
     fn principal(&self, headers: &HeaderMap) -> Option<Principal> {
-        let value = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
-        let encoded = value.strip_prefix("Basic ")?.trim();
-        let decoded = base64::engine::general_purpose::STANDARD.decode(encoded).ok()?;
-        let text = String::from_utf8(decoded).ok()?;
-        let (name, secret) = text.split_once(':')?;
-        let login = self.credentials.log_in(name, secret)?;
-        Some(Principal { value: Some(name.to_owned()), login: Some(login), ..Principal::default() })
+        let (name, secret) = basic_credentials(headers.get(header::AUTHORIZATION)?)?;
+        let login = self.credentials.log_in(&name, &secret)?;
+        Some(Principal { value: Some(name), login: Some(login), ..Principal::default() })
     }
+}
+
+/// The name and the password in an `Authorization` header.
+pub(super) fn basic_credentials(header: &HeaderValue) -> Option<(String, String)> {
+    let encoded = header.to_str().ok()?.strip_prefix("Basic ")?.trim();
+    let text = String::from_utf8(base64::engine::general_purpose::STANDARD.decode(encoded).ok()?).ok()?;
+    text.split_once(':').map(|(name, secret)| (name.to_owned(), secret.to_owned()))
 }
 
 impl Authenticator for BasicAuthenticator {

@@ -8,11 +8,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use ::http::request::Parts;
-use ::http::{Method, Uri};
+use ::http::{HeaderValue, Method, Uri, header};
 use record::Fields;
 use tokio::sync::Notify;
 
-use super::authentication::Principal;
+use super::authentication::{Principal, basic_credentials};
 use super::{Request, Response};
 
 /// What a response waits for.
@@ -47,6 +47,7 @@ pub struct Exchange {
     pub endpoint: OnceLock<(String, String)>,
     pub principal: OnceLock<Arc<Principal>>,
     pub call: OnceLock<(Purpose, Fields)>,
+    authorization: Option<HeaderValue>,
     observer: Option<Arc<dyn Observer>>,
     ended: AtomicBool,
     /// Whether the client has closed the connection.
@@ -63,6 +64,10 @@ impl Exchange {
         client: SocketAddr,
         closed: Arc<AtomicBool>,
     ) -> Arc<Self> {
+        let mut authorization = head.headers.get(header::AUTHORIZATION).cloned();
+        if let Some(value) = &mut authorization {
+            value.set_sensitive(true);
+        }
         let exchange = Arc::new(Self {
             method: head.method.clone(),
             uri: head.uri.clone(),
@@ -71,6 +76,7 @@ impl Exchange {
             endpoint: OnceLock::new(),
             principal: OnceLock::new(),
             call: OnceLock::new(),
+            authorization,
             observer,
             ended: AtomicBool::new(false),
             closed,
@@ -81,6 +87,12 @@ impl Exchange {
         }
         head.extensions.insert(exchange.clone());
         exchange
+    }
+
+    /// The unverified name in the request's Basic credentials, for the log. A name without a password may be a token, and is withheld.
+    pub fn claimed_principal(&self) -> Option<String> {
+        let (name, secret) = basic_credentials(self.authorization.as_ref()?)?;
+        (!secret.is_empty()).then(|| stout::strings::untrusted(&name))
     }
 
     pub(super) fn of(head: &Parts) -> Option<&Arc<Self>> {
