@@ -8,15 +8,12 @@
 
 mod seal;
 
-use std::collections::hash_map::RandomState;
-use std::fs::{File, OpenOptions};
-use std::hash::{BuildHasher, Hasher};
-use std::io::{self, Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
 
 use bytes::Bytes;
+pub use launch::durable::sync_name;
 use prost::{Message, Name};
 
 /// Writes a file whole, with mode 0600, creating directories on the way.
@@ -25,15 +22,12 @@ pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
 }
 
 /// `finish` gets the file before it has its name.
-fn replace(path: &Path, content: &[u8], finish: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
-    let directory = path.parent().unwrap_or(Path::new("."));
-    let with_directories = |_| std::fs::create_dir_all(directory).and_then(|()| temporary_file(directory));
-    let (temporary, mut file) = temporary_file(directory).or_else(with_directories)?;
-    let written = file.write_all(content).and_then(|()| finish(&file)).and_then(|()| std::fs::rename(&temporary, path));
-    if written.is_err() {
-        let _ = std::fs::remove_file(&temporary);
+fn replace(path: &Path, content: &[u8], finish: impl Fn(&File) -> io::Result<()>) -> io::Result<()> {
+    let attempt = || launch::durable::replace(path, content, 0o600, &finish);
+    match (attempt(), path.parent()) {
+        (Err(error), Some(directory)) if error.kind() == io::ErrorKind::NotFound => std::fs::create_dir_all(directory).and_then(|()| attempt()),
+        (result, _) => result,
     }
-    written
 }
 
 /// Writes one protobuf message as a file, with a checksum.
@@ -54,11 +48,6 @@ pub fn write_synced(path: &Path, content: &[u8]) -> io::Result<()> {
     sync_name(path)
 }
 
-/// Makes it survive a power cut that a path is there, or is not.
-pub fn sync_name(path: &Path) -> io::Result<()> {
-    File::open(path.parent().unwrap_or(Path::new(".")))?.sync_all()
-}
-
 /// Writes several protobuf messages as a file.
 pub fn write_messages<M: Message>(path: &Path, messages: &[M]) -> io::Result<()> {
     write(path, &messages.iter().flat_map(|message| record(message)).collect::<Vec<u8>>())
@@ -72,28 +61,6 @@ pub fn record<M: Message>(message: &M) -> Vec<u8> {
     let length = u32::try_from(out.len() - 4).unwrap_or(u32::MAX);
     out[..4].copy_from_slice(&length.to_ne_bytes());
     out
-}
-
-/// A file with six random letters as its name.
-fn temporary_file(directory: &Path) -> io::Result<(PathBuf, File)> {
-    const LETTERS: &[u8; 62] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
-    static COUNTER: AtomicU64 = AtomicU64::new(0);
-    loop {
-        let mut hasher = RandomState::new().build_hasher();
-        hasher.write_u64(COUNTER.fetch_add(1, Ordering::Relaxed));
-        let mut number = hasher.finish();
-        let mut name = String::with_capacity(6);
-        for _ in 0..6 {
-            name.push(char::from(LETTERS[(number % 62) as usize]));
-            number /= 62;
-        }
-        let path = directory.join(name);
-        match OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path) {
-            Ok(file) => return Ok((path, file)),
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-            Err(error) => return Err(error),
-        }
-    }
 }
 
 /// Why a checkpoint cannot be read.
@@ -210,6 +177,7 @@ mod tests {
     use super::*;
     use proto::mesos::SlaveId;
     use std::os::unix::fs::PermissionsExt;
+    use std::path::PathBuf;
 
     fn directory(name: &str) -> PathBuf {
         let path = std::env::temp_dir().join(format!("mesos-checkpoint-{name}-{}", std::process::id()));

@@ -1,8 +1,8 @@
 //! `mesos registry`: a backup is the JSON of the leader's registry; a restore makes a replicated log of it while no master runs.
 
 use std::fs::{self, File};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, lchown};
+use std::io;
+use std::os::unix::fs::{MetadataExt as _, lchown};
 use std::path::{Path, PathBuf};
 
 use prost::Message as _;
@@ -109,17 +109,7 @@ fn save(path: &Path, bytes: &[u8]) -> io::Result<()> {
     if path.symlink_metadata().is_ok_and(|found| !found.is_file()) {
         return fs::write(path, bytes);
     }
-    let partial = path.with_extension(uuid::Uuid::new_v4().to_string());
-    let mut file = File::options()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&partial)?;
-    let saved = file
-        .write_all(bytes)
-        .and_then(|()| file.sync_all())
-        .and_then(|()| fs::rename(&partial, path));
-    saved.inspect_err(|_| drop(fs::remove_file(&partial)))
+    launch::durable::write(path, bytes, 0o600)
 }
 
 fn restore(

@@ -1,7 +1,7 @@
 //! The file `REGISTRY_ID`. It is in the directory of the replica, so it is moved, copied and deleted with the log. LevelDB ignores it.
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use super::rules::RegistryId;
@@ -37,11 +37,6 @@ impl IdFile {
     }
 
     pub fn store(&self, id: RegistryId) -> io::Result<()> {
-        let partial = self.path().with_extension("new");
-        let mut file = File::create(&partial)?;
-        writeln!(file, "{id}")?;
-        file.sync_all()?;
-        fs::rename(partial, self.path())?;
-        File::open(&self.directory)?.sync_all()
+        launch::durable::write(&self.path(), format!("{id}\n").as_bytes(), 0o644)
     }
 }

@@ -1,8 +1,6 @@
 //! The snapshot file: JSON with a version, and a checksum that does not depend on the file's layout or encoding.
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs;
 use std::path::Path;
 
 use cli::mesos::Failure;
@@ -113,23 +111,6 @@ pub fn read(path: &Path) -> Result<Snapshot, Failure> {
 pub fn write(path: &Path, snapshot: &Snapshot) -> Result<(), Failure> {
     check_kind(path)?;
     let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-    let temporary = target.with_file_name(format!(
-        ".mesos-snapshot-{}-{}",
-        std::process::id(),
-        snapshot.taken_ms
-    ));
-    let replace = || -> io::Result<()> {
-        let mut file = File::options()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&temporary)?;
-        file.write_all(&encode(snapshot)?)?;
-        file.sync_all()?;
-        fs::rename(&temporary, &target)
-    };
-    replace().map_err(|error| {
-        let _ = fs::remove_file(&temporary);
-        Failure::of_file(path, &error)
-    })
+    let replace = || launch::durable::write(&target, &encode(snapshot)?, 0o600);
+    replace().map_err(|error| Failure::of_file(path, &error))
 }
