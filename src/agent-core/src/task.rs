@@ -9,27 +9,7 @@ use crate::time::Time;
 
 /// Whether a task in this state is over. Unknown numbers are not.
 pub fn is_terminal(state: i32) -> bool {
-    match TaskState::try_from(state) {
-        Ok(
-            TaskState::TaskFinished
-            | TaskState::TaskFailed
-            | TaskState::TaskKilled
-            | TaskState::TaskLost
-            | TaskState::TaskError
-            | TaskState::TaskDropped
-            | TaskState::TaskGone
-            | TaskState::TaskGoneByOperator,
-        ) => true,
-        Ok(
-            TaskState::TaskStaging
-            | TaskState::TaskStarting
-            | TaskState::TaskRunning
-            | TaskState::TaskKilling
-            | TaskState::TaskUnreachable
-            | TaskState::TaskUnknown,
-        )
-        | Err(_) => false,
-    }
+    TaskState::try_from(state).is_ok_and(TaskState::is_terminal)
 }
 
 /// The task that a TaskInfo becomes.

@@ -5,7 +5,6 @@
 mod initialize;
 mod read;
 mod replica;
-mod text;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

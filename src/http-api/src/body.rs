@@ -93,12 +93,7 @@ pub(crate) fn json<M: Name, T>(
         }
     };
     reserve(&mut share, decoded_size::<M>(&wire), MOST)?;
-    Ok(read(wire.into()).map_err(|error| match error {
-        DecodeError::MissingRequired(paths) => {
-            ParseError::Convert(format!("Missing required fields: {paths}"))
-        }
-        other => ParseError::Convert(other.to_string()),
-    }))
+    Ok(read(wire.into()).map_err(ParseError::of_decoding))
 }
 
 /// The JSON that is sent to an endpoint outside of the v1 APIs. None needs more than a schedule for 100,000 machines does.

@@ -12,7 +12,7 @@ mod writer;
 
 pub use direct::to_wire as text_to_wire_without_tree;
 pub use number::write_double;
-pub use parse::{ParseError, from_str, from_value, message_to_wire, text_to_wire};
+pub use parse::{ParseError, ParseErrorKind, from_str, from_value, message_to_wire, text_to_wire};
 pub use print::{Protobuf, Sorted, V1, V1Encoded, print_wire, to_string};
 pub use value::{Number, Value, parse as parse_value};
 pub use writer::{Array, Json, Object, array, object, write_object, write_string};

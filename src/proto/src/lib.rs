@@ -8,6 +8,7 @@
 //! * [`message_set!`]: the messages that a process understands, or sends, as one type.
 //! * [`descriptor`]: the schema as tables, which the above read.
 //! * [`recordio`]: the framing of streams of messages. [`number`]: numbers in text, as it and flags read them.
+//! * [`debug_string`]: protobuf's text format.
 //! * [`Writer`]: messages written field by field.
 //! * [`canonical`] and [`Fields`]: messages that are kept and read as their bytes.
 //!
@@ -24,6 +25,8 @@ mod name_index;
 pub mod number;
 pub mod recordio;
 mod required;
+mod task_state;
+mod text_format;
 mod unknown;
 mod wire;
 mod writer;
@@ -32,6 +35,7 @@ pub use canonical::{canonical, canonical_reporting};
 pub use fields::Fields;
 pub use message_set::Member;
 pub use required::{DecodeError, decode, decode_as, decode_reporting, initialization_error};
+pub use text_format::debug_string;
 pub use unknown::{UnknownField, UnknownFields};
 pub use writer::Writer;
 

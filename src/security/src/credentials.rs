@@ -80,10 +80,7 @@ fn parse<T: Message + Default + Name>(path: &Path, file: &[u8], wanted: &str) ->
             tracing::warn!("In credentials file '{}': {remark}", path.display());
         }
     };
-    stout::flags::json::message(file, warn).map_err(|text| {
-        let place = Some(text.as_str()).filter(|text| ["syntax error", "Missing required", "Not expecting"].iter().any(|safe| text.starts_with(safe)));
-        CredentialsError::Invalid(format!("{}, expecting {wanted}", place.unwrap_or("not what was expected")))
-    })
+    stout::flags::json::message(file, warn).map_err(|text| CredentialsError::Invalid(format!("{text}, expecting {wanted}")))
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Names that people mistype: what means nothing in the JSON of a message, and what was probably meant.
 
-use proto::descriptor::{FieldDescriptor, MessageDescriptor};
+use proto::descriptor::{FieldDescriptor, Kind, Label, MessageDescriptor};
 use proto::json::Value;
 
 /// The one of `known` that is most like `name`, capital letters aside.
@@ -90,6 +90,65 @@ fn field(value: &Value, descriptor: FieldDescriptor, path: &str, found: &mut Vec
             hint(name, values.values().map(|(name, _)| name))
         ));
     }
+}
+
+/// The path of the first value that does not fit `M` or a list of them, and what is expected there. Quotes no value.
+pub fn mismatch<M: prost::Name>(value: &Value) -> Option<String> {
+    let (descriptor, mut found) = (MessageDescriptor::of::<M>()?, Vec::new());
+    each(value, "", &mut |value, path| {
+        mismatches(value, descriptor, path, &mut found)
+    });
+    found.into_iter().next()
+}
+
+fn mismatches(value: &Value, descriptor: MessageDescriptor, path: &str, found: &mut Vec<String>) {
+    let Value::Object(members) = value else {
+        return;
+    };
+    for (name, value) in members {
+        let known = if descriptor.is_map_entry() {
+            "value"
+        } else {
+            name
+        };
+        let Some(field) = descriptor.field_by_name(known) else {
+            continue;
+        };
+        let mut check = |value: &Value, path: &str| match (field.message(), value) {
+            (Some(inner), Value::Object(_)) => mismatches(value, inner, path, found),
+            _ => {
+                let alone = Value::Object([(known.to_owned(), value.clone())].into());
+                if proto::json::message_to_wire(descriptor, &alone).is_err() {
+                    found.push(format!(
+                        "'{}' must be {}",
+                        path.trim_start_matches('.'),
+                        expected(field)
+                    ));
+                }
+            }
+        };
+        let path = format!("{path}.{name}");
+        if field.label() == Label::Repeated && !field.is_map() {
+            each(value, &path, &mut check);
+        } else {
+            check(value, &path);
+        }
+    }
+}
+
+fn expected(field: FieldDescriptor) -> String {
+    if let Some(enumeration) = field.enumeration() {
+        let mut names: Vec<&str> = enumeration.values().map(|(name, _)| name).collect();
+        names.sort_unstable();
+        return format!("one of {}", names.join(", "));
+    }
+    String::from(match field.kind() {
+        Kind::Message => "an object",
+        Kind::String => "a string",
+        Kind::Bytes => "a Base64 string",
+        Kind::Bool => "true or false",
+        _ => "a number",
+    })
 }
 
 /// The end of a sentence about an unknown name: `; did you mean 'x'?`

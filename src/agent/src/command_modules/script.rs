@@ -11,7 +11,7 @@ use std::time::Duration;
 use containerizer::program::{self, Call};
 use daemon::modules::Parameters;
 use prost::{Message, Name};
-use proto::json::ParseError;
+use proto::json::{ParseError, ParseErrorKind};
 
 const DEFAULT_SECONDS: u64 = 30;
 /// Between SIGTERM and SIGKILL.
@@ -215,21 +215,13 @@ impl Script {
 
 /// Describes invalid output without quoting it, because it may contain passwords.
 fn without_content<M: Name>(error: &ParseError, output: &[u8]) -> String {
-    /// These messages name only fields of the schema.
-    const SAFE: [&str; 3] = [
-        "Missing required fields",
-        "Not expecting a JSON",
-        "Expecting a JSON",
-    ];
-    match error {
-        ParseError::Json(_) => {
+    match error.kind() {
+        ParseErrorKind::Syntax => {
             let position = stout::flags::json::parse_secret(&String::from_utf8_lossy(output)).err();
             position.unwrap_or_else(|| "it is not JSON".to_owned())
         }
-        ParseError::Convert(text) if SAFE.iter().any(|prefix| text.starts_with(prefix)) => {
-            text.clone()
-        }
-        ParseError::Convert(_) => format!("a value does not fit its field of {}", M::NAME),
+        ParseErrorKind::MissingFields | ParseErrorKind::WrongType => error.to_string(),
+        _ => format!("a value does not fit its field of {}", M::NAME),
     }
 }
 

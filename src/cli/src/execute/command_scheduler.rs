@@ -213,7 +213,7 @@ impl CommandScheduler {
         if let Some(after) = self.kill_after.filter(|_| state == TaskState::TaskRunning) {
             self.kills.push((now + after.to_std(), status.task_id, agent_id));
         }
-        if is_terminal(state) {
+        if state.is_terminal() {
             self.terminated += 1;
             let all = match &self.plan.target {
                 Target::Task(_) => 1,
@@ -223,15 +223,6 @@ impl CommandScheduler {
                 self.output.push(Output::Finish);
             }
         }
-    }
-}
-
-pub fn is_terminal(state: TaskState) -> bool {
-    use TaskState::*;
-    match state {
-        TaskFinished | TaskFailed | TaskKilled | TaskLost | TaskError | TaskDropped | TaskGone
-        | TaskGoneByOperator => true,
-        TaskStaging | TaskStarting | TaskRunning | TaskKilling | TaskUnreachable | TaskUnknown => false,
     }
 }
 

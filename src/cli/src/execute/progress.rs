@@ -4,7 +4,6 @@ use proto::mesos::v1::{Offer, TaskState, TaskStatus};
 use resources::Resources;
 use scheduler::v1::Notice;
 
-use super::command_scheduler::is_terminal;
 use super::task::{Plan, to_v0};
 
 /// The same wait is reported again after so many ticks.
@@ -75,7 +74,7 @@ impl Progress {
     fn updated(&mut self, status: &TaskStatus) {
         let state = status.state();
         // The others of a group are killed because one has failed, and may be reported before it.
-        if is_terminal(state)
+        if state.is_terminal()
             && state != TaskState::TaskFinished
             && self.failure.is_none_or(|(_, killed)| killed)
         {

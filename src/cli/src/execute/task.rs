@@ -181,7 +181,7 @@ fn volumes(flags: &ExecuteFlags) -> Result<Vec<Volume>, String> {
     json::remarks::<Volume>(text).iter().for_each(|remark| logging::errln!("Warning: Flag 'volumes': {remark}"));
     match json::parse(text).map_err(failed)? {
         Value::Array(values) => {
-            let volume = |value| proto::json::from_value(value).map_err(|error| failed(error.to_string()));
+            let volume = |value| proto::json::from_value(value).map_err(|error| failed(json::with_place::<Volume>(error.to_string(), text)));
             values.iter().map(volume).collect()
         }
         _ => Err(failed("Expecting a JSON array".to_owned())),

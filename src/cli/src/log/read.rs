@@ -6,7 +6,7 @@ use replicated_log::{ReadError, Replica};
 use stout::Duration;
 use stout::flags::Loaded;
 
-use super::{Command, Directory, text};
+use super::{Command, Directory};
 
 stout::flags! {
     /// The flags of `mesos-log read`.
@@ -57,7 +57,7 @@ pub fn run(flags: &Loaded<ReadFlags>) -> Result<(), String> {
     }
     let mut out = std::io::stdout().lock();
     for action in (from..=to).filter_map(|position| replica.action(position)) {
-        let shown = format!("----------------------------------------------\n{}", text::action(action));
+        let shown = format!("----------------------------------------------\n{}", proto::debug_string(action));
         out.write_all(shown.as_bytes()).map_err(|error| stout::strerror(&error))?;
     }
     Ok(())

@@ -45,6 +45,16 @@ pub fn is_key(key: &str) -> bool {
     KEYS.iter().any(|(_, known)| known.contains(&key))
 }
 
+/// Replaces the names of Rust's types.
+fn in_toml_terms(expected: &str) -> &str {
+    match expected {
+        "f64" => "a number without quotes or a unit",
+        "a sequence" => "an array",
+        _ if expected == "a map" || expected.starts_with("struct ") => "a table",
+        _ => expected,
+    }
+}
+
 /// The settings in a text. `warn` hears of each unknown key.
 pub fn parse<T: DeserializeOwned>(text: &str, mut warn: impl FnMut(String)) -> Result<T, String> {
     let mistake = |error: toml::de::Error| {
@@ -60,7 +70,7 @@ pub fn parse<T: DeserializeOwned>(text: &str, mut warn: impl FnMut(String)) -> R
             + 1;
         let what = match error.message().rsplit_once(", expected") {
             Some((found, expected)) if found.starts_with("invalid type") => {
-                format!("expected{expected}")
+                format!("expected {}", in_toml_terms(expected.trim()))
             }
             _ => error.message().to_owned(),
         };

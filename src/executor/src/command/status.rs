@@ -7,12 +7,7 @@ use proto::mesos::{
 
 /// Whether no status can follow.
 pub fn is_terminal(state: TaskState) -> bool {
-    use TaskState::*;
-    match state {
-        TaskFinished | TaskFailed | TaskKilled | TaskLost | TaskError | TaskDropped | TaskGone
-        | TaskGoneByOperator => true,
-        TaskStaging | TaskStarting | TaskRunning | TaskKilling | TaskUnreachable | TaskUnknown => false,
-    }
+    state.is_terminal()
 }
 
 /// Whether the framework wants to hear of TASK_KILLING.

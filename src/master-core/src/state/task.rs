@@ -20,22 +20,7 @@ const MOST_STATUSES: usize = 64;
 
 /// Whether a state ends a task: its resources are free. TASK_UNREACHABLE is not terminal.
 pub fn is_terminal(state: TaskState) -> bool {
-    match state {
-        TaskState::TaskFinished
-        | TaskState::TaskFailed
-        | TaskState::TaskKilled
-        | TaskState::TaskLost
-        | TaskState::TaskError
-        | TaskState::TaskDropped
-        | TaskState::TaskGone
-        | TaskState::TaskGoneByOperator => true,
-        TaskState::TaskUnreachable
-        | TaskState::TaskStarting
-        | TaskState::TaskStaging
-        | TaskState::TaskRunning
-        | TaskState::TaskKilling
-        | TaskState::TaskUnknown => false,
-    }
+    state.is_terminal()
 }
 
 /// How the master learned of a task. Of two tasks with one ID, the one with the greater origin stays.

@@ -3,7 +3,6 @@
 use proto::mesos::{ExecutorInfo, container_info, executor_info};
 use resources::Resources;
 
-use super::debug_string::debug_string;
 use super::{Validation, command, container, id, is_negative, resource};
 use crate::ids::ExecutorId;
 use crate::state::{Agent, Framework};
@@ -85,8 +84,8 @@ fn validate_compatible(executor: &ExecutorInfo, framework: &Framework, agent: &A
     Err(format!(
         "ExecutorInfo is not compatible with existing ExecutorInfo with same ExecutorID.\n\
          {LINE}Existing ExecutorInfo:\n{}\n{LINE}ExecutorInfo:\n{}\n{LINE}",
-        debug_string(&**present),
-        debug_string(executor)
+        proto::debug_string(&**present),
+        proto::debug_string(executor)
     ))
 }
 

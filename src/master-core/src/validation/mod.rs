@@ -6,7 +6,6 @@ pub mod call;
 pub(crate) mod agent;
 mod available;
 pub(crate) mod check;
-pub(crate) mod debug_string;
 pub(crate) mod executor;
 pub(crate) mod framework;
 pub(crate) mod group;

@@ -53,9 +53,5 @@ impl Event {
 
 /// Whether the master counts a task in this state as ended. An unreachable or unknown task may come back.
 pub fn is_terminal(state: TaskState) -> bool {
-    use TaskState::*;
-    !matches!(
-        state,
-        TaskStaging | TaskStarting | TaskRunning | TaskKilling | TaskUnreachable | TaskUnknown
-    )
+    state.is_terminal()
 }

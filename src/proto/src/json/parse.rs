@@ -25,6 +25,45 @@ pub enum ParseError {
     Convert(String),
 }
 
+/// What is wrong, for callers that decide on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ParseErrorKind {
+    /// The text is not JSON. The message quotes the input.
+    Syntax,
+    /// Required fields are missing. The message has only their names.
+    MissingFields,
+    /// A value has the wrong JSON type. The message has only the field's name.
+    WrongType,
+    /// A value is invalid for its field. The message may quote it.
+    InvalidValue,
+}
+
+// The released variants hold only text, so these prefixes carry the kind.
+const MISSING_FIELDS: &str = "Missing required fields";
+const WRONG_TYPE: &str = "Not expecting a JSON";
+const NOT_AN_OBJECT: &str = "Expecting a JSON object";
+
+impl ParseError {
+    /// What is wrong.
+    pub fn kind(&self) -> ParseErrorKind {
+        match self {
+            Self::Json(_) => ParseErrorKind::Syntax,
+            Self::Convert(text) if text.starts_with(MISSING_FIELDS) => ParseErrorKind::MissingFields,
+            Self::Convert(text) if text.starts_with(WRONG_TYPE) || text == NOT_AN_OBJECT => ParseErrorKind::WrongType,
+            Self::Convert(_) => ParseErrorKind::InvalidValue,
+        }
+    }
+
+    /// The error for bytes from [`text_to_wire`] that do not decode.
+    pub fn of_decoding(error: DecodeError) -> Self {
+        match error {
+            DecodeError::MissingRequired(paths) => Self::Convert(format!("{MISSING_FIELDS}: {paths}")),
+            other => Self::Convert(other.to_string()),
+        }
+    }
+}
+
 /// Parses a JSON object into a message.
 pub fn from_str<M: Message + Name + Default>(text: &[u8]) -> Result<M, ParseError> {
     decode(|descriptor| text_to_wire(descriptor, text))
@@ -38,10 +77,7 @@ pub fn from_value<M: Message + Name + Default>(value: &Value) -> Result<M, Parse
 fn decode<M: Message + Name + Default>(wire: impl FnOnce(MessageDescriptor) -> Result<Vec<u8>, ParseError>) -> Result<M, ParseError> {
     let name = M::full_name();
     let descriptor = MessageDescriptor::find(&name).ok_or_else(|| ParseError::Convert(format!("unknown message type '{name}'")))?;
-    crate::required::decode_as(&name, Bytes::from(wire(descriptor)?)).map_err(|error| match error {
-        DecodeError::MissingRequired(paths) => ParseError::Convert(format!("Missing required fields: {paths}")),
-        other => ParseError::Convert(other.to_string()),
-    })
+    crate::required::decode_as(&name, Bytes::from(wire(descriptor)?)).map_err(ParseError::of_decoding)
 }
 
 /// As [`message_to_wire`], from JSON text. The fields are in no particular order.
@@ -60,7 +96,7 @@ pub fn message_to_wire(descriptor: MessageDescriptor, value: &Value) -> Result<V
             message(&mut out, descriptor, fields)?;
             Ok(out)
         }
-        _ => Err("Expecting a JSON object".to_owned()),
+        _ => Err(NOT_AN_OBJECT.to_owned()),
     }
 }
 
@@ -74,7 +110,7 @@ fn message(out: &mut Vec<u8>, descriptor: MessageDescriptor, fields: &BTreeMap<S
 }
 
 fn unexpected(what: &str, field: FieldDescriptor) -> String {
-    format!("Not expecting a JSON {what} for field '{}'", field.name())
+    format!("{WRONG_TYPE} {what} for field '{}'", field.name())
 }
 
 pub(super) fn put(out: &mut Vec<u8>, field: FieldDescriptor, value: &Value) -> Result<(), String> {

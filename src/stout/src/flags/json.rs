@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use prost::{Message, Name};
-use proto::json::Value;
+use proto::json::{ParseError, ParseErrorKind, Value};
 
 use crate::{names, text};
 
@@ -25,30 +25,57 @@ pub fn parse_secret(text: &str) -> Result<Value, String> {
     })
 }
 
-/// The message in a file, however that was saved. `warn` hears of all in it that has no effect.
+/// The message in a file, however that was saved. `warn` hears of all in it that has no effect. Errors quote no value.
 pub fn message<M: Message + Name + Default>(
     file: &[u8],
     warn: impl FnMut(String),
 ) -> Result<M, String> {
     let text = text::decode(file);
-    let (message, ignored) = convert(&parse_secret(&text)?)?;
+    let value = parse_secret(&text)?;
+    let message = proto::json::from_value(&value).map_err(|error| {
+        let detail = detail::<M>(&error, &value);
+        match error.kind() {
+            ParseErrorKind::MissingFields | ParseErrorKind::WrongType => format!("{error}{detail}"),
+            _ => format!("Invalid value{detail}"),
+        }
+    })?;
     text::remark(&text)
         .into_iter()
         .chain(repeated_keys(&text))
-        .chain(ignored)
+        .chain(names::ignored::<M>(&value))
         .for_each(warn);
     Ok(message)
 }
 
-/// A value as a message, and what of it is ignored. A field that is missing is often a mistyped one, so the error has that, too.
+/// A value as a message, and what of it is ignored. To upstream's error it adds the place and what is expected there.
 pub fn convert<M: Message + Name + Default>(value: &Value) -> Result<(M, Vec<String>), String> {
-    let ignored = names::ignored::<M>(value);
     match proto::json::from_value(value) {
-        Ok(message) => Ok((message, ignored)),
-        Err(error) if ignored.is_empty() || !error.to_string().starts_with("Missing") => {
-            Err(error.to_string())
-        }
-        Err(error) => Err(format!("{error} ({})", ignored.join(" "))),
+        Ok(message) => Ok((message, names::ignored::<M>(value))),
+        Err(error) => Err(format!("{error}{}", detail::<M>(&error, value))),
+    }
+}
+
+fn detail<M: Name>(error: &ParseError, value: &Value) -> String {
+    let detail = match error.kind() {
+        // A missing field is often a mistyped one.
+        ParseErrorKind::MissingFields => names::ignored::<M>(value).join(" "),
+        _ => names::mismatch::<M>(value).unwrap_or_default(),
+    };
+    if detail.is_empty() {
+        detail
+    } else {
+        format!(" ({detail})")
+    }
+}
+
+/// `error`, with the place of the first invalid value if `text` is JSON for `M` or a list of them.
+pub fn with_place<M: Name>(error: String, text: &str) -> String {
+    match parse(text)
+        .ok()
+        .and_then(|value| names::mismatch::<M>(&value))
+    {
+        Some(place) => format!("{error} ({place})"),
+        None => error,
     }
 }
 
@@ -173,6 +200,21 @@ mod tests {
         assert_eq!(
             repeated_keys(text),
             ["line 2: key 'a' is repeated; only the last one counts"]
+        );
+    }
+
+    #[test]
+    fn a_wrong_value_is_shown_with_its_path_and_what_is_expected() {
+        use proto::mesos::ContainerInfo;
+        let text = r#"{"type": "MESOS", "volumes": [{"mode": "RO"}, {"mode": "hunter2"}]}"#;
+        let place = "('volumes[1].mode' must be one of RO, RW)";
+        assert_eq!(
+            convert::<ContainerInfo>(&parse(text).unwrap()).unwrap_err(),
+            format!("Failed to find enum for 'hunter2' {place}")
+        );
+        assert_eq!(
+            message::<ContainerInfo>(text.as_bytes(), drop).unwrap_err(),
+            format!("Invalid value {place}")
         );
     }
 

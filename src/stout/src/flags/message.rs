@@ -2,9 +2,7 @@
 //!
 //! Upstream: `src/common/parse.hpp`, `src/messages/flags.hpp`.
 
-use super::text_format;
 use super::value::{Context, FlagValue};
-use proto::descriptor::MessageDescriptor;
 use proto::json::{Json as _, Sorted};
 use prost::{Message, Name};
 use std::ops::Deref;
@@ -36,31 +34,23 @@ impl<M: Message + Name + Default> FlagValue for JsonMessage<M> {
 
 /// A message that `/flags` shows in protobuf's text format.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct TextMessage<M> {
-    message: M,
-    shown: String,
-}
+pub struct TextMessage<M>(M);
 
 impl<M> Deref for TextMessage<M> {
     type Target = M;
 
     fn deref(&self) -> &M {
-        &self.message
+        &self.0
     }
 }
 
 impl<M: Message + Name + Default> FlagValue for TextMessage<M> {
     fn parse(text: &str, context: &mut Context<'_>) -> Result<Self, String> {
         let value = context.json_object(text)?;
-        let message = context.message(&value)?;
-        let mut shown = String::new();
-        if let Some(descriptor) = MessageDescriptor::of::<M>() {
-            text_format::print(&mut shown, descriptor, &value);
-        }
-        Ok(Self { message, shown })
+        context.message(&value).map(Self)
     }
 
     fn stringify(&self) -> String {
-        self.shown.clone()
+        proto::debug_string(&self.0)
     }
 }
