@@ -209,6 +209,8 @@ def test_the_old_name_cgroups_works_only_on_this_build(target, leader):
         lines = site.run("cat /proc/self/cgroup").splitlines()
         own = {name for line in lines if site.agent.flags["cgroups_root"] in line for name in line.split(":")[1].split(",")}
         assert own >= {"cpu", "memory"}
+        site.batch.launch(["limited"], "true", limits={"cpus": {"value": 2}, "mem": {"value": 512}})
+        site.reaches("limited", "TASK_FINISHED")
 
 
 @pytest.fixture

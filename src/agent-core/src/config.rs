@@ -70,8 +70,8 @@ pub struct Config {
     pub domain_socket: Option<String>,
     /// `--http_command_executor`.
     pub http_command_executor: bool,
-    /// `--isolation`, comma separated.
-    pub isolation: String,
+    /// The isolators of `--isolation`, by their current names.
+    pub isolators: Vec<&'static str>,
     /// Whether `--hooks` names a module.
     pub hooks: bool,
     /// `--switch_user`.
@@ -159,7 +159,7 @@ impl Config {
             executor_environment_variables: None,
             domain_socket: None,
             http_command_executor: false,
-            isolation: "posix/cpu,posix/mem".to_owned(),
+            isolators: vec!["posix/cpu", "posix/mem"],
             hooks: false,
             switch_user: true,
             default_container_info: None,

@@ -58,10 +58,11 @@ fn limit_of(name: &str, executor: &[mesos::Resource], tasks: &[Share<'_>], cfs: 
 }
 
 /// Whether the isolators can enforce the limits; the error is upstream's text.
-pub(crate) fn validate(tasks: &[mesos::TaskInfo], isolation: &str) -> Result<(), String> {
+pub(crate) fn validate(tasks: &[mesos::TaskInfo], isolators: &[&str]) -> Result<(), String> {
     let docker = mesos::container_info::Type::Docker as i32;
     for task in tasks.iter().filter(|t| t.container.as_ref().is_none_or(|c| c.r#type != docker)) {
-        let isolated = |name: &str| isolation.contains(name) || isolation.contains("cgroups/all");
+        // By prefix: 1.11.0 also accepts CPU limits with `cgroups/cpuset`.
+        let isolated = |name: &str| isolators.iter().any(|one| one.starts_with(name) || *one == "cgroups/all");
         if task.limits.contains_key("cpus") && !isolated("cgroups/cpu") {
             return Err("CPU limits can only be set on tasks launched in Mesos containers when the agent has loaded \
                         the 'cgroups/cpu' isolator"
@@ -115,7 +116,7 @@ mod tests {
     #[test]
     fn limits_need_their_isolator() {
         let task = mesos::TaskInfo { limits: limits(&[("mem", 64.0)]), ..mesos::TaskInfo::default() };
-        assert!(validate(std::slice::from_ref(&task), "posix/cpu,posix/mem").is_err());
-        assert!(validate(&[task], "cgroups/mem").is_ok());
+        assert!(validate(std::slice::from_ref(&task), &["posix/cpu", "posix/mem"]).is_err());
+        assert!(validate(&[task], &["cgroups/mem"]).is_ok());
     }
 }

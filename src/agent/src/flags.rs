@@ -15,6 +15,7 @@ mod containerizer;
 mod directories;
 mod docker;
 mod executors;
+mod extensions;
 mod garbage;
 mod images;
 mod linux;

@@ -102,6 +102,16 @@ impl Plan {
     }
 }
 
+/// What keeps `target` from starting with these isolators. Without a plan, only their names are checked.
+pub fn isolator_extensions(
+    flags: &AgentFlags,
+    plan: Option<&Plan>,
+    target: stout::Release,
+) -> Vec<stout::flags::Extension> {
+    let config = plan.map(|plan| &plan.containers);
+    containerizer::extensions::of_isolation(&flags.containerizer.isolation, config, target)
+}
+
 fn draft(flags: &AgentFlags, machine: &Machine) -> Draft {
     let errors = &mut Errors::default();
     let named = Named::read_on(
@@ -190,6 +200,7 @@ fn draft(flags: &AgentFlags, machine: &Machine) -> Draft {
             ip6: ip6?,
             recover: recover?,
             policy: policy?,
+            isolators: selection.isolator_names.clone(),
         })
     })();
     let errors = errors.take();

@@ -44,7 +44,7 @@ impl Default for Isolation {
 }
 
 /// The rows that a name in `--isolation` stands for.
-fn rows_named(name: &str) -> impl Iterator<Item = &'static Row> {
+pub(crate) fn rows_named(name: &str) -> impl Iterator<Item = &'static Row> {
     TABLE.iter().filter(move |row| {
         row.unnamed != Unnamed::Internal && (row.name == name || row.old_names.contains(&name))
     })

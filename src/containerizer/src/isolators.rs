@@ -37,11 +37,14 @@ pub mod volume_secret;
 
 use std::sync::Arc;
 
+use stout::Release::Apache;
+
 use self::filesystem_posix::FilesystemPosix;
 use self::row::Controllers::{self, Available, These};
 use self::row::KernelFeature::{self, AmbientCapabilities, Namespace, SeccompFilters};
 use self::row::Requirement::{self, AnyOf, LinuxLauncher, Root};
 use self::row::{Group, Row, Unnamed, created};
+use crate::extensions;
 
 const FILESYSTEM_LINUX: Requirement = AnyOf(&["filesystem/linux"]);
 const MOUNT_NAMESPACES: KernelFeature = Namespace { name: "mnt", option: "CONFIG_NAMESPACES" };
@@ -51,6 +54,7 @@ const fn cgroup(name: &'static str, controllers: Controllers) -> Row {
         controllers: Some(controllers),
         check_flags: cgroups::check_flags,
         check_machine: cgroups::check,
+        extension: |_| extensions::cgroups_v2(),
         ..Row::new(name, |c| created(cgroups::Cgroups::new(c.config)?))
     }
 }
@@ -106,13 +110,14 @@ pub(crate) const TABLE: &[Row] = &[
     // `filesystem/linux` mounts the volumes of these two itself, after the persistent volumes.
     Row {
         requires: &[(LinuxLauncher, "'linux' launcher must be used"), (FILESYSTEM_LINUX, "'filesystem/linux' isolator must be used")],
+        since: Apache(5),
         ..Row::new("volume/host_path", |_| Ok(None))
     },
     Row::new("volume/sandbox_path", |c| {
         let is_mounted = c.config.isolation.has("filesystem/linux");
         if is_mounted { Ok(None) } else { created(volume_sandbox_path::VolumeSandboxPath::new(&c.config.work_dir)) }
     }),
-    cgroup("cgroups/all", Available),
+    Row { since: Apache(7), ..cgroup("cgroups/all", Available) },
     cgroup("cgroups/blkio", These(&["blkio"])),
     Row { old_names: &["cgroups"], ..cgroup("cgroups/cpu", These(&["cpu", "cpuacct"])) },
     cgroup("cgroups/cpuset", These(&["cpuset"])),
@@ -152,6 +157,7 @@ pub(crate) const TABLE: &[Row] = &[
     Row {
         requires: &[(FILESYSTEM_LINUX, "'filesystem/linux' isolator must be used")],
         check_flags: volume_csi::check_flags,
+        since: Apache(11),
         ..Row::new("volume/csi", |c| created(volume_csi::new(c.config)?))
     },
     Row {
@@ -171,12 +177,14 @@ pub(crate) const TABLE: &[Row] = &[
             (FILESYSTEM_LINUX, "'filesystem/linux' isolator must be used"),
         ],
         check_machine: |config| linux_devices::LinuxDevices::new(config).map(drop),
+        since: Apache(7),
         ..Row::new("linux/devices", |c| created(linux_devices::LinuxDevices::new(c.config)?))
     },
     Row {
         requires: &[(Root, "Linux capabilities isolator requires root permissions")],
         kernel: &[AmbientCapabilities],
         check_flags: |config| linux_capabilities::LinuxCapabilities::new(&config.privileges).map(drop),
+        extension: |_| extensions::newer_capabilities(),
         ..Row::new("linux/capabilities", |c| created(linux_capabilities::LinuxCapabilities::new(&c.config.privileges)?))
     },
     Row {
@@ -184,9 +192,10 @@ pub(crate) const TABLE: &[Row] = &[
         kernel: &[SeccompFilters],
         check_flags: |config| linux_seccomp::directory(&config.privileges).map(drop),
         check_machine: |config| linux_seccomp::LinuxSeccomp::new(&config.privileges).map(drop),
+        since: Apache(8),
         ..Row::new("linux/seccomp", |c| created(linux_seccomp::LinuxSeccomp::new(&c.config.privileges)?))
     },
-    Row::new("linux/nnp", |_| created(launch_only::NoNewPrivileges)),
+    Row { since: Apache(9), ..Row::new("linux/nnp", |_| created(launch_only::NoNewPrivileges)) },
     // After the volumes, which must not hide the driver's files.
     Row {
         requires: &[
@@ -207,10 +216,14 @@ pub(crate) const TABLE: &[Row] = &[
     },
     Row {
         requires: &[(LinuxLauncher, "The 'network/ports' isolator requires the 'linux' launcher")],
+        since: Apache(5),
         ..Row::new("network/ports", |c| created(network_ports::NetworkPorts::new(c.config)?))
     },
     Row { unnamed: Unnamed::Always, ..Row::new("environment_secret", |_| created(environment_secret::EnvironmentSecret)) },
 ];
+
+/// The `old_names` that no longer work in Apache Mesos 1.11.0.
+pub(crate) const OWN_NAMES: &[&str] = &["cgroups"];
 
 /// An isolator that only Apache Mesos has.
 pub(crate) enum Missing {

@@ -40,6 +40,7 @@ mod host_paths;
 mod id;
 mod id_range;
 mod inspection;
+pub mod extensions;
 mod isolation;
 pub mod isolator;
 mod isolators;

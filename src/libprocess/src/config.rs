@@ -84,9 +84,20 @@ impl Config {
     /// The configuration that these environment variables ask for: `LIBPROCESS_*`, and `SSL_*` as the variables for TLS
     /// were called before. Others are ignored.
     pub fn from_vars(vars: impl IntoIterator<Item = (String, String)>) -> Result<Config, ConfigError> {
+        Config::from_exact_vars(vars.into_iter().map(|(name, value)| (name, stout::text::saved_value(&value))))
+    }
+
+    /// Whether Apache Mesos 1.11.0, which does not trim values, would reject this variable or read it differently.
+    pub fn is_extension(name: &str, value: &str) -> bool {
+        let variable = || [(name.to_owned(), value.to_owned())];
+        // An invalid number of threads is ignored.
+        let relevant = |config| Config { num_worker_threads: None, ..config };
+        Config::from_vars(variable()).ok().map(relevant) != Config::from_exact_vars(variable()).ok().map(relevant)
+    }
+
+    fn from_exact_vars(vars: impl IntoIterator<Item = (String, String)>) -> Result<Config, ConfigError> {
         let mut config = Config::default();
-        let vars = vars.into_iter().map(|(name, value)| (name, stout::text::saved_value(&value)));
-        let (new, old): (Vec<_>, Vec<_>) = vars.partition(|(name, _)| name.starts_with("LIBPROCESS_"));
+        let (new, old): (Vec<_>, Vec<_>) = vars.into_iter().partition(|(name, _)| name.starts_with("LIBPROCESS_"));
         for (name, value) in old {
             let replaced = new.iter().any(|(other, _)| other.strip_prefix("LIBPROCESS_") == Some(&name));
             if let Some(flag) = name.strip_prefix("SSL_").filter(|_| !replaced) {

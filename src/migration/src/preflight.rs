@@ -5,29 +5,30 @@
 //!
 //! [`flags`] asks the daemon what is wrong with them, all of it and not only the first; [`master`] and [`agent`] look at
 //! what each needs; [`peers`] asks who serves an address; [`libraries`] finds who needs what else Apache
-//! Mesos installed, [`way_back`] what it would not take. What it prints has no [`secrets`] in it.
-//! [`upgrade`] and [`rollback`] have the rules for each older [`release`]. [`tasks`] names those that a restart would end.
+//! Mesos installed, [`extensions`] the settings that it would not accept. What it prints has no [`secrets`] in it.
+//! [`upgrade`] and [`rollback`] have the rules for each older release. [`tasks`] names those that a restart would end.
 
 mod agent;
 mod executors;
+mod extensions;
 mod flags;
 mod forks;
 mod libraries;
 mod master;
 mod peers;
-pub(crate) mod release;
 mod rollback;
 mod secrets;
+mod settings;
 mod tasks;
 pub(crate) mod upgrade;
-mod way_back;
 
 use std::cell::RefCell;
 use std::io::Write as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};
 
-use release::Release;
+use settings::Settings;
+use stout::Release;
 
 const USAGE: &str = "\
 Usage: mesos-preflight [-o json] [--rollback-to=RELEASE] PID
@@ -36,6 +37,7 @@ Usage: mesos-preflight [-o json] [--rollback-to=RELEASE] PID
 Checks whether this build's mesos-master or mesos-agent would start on this machine. Changes nothing.
 
 With a PID, uses the flags, environment and working directory of that running master or agent.
+If mesos-init-wrapper started it, uses the current settings under /etc, and names those that differ.
 Otherwise, uses FLAGS and the MESOS_* environment variables as the daemon would.
 
 For an agent, it names the tasks that the restart would end. Tasks of frameworks without checkpointing are warnings.
@@ -158,8 +160,11 @@ pub fn main() -> ExitCode {
         json: is_json.then(RefCell::default),
         ..Report::default()
     };
+    settings::tell(rollback_to, &mut report);
     let given = flags::given(&argv);
-    way_back::check(&argv, &given, rollback_to, &mut report);
+    if let Some(target) = rollback_to {
+        rollback::check_release(target, &mut report);
+    }
     upgrade::check_credentials(&given, &mut report);
     match argv[0].as_str() {
         "mesos-master" => runtime.block_on(master::check(argv, rollback_to, &mut report)),
@@ -249,20 +254,12 @@ fn usage() -> ExitCode {
     ExitCode::from(2)
 }
 
-/// Starts this program anew with the flags, environment and working directory of a daemon. Returns only if that fails.
+/// Starts this program anew with the settings and working directory of a daemon's restart. Returns only if that fails.
 fn become_like(pid: u32, rollback_to: Option<Release>, is_json: bool) -> std::io::Result<String> {
-    let texts = |file: &str| -> std::io::Result<Vec<String>> {
-        let bytes = std::fs::read(format!("/proc/{pid}/{file}"))?;
-        let texts = bytes
-            .split(|byte| *byte == 0)
-            .filter(|text| !text.is_empty());
-        Ok(texts
-            .map(|text| String::from_utf8_lossy(text).into_owned())
-            .collect())
-    };
-    let (command, environment) = (texts("cmdline")?, texts("environ")?);
+    let running = Settings::of_process(pid)?;
     // libtool's wrapper of a build directory has a prefix, old packages the old name.
-    let program = command
+    let program = running
+        .command
         .first()
         .map(|path| path.rsplit('/').next().unwrap_or(path))
         .unwrap_or_default();
@@ -275,17 +272,20 @@ fn become_like(pid: u32, rollback_to: Option<Release>, is_json: bool) -> std::io
             ));
         }
     };
+    let Settings {
+        command,
+        environment,
+    } = running.after_restart(pid, what);
     if !is_json {
         say(&format!("{}\n", secrets::hide_arguments(&command)));
     }
-    let variables = environment.iter().filter_map(|text| text.split_once('='));
     let error = Command::new(std::env::current_exe()?)
         .args(rollback_to.map(|release| format!("{ROLLBACK_TO}{release}")))
         .arg(if is_json { "-ojson" } else { "-otable" })
         .arg(what)
         .args(&command[1..])
         .env_clear()
-        .envs(variables)
+        .envs(environment)
         .current_dir(format!("/proc/{pid}/cwd"))
         .exec();
     Err(error)

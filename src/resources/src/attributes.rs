@@ -41,6 +41,13 @@ impl Attributes {
         Ok(Self(attributes))
     }
 
+    /// What Apache Mesos 1.11.0 does with each attribute in `text` that only this parser accepts.
+    pub fn extensions(text: &str) -> Vec<String> {
+        let pairs = tokenize(text, ";\n").filter_map(|token| token.split_once(':'));
+        let tolerated = pairs.filter(|(name, value)| ParsedValue::parse(value).is_err() && parse_attribute(name, value).is_ok());
+        tolerated.map(|(name, value)| format!("aborts at '{name}:{value}', a number that is not a valid scalar; change the value")).collect()
+    }
+
     /// Whether one of these has the same name, type and value.
     pub fn contains(&self, attribute: &Attribute) -> bool {
         self.0.iter().any(|mine| attribute_eq(mine, attribute))

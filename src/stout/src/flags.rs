@@ -13,20 +13,23 @@
 //! its default is an error, never ignored. Where tasks could not tell the difference it carries
 //! [`Support::WithoutEffect`]: any value is taken, and a warning says what is absent.
 //!
+//! A declaration names the release that added the flag. A value that Apache Mesos 1.11.0 would not accept is an [`Extension`].
+//!
 //! Upstream: `stout/flags/`.
 
 mod error;
+mod extension;
 pub mod json;
 mod load;
 mod logging;
 mod message;
 mod set;
 mod standard;
-mod text_format;
 mod usage;
 mod value;
 
 pub use error::FlagsError;
+pub use extension::Extension;
 pub use load::{Examined, Loaded, Outcome, Source, examine, load, run};
 pub use logging::{LogFormat, LoggingFlags, LoggingLevel};
 pub use message::{JsonMessage, TextMessage};
@@ -34,7 +37,7 @@ pub use message::{JsonMessage, TextMessage};
 pub use set::help;
 pub use set::{Alias, Flag, FlagSet, Spec, Support};
 pub use standard::StandardFlags;
-pub use value::{Context, FilePath, FlagField, FlagValue, JsonObject, SecurePathOrValue, Strings, Warning, from_saved, no_files};
+pub use value::{Context, FilePath, FlagField, FlagValue, JsonObject, Lines, SecurePathOrValue, Strings, Warning, from_saved, no_files};
 
 #[cfg(test)]
 mod tests;

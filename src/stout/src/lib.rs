@@ -14,6 +14,7 @@ pub mod duration;
 pub mod flags;
 pub mod names;
 pub mod rate_limit;
+mod release;
 pub mod room;
 pub mod secrets;
 pub mod strings;
@@ -24,6 +25,7 @@ pub use bytes::Bytes;
 pub use duration::Duration;
 pub use proto::number;
 pub use rate_limit::RateLimit;
+pub use release::Release;
 pub use version::{MESOS_VERSION, Version};
 
 /// The text of an operating system error as C's `strerror` gives it, without Rust's `(os error N)`.

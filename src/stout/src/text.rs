@@ -17,6 +17,11 @@ pub fn decode(bytes: &[u8]) -> String {
     }
 }
 
+/// Whether the file is neither UTF-16 nor has a byte-order mark.
+pub fn is_plain(bytes: &[u8]) -> bool {
+    decode(bytes) == String::from_utf8_lossy(bytes)
+}
+
 /// The text of a file that was read, or the system's words for why it was not.
 pub fn of_file(read: std::io::Result<Vec<u8>>) -> Result<String, String> {
     read.map(|bytes| decode(&bytes))

@@ -164,7 +164,7 @@ impl Agent {
             }
         }
         let mut awaited = self.ensure_framework(&framework, &assignment);
-        if let Err(error) = crate::limits::validate(&assignment.tasks, &self.config.isolation) {
+        if let Err(error) = crate::limits::validate(&assignment.tasks, &self.config.isolators) {
             self.drop_tasks(&framework, &assignment.framework, &assignment.tasks, None, Reason::GcError, &error);
             self.remove_framework_if_idle(&framework);
             return;

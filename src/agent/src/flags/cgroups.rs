@@ -12,7 +12,7 @@ stout::flags! {
         /// Name of the cgroup under which the cgroups of containers are created.
         cgroups_root: String = "mesos", Implemented;
         /// Timeout for destroying a container's cgroup.
-        cgroups_destroy_timeout: Duration = Duration::from_secs(60), Implemented;
+        cgroups_destroy_timeout: Duration = Duration::from_secs(60), Implemented, since Apache(7);
         /// Enforce a container's `cpus` as a hard limit, with a CFS quota.
         cgroups_enable_cfs: bool = false, Implemented;
         /// Count swap toward a container's memory limit. On cgroups v2, containers get
@@ -37,7 +37,7 @@ stout::flags! {
         /// Comma-separated list of cgroup controllers in which the agent process gets its
         /// own cgroup, such as `memory,cpuacct`. The word `container_exec` is not a
         /// controller: it enables `mesos task exec` in Docker containers.
-        agent_subsystems: Option<String>, Implemented, deprecated "slave_subsystems";
+        agent_subsystems: Option<String>, Implemented, deprecated "slave_subsystems", extension super::extensions::agent_subsystems;
         /// Comma-separated list of events for `cgroups/perf_event` to sample. `perf list`
         /// shows the available events.
         perf_events: Option<String>, Implemented;
@@ -52,7 +52,7 @@ stout::flags! {
 }
 
 /// clusterd's word in `--agent_subsystems`.
-const CONTAINER_EXEC: &str = "container_exec";
+pub(super) const CONTAINER_EXEC: &str = "container_exec";
 
 impl CgroupsFlags {
     fn subsystem_words(&self) -> impl Iterator<Item = &str> {

@@ -11,7 +11,7 @@ stout::flags! {
     pub struct ContainerizerFlags(host: Host) {
         /// Comma-separated list of containerizers, in the order in which they are tried:
         /// `mesos`, `docker`.
-        containerizers: String = "mesos", Implemented;
+        containerizers: String = "mesos", Implemented, extension super::extensions::containerizers;
         /// Comma-separated list of isolators for the Mesos containerizer, such as
         /// `cgroups/cpu,cgroups/mem`. Available: `posix/cpu`, `posix/mem`,
         /// `posix/rlimits`, `disk/du`, `disk/xfs`, `docker/runtime`, `docker/volume`,
@@ -23,7 +23,7 @@ stout::flags! {
         /// Launcher of the Mesos containerizer: `linux`, which isolators that use
         /// namespaces require, or `posix`. The default is `linux` if the agent runs as
         /// root and can create cgroups.
-        launcher: String = host.launcher(), Implemented;
+        launcher: String = host.launcher(), Implemented, extension super::extensions::launcher;
         /// Name of the module in `--modules` that handles container output:
         /// `org_apache_mesos_LogrotateContainerLogger`,
         /// `org_apache_mesos_ExternalContainerLogger`,
@@ -37,10 +37,10 @@ stout::flags! {
         default_container_info: Option<TextMessage<ContainerInfo>>, Implemented;
         /// Colon-separated list of directories under which `volume/host_path` creates
         /// missing host paths.
-        host_path_volume_force_creation: Option<String>, Implemented;
+        host_path_volume_force_creation: Option<String>, Implemented, since Apache(8);
         /// Range of unused group IDs, such as `[10000-20000]`. Persistent volumes and PARENT
         /// volumes of non-root tasks each get one, so that different users can write to them.
-        volume_gid_range: Option<String>, Implemented;
+        volume_gid_range: Option<String>, Implemented, since Apache(8);
         /// Name of the module in `--modules` that resolves secret references:
         /// `mesos_FileSecretResolver`, `mesos_VaultSecretResolver` or a plug-in. By
         /// default, only secrets of type VALUE are accepted.

@@ -14,7 +14,7 @@ stout::flags! {
         runtime_dir: String = host.runtime_dir(), Implemented;
         /// Directory of the helper programs: containerizer, fetcher and executors. If the
         /// default does not exist, the agent's own directory or its `../libexec/mesos` is used.
-        launcher_dir: String = crate::launcher_dir::DEFAULT, Implemented;
+        launcher_dir: String = crate::launcher_dir::DEFAULT, Implemented, extension super::extensions::launcher_dir;
         /// Directory prepended to relative executor URIs.
         frameworks_home: String = "", Implemented;
         /// Hadoop installation directory, for fetching from HDFS. By default,

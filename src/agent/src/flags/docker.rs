@@ -20,7 +20,7 @@ stout::flags! {
         /// Run the Docker containers of non-root users as those users, and reject
         /// `privileged`, host paths and most `parameters`. Without this flag, anyone who
         /// can launch a Docker container can become root on this machine.
-        docker_unprivileged: bool = false, Implemented, shown_when_given true;
+        docker_unprivileged: bool = false, Implemented, since Own(2);
         /// Deprecated. Time that Docker waits for a container to stop before killing it.
         /// Use the task's kill policy instead.
         docker_stop_timeout: Duration = Duration::ZERO, Implemented;
@@ -28,6 +28,6 @@ stout::flags! {
         docker_volume_checkpoint_dir: String = "/var/run/mesos/isolators/docker/volume", Implemented;
         /// Change the owner of a Docker volume's mount point to the container's user. Do
         /// not use with volumes that several users share.
-        docker_volume_chown: bool = false, Implemented;
+        docker_volume_chown: bool = false, Implemented, since Apache(9);
     }
 }

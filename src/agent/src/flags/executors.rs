@@ -17,19 +17,19 @@ stout::flags! {
         /// Maximum number of executors that start at a time; others are queued in
         /// TASK_STAGING. Launches with URIs or an image are counted separately. The
         /// default is 4 per core, and at least 16.
-        max_concurrent_launches: Option<usize>, Implemented, check max_concurrent_launches;
+        max_concurrent_launches: Option<usize>, Implemented, check max_concurrent_launches, since Own(2);
         /// Maximum number of containers that fetch URIs from the same servers at a time;
         /// others are queued. The default is 128.
-        max_concurrent_fetches: Option<usize>, Implemented, check max_concurrent_fetches;
+        max_concurrent_fetches: Option<usize>, Implemented, check max_concurrent_fetches, since Own(3);
         /// Maximum number of image pulls from one registry at a time, and of `docker
         /// pull` commands for one image; others are queued. The default is 8.
-        max_concurrent_pulls: Option<usize>, Implemented, check max_concurrent_pulls;
+        max_concurrent_pulls: Option<usize>, Implemented, check max_concurrent_pulls, since Own(3);
         /// Maximum number of layers that one image pull downloads at a time. The default
         /// is 4.
-        max_concurrent_layer_downloads: Option<usize>, Implemented, check max_concurrent_layer_downloads;
+        max_concurrent_layer_downloads: Option<usize>, Implemented, check max_concurrent_layer_downloads, since Own(3);
         /// Maximum number of image layers that are unpacked at a time, and of root file
         /// systems that are copied; others are queued. The default is 8.
-        max_concurrent_unpacks: Option<usize>, Implemented, check max_concurrent_unpacks;
+        max_concurrent_unpacks: Option<usize>, Implemented, check max_concurrent_unpacks, since Own(3);
         /// Time that a new executor has to register before its container is destroyed.
         /// Time in the queues of the `--max_concurrent_*` flags does not count.
         executor_registration_timeout: Duration = Duration::from_mins(1), Implemented;
@@ -47,11 +47,11 @@ stout::flags! {
         /// Make the command executor use the v1 HTTP API instead of the v0 driver.
         http_command_executor: bool = false, Implemented;
         /// Let HTTP executors connect to the agent through a Unix domain socket.
-        http_executor_domain_sockets: bool = false, Implemented;
+        http_executor_domain_sockets: bool = false, Implemented, since Apache(10);
         /// Path of the socket for `--http_executor_domain_sockets`, shorter than 108
         /// characters, or `systemd:<name>` for socket activation. The default is
         /// `agent.sock` in `--runtime_dir`.
-        domain_socket_location: Option<String>, Implemented, check fits_a_socket_address;
+        domain_socket_location: Option<String>, Implemented, check fits_a_socket_address, since Apache(10);
         /// Interval between heartbeats on the streams of LAUNCH_NESTED_CONTAINER_SESSION
         /// and ATTACH_CONTAINER_OUTPUT.
         http_heartbeat_interval: Duration = Duration::from_secs(30), Implemented;
@@ -70,7 +70,7 @@ stout::flags! {
         /// and `additive` allows adding resources, attributes and a fault domain. `safe`
         /// also allows changing or removing resources and attributes, provided that the
         /// agent's tasks, reservations and volumes still fit.
-        reconfiguration_policy: String = "equal", Implemented;
+        reconfiguration_policy: String = "equal", Implemented, extension super::extensions::reconfiguration_policy, since Apache(5);
         /// Refuse to start if a checkpoint cannot be opened, or if the reservations are
         /// lost and no task is running. Other damage is logged, and only the contents of
         /// the damaged file are lost.

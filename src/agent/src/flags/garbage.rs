@@ -16,7 +16,7 @@ stout::flags! {
         /// or of the inodes, whichever is larger.
         gc_disk_headroom: f64 = 0.1, Implemented;
         /// Also garbage collect the sandboxes of nested and standalone containers.
-        gc_non_executor_container_sandboxes: bool = false, Implemented;
+        gc_non_executor_container_sandboxes: bool = false, Implemented, since Apache(7);
         /// How often the agent checks disk usage to decide which sandboxes to delete.
         disk_watch_interval: Duration = Duration::from_mins(1), Implemented;
         /// How often `disk/du`, or `disk/xfs` with `--xfs_kill_containers`, checks the disk
@@ -28,13 +28,13 @@ stout::flags! {
         /// Make `disk/du` enforce quotas at every measurement, instead of for one sandbox or
         /// volume per `--container_disk_watch_interval`. Tasks that exceed their quota only
         /// briefly are then killed more often. Requires `--enforce_container_disk_quota`.
-        fast_disk_quota_enforcement: bool = false, Implemented, shown_when_given true;
+        fast_disk_quota_enforcement: bool = false, Implemented, since Own(5);
         /// Range of XFS project IDs for the isolator `disk/xfs`. Each sandbox and each
         /// persistent volume uses one until it is deleted.
         xfs_project_range: String = "[5000-10000]", Implemented, shown_when_given true;
         /// Make the isolator `disk/xfs` kill containers that exceed their disk quota.
         /// Requires `--enforce_container_disk_quota`.
-        xfs_kill_containers: bool = false, Implemented, shown_when_given true;
+        xfs_kill_containers: bool = false, Implemented, shown_when_given true, since Apache(6);
     }
 }
 

@@ -19,7 +19,7 @@ stout::flags! {
         /// Example:
         ///   {"image_disk_headroom": 0.1,
         ///    "image_disk_watch_interval": {"nanoseconds": 3600000000000}}
-        image_gc_config: Option<TextMessage<ImageGcConfig>>, Implemented;
+        image_gc_config: Option<TextMessage<ImageGcConfig>>, Implemented, since Apache(5);
         /// URI prefix for the discovery of appc images, such as `https://`.
         appc_simple_discovery_uri_prefix: String = "http://", WithoutEffect("appc images are not built in");
         /// Directory in which appc images are stored.
@@ -32,10 +32,10 @@ stout::flags! {
         /// Docker configuration with registry credentials, as JSON or a JSON file.
         /// Example:
         ///   {"auths": {"https://index.docker.io/v1/": {"auth": "..."}}}
-        docker_config: Option<JsonObject>, Implemented;
+        docker_config: Option<JsonObject>, Implemented, extension super::extensions::docker_config;
         /// Ignore the command, working directory and environment that a Docker image
         /// specifies.
-        docker_ignore_runtime: bool = false, Implemented;
+        docker_ignore_runtime: bool = false, Implemented, since Apache(9);
     }
 }
 

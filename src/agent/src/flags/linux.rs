@@ -23,17 +23,17 @@ stout::flags! {
         bounding_capabilities: Option<JsonMessage<CapabilityInfo>>, Implemented;
         /// Size of a container's private `/dev/shm` if the container specifies none.
         /// Requires the isolator `namespaces/ipc`.
-        default_container_shm_size: Option<Bytes>, Implemented;
+        default_container_shm_size: Option<Bytes>, Implemented, since Apache(9);
         /// Forbid containers to share the agent's IPC namespace. Requires the isolator
         /// `namespaces/ipc`.
-        disallow_sharing_agent_ipc_namespace: bool = false, Implemented;
+        disallow_sharing_agent_ipc_namespace: bool = false, Implemented, since Apache(9);
         /// Forbid containers to share the agent's PID namespace. Requires the isolator
         /// `namespaces/pid`.
         disallow_sharing_agent_pid_namespace: bool = false, Implemented;
         /// Directory of seccomp profiles for the isolator `linux/seccomp`.
-        seccomp_config_dir: Option<String>, Implemented;
+        seccomp_config_dir: Option<String>, Implemented, extension daemon::extensions::text_files, since Apache(8);
         /// Default seccomp profile of containers, relative to `--seccomp_config_dir`.
-        seccomp_profile_name: Option<String>, Implemented;
+        seccomp_profile_name: Option<String>, Implemented, since Apache(8);
         /// Comma-separated list of the indexes of the GPUs to offer, as `nvidia-smi` shows
         /// them. Requires the isolator `gpu/nvidia` and the same number of `gpus` in
         /// `--resources`. By default, `gpu/nvidia` offers all GPUs.

@@ -12,11 +12,11 @@ stout::flags! {
         /// Colon-separated list of directories that contain CNI plugins.
         network_cni_plugins_dir: Option<String>, Implemented;
         /// Directory with one JSON configuration file per CNI network.
-        network_cni_config_dir: Option<String>, Implemented;
+        network_cni_config_dir: Option<String>, Implemented, extension super::extensions::network_cni_config_dir;
         /// Keep the CNI state of containers across reboots.
         network_cni_root_dir_persist: bool = false, Implemented;
         /// Collect network statistics for containers on CNI networks.
-        network_cni_metrics: bool = true, Implemented;
+        network_cni_metrics: bool = true, Implemented, since Apache(7);
         /// Default DNS settings of containers, as JSON or a JSON file (protobuf message
         /// `ContainerDNSInfo`). Example:
         ///   {"mesos": [{"network_mode": "CNI", "network_name": "net1",
@@ -24,14 +24,14 @@ stout::flags! {
         default_container_dns: Option<TextMessage<ContainerDnsInfo>>, Implemented, check unambiguous_dns;
         /// How often the isolator `network/ports` checks for containers that listen on
         /// ports not allocated to them.
-        container_ports_watch_interval: Duration = Duration::from_secs(30), Implemented, shown_when_given true;
+        container_ports_watch_interval: Duration = Duration::from_secs(30), Implemented, shown_when_given true, since Apache(5);
         /// Make the isolator `network/ports` check only the ports that the agent offers.
-        check_agent_port_range_only: bool = false, Implemented, shown_when_given true;
+        check_agent_port_range_only: bool = false, Implemented, shown_when_given true, since Apache(5);
         /// Make the isolator `network/ports` kill containers that listen on ports not
         /// allocated to them, instead of only logging them.
-        enforce_container_ports: bool = false, Implemented, shown_when_given true;
+        enforce_container_ports: bool = false, Implemented, shown_when_given true, since Apache(7);
         /// Range of ports that the isolator `network/ports` checks, such as `[0-35000]`.
-        container_ports_isolated_range: Option<String>, Implemented;
+        container_ports_isolated_range: Option<String>, Implemented, since Apache(8);
         /// Number of ephemeral ports per container, for `network/port_mapping`. Must be a
         /// power of 2.
         ephemeral_ports_per_container: u16 = 1024u16, WithoutEffect("only the isolator network/port_mapping reads it, which is not built in"), shown_when_given true;

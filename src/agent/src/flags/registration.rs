@@ -19,14 +19,14 @@ stout::flags! {
         master_detector: Option<String>, DefaultOnly;
         /// ZooKeeper session timeout. The session expires if ZooKeeper has no contact
         /// with this daemon for this long.
-        zk_session_timeout: Duration = Duration::from_secs(10), Implemented;
+        zk_session_timeout: Duration = Duration::from_secs(10), Implemented, since Apache(5);
         /// Initial maximum of the random delay before registering with a master. The
         /// maximum doubles with each retry, up to 1mins.
         registration_backoff_factor: Duration = Duration::from_secs(1), Implemented;
         /// File with the principal and secret for authenticating with the master.
         /// Example:
         ///   {"principal": "agent", "secret": "..."}
-        credential: Option<FilePath>, Implemented;
+        credential: Option<FilePath>, Implemented, extension daemon::extensions::text_file;
         /// Mechanism for authenticating with the master: `crammd5`. Authenticatee modules
         /// cannot be loaded.
         authenticatee: String = "crammd5", Implemented;

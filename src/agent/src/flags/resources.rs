@@ -19,7 +19,7 @@ stout::flags! {
         default_role: String = "*", Implemented;
         /// Attributes of this machine, which frameworks can use for placement, such as
         /// `rack:2` or `rack:2;u:1`.
-        attributes: Option<String>, Implemented;
+        attributes: Option<stout::flags::Lines>, Implemented, extension resources::Attributes::extensions;
         /// Fault domain of this agent, as JSON or a JSON file. An agent outside the
         /// master's region is offered only to region-aware frameworks. Example:
         ///   {"fault_domain": {"region": {"name": "eu"}, "zone": {"name": "eu-1"}}}
@@ -27,16 +27,16 @@ stout::flags! {
         /// Capabilities that the agent reports to the master, as JSON or a JSON file.
         /// Seven are mandatory. Example:
         ///   {"capabilities": [{"type": "MULTI_ROLE"}, ...]}
-        agent_features: Option<TextMessage<SlaveCapabilities>>, Implemented, check has_required_features;
+        agent_features: Option<TextMessage<SlaveCapabilities>>, Implemented, check has_required_features, since Apache(5);
         /// Directory with one JSON file per local resource provider (protobuf message
         /// `ResourceProviderInfo`).
-        resource_provider_config_dir: Option<String>, Implemented;
+        resource_provider_config_dir: Option<String>, Implemented, extension daemon::extensions::text_files;
         /// Directory with one JSON file per CSI plugin (protobuf message
         /// `CSIPluginInfo`).
-        csi_plugin_config_dir: Option<String>, Implemented;
+        csi_plugin_config_dir: Option<String>, Implemented, extension daemon::extensions::text_files, since Apache(11);
         /// Name of the module in `--modules` that defines disk profiles for storage
         /// resource providers. `org_apache_mesos_UriDiskProfileAdaptor` is built in.
-        disk_profile_adaptor: Option<String>, Implemented;
+        disk_profile_adaptor: Option<String>, Implemented, since Apache(5);
         /// Name of the module in `--modules` that estimates resources for
         /// oversubscription: a plug-in, or the built-in
         /// `org_apache_mesos_FixedResourceEstimator`.

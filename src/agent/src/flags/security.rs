@@ -16,7 +16,7 @@ stout::flags! {
         /// `--jwt_secret_key`.
         authenticate_http_executors: bool = false, Implemented;
         /// File with the key that signs executor tokens.
-        jwt_secret_key: Option<FilePath>, Implemented, deprecated "executor_secret_key";
+        jwt_secret_key: Option<FilePath>, Implemented, deprecated "executor_secret_key", since Apache(5);
         /// Comma-separated authenticators for HTTP endpoints: `basic`, `jwt` (requires
         /// `--jwt_secret_key`), and plug-ins from `--modules`. The default is `basic`, or
         /// `basic,jwt` with `--authenticate_http_executors`. See
@@ -24,7 +24,7 @@ stout::flags! {
         http_authenticators: Option<String>, Implemented;
         /// File with the principals and secrets for HTTP authentication. Example:
         ///   {"credentials": [{"principal": "ops", "secret": "..."}]}
-        http_credentials: Option<FilePath>, Implemented;
+        http_credentials: Option<FilePath>, Implemented, extension daemon::extensions::text_file;
         /// Authorizer to use: `local`, which applies `--acls`, or a plug-in from `--modules`.
         /// See docs/plugins/authorization.md.
         authorizer: String = "local", Implemented;
@@ -38,22 +38,22 @@ stout::flags! {
         /// Comma-separated list of guards to disable. A guard blocks something unsafe
         /// that Apache Mesos 1.11.0 allows, and is named in the error message. See
         /// docs/operate/security.md.
-        disabled_guards: Option<String>, Implemented, check known_guards, shown_when_given true;
+        disabled_guards: Option<String>, Implemented, check known_guards, since Own(2);
         /// If a master sends from an address other than its advertised one (NAT, a second
         /// address), accept its messages only after it has responded to a challenge sent
         /// to the advertised address. By default they are also accepted before that. Part
         /// of the guard `message_senders`.
-        require_verified_master: bool = false, Implemented, shown_when_given true;
+        require_verified_master: bool = false, Implemented, since Own(3);
         /// File that receives one JSON line for each change and each rejected request,
         /// with the call, principal, address, object and outcome. To rotate the file,
         /// move it. See docs/operate/logs.md.
-        audit_log: Option<FilePath>, Implemented, shown_when_given true;
+        audit_log: Option<FilePath>, Implemented, since Own(2);
         /// Also record read-only requests in `--audit_log`.
-        audit_reads: bool = false, Implemented, shown_when_given true;
+        audit_reads: bool = false, Implemented, since Own(2);
         /// Also serve the endpoint names that Mesos 1.8 removed, for older tools:
         /// `/state.json`, `/monitor/statistics.json` and
         /// `/files/NAME.json`. Each has the access rules of its current name.
-        legacy_json_endpoints: bool = false, Implemented, shown_when_given true;
+        legacy_json_endpoints: bool = false, Implemented, since Own(3);
     }
 }
 

@@ -26,6 +26,7 @@ pub struct CorePlan {
     pub(super) ip6: Option<String>,
     pub(super) recover: flags::Recover,
     pub(super) policy: Reconfiguration,
+    pub(super) isolators: Vec<&'static str>,
 }
 
 /// `--work_dir` as an absolute path, if it exists or can be created.
@@ -131,7 +132,7 @@ impl CorePlan {
             None => libprocess::Config::from_env()?.ip6.map(|ip| ip.to_string()),
         };
         // As in Apache Mesos, the validation of a task's limits searches the text of the flag.
-        config.isolation = flags.containerizer.isolation.clone();
+        config.isolators.clone_from(&self.isolators);
         config.default_container_info = flags
             .containerizer
             .default_container_info

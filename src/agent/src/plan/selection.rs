@@ -17,6 +17,8 @@ pub(super) struct Selection {
     pub launcher: LauncherKind,
     /// The isolators that run.
     pub isolation: Isolation,
+    /// What `--isolation` resolves to, even without the Mesos containerizer.
+    pub isolator_names: Vec<&'static str>,
     /// The modules in `--isolation` that run, in order.
     pub isolator_modules: Vec<String>,
     /// Whether `--isolation` has `gpu/nvidia`, which also applies to the Docker containerizer.
@@ -61,6 +63,7 @@ impl Selection {
             docker: distinct.contains("docker"),
             launcher: LauncherKind::Posix,
             isolation: Isolation::default(),
+            isolator_names: resolved.isolation.names().collect(),
             isolator_modules: Vec::new(),
             gpus: resolved.isolation.has(containerizer::gpu::ISOLATOR),
             csi: resolved.isolation.has("volume/csi"),

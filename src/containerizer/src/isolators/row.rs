@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use stout::Release;
+
 use super::docker_volume::Volumes;
 use crate::Config;
 use crate::isolator::Isolator;
@@ -79,6 +81,10 @@ pub(crate) struct Row {
     pub name: &'static str,
     /// Deprecated names that stand for it.
     pub old_names: &'static [&'static str],
+    /// The release that added it.
+    pub since: Release,
+    /// Why Apache Mesos 1.11.0 would not start with it on this machine, to follow the words "Apache Mesos".
+    pub extension: fn(&Config) -> Option<String>,
     pub group: Option<Group>,
     pub unnamed: Unnamed,
     /// Isolators that are enabled with it.
@@ -100,6 +106,8 @@ impl Row {
         Row {
             name,
             old_names: &[],
+            since: Release::OLDEST,
+            extension: |_| None,
             group: None,
             unnamed: Unnamed::Never,
             implies: &[],

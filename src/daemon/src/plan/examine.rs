@@ -27,7 +27,13 @@ pub fn local_source<'a>(
 
 fn read_file(path: &str) -> Result<String, String> {
     let bytes = std::fs::read(path).map_err(|error| stout::strerror(&error))?;
-    Ok(stout::text::decode(&bytes))
+    // The mark tells the parser that Apache Mesos could not read the file.
+    let mark = if stout::text::is_plain(&bytes) {
+        ""
+    } else {
+        "\u{feff}"
+    };
+    Ok(format!("{mark}{}", stout::text::decode(&bytes)))
 }
 
 /// The flags of this process, or `all_errors` of its arguments and environment if `load` fails.

@@ -18,10 +18,10 @@ stout::flags! {
         advertise_port: Option<String>, Implemented;
         /// Shell command that prints the IPv4 address to listen on. Cannot be used with
         /// `--ip`.
-        ip_discovery_command: Option<String>, Implemented;
+        ip_discovery_command: Option<stout::flags::Lines>, Implemented;
         /// Host name to advertise. By default it is looked up from the advertised IP
         /// address; with `--no-hostname_lookup` that address is used instead.
-        hostname: Option<String>, Implemented;
+        hostname: Option<String>, Implemented, extension daemon::extensions::hostname;
         /// Look up the host name if `--hostname` is not set. If false, advertise the IP
         /// address as the host name.
         hostname_lookup: bool = true, Implemented;

@@ -34,7 +34,7 @@ stout::flags! {
         agent_removal_rate_limit: Option<String>, Implemented,
             deprecated "slave_removal_rate_limit";
         /// Reject agents that have no fault domain.
-        require_agent_domain: bool = false, Implemented;
+        require_agent_domain: bool = false, Implemented, since Apache(5);
         /// Maximum number of executors per agent. Intended for agents with the isolator
         /// `network/port_mapping`.
         max_executors_per_agent: Option<usize>, Implemented, deprecated "max_executors_per_slave";

@@ -31,7 +31,7 @@ stout::flags! {
         /// How offers are ordered and timed: `standard`, as in Apache Mesos, or `adaptive`,
         /// which keeps frameworks that decline or hold offers from starving the others. It
         /// may rescind offers, but never kills a task.
-        offer_policy: OfferPolicy = OfferPolicy::Standard, Implemented, shown_when_given true;
+        offer_policy: OfferPolicy = OfferPolicy::Standard, Implemented, since Own(5);
         /// Time after which an unused offer is rescinded. By default, offers do not
         /// expire.
         offer_timeout: Option<Duration>, Implemented;
@@ -43,19 +43,19 @@ stout::flags! {
         weights: Option<String>, Implemented;
         /// File with the host names of the agents whose resources are offered, one per
         /// line. It is reread periodically. By default, all agents are offered.
-        whitelist: Option<FilePath>, Implemented;
+        whitelist: Option<FilePath>, Implemented, extension daemon::extensions::text_file;
         /// Fraction of the known agents that must reregister after a master failover
         /// before offers resume. See `--allocator_recovery_timeout`.
-        allocator_agent_recovery_factor: f64 = 0.8, Implemented;
+        allocator_agent_recovery_factor: f64 = 0.8, Implemented, since Apache(11);
         /// Maximum time that a new leader delays offers while it waits for agents to
         /// reregister. See `--allocator_agent_recovery_factor`.
-        allocator_recovery_timeout: Duration = Duration::from_mins(10), Implemented;
+        allocator_recovery_timeout: Duration = Duration::from_mins(10), Implemented, since Apache(11);
         /// Memory limit for one regular expression in a framework's offer constraints.
         /// Constraints that exceed it are rejected.
-        offer_constraints_re2_max_mem: Bytes = Bytes::kilobytes(4), Implemented;
+        offer_constraints_re2_max_mem: Bytes = Bytes::kilobytes(4), Implemented, since Apache(11);
         /// Maximum compiled size of one regular expression in a framework's offer
         /// constraints. Constraints that exceed it are rejected.
-        offer_constraints_re2_max_program_size: i32 = 100, Implemented;
+        offer_constraints_re2_max_program_size: i32 = 100, Implemented, since Apache(11);
     }
 }
 

@@ -147,7 +147,7 @@ fn every_flag_of_upstream_exists_with_its_alias_type_and_default() {
         let ours = (spec.alias.map(|alias| alias.name), spec.boolean, defaults.get(spec.name).map(String::as_str));
         match upstream.remove(spec.name) {
             Some(theirs) => assert_eq!(ours, theirs, "{}", spec.name),
-            None => assert!(daemon::OWN_FLAGS.contains(&spec.name), "{} is not in OWN_FLAGS", spec.name),
+            None => assert!(spec.since.is_own(), "{} needs `since Own(..)`", spec.name),
         }
     }
     assert!(upstream.is_empty(), "missing: {upstream:?}");

@@ -6,8 +6,7 @@ use client::model::{Flags, Version};
 use client::{Failure, Server};
 use daemon::forks::{self, Fork};
 use libprocess::http::HeaderMap;
-
-use crate::preflight::release::Release;
+use stout::Release;
 
 /// Every release of this build has this page, and no other Mesos does. It needs no credentials.
 const OWN_PAGE: &str = "/help/metrics/prometheus";

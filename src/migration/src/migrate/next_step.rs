@@ -3,10 +3,10 @@
 use cli::mesos::output::counted;
 use client::model::AgentState;
 use serde::Serialize;
+use stout::Release;
 
 use super::build::Build;
 use super::fleet::{self, Machine, Role};
-use crate::preflight::release::Release;
 
 /// How many machines a sentence names.
 const MOST_NAMED: usize = 5;

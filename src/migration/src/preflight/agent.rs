@@ -8,21 +8,27 @@ use agent::{launcher_dir, recovery};
 use agent_core::recovered::RecoveredState;
 use agent_core::{Agent, Effect, Event, Time};
 use libprocess::Address;
+use stout::Release;
 
-use super::release::{self, Release};
-use super::{Report, flags, forks, peers, rollback, tasks, upgrade};
+use super::{Report, extensions, flags, forks, peers, rollback, tasks, upgrade};
 
 /// Checks the flags `argv`, and what they point at.
 pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut Report) {
-    if let Some(target) = rollback_to {
-        rollback::check_flags(&argv, release::AGENT_FLAGS, target, report);
-    }
     let (examined, core) = plan::examine(&argv, &flags::environment());
     let Some(flags) = flags::tell(examined, report) else {
         return;
     };
+    extensions::check(&argv, &flags, rollback_to, report);
     let machine = plan::Machine::local();
-    if let Ok(plan) = plan::Plan::new(&flags, &machine) {
+    let plan = plan::Plan::new(&flags, &machine).ok();
+    for found in plan::isolator_extensions(
+        &flags,
+        plan.as_ref(),
+        rollback_to.unwrap_or(Release::CURRENT),
+    ) {
+        extensions::tell("--isolation", &found, rollback_to, report);
+    }
+    if let Some(plan) = plan {
         plan.check_programs(&flags)
             .iter()
             .for_each(|error| report.problem(error));

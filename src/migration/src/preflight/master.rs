@@ -7,22 +7,20 @@ use libprocess::{Config, Node};
 use master::flags::Registry;
 use proto::mesos::internal::Registry as Contents;
 use state_store::{Log, LogConfig, LogStorage, State};
+use stout::Release;
 
-use super::release::{self, Release};
-use super::{Report, flags, forks, peers, rollback, upgrade};
+use super::{Report, extensions, flags, forks, peers, rollback, upgrade};
 
 /// How often a directory is copied in which somebody writes.
 const COPIES: usize = 5;
 
 /// Checks the flags `argv`, and what they point at.
 pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut Report) {
-    if let Some(target) = rollback_to {
-        rollback::check_flags(&argv, release::MASTER_FLAGS, target, report);
-    }
     let Some(flags) = flags::tell(master::plan::examine(&argv, &flags::environment()), report)
     else {
         return;
     };
+    extensions::check(&argv, &flags, rollback_to, report);
     let place = upgrade::Place::of(flags.address.listen())
         .await
         .map_err(|text| report.problem(text))

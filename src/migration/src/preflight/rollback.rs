@@ -2,12 +2,12 @@
 
 use agent_core::recovered::RecoveredState;
 use proto::mesos::internal::Registry;
+use stout::Release;
 
-use super::release::{self, Additions, Release};
 use super::{Report, flags, peers};
 
 /// Masters before this release know neither the current format of quota nor draining.
-const QUOTA_AND_DRAINING: Release = Release(9);
+const QUOTA_AND_DRAINING: Release = Release::Apache(9);
 
 /// TLS variables that 1.10 renamed, with their earlier names.
 const TLS_NAMES: [(&str, &str); 2] = [
@@ -15,30 +15,29 @@ const TLS_NAMES: [(&str, &str); 2] = [
     ("REQUIRE_CLIENT_CERT", "REQUIRE_CERT"),
 ];
 
-/// Names the flags and isolators that `target` rejects. It ignores variables for flags that it does not know.
-pub fn check_flags(argv: &[String], additions: Additions, target: Release, report: &mut Report) {
-    for (name, _) in flags::arguments(argv) {
-        if daemon::OWN_FLAGS.contains(&name.as_str()) || target.lacks(additions, &name).is_some() {
-            report.problem(format!(
-                "rollback: Mesos {target} rejects --{name}: remove it"
-            ));
-        }
+/// The last patch release, if patch releases added flags.
+fn last_patch_with_new_flags(release: Release) -> Option<u32> {
+    match release {
+        Release::Apache(4 | 5 | 7) => Some(3),
+        Release::Apache(6) => Some(2),
+        _ => None,
     }
-    for (new, old) in TLS_NAMES.into_iter().filter(|_| target < Release(10)) {
+}
+
+/// Names the TLS variables that `target` ignores, and the patch release that the checks assume.
+pub fn check_release(target: Release, report: &mut Report) {
+    for (new, old) in TLS_NAMES
+        .into_iter()
+        .filter(|_| target < Release::Apache(10))
+    {
         if flags::is_tls_set(new) && !flags::is_tls_set(old) {
             report.problem(format!(
                 "rollback: Mesos {target} ignores LIBPROCESS_SSL_{new} and would not check these certificates: set LIBPROCESS_SSL_{old} instead"
             ));
         }
     }
-    if let Some(patch) = target.last_patch_with_new_flags() {
+    if let Some(patch) = last_patch_with_new_flags(target) {
         report.warn(format!("rollback: these checks assume Mesos {target}.{patch}. Earlier patch releases lack some of its flags"));
-    }
-    let isolation = flags::given(argv).remove("isolation").unwrap_or_default();
-    for isolator in isolation.split(',').map(str::trim) {
-        if let Some(release) = target.lacks(release::ISOLATORS, isolator) {
-            report.problem(format!("rollback: the isolator {isolator} needs Mesos {release}: remove it from --isolation"));
-        }
     }
 }
 
@@ -55,7 +54,7 @@ pub fn check_registry(registry: &Registry, target: Option<Release>, report: &mut
         }
     }
     let gone = registry.gone.as_ref().map_or(0, |gone| gone.slaves.len());
-    if gone > 0 && target == Some(Release(4)) {
+    if gone > 0 && target == Some(Release::Apache(4)) {
         report.warn(format!(
             "rollback: Mesos 1.4 admits the {gone} agents that are marked gone, if they return"
         ));

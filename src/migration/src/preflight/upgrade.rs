@@ -4,41 +4,41 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use libprocess::{Address, Config, Node};
+use stout::Release;
 
-use super::release::Release;
 use super::{Report, flags, peers};
 
 /// Changes that users notice, with the release that made them.
 pub type Changes = &'static [(Release, &'static str)];
 
 const JSON_NAMES: (Release, &str) = (
-    Release(8),
+    Release::Apache(8),
     "endpoint names such as /state.json were removed. If tools still use them, set MESOS_LEGACY_JSON_ENDPOINTS=true",
 );
 
 pub const OF_MASTER: Changes = &[
     JSON_NAMES,
     (
-        Release(9),
+        Release::Apache(9),
         "quota is stored in a new format. Quota that is set after the switch must be removed before a rollback",
     ),
 ];
 
 pub const OF_AGENT: Changes = &[
     (
-        Release(5),
+        Release::Apache(5),
         "executors send TASK_STARTING. Schedulers must accept it as soon as the package is installed",
     ),
     (
-        Release(5),
+        Release::Apache(5),
         "containers record their image layers. Images cannot be pruned until the older containers with images have ended",
     ),
     (
-        Release(6),
+        Release::Apache(6),
         "new sandboxes have the mode 0750. Log collectors that read them need root or the task's group",
     ),
     (
-        Release(7),
+        Release::Apache(7),
         "read-only volumes are mounted read-only. New tasks that write to one will fail",
     ),
     JSON_NAMES,
@@ -118,7 +118,7 @@ fn warn_of_changes(running: Release, changes: Changes, report: &Report) {
     for text in changes_since(running, changes) {
         report.warn(text);
     }
-    if running < Release(9)
+    if running < Release::Apache(9)
         && flags::is_tls_set("VERIFY_CERT")
         && !flags::is_tls_set("REQUIRE_CERT")
     {
@@ -145,7 +145,7 @@ pub(super) fn check_credentials(given: &BTreeMap<String, String>, report: &mut R
 pub(super) async fn check_masters(place: &str, leader: Option<peers::Master>, report: &mut Report) {
     for master in leader.into_iter().chain(peers::candidates(place).await) {
         let reason = match Release::of(&master.version) {
-            Some(Release(5..=7)) => {
+            Some(Release::Apache(5..=7)) => {
                 ". That master aborts at the first reservation on an agent of this build"
             }
             Some(release) if release < Release::CURRENT => "",

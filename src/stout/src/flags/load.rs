@@ -1,7 +1,8 @@
 //! Loading: command line and environment into a [`FlagSet`].
 
+use super::Extension;
 use super::error::FlagsError;
-use super::set::{Flag, FlagSet, Support};
+use super::set::{Flag, FlagSet, Spec, Support};
 use super::standard::StandardFlags;
 use super::value::{Context, Warning};
 use crate::{MESOS_VERSION, secrets, strings};
@@ -17,7 +18,7 @@ pub struct Source<'a> {
     pub environment: &'a BTreeMap<String, String>,
     /// What the variables that are flags begin with; without it the environment is not looked at.
     pub prefix: Option<&'a str>,
-    /// Gives the content of a file, or the text of the system's error.
+    /// Gives the content of a file, or the text of the system's error. A byte-order mark in front is an [`Extension`].
     pub read_file: &'a dyn Fn(&str) -> Result<String, String>,
 }
 
@@ -29,6 +30,7 @@ pub struct Loaded<F> {
     names: BTreeMap<&'static str, &'static str>,
     defaults: BTreeMap<&'static str, String>,
     files: BTreeMap<&'static str, String>,
+    extensions: Vec<(&'static str, Extension)>,
 }
 
 impl<F> Deref for Loaded<F> {
@@ -101,12 +103,12 @@ fn loading<F: FlagSet>(defaults: F, source: &Source<'_>, first_error_only: bool)
     let program = source.argv.first().map(|path| basename(path)).unwrap_or_default();
     let shown = table.iter().filter_map(|(name, flag)| Some((*name, (flag.stringify)(&defaults)?)));
     let defaults_shown = shown.collect();
-    let flags = Loaded { values: defaults, program, names: BTreeMap::new(), defaults: defaults_shown, files: BTreeMap::new() };
-    let context = Context { read_file: source.read_file, warnings: Vec::new(), flag: "" };
+    let flags = Loaded { values: defaults, program, names: BTreeMap::new(), defaults: defaults_shown, files: BTreeMap::new(), extensions: Vec::new() };
+    let context = Context::new(source.read_file, "");
     let mut loading = Loading { table: &table, flags, context, first_error_only, errors: Vec::new() };
     loading.all(source);
     let Loading { flags, context, errors, .. } = loading;
-    Examined { flags, errors, warnings: context.warnings }
+    Examined { flags: Loaded { extensions: context.extensions, ..flags }, errors, warnings: context.warnings }
 }
 
 struct Loading<'a, F> {
@@ -194,7 +196,10 @@ impl<'a, F: FlagSet> Loading<'a, F> {
         self.context.flag = flag.spec.name;
         let clean = given.trim_start_matches('\u{feff}').trim_end_matches(strings::WHITESPACE);
         match (flag.load)(&mut self.flags.values, given, &mut self.context) {
-            Err(error) if clean != given => (flag.load)(&mut self.flags.values, clean, &mut self.context).map_err(|_| error)?,
+            Err(error) if clean != given => {
+                (flag.load)(&mut self.flags.values, clean, &mut self.context).map_err(|_| error)?;
+                self.context.extension("rejects the line end, space or byte-order mark around the value; remove it");
+            }
             Ok(()) if clean != given && !clean.starts_with(['{', '[']) => {
                 self.context.remark(["the line end, blank or byte-order mark around its value counts as part of it".to_owned()]);
             }
@@ -289,6 +294,17 @@ impl<F: FlagSet> Loaded<F> {
     /// The file that a flag named, with `file://` or by an absolute path.
     pub fn file_of(&self, name: &str) -> Option<&str> {
         self.files.get(name).map(String::as_str)
+    }
+
+    /// What Apache Mesos 1.11.0 would reject or read differently in the values that were given, by flag name. May read files.
+    pub fn extensions(&self) -> Vec<(Spec, Extension)> {
+        let mut found = Vec::new();
+        for flag in F::flags().into_iter().filter(|flag| self.is_given(flag.spec.name)) {
+            let parsed = self.extensions.iter().filter(|(name, _)| *name == flag.spec.name).map(|(_, extension)| extension.clone());
+            found.extend(parsed.chain((flag.extensions)(&self.values)).map(|extension| (flag.spec.clone(), extension)));
+        }
+        found.sort_by_key(|(spec, _)| spec.name);
+        found
     }
 
     /// What `/flags` shows: the name that was used (else the flag's own), and the value; absent ones are left out.

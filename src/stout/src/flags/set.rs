@@ -1,6 +1,8 @@
 //! The declaration of flags: [`Spec`], [`Flag`], [`FlagSet`] and the two macros.
 
+use super::Extension;
 use super::value::Context;
+use crate::Release;
 
 /// Whether this build honours a flag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,13 +39,16 @@ pub struct Spec {
     pub required: bool,
     /// Whether this build honours it.
     pub support: Support,
-    /// A flag of ours that upstream does not have: left out of `/flags` unless given.
+    /// Left out of `/flags` unless given, because Apache Mesos or its usual build lacks it.
     pub shown_when_given: bool,
+    /// The release that added it.
+    pub since: Release,
 }
 
 type LoadFn<F> = Box<dyn Fn(&mut F, &str, &mut Context<'_>) -> Result<(), String>>;
 type StringifyFn<F> = Box<dyn Fn(&F) -> Option<String>>;
 type ValidateFn<F> = Box<dyn Fn(&F) -> Result<(), String>>;
+type ExtensionsFn<F> = Box<dyn Fn(&F) -> Vec<Extension>>;
 
 /// A flag of the struct `F`.
 pub struct Flag<F> {
@@ -52,6 +57,7 @@ pub struct Flag<F> {
     pub(super) load: LoadFn<F>,
     pub(super) stringify: StringifyFn<F>,
     pub(super) validate: ValidateFn<F>,
+    pub(super) extensions: ExtensionsFn<F>,
 }
 
 impl<F: 'static> Flag<F> {
@@ -62,18 +68,20 @@ impl<F: 'static> Flag<F> {
         load: impl Fn(&mut F, &str, &mut Context<'_>) -> Result<(), String> + 'static,
         stringify: impl Fn(&F) -> Option<String> + 'static,
         validate: impl Fn(&F) -> Result<(), String> + 'static,
+        extensions: impl Fn(&F) -> Vec<Extension> + 'static,
     ) -> Self {
-        Self { spec, load: Box::new(load), stringify: Box::new(stringify), validate: Box::new(validate) }
+        Self { spec, load: Box::new(load), stringify: Box::new(stringify), validate: Box::new(validate), extensions: Box::new(extensions) }
     }
 
     /// The same flag seen from a struct that contains `F`.
     pub fn within<G: 'static>(self, get: fn(&G) -> &F, get_mut: fn(&mut G) -> &mut F) -> Flag<G> {
-        let Self { spec, load, stringify, validate } = self;
+        let Self { spec, load, stringify, validate, extensions } = self;
         Flag::new(
             spec,
             move |outer, text, context| load(get_mut(outer), text, context),
             move |outer| stringify(get(outer)),
             move |outer| validate(get(outer)),
+            move |outer| extensions(get(outer)),
         )
     }
 }
@@ -95,7 +103,9 @@ pub fn help(lines: &[&str]) -> String {
 ///
 /// After the type (an `Option` for a flag without default) and the default come the [`Support`] and then, in
 /// this order and each optional: `alias "name"`, `deprecated "name"` (an alias whose use warns),
-/// `check function` (takes the field's reference, gives upstream's text on error), `shown_when_given true`.
+/// `check function` (takes the field's reference, gives upstream's text on error), `shown_when_given true`,
+/// `extension function` (takes the value, returns an `Option` or a list of [`Extension`]s or texts; for a value that is parsed
+/// later, and may read files), `since Apache(7)` or `since Own(2)` (the [`Release`] that added the flag).
 ///
 /// ```
 /// use stout::Duration;
@@ -132,6 +142,8 @@ macro_rules! flags {
                     $(, deprecated $deprecated:literal)?
                     $(, check $check:path)?
                     $(, shown_when_given $shown:literal)?
+                    $(, extension $extension:path)?
+                    $(, since $product:ident($minor:literal))?
                 ;
             )+
         }
@@ -164,7 +176,8 @@ macro_rules! flags {
                             required: !<$type as $crate::flags::FlagField>::OPTIONAL
                                 && $crate::flags!(@required $($default)?),
                             support: $crate::flags::Support::$support $(($absent))?,
-                            shown_when_given: $crate::flags!(@shown $($shown)?),
+                            shown_when_given: $crate::flags!(@shown $($shown)?) | $crate::flags!(@since $($product $minor)?).is_own(),
+                            since: $crate::flags!(@since $($product $minor)?),
                         },
                         |set: &mut Self, text: &str, context: &mut $crate::flags::Context<'_>| {
                             $crate::flags::FlagField::load(&mut set.$name, text, context)
@@ -174,6 +187,7 @@ macro_rules! flags {
                             $($check(&_set.$name)?;)?
                             ::std::result::Result::Ok(())
                         },
+                        |_set: &Self| $crate::flags!(@extensions $($extension, &_set.$name)?),
                     ),
                 )+]
             }
@@ -185,6 +199,13 @@ macro_rules! flags {
     (@required) => { true };
     (@shown $shown:literal) => { $shown };
     (@shown) => { false };
+    (@since $product:ident $minor:literal) => { $crate::Release::$product($minor) };
+    (@since) => { $crate::Release::OLDEST };
+    (@extensions $find:path, $field:expr) => {
+        $crate::flags::FlagField::value($field)
+            .map_or_else(::std::vec::Vec::new, |value| $find(value).into_iter().map($crate::flags::Extension::from).collect())
+    };
+    (@extensions) => { ::std::vec::Vec::new() };
     (@alias) => { ::std::option::Option::None };
     (@alias plain $name:literal) => {
         ::std::option::Option::Some($crate::flags::Alias { name: $name, deprecated: false })

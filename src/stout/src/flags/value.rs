@@ -2,7 +2,7 @@
 //!
 //! Upstream: `stout/flags/parse.hpp`, `stout/flags/fetch.hpp`, `SecurePathOrValue` in `stout/flags/flag.hpp`.
 
-use super::json;
+use super::{Extension, json};
 use crate::number::{self, Integer};
 use crate::{Bytes, Duration, strings};
 use proto::json::{Json as _, Value};
@@ -23,6 +23,8 @@ impl fmt::Display for Warning {
 pub struct Context<'a> {
     pub(super) read_file: &'a dyn Fn(&str) -> Result<String, String>,
     pub(super) warnings: Vec<Warning>,
+    /// Each with the name of its flag.
+    pub(super) extensions: Vec<(&'static str, Extension)>,
     /// The name of the flag that is being read.
     pub(super) flag: &'static str,
 }
@@ -34,22 +36,57 @@ pub fn no_files(path: &str) -> Result<String, String> {
 
 /// One flag's value from the content of its file, and what to warn of.
 pub fn from_saved<T: FlagValue>(flag: &'static str, content: &str) -> Result<(T, Vec<Warning>), String> {
-    let mut context = Context { read_file: &no_files, warnings: Vec::new(), flag };
+    let mut context = Context::new(&no_files, flag);
     context.remark(crate::text::remark(content));
     let value = T::parse(&crate::text::saved_value(content), &mut context)?;
     Ok((value, context.warnings))
 }
 
-impl Context<'_> {
+impl<'a> Context<'a> {
+    pub(super) fn new(read_file: &'a dyn Fn(&str) -> Result<String, String>, flag: &'static str) -> Self {
+        Self { read_file, warnings: Vec::new(), extensions: Vec::new(), flag }
+    }
+
+    /// Reports that Apache Mesos 1.11.0 would reject the value, or read it differently.
+    pub fn extension(&mut self, extension: impl Into<Extension>) {
+        self.extensions.push((self.flag, extension.into()));
+    }
+
     /// The content of a file that a flag names, without what editors put around it.
     pub fn read(&mut self, path: &str) -> Result<String, String> {
+        let content = self.read_untrimmed(path)?;
+        Ok(self.trim(&content))
+    }
+
+    fn read_untrimmed(&mut self, path: &str) -> Result<String, String> {
         let content = (self.read_file)(path).map_err(|error| format!("Error reading file '{path}': {error}"))?;
-        let value = crate::text::saved_value(&content);
+        let Some(unmarked) = content.strip_prefix('\u{feff}') else { return Ok(content) };
+        self.extension(Extension::encoding(path));
+        Ok(unmarked.to_owned())
+    }
+
+    /// The value in a file. Apache Mesos parses the file without trimming it, which only JSON never notices.
+    fn parse_file<T: FlagValue>(&mut self, path: &str) -> Result<T, String> {
+        let content = self.read_untrimmed(path)?;
+        let trimmed = self.trim(&content);
+        let value = T::parse(&trimmed, self)?;
+        let is_json = || matches!(json::parse(&content), Ok(Value::Object(_) | Value::Array(_)));
+        if trimmed != content && !is_json() {
+            let untrimmed = T::parse(&content, &mut Context::new(&no_files, self.flag));
+            if !untrimmed.is_ok_and(|untrimmed| FlagValue::stringify(&untrimmed) == FlagValue::stringify(&value)) {
+                self.extension(format!("reads the line ends and spaces in '{path}' as part of the value; remove them"));
+            }
+        }
+        Ok(value)
+    }
+
+    fn trim(&mut self, content: &str) -> String {
+        let value = crate::text::saved_value(content);
         self.remark(crate::text::remark(&value));
         // JSON keeps the empty lines before it, so that those of its mistakes are those of the file.
         let before = content.len() - content.trim_start().len();
         let lines = if value.starts_with(['{', '[']) && json::mistake(&value).is_some() { &content[..before] } else { "" };
-        Ok(format!("{lines}{value}"))
+        format!("{lines}{value}")
     }
 
     /// Leaves warnings that name the flag.
@@ -82,6 +119,9 @@ impl Context<'_> {
 
     /// Parses a JSON object given inline or as the absolute path of a file; the value is an object for certain.
     pub fn json_object(&mut self, text: &str) -> Result<Value, String> {
+        if text.starts_with('\u{feff}') {
+            self.extension("rejects the byte-order mark before the value; remove it");
+        }
         // More than one line is JSON that begins with a comment.
         let is_path = text.starts_with('/') && !text.contains(['\n', '{']);
         let text = if is_path { self.read_without_scheme(text)? } else { text.trim_start_matches('\u{feff}').to_owned() };
@@ -110,10 +150,7 @@ pub trait FlagValue: Sized {
     /// Replaces `file://path` where that applies, then parses.
     fn fetch(text: &str, context: &mut Context<'_>) -> Result<Self, String> {
         match text.strip_prefix("file://") {
-            Some(path) if Self::FETCHED => {
-                let content = context.read(path)?;
-                Self::parse(&content, context)
-            }
+            Some(path) if Self::FETCHED => context.parse_file(path),
             _ => Self::parse(text, context),
         }
     }
@@ -125,6 +162,11 @@ pub trait FlagField {
     const BOOLEAN: bool;
     /// Whether it can be absent.
     const OPTIONAL: bool;
+    /// The type without `Option`.
+    type Value;
+
+    /// The value, unless it is absent.
+    fn value(&self) -> Option<&Self::Value>;
 
     /// Reads a value into the field.
     fn load(&mut self, text: &str, context: &mut Context<'_>) -> Result<(), String>;
@@ -136,6 +178,11 @@ pub trait FlagField {
 impl<T: FlagValue> FlagField for T {
     const BOOLEAN: bool = T::BOOLEAN;
     const OPTIONAL: bool = false;
+    type Value = T;
+
+    fn value(&self) -> Option<&T> {
+        Some(self)
+    }
 
     fn load(&mut self, text: &str, context: &mut Context<'_>) -> Result<(), String> {
         *self = T::fetch(text, context)?;
@@ -150,6 +197,11 @@ impl<T: FlagValue> FlagField for T {
 impl<T: FlagValue> FlagField for Option<T> {
     const BOOLEAN: bool = T::BOOLEAN;
     const OPTIONAL: bool = true;
+    type Value = T;
+
+    fn value(&self) -> Option<&T> {
+        self.as_ref()
+    }
 
     fn load(&mut self, text: &str, context: &mut Context<'_>) -> Result<(), String> {
         *self = Some(T::fetch(text, context)?);
@@ -168,6 +220,28 @@ impl FlagValue for String {
 
     fn stringify(&self) -> String {
         self.clone()
+    }
+}
+
+/// Text whose final newline means nothing to Apache Mesos either, such as a shell command.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Lines(pub String);
+
+impl std::ops::Deref for Lines {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        &self.0
+    }
+}
+
+impl FlagValue for Lines {
+    fn parse(text: &str, _: &mut Context<'_>) -> Result<Self, String> {
+        Ok(Self(text.trim_matches('\n').to_owned()))
+    }
+
+    fn stringify(&self) -> String {
+        self.0.clone()
     }
 }
 

@@ -6,11 +6,11 @@ use daemon::forks::Fork;
 use guards::Guard;
 use resources::Resources;
 use serde_json::Value;
+use stout::Release;
 
 use super::report::{Finding, Severity};
 use crate::migrate::build::Build;
 use crate::migrate::fleet::Machine;
-use crate::preflight::release::Release;
 
 /// A running task, as if it were launched again in the same place.
 pub struct Launch<'a> {
@@ -212,7 +212,7 @@ impl Launch<'_> {
         let ignores_mode = self
             .agent
             .and_then(|agent| agent.build.other_release())
-            .is_some_and(|release| release < Release(7));
+            .is_some_and(|release| release < Release::Apache(7));
         ignores_mode && !self.is_docker() && self.volumes().any(|volume| volume["mode"] == "RO")
     }
 

@@ -1,0 +1,100 @@
+"""`mesos-preflight PID` checks the settings under /etc that a restart would use."""
+
+import json
+import os
+import pathlib
+import subprocess
+
+import pytest
+
+from harness.cluster import BIN_DIR, REPOSITORY, OurAgent, OurMaster, plain_environment
+
+pytestmark = [pytest.mark.ours_only("needs no Mesos"), pytest.mark.needs("mesos-preflight"),
+              pytest.mark.skipif(os.geteuid() != 0, reason="mounts and namespaces need root")]
+
+PRIVATE_FILES = f"""
+mkdir layers && mount -t tmpfs none layers
+for path in /etc /usr/sbin; do
+  mkdir -p layers$path/upper layers$path/work
+  mount -t overlay -o lowerdir=$path,upperdir=layers$path/upper,workdir=layers$path/work none $path
+done
+rm -rf /etc/mesos* /etc/default/mesos*
+cp -r etc/. /etc
+ln -sf {BIN_DIR}/mesos-agent /usr/sbin
+exec "$@"
+"""
+WRAPPER = [REPOSITORY / "scripts/packaging/mesos-init-wrapper", "agent"]
+
+
+class PackagedAgent(OurAgent):
+    """Has its own /etc, with its flags in /etc/mesos-slave."""
+
+    def launch(self, command, defaults="", **environment):
+        self.flags["docker_store_dir"] = self.directory / "store"
+        files = {f"mesos-slave/{name[2:]}": value for name, value in (word.split("=", 1) for word in self.arguments())}
+        for name, text in (files | {"mesos-slave/?no-logger": "", "default/mesos": defaults}).items():
+            (self.directory / "etc" / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.directory / "etc" / name).write_text(text + "\n")
+        command = command or ["/usr/sbin/mesos-agent", *self.arguments()]
+        self.spawn(["unshare", "--mount", "sh", "-ec", PRIVATE_FILES, "sh", *command], plain_environment() | environment, cwd=self.directory)
+        self.wait_registered()
+        self.etc = pathlib.Path(f"/proc/{self.process.pid}/root/etc")
+        self.unit()
+
+    def unit(self, *properties):
+        """What the stand-in for systemctl shows."""
+        (self.directory / "unit").write_text("\n".join([f"MainPID={self.process.pid}", *properties]))
+        (self.directory / "systemctl").write_text(f'#!/bin/sh\n[ "$1" = show ] && cat {self.directory}/unit\n')
+        (self.directory / "systemctl").chmod(0o755)
+
+    def check(self, *options):
+        """Returns the problems and the warnings."""
+        pid = str(self.process.pid)
+        done = subprocess.run(["nsenter", "--mount", "--target", pid, BIN_DIR / "mesos-preflight", "-ojson", *options, pid], text=True,
+                              capture_output=True, timeout=120, env={"PATH": f"{self.directory}:{os.environ['PATH']}"})
+        found = json.loads(done.stdout)
+        assert done.returncode == bool(found["problems"]) and "hunter2" not in done.stdout + done.stderr
+        return "\n".join(found["problems"]), "\n".join(found["warnings"])
+
+
+@pytest.fixture
+def agent(daemons):
+    return daemons(PackagedAgent(daemons(OurMaster()).start().address))
+
+
+def test_edited_files_are_checked_and_the_differences_are_named(agent):
+    agent.launch(WRAPPER, "echo noise; MESOS_ATTRIBUTES=zone:a", MESOS_GC_DELAY="1days")
+    problems, warnings = agent.check()
+    assert not problems and "the restart would" not in warnings
+
+    (agent.etc / "mesos-slave/gc_delay").write_text("2days\n")
+    problems, warnings = agent.check()
+    assert not problems and "would change --gc_delay" in warnings
+
+    (agent.etc / "default/mesos").write_text("MESOS_ATTRIBUTES=zone:a\r\n")
+    assert "carriage returns in '/etc/default/mesos'" in agent.check("--rollback-to=1.11")[0]
+
+    (agent.etc / "default/mesos").write_text("")
+    problems, warnings = agent.check()
+    assert "Incompatible agent info" in problems and "would remove --attributes" in warnings
+
+    (agent.etc / "mesos-slave/work_dir").write_text(f"{agent.directory}/other")
+    assert "would change --work_dir" in agent.check()[0]
+
+    (agent.etc / "default/mesos").write_text("PASSWORD=(hunter2))\n")
+    assert "after reading /etc/default/mesos" in agent.check()[0]
+
+
+def test_for_another_package_the_unit_says_whether_the_files_count(agent):
+    agent.launch(None, MESOS_GC_DELAY="1days", MESOS_STRICT="true")
+    (agent.etc / "mesos-slave/nonsense").write_text("1")
+    agent.unit("ExecStart={ path=/usr/sbin/mesos-agent ; argv[]=/usr/sbin/mesos-agent }")
+    problems, warnings = agent.check()
+    assert not problems and "its running flags are checked" in warnings
+
+    (variables := agent.directory / "variables").write_text("MESOS_STRICT=true\n")
+    os.utime(variables, (2**32, 2**32))
+    agent.unit("ExecStart={ path=/usr/bin/mesos-init-wrapper ; argv[]=/usr/bin/mesos-init-wrapper slave }",
+               "Environment=MESOS_GC_DELAY=1days", f"EnvironmentFiles={variables} (ignore_errors=no)")
+    problems, warnings = agent.check()
+    assert "unknown flag 'nonsense'" in problems and "would remove" not in warnings and f"{variables} has changed" in warnings

@@ -1,0 +1,127 @@
+//! Finds out whether `mesos-init-wrapper` started a daemon. Ours leaves a variable; for other packages, systemd knows.
+
+use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt as _;
+
+use launch::program::Call;
+
+use super::{Finding, Settings, TIMEOUT};
+
+/// Set by the wrapper to the names of the variables that it was started with.
+const INHERITED: &str = "INIT_WRAPPER_INHERITED";
+
+/// What `systemctl show` prints about a service.
+struct Unit(String);
+
+fn systemctl(arguments: &[&str]) -> Option<String> {
+    let output = Call::new("systemctl")
+        .args(arguments)
+        .timeout(TIMEOUT)
+        .run()
+        .ok()?;
+    output.status.success().then(|| output.text())
+}
+
+impl Unit {
+    /// The packages' unit, if this is its main process.
+    fn of(pid: u32, role: &str) -> Option<Unit> {
+        let names: &[&str] = if role == "master" {
+            &["mesos-master"]
+        } else {
+            &["mesos-slave", "mesos-agent"]
+        };
+        let mut units = names
+            .iter()
+            .filter_map(|name| systemctl(&["show", name]).map(Unit));
+        units.find(|unit| {
+            unit.values(&["MainPID"])
+                .any(|main| main.parse() == Ok(pid))
+        })
+    }
+
+    fn values(&self, properties: &[&str]) -> impl Iterator<Item = &str> {
+        let lines = self.0.lines().filter_map(|line| line.split_once('='));
+        lines
+            .filter(move |(name, _)| properties.contains(name))
+            .map(|(_, value)| value)
+    }
+
+    /// Its drop-ins and environment files. Old versions of systemd use the singular.
+    fn files(&self) -> impl Iterator<Item = &str> {
+        let values = self.values(&["DropInPaths", "EnvironmentFiles", "EnvironmentFile"]);
+        values
+            .flat_map(str::split_whitespace)
+            .filter(|word| word.starts_with('/'))
+    }
+
+    /// Includes the names of all variables that systemd passes to it.
+    fn words(&self) -> BTreeSet<String> {
+        let files = self
+            .files()
+            .flat_map(std::fs::read)
+            .map(|bytes| stout::text::decode(&bytes));
+        let texts = self
+            .values(&["Environment", "PassEnvironment"])
+            .map(str::to_owned)
+            .chain(systemctl(&["show-environment"]))
+            .chain(files);
+        let text = Vec::from_iter(texts).join("\n");
+        text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
+            .map(str::to_owned)
+            .collect()
+    }
+}
+
+/// The variables that the wrapper did not get from its files, or `None` if it is not known to start this daemon.
+pub(super) fn inherited_by_wrapper(
+    pid: u32,
+    role: &str,
+    running: &Settings,
+    findings: &mut Vec<Finding>,
+) -> Option<BTreeSet<String>> {
+    let program = running.command.first()?;
+    let identity = |path: &str| {
+        std::fs::metadata(path)
+            .ok()
+            .map(|file| (file.dev(), file.ino()))
+    };
+    let is_packaged = ["/usr/sbin/mesos-", "/usr/bin/mesos-"]
+        .iter()
+        .any(|prefix| program.starts_with(prefix));
+    // A daemon in a container has other files.
+    if !is_packaged || identity(&format!("/proc/{pid}/root/etc")) != identity("/etc") {
+        return None;
+    }
+    let unit = Unit::of(pid, role);
+    for file in unit
+        .iter()
+        .flat_map(Unit::files)
+        .filter(|file| is_newer(file, pid) == Some(true))
+    {
+        findings.push(Finding::Warning(format!("{file} has changed since the daemon started, and what systemd reads from it is not checked")));
+    }
+    if let Some(names) = running.environment.get(INHERITED) {
+        return Some(names.split(',').map(str::to_owned).collect());
+    }
+    let unit = unit.filter(|unit| {
+        unit.values(&["ExecStart"])
+            .any(|start| start.contains("path=/usr/bin/mesos-init-wrapper "))
+    });
+    if unit.is_none() {
+        let text = "no systemd unit starts this daemon with mesos-init-wrapper, so its running flags are checked, and not the settings under /etc";
+        findings.push(Finding::Warning(text.to_owned()));
+    }
+    unit.map(|unit| unit.words())
+}
+
+/// Whether the file was written after the process started.
+fn is_newer(path: &str, pid: u32) -> Option<bool> {
+    let ticks = procfs::process::Process::new(pid.try_into().ok()?)
+        .ok()?
+        .stat()
+        .ok()?
+        .starttime;
+    // Both parts are rounded down.
+    let started = procfs::boot_time_secs().ok()? + ticks / procfs::ticks_per_second() + 1;
+    Some(u64::try_from(std::fs::metadata(path).ok()?.mtime()).ok()? > started)
+}
