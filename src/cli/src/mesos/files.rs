@@ -1,12 +1,14 @@
 //! The files that a daemon serves, read directly or through the master.
 
+mod rotation;
+
 use std::time::Duration;
 
 use bytes::Bytes;
-use libprocess::http::client::Answer;
 use libprocess::http::{StatusCode, percent_encode};
 use serde::{Deserialize, Serialize};
 
+use self::rotation::Cursor;
 use super::client::Server;
 use super::cluster::Cluster;
 use super::output::{note, print};
@@ -111,6 +113,7 @@ fn raw_string<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Vec<u8>, D::E
 }
 
 /// A file or directory of a daemon, by its virtual path.
+#[derive(Clone)]
 pub struct Remote {
     server: Server,
     /// The id of the agent, if `server` is the master in front of it.
@@ -141,27 +144,27 @@ impl Remote {
         })
     }
 
-    async fn open(&self, verb: &str, query: &str) -> Result<Answer, Failure> {
+    fn url(&self, verb: &str, query: &str) -> String {
         let query = format!("path={}{query}", percent_encode(&self.path));
-        let url = match self.behind.as_deref().map(percent_encode) {
+        match self.behind.as_deref().map(percent_encode) {
             Some(id) => format!("/master/agent-proxy?agent_id={id}&endpoint=/files/{verb}&{query}"),
             None => format!("/files/{verb}?{query}"),
-        };
-        let response = self
-            .server
-            .send(&url, self.server.headers()?, Bytes::new())
-            .await?;
-        self.server.accepted(&self.path, response).await
+        }
+    }
+
+    async fn fetch(&self, verb: &str, query: &str) -> Result<Vec<u8>, Failure> {
+        self.server
+            .read_as(&self.path, &self.url(verb, query))
+            .await
     }
 
     /// The entries of a directory; none for a file.
     pub async fn entries(&self) -> Result<Vec<Entry>, Failure> {
-        self.server
-            .parse(&self.server.body(self.open("browse", "").await?).await?)
+        self.server.parse(&self.fetch("browse", "").await?)
     }
 
     async fn piece(&self, query: &str) -> Result<Piece, Failure> {
-        let body = self.server.body(self.open("read", query).await?).await?;
+        let body = self.fetch("read", query).await?;
         serde_json::from_slice(&body).map_err(|error| self.server.malformed(error))
     }
 
@@ -183,7 +186,8 @@ impl Remote {
     }
 
     async fn download_to(&self, sink: Sink<'_>) -> Result<u64, Failure> {
-        let (mut response, mut length) = (self.open("download", "").await?, 0);
+        let url = self.url("download", "");
+        let (mut response, mut length) = (self.server.open(&self.path, &url).await?, 0);
         while let Some(piece) = self
             .server
             .piece(&mut response, self.server.response_timeout())
@@ -193,45 +197,6 @@ impl Remote {
             sink(&piece)?;
         }
         Ok(length)
-    }
-
-    /// Where the last `lines` lines of a file of this size begin.
-    async fn start_of_last(&self, mut lines: usize, size: u64) -> Result<u64, Failure> {
-        if lines == 0 {
-            return Ok(size);
-        }
-        // A line break at the very end begins no line.
-        let mut end = size.saturating_sub(1);
-        while end > 0 {
-            let start = end.saturating_sub(PIECE);
-            let data = self.read(start, end - start).await?;
-            for index in (0..data.len()).rev().filter(|index| data[*index] == b'\n') {
-                lines -= 1;
-                if lines == 0 {
-                    return Ok(start + index as u64 + 1);
-                }
-            }
-            end = start;
-        }
-        Ok(0)
-    }
-
-    /// Prints from `offset` to the present end, or from the beginning if the file has shrunk.
-    async fn catch_up(&self, offset: &mut u64, sink: Sink<'_>) -> Result<(), Failure> {
-        let size = self.size().await?;
-        if size < *offset {
-            note("The file was truncated or rotated");
-            *offset = 0;
-        }
-        while *offset < size {
-            let data = self.read(*offset, PIECE).await?;
-            if data.is_empty() {
-                break;
-            }
-            *offset += data.len() as u64;
-            sink(&data)?;
-        }
-        Ok(())
     }
 
     /// Prints the file. Following goes on over restarts of the daemon, until the writer has `ended`.
@@ -250,14 +215,26 @@ impl Remote {
         mut ended: impl AsyncFnMut() -> bool,
         sink: Sink<'_>,
     ) -> Result<(), Failure> {
-        let mut offset = match extent.tail {
-            Some(lines) => self.start_of_last(lines, self.size().await?).await?,
-            None => self.download_to(sink).await?,
+        let mut cursor = match extent.tail {
+            Some(lines) => Cursor::before_last(self, lines).await?,
+            None if !extent.follow => return self.download_to(sink).await.map(drop),
+            None => {
+                let (start, mut end) = (Cursor::at(self, 0, 0).await?, Cursor::default());
+                let mut tracking = |bytes: &[u8]| {
+                    end.advance(bytes);
+                    sink(bytes)
+                };
+                if self.download_to(&mut tracking).await? == 0 {
+                    start
+                } else {
+                    end
+                }
+            }
         };
         let mut failing = false;
         loop {
             let last = !extent.follow || ended().await;
-            match self.catch_up(&mut offset, sink).await {
+            match cursor.catch_up(self, sink).await {
                 result if last => return result,
                 Ok(()) => failing = false,
                 Err(failure) if matches!(failure.kind, Kind::Unreachable | Kind::NotFound) => {
