@@ -29,6 +29,7 @@
 
 mod baseline;
 mod check;
+pub mod drain;
 mod index;
 mod launches;
 mod observation;

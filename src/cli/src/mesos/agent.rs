@@ -36,7 +36,7 @@ pub enum Command {
     },
     /// Stop offering agents and kill their tasks
     #[command(after_help = "Example: mesos agent drain node7 --wait=10m\n\n\
-        A whole rack: mesos agent drain --attribute rack:r1 --max-parallel 2 --wait=10m")]
+        A whole rack: mesos agent drain --attribute rack:r1 --wait-healthy")]
     Drain(Drain),
     /// Offer drained agents again
     #[command(after_help = "Example: mesos agent undrain node7")]

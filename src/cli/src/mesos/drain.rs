@@ -1,6 +1,8 @@
 //! Taking an agent out of service and back: `agent drain`, `undrain`, `deactivate`, `reactivate` and `gone`.
 
 mod batch;
+mod health;
+mod rolling;
 mod selection;
 
 use std::num::NonZeroUsize;
@@ -9,8 +11,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 pub use self::selection::Selection;
-use super::cluster::Cluster;
-use super::model::{Agent, AgentState, name_and_id};
+use super::cluster::{Cluster, Snapshot};
+use super::model::{Agent, AgentState, Task, name_and_id};
 use super::names::Named as _;
 use super::output::{counted, note};
 use super::plan::{Preview, Touched};
@@ -57,6 +59,12 @@ pub struct Drain {
     /// How many agents may be draining at a time
     #[arg(long, value_name = "N", default_value = "1")]
     max_parallel: NonZeroUsize,
+    /// Wait after each agent until its services are healthy elsewhere, at most for this long [default: 10m]
+    #[arg(long, value_name = "DURATION", require_equals = true, num_args = 0..=1, default_missing_value = "10m", value_parser = time::duration)]
+    wait_healthy: Option<Duration>,
+    /// Do not wait for this service or framework; can be repeated
+    #[arg(long, value_name = "NAME", requires = "wait_healthy")]
+    ignore: Vec<String>,
 }
 
 enum Undo {
@@ -92,7 +100,10 @@ impl Target {
             "{verb} agent {}: {effect}.",
             name_and_id(&agent.hostname, &agent.id)
         );
-        let touched = Touched::agents(&snapshot, &[agent]);
+        let mut touched = Touched::agents(&snapshot, &[agent]);
+        if matches!(undo, Undo::Impossible) {
+            touched.warnings = health::outages(&snapshot, &[&[agent]]);
+        }
         let proceed = match undo {
             Undo::Possible => self.preview.allows(&change, &touched, cluster.format)?,
             Undo::Impossible => self.preview.confirms(&change, &touched, cluster.format)?,
@@ -112,7 +123,11 @@ fn report(cluster: &Cluster, agent: &Agent, state: &str) -> Result<(), Failure> 
 
 impl Drain {
     pub async fn run(self, cluster: &mut Cluster) -> Result<(), Failure> {
-        let Some(target) = self.selection.single() else {
+        let Some(target) = self
+            .selection
+            .single()
+            .filter(|_| self.wait_healthy.is_none())
+        else {
             return batch::drain(cluster, &self).await;
         };
         let afterwards = if self.mark_gone {
@@ -133,6 +148,28 @@ impl Drain {
             None => AgentState::Draining,
         };
         report(cluster, &agent, state.as_str())
+    }
+
+    fn warnings(&self, snapshot: &Snapshot, agents: &[&Agent]) -> Vec<String> {
+        let groups = match self.wait_healthy {
+            Some(_) => rolling::split(agents)
+                .1
+                .chunks(self.max_parallel.get())
+                .collect(),
+            None => vec![agents],
+        };
+        let mut warnings = health::outages(snapshot, &groups);
+        for name in &self.ignore {
+            let has_name = |task: &Task| {
+                [&task.service, &task.framework_name, &task.framework_id].contains(&name)
+            };
+            if !snapshot.tasks.iter().any(has_name) {
+                warnings.push(format!(
+                    "--ignore '{name}' matches no task's service or framework"
+                ));
+            }
+        }
+        warnings
     }
 
     fn call(&self, agent: &Agent) -> Value {

@@ -49,6 +49,9 @@ impl Preview {
             say(change)?;
             touched.print(usize::MAX, format)?;
             output::heading(&format!("{}Nothing was changed.", touched.summary()))?;
+            touched.warning_lines().try_for_each(|line| say(&line))?;
+        } else {
+            touched.warning_lines().for_each(|line| note(&line));
         }
         Ok(!self.plan)
     }
@@ -68,6 +71,7 @@ impl Preview {
             say("")?;
         }
         note(&output::escaped(change));
+        touched.warning_lines().for_each(|line| note(&line));
         let warning = format!("{}This cannot be undone.", touched.summary());
         if !terminal::present() {
             return Err(Kind::NotConfirmed
@@ -87,6 +91,8 @@ pub struct Touched<'a> {
     pub tasks: Vec<&'a Task>,
     pub frameworks: Vec<&'a Framework>,
     pub reservations: Vec<Reserved>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 impl<'a> Touched<'a> {
@@ -136,6 +142,12 @@ impl<'a> Touched<'a> {
                 .collect(),
             ..Self::tasks(snapshot, |task| within(&task.role))
         }
+    }
+
+    fn warning_lines(&self) -> impl Iterator<Item = String> {
+        self.warnings
+            .iter()
+            .map(|text| format!("Warning: {}", output::escaped(text)))
     }
 
     fn summary(&self) -> String {

@@ -7,9 +7,10 @@ use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::Instant;
 
+use super::health::Health;
 use super::selection::Selection;
 use super::{
-    Drain, INTERVALS, STILL_DRAINING, Wait, part, reactivate_when_drained, state_of, wait,
+    Drain, INTERVALS, STILL_DRAINING, Wait, part, reactivate_when_drained, rolling, state_of, wait,
 };
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::{Agent, AgentState, name_and_id, name_or};
@@ -20,7 +21,7 @@ use crate::mesos::{Failure, Kind, time};
 const NOT_STARTED: &str = "not started";
 /// The request was sent, and no answer came.
 const UNKNOWN: &str = "unknown";
-const DRAINING: &str = "draining";
+pub const DRAINING: &str = "draining";
 /// How many agents a progress line names.
 const LISTED: usize = 5;
 
@@ -32,7 +33,7 @@ struct Entry<'a> {
 }
 
 /// What has become of each agent, in the order of processing.
-struct Results<'a> {
+pub struct Results<'a> {
     entries: Vec<Entry<'a>>,
     format: Format,
 }
@@ -84,7 +85,7 @@ impl<'a> Results<'a> {
     }
 
     /// Runs a request that returns the agent's new state.
-    async fn record(
+    pub async fn record(
         &mut self,
         index: usize,
         request: impl Future<Output = Result<String, Failure>>,
@@ -169,6 +170,9 @@ pub async fn drain(cluster: &mut Cluster, command: &Drain) -> Result<(), Failure
     let mut agents = command.selection.among(&snapshot.agents)?;
     // Drains that are already running count towards the limit.
     agents.sort_by_key(|agent| agent.state != AgentState::Draining);
+    if command.wait_healthy.is_some() {
+        agents.sort_by_key(|agent| !rolling::has_begun(agent));
+    }
     let afterwards = if command.mark_gone {
         "they can never register again, and their reservations and volumes are lost"
     } else {
@@ -178,7 +182,8 @@ pub async fn drain(cluster: &mut Cluster, command: &Drain) -> Result<(), Failure
         ", {} at a time: their tasks are killed; {afterwards}",
         command.max_parallel
     );
-    let (change, touched) = preview(&snapshot, &agents, "Drain", &effect);
+    let (change, mut touched) = preview(&snapshot, &agents, "Drain", &effect);
+    touched.warnings = command.warnings(&snapshot, &agents);
     let names: Vec<_> = agents
         .iter()
         .map(|agent| name_or(&agent.hostname, &agent.id))
@@ -192,7 +197,17 @@ pub async fn drain(cluster: &mut Cluster, command: &Drain) -> Result<(), Failure
         return Ok(());
     }
     let mut results = Results::new(&agents, cluster.format);
-    let outcome = unless_interrupted(drain_all(cluster, command, &agents, &mut results)).await;
+    let all = async {
+        let Some(limit) = command.wait_healthy else {
+            return drain_all(cluster, command, &agents, &mut results).await;
+        };
+        let health = Health {
+            limit,
+            ignored: &command.ignore,
+        };
+        rolling::drain(cluster, command, &health, &snapshot, &agents, &mut results).await
+    };
+    let outcome = unless_interrupted(all).await;
     results.finish(outcome)
 }
 
@@ -228,7 +243,7 @@ async fn drain_all(
 }
 
 /// Returns when fewer than `most` drains are running. Outlasts a change of leader.
-async fn wait_until_fewer(
+pub async fn wait_until_fewer(
     cluster: &mut Cluster,
     most: usize,
     limit: Duration,

@@ -1,0 +1,107 @@
+//! `agent drain --wait-healthy`: drains a group of agents, waits until their services are healthy elsewhere, and repeats.
+//!
+//! It keeps no state. A second run begins with the agents that are already draining or drained.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout};
+
+use super::batch::{DRAINING, Results, wait_until_fewer};
+use super::health::{Health, change};
+use super::{Drain, state_of};
+use crate::mesos::cluster::{Cluster, Snapshot};
+use crate::mesos::model::{Agent, AgentState};
+use crate::mesos::{Failure, Kind};
+
+pub fn has_begun(agent: &Agent) -> bool {
+    matches!(agent.state, AgentState::Draining | AgentState::Drained)
+}
+
+/// The agents that an earlier command began with, which must come first, and the others.
+pub fn split<'a>(agents: &'a [&'a Agent]) -> (&'a [&'a Agent], &'a [&'a Agent]) {
+    agents.split_at(agents.partition_point(|agent| has_begun(agent)))
+}
+
+pub async fn drain(
+    cluster: &mut Cluster,
+    command: &Drain,
+    health: &Health<'_>,
+    snapshot: &Snapshot,
+    agents: &[&Agent],
+    results: &mut Results<'_>,
+) -> Result<(), Failure> {
+    let limit = command.wait.wait.flatten().unwrap_or(health.limit);
+    let (begun, rest) = split(agents);
+    drain_group(cluster, command, limit, begun, 0, results).await?;
+    // Right after an election the leader does not show which agents are drained, and gone ones cannot be selected.
+    let recovering = rest
+        .iter()
+        .copied()
+        .filter(|agent| agent.state == AgentState::Recovering);
+    let gone = snapshot
+        .agents
+        .iter()
+        .filter(|agent| command.mark_gone && agent.state == AgentState::Gone);
+    let earlier: Vec<_> = begun
+        .iter()
+        .copied()
+        .chain(recovering)
+        .chain(gone)
+        .collect();
+    if !earlier.is_empty() {
+        health.resume(cluster, change(&earlier)).await?;
+    }
+    let mut first = begun.len();
+    for group in rest.chunks(command.max_parallel.get()) {
+        let change = change(group);
+        let before = health.baseline(cluster, &change).await?;
+        drain_group(cluster, command, limit, group, first, results).await?;
+        health.restored(cluster, &before, &change).await?;
+        first += group.len();
+    }
+    Ok(())
+}
+
+/// `first` is the position of the group in `results`.
+async fn drain_group(
+    cluster: &mut Cluster,
+    command: &Drain,
+    limit: Duration,
+    group: &[&Agent],
+    first: usize,
+    results: &mut Results<'_>,
+) -> Result<(), Failure> {
+    let mut running = Vec::new();
+    for (index, agent) in (first..).zip(group) {
+        // A drained agent may be switched off by now, and could not complete another drain.
+        if agent.state != AgentState::Drained || command.mark_gone {
+            let request = async {
+                let silent = |_| {
+                    Kind::Unreachable.because(format!("No leader has answered within {limit:?}"))
+                };
+                timeout(limit, start(cluster, command, agent))
+                    .await
+                    .map_err(silent)??;
+                Ok(DRAINING.to_owned())
+            };
+            results.record(index, request).await?;
+        }
+        running.push((index, Instant::now() + limit));
+    }
+    wait_until_fewer(cluster, 1, limit, &mut running, results).await
+}
+
+/// If the leader fails during the call, the next leader shows whether it was applied.
+async fn start(cluster: &mut Cluster, command: &Drain, agent: &Agent) -> Result<(), Failure> {
+    let mut outcome = cluster.change("DRAIN_AGENT", command.call(agent)).await;
+    while let Err(failure) = outcome {
+        cluster.recover(failure).await?;
+        outcome = match state_of(cluster, &agent.id).await {
+            Ok(AgentState::Gone) => Ok(()),
+            Ok(AgentState::Draining | AgentState::Drained) if !has_begun(agent) => Ok(()),
+            Ok(_) => cluster.change("DRAIN_AGENT", command.call(agent)).await,
+            Err(failure) => Err(failure),
+        };
+    }
+    Ok(())
+}
