@@ -2,6 +2,7 @@
 
 mod switch;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use proto::mesos::v1::allocator::inverse_offer_status::Status;
@@ -14,6 +15,7 @@ use super::cluster::Cluster;
 use super::model::{Agent, name_and_id};
 use super::names::{Named, short_hostname};
 use super::options::Options;
+use super::output::{escaped, note};
 use super::plan::{Preview, Touched};
 use super::table::Table;
 use super::{Failure, Kind, time};
@@ -28,7 +30,7 @@ pub enum Command {
     Schedule {
         #[command(flatten)]
         target: Target,
-        /// A delay such as 2h, or a time such as 2031-05-01T22:00:00Z
+        /// A delay such as 2h, or a time such as 2031-05-01T23:00+01:00 or @1935439200
         #[arg(long, default_value = "now", value_parser = time::moment)]
         start: f64,
         /// Length of the window [default: unlimited]
@@ -84,6 +86,24 @@ impl Machine {
         ))
     }
 
+    /// A window applies only to agents with both its host name and its IP address.
+    fn mismatch(&self, agents: &BTreeSet<Self>) -> Option<String> {
+        if agents.contains(self) {
+            return None;
+        }
+        let similar = agents
+            .iter()
+            .find(|one| one.short_name() == self.short_name());
+        let similar = similar.or_else(|| agents.iter().find(|one| one.ip == self.ip));
+        let hint = similar.map(|one| format!("; one has '{}={}'", one.hostname, one.ip));
+        Some(format!(
+            "no agent has the host name and IP address '{}={}'{}",
+            self.hostname,
+            self.ip,
+            hint.unwrap_or_default()
+        ))
+    }
+
     fn message(&self) -> MachineId {
         let given = |text: &String| (!text.is_empty()).then(|| text.clone());
         MachineId {
@@ -132,15 +152,7 @@ impl Target {
             .machines
             .iter()
             .map(|typed| match typed.split_once('=') {
-                Some((hostname, ip)) => {
-                    let machine = Machine::new(hostname, ip);
-                    if !known.contains(&machine) {
-                        super::output::note(&format!(
-                            "Warning: no agent has the host name and IP address '{typed}'"
-                        ));
-                    }
-                    Ok(machine)
-                }
+                Some((hostname, ip)) => Ok(Machine::new(hostname, ip)),
                 None => self
                     .preview
                     .find(&known, &typed.to_ascii_lowercase())
@@ -151,6 +163,40 @@ impl Target {
 }
 
 impl Command {
+    /// The window as it was understood.
+    fn period(&self) -> String {
+        let Self::Schedule {
+            start, duration, ..
+        } = self
+        else {
+            return String::new();
+        };
+        let end = duration.map(|length| time::shown(start + length.as_secs_f64()));
+        format!(
+            " from {} until {}",
+            time::shown(*start),
+            end.as_deref().unwrap_or("further notice")
+        )
+    }
+
+    fn warnings(&self, machines: &[Machine], agents: &[Agent], schedule: &Schedule) -> Vec<String> {
+        // A machine that is down has no agent.
+        let is_doubted = |machine: &&Machine| {
+            matches!(self, Self::Schedule { .. })
+                || !scheduled(schedule).any(|one| one == **machine)
+        };
+        let known = agents.iter().filter_map(Machine::of_agent).collect();
+        let doubted = machines.iter().filter(is_doubted);
+        let mut warnings: Vec<_> = doubted
+            .filter_map(|machine| machine.mismatch(&known))
+            .collect();
+        if matches!(self, Self::Schedule { start, duration: Some(length), .. } if start + length.as_secs_f64() < time::now())
+        {
+            warnings.push("this window has already ended".to_owned());
+        }
+        warnings
+    }
+
     pub async fn run(self, options: &Options) -> Result<(), Failure> {
         let cluster = &Cluster::find(options).await?;
         let schedule = cluster
@@ -159,12 +205,13 @@ impl Command {
             .get_maintenance_schedule
             .unwrap_or_default()
             .schedule;
+        let period = self.period();
         let (target, verb, state) = match &self {
             Self::Status => return status(cluster, &schedule).await,
-            Self::Schedule { target, start, .. } => (
+            Self::Schedule { target, .. } => (
                 target,
                 "Ask frameworks to vacate",
-                format!("Scheduled from {}", time::shown(*start)),
+                format!("Scheduled{period}"),
             ),
             Self::Cancel(target) => (
                 target,
@@ -193,6 +240,10 @@ impl Command {
                 Machine::of_agent(agent).is_some_and(|machine| machines.contains(&machine))
             })
             .collect();
+        let touched = Touched {
+            warnings: self.warnings(&machines, &snapshot.agents, &schedule),
+            ..Touched::agents(&snapshot, &agents)
+        };
         let gate = if matches!(self, Self::Down(_)) {
             Preview::confirms
         } else {
@@ -200,8 +251,8 @@ impl Command {
         };
         if !gate(
             target.preview,
-            &format!("{verb} {names}."),
-            &Touched::agents(&snapshot, &agents),
+            &format!("{verb} {names}{period}."),
+            &touched,
             cluster.format,
         )? {
             return Ok(());
@@ -342,5 +393,14 @@ async fn status(cluster: &Cluster, schedule: &Schedule) -> Result<(), Failure> {
             ]);
         }
     }
-    table.print(cluster.format)
+    table.print(cluster.format)?;
+    if let Ok(agents) = cluster.agents().await {
+        let known = agents.iter().filter_map(Machine::of_agent).collect();
+        for machine in &status.draining_machines {
+            if let Some(text) = Machine::of(&machine.id).mismatch(&known) {
+                note(&format!("Warning: {}", escaped(&text)));
+            }
+        }
+    }
+    Ok(())
 }

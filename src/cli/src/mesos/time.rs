@@ -4,6 +4,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Keeps every sum of a time and a duration within the API's 63 bits of nanoseconds.
 pub const LONGEST: Duration = Duration::from_secs(100 * 365 * 86_400);
+const MOMENTS: &str = "now, a delay such as 2h, a time with its zone such as 2031-05-01T22:00:00Z or 2031-05-01T23:00+01:00, or @UNIX_TIME";
+/// A longer number may be a date or a Unix time.
+const MOST_DELAY_DIGITS: usize = 7;
 const YEAR_10000: f64 = 253_402_300_800.0;
 
 pub fn now() -> f64 {
@@ -18,6 +21,12 @@ fn seconds(time: SystemTime) -> f64 {
 
 /// `90`, `1.5mins` or `1m30s`.
 pub fn duration(text: &str) -> Result<Duration, String> {
+    if text
+        .split(|letter: char| !letter.is_alphabetic())
+        .any(|unit| unit == "M")
+    {
+        return Err("'M' is ambiguous: write 'm' for minutes, or 'months'".to_owned());
+    }
     let plain = text
         .parse()
         .ok()
@@ -36,20 +45,54 @@ pub fn duration(text: &str) -> Result<Duration, String> {
         .ok_or_else(|| "expected a duration such as 30s, 10m or 2h, up to 100 years".to_owned())
 }
 
-/// `now`, a duration from now, or a time in UTC.
+/// One of [`MOMENTS`].
 pub fn moment(text: &str) -> Result<f64, String> {
-    let ahead = duration(if text == "now" {
-        "0"
+    let text = text.trim();
+    let whole = text.split('.').next().unwrap_or_default();
+    let is_number = text
+        .bytes()
+        .all(|byte| byte.is_ascii_digit() || byte == b'.');
+    if is_number && (whole.len() > MOST_DELAY_DIGITS || whole.len() > 1 && whole.starts_with('0')) {
+        return Err(format!(
+            "this number is ambiguous: write @{text} for a Unix time, {text}s for a delay, or a time such as 2031-05-01T22:00:00Z"
+        ));
+    }
+    let parsed = if text == "now" {
+        Some(now())
+    } else if let Some(unix) = text.strip_prefix('@') {
+        unix.parse().ok()
+    } else if text.contains([':', '-']) || !text.contains(|letter: char| letter.is_ascii_digit()) {
+        with_zone(text)
     } else {
-        text.trim_start_matches('+')
-    });
-    let parsed = ahead
-        .map(|ahead| now() + ahead.as_secs_f64())
-        .or_else(|_| humantime::parse_rfc3339(text).map(seconds));
+        Some(now() + duration(text.trim_start_matches('+'))?.as_secs_f64())
+    };
     parsed
-        .ok()
-        .filter(|time| *time <= now() + LONGEST.as_secs_f64())
-        .ok_or_else(|| "expected now, a delay such as 2h, or 2031-05-01T22:00:00Z".to_owned())
+        .filter(|time| (0.0..=now() + LONGEST.as_secs_f64()).contains(time))
+        .ok_or_else(|| format!("expected {MOMENTS}"))
+}
+
+/// RFC 3339, also without seconds, and with offsets such as `+0100` and `+01`.
+fn with_zone(text: &str) -> Option<f64> {
+    let text = text.to_ascii_uppercase();
+    let (date, rest) = text.split_once(['T', ' '])?;
+    let (clock, zone) = rest.split_at(rest.find(['Z', '+', '-'])?);
+    let clock = clock.trim_end();
+    let padding = if clock.len() == "22:00".len() {
+        ":00"
+    } else {
+        ""
+    };
+    let local = humantime::parse_rfc3339(&format!("{date}T{clock}{padding}Z")).ok()?;
+    let (sign, digits) = zone.split_at(1);
+    let offset = match (sign, digits.len()) {
+        ("Z", 0) => "00:00".to_owned(),
+        ("Z", _) => return None,
+        (_, 2) => format!("{digits}:00"),
+        (_, 4) => format!("{}:{}", digits.get(..2)?, digits.get(2..)?),
+        _ => digits.to_owned(),
+    };
+    let offset = seconds(humantime::parse_rfc3339(&format!("1970-01-01T{offset}:00Z")).ok()?);
+    Some(seconds(local) + if sign == "-" { offset } else { -offset })
 }
 
 /// RFC 3339; empty for what is no time.
@@ -99,6 +142,19 @@ mod tests {
             "2031-05-01T22:00:00Z"
         );
         assert!(moment("2031-05-01T22:00:00").is_err());
+    }
+
+    #[test]
+    fn a_damaged_time_is_refused_or_in_range() {
+        let text = "2031-05-01T23:00:00.5+01:00";
+        for start in 0..text.len() {
+            for end in start..=text.len() {
+                for insert in ["", "é", "-", "+", ":", "9", "@", " ", "Z"] {
+                    let time = moment(&[&text[..start], insert, &text[end..]].concat());
+                    assert!((0.0..9e9).contains(&time.unwrap_or(0.0)));
+                }
+            }
+        }
     }
 
     #[test]
