@@ -21,6 +21,8 @@ const RECOVERED_SECONDS: f64 = 30.0;
 const HOPELESS: usize = 5;
 /// This many failures in a row speak against a framework whose tasks all have different names.
 const FRAMEWORK_STREAK: usize = 8;
+/// The fewest in a row that speak against a service that used to work.
+const SERVICE_STREAK: usize = 5;
 
 pub(crate) fn assess(index: &Index<'_>, before: Option<&Baseline>) -> Vec<Check> {
     let mut checks = agents::assess(index, before);
@@ -67,7 +69,7 @@ pub(crate) fn assess(index: &Index<'_>, before: Option<&Baseline>) -> Vec<Check>
 fn has_turned(tasks: &[&Task<'_>], streak: &Streak<'_>) -> bool {
     let mut earlier = Tally::of(tasks);
     earlier.failed -= streak.failures.len();
-    streak.length() >= FEWEST && earlier.chance_of(streak.length()) < CHANCE
+    streak.length() >= SERVICE_STREAK && earlier.chance_of(streak.length()) < CHANCE
 }
 
 fn crash_loop<'a>(

@@ -7,6 +7,9 @@ use crate::{Condition, Task};
 /// A running task counts as a success after this long, and twice as long as the last failed one ran.
 const SETTLED_SECONDS: f64 = 5.0;
 
+/// A streak is found by looking again and again, and leaving it out makes the other launches look better than they are.
+const MARGIN: usize = 10;
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Tally {
     pub(crate) succeeded: usize,
@@ -39,7 +42,7 @@ impl Tally {
         (self.failed..self.failed + streak)
             .map(next)
             .product::<f64>()
-            * (self.failed + 1) as f64
+            * (MARGIN * self.failed + 1) as f64
     }
 }
 

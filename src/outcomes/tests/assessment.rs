@@ -174,7 +174,7 @@ fn a_restarted_agent_is_compared_with_its_own_past() {
 }
 
 #[test]
-fn jobs_that_fail_at_random_rarely_cause_an_alarm() {
+fn jobs_that_fail_at_random_cause_no_alarm() {
     let alarms = (1..=40_u64).filter(|seed| {
         let (mut cluster, mut state) = (with("job", 3, TaskFinished), *seed);
         (0..150).any(|_| {

@@ -184,14 +184,20 @@ impl<'a> Inquiry<'a, '_> {
             .iter()
             .map(|(_, streak)| streak.last_success)
             .fold(0.0, f64::max);
-        let suspects: Vec<_> = streaks
+        let suspects = streaks
             .iter()
-            .filter(|(_, streak)| streak.length() >= FEWEST)
-            .collect();
+            .filter(|(_, streak)| streak.length() >= FEWEST);
         let (mut usual, earlier) = (Tally::of(tasks), self.earlier(framework, name));
+        // Short streaks on unchanged agents are ordinary failures, except for the one in question.
+        let stands_out =
+            |agent, streak: &Streak<'_>| self.is_changed(agent) || streak.length() >= 2 * FEWEST;
+        let suspects: Vec<_> = suspects
+            .map(|(agent, streak)| (*agent, streak, stands_out(agent, streak)))
+            .collect();
         usual.failed -= suspects
             .iter()
-            .map(|(_, streak)| streak.failures.len())
+            .filter(|(.., stands_out)| *stands_out)
+            .map(|(_, streak, _)| streak.failures.len())
             .sum::<usize>();
         // A new leader has forgotten most completed tasks.
         if earlier.succeeded > usual.succeeded {
@@ -200,7 +206,12 @@ impl<'a> Inquiry<'a, '_> {
                 ..earlier
             };
         }
-        for (agent, streak) in suspects {
+        for (agent, streak, stands_out) in suspects {
+            let own = if stands_out { 0 } else { streak.failures.len() };
+            let usual = Tally {
+                failed: usual.failed - own,
+                ..usual
+            };
             let chance = usual.chance_of(streak.length());
             let works_elsewhere = last_success > streak.failures[1].started;
             let worked = self.is_changed(agent) && earlier.succeeded > 0;
