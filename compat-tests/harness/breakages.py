@@ -6,6 +6,7 @@ import pathlib
 import shutil
 import signal
 import subprocess
+import time
 import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -13,6 +14,7 @@ from typing import Any
 from formats.machine import own_network
 
 from . import http
+from .batch import Batch
 from .frozen_thread import frozen
 from .patient import PORTS, Diagnosis, Patient
 from .plugins import Plugin, modules, write_atomically
@@ -272,6 +274,87 @@ def scheduler_keeps_offers(site: Patient) -> Steps:
     scheduler = site.shop.scheduler
     yield Diagnosis("offers_hoarded", "framework", "shop", "has held cpus:4")
     scheduler.call("TEARDOWN")
+
+
+def repeat(site: Patient, finding: str, attempt: Callable[[], object]) -> None:
+    """Makes an attempt every second, until doctor has the finding."""
+
+    def is_found() -> bool:
+        attempt()
+        return any(one["id"] == finding for one in site.findings())
+
+    eventually(is_found, 120, finding, interval=1)
+
+
+def subscribe(site: Patient, role: str) -> None:
+    call = {"type": "SUBSCRIBE", "subscribe": {"framework_info": {"name": "shop", "user": "root", "role": role}}}
+    http.post_json(site.master.address, "/api/v1/scheduler", call)
+
+
+@breakage
+def scheduler_has_a_forbidden_role(site: Patient) -> Steps:
+    subscribe(site.start(roles="dev"), "other")
+    yield Diagnosis("schedulers_refused", "framework", "shop", "not present in the master's --roles")
+    assert site.shop.scheduler.framework_id
+
+
+@breakage
+def scheduler_has_no_password(site: Patient) -> Steps:
+    with_authentication(site, authenticate_http_frameworks="true", http_framework_authenticators="basic")
+    repeat(site, "schedulers_refused", lambda: subscribe(site, "dev"))
+    yield Diagnosis("schedulers_refused", "framework", "127.0.0.1", "401")
+
+
+@breakage
+def scheduler_keeps_resubscribing(site: Patient) -> Steps:
+    scheduler = site.start().shop.scheduler
+    repeat(site, "frameworks_flapping", lambda: (scheduler.close(), scheduler.wait_end(), scheduler.subscribe()))
+    yield Diagnosis("frameworks_flapping", "framework", "shop", "times within")
+
+
+@breakage
+def scheduler_misses_its_failover_timeout(site: Patient) -> Steps:
+    site.start().agent()
+    batch = Batch(site.master.address, "shop", failover_timeout=1)
+    batch.start("db", "exec sleep 900")
+    batch.scheduler.close()
+    yield Diagnosis("frameworks_removed", "framework", "shop", "killed 1 task")
+    assert site.shop.scheduler.framework_id
+
+
+@breakage
+def scheduler_lets_offers_expire(site: Patient) -> Steps:
+    site.start(offer_timeout="500ms").agent()
+    scheduler = site.shop.scheduler
+    yield Diagnosis("offers_hoarded", "framework", "shop", "time out")
+    scheduler.call("TEARDOWN")
+
+
+@breakage
+def masters_acls_forbid_tasks(site: Patient) -> Steps:
+    site.start(acls=json.dumps({"run_tasks": [{"principals": {"type": "NONE"}, "users": {"values": ["nobody"]}}]})).agent()
+    repeat(site, "launches_rejected", lambda: site.shop.run_on(site.host, jobs(time.time_ns(), 1), {"value": "true", "user": "nobody"}))
+    yield Diagnosis("launches_rejected", "framework", "shop", "REASON_TASK_UNAUTHORIZED")
+    site.shop.start_on(site.host, "job-0")
+
+
+@breakage
+def all_agents_are_deactivated(site: Patient) -> Steps:
+    site.start().agent()
+    site.mesos("agent deactivate --yes", site.host)
+    assert site.shop.scheduler.framework_id
+    yield Diagnosis("offers_blocked", "framework", "shop", f"{site.host}: An operator has deactivated")
+    site.mesos("agent reactivate", site.host)
+
+
+@breakage
+def drained_replica_is_not_replaced(site: Patient) -> Steps:
+    site.start().agent()
+    site.agent(site.other)
+    site.shop.start_on(site.host, "web-1")
+    site.mesos("agent drain --yes", site.host)
+    yield Diagnosis("services_unhealthy", "task", "web-1", "was not replaced after REASON_SLAVE_DRAINING")
+    site.shop.start_on(site.other, "web-2")
 
 
 def stop_executor(site: Patient) -> int:

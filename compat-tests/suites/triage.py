@@ -41,6 +41,7 @@ SERVICES = {
     "d": ("web12", "web"),
     "e": ("web-2fa", "web-2fa"),
     "f": ("deadbeef-été 4", "deadbeef-été"),
+    "h": ("sync." + UUID.replace("-", "_"), "sync"),
     "g": (UUID, "(numbered)"),
     "nameless-1": ("", "nameless"),
 }
@@ -164,6 +165,47 @@ def test_agents_show_bars_and_findings_and_findings_link_to_their_objects(own_ma
     window.see("Service web\nWarning: ")
     eventually(lambda: window.run(follow, "/tasks/web-"), 60, "a finding links to the task")
     window.see("Task web\n")
+
+
+def test_the_front_page_leads_to_an_unhealthy_task_and_its_cleared_finding_stays(own_master, agents, schedulers, window):  # noqa: F811
+    master = own_master(agent_ping_timeout="1secs", max_agent_ping_timeouts=600)
+    agent, shop = agents(of=master), dev(schedulers, of=master, name="shop").subscribe()
+    offers, check = shop.offers(), {"type": "HTTP", "http": {"port": 8080, "path": "/ready"}}
+    shop.launch(offers, [task("web-1", offers[0], command={"value": ODD}, health_check=check)])
+    agent.wait("RunTaskMessage")
+    for when in 1_700_000_000, time.time():
+        agent.status(shop.framework_id, "web-1", "TASK_RUNNING", healthy=False, timestamp=when)
+    window.open(f"http://{master.address}/")
+    expect(lambda: rows(window, "trouble", [0, 3]), [("web-1", "1 unhealthy")])
+    window.see("0 of 1 replicas are healthy", 60)
+    window.click("web-1")
+    for text in ODD, "http on port 8080, path /ready", "Unhealthy since\n2023-11-1":
+        window.see(text, 60)
+    eventually(lambda: "Finding services_unhealthy started" in master.log(), 120)
+    agent.status(shop.framework_id, "web-1", "TASK_RUNNING", healthy=True)
+    eventually(lambda: "Finding services_unhealthy cleared" in master.log(), 120)
+    window.click("Mesos")
+    window.click("Earlier findings", 60)
+    window.see("This leader knows the findings since", 60)
+    assert [(name, ", after " in end) for end, finding, name in rows(window, "episodes", [1, 2, 3]) if finding == "services unhealthy"] == [("web-1", True)]
+    assert window.run("return typeof harmed") == "undefined"
+
+
+def test_a_service_shows_that_its_scheduler_and_an_agent_are_gone(own_master, agents, schedulers, window):  # noqa: F811
+    master = own_master()
+    shop = dev(schedulers, of=master, name="shop", checkpoint=True, failover_timeout=3600).subscribe()
+    nodes = [agents(of=master, register=False, slave_id=f"S{number}") for number in range(2)]
+    for number, node in enumerate(nodes):
+        populate(node, [(shop, f"web-{number}", "web", "TASK_RUNNING", {})])
+    eventually(lambda: len(http.get_json(master.address, "/tasks")["tasks"]) == 2, 60)
+    disconnect(master, nodes[0])
+    shop.close()
+    eventually(lambda: not http.get_json(master.address, "/frameworks")["frameworks"][0]["connected"], 60)
+    for page, table in ("", "trouble"), ("services", "services"):
+        window.open(f"http://{master.address}/#/{page}")
+        expect(lambda table=table: rows(window, table, [0, 3]), [("web", "1 running, 1 unknown, scheduler disconnected")])
+    window.click("no contact", 60)
+    window.see("Service web\n")
 
 
 @long
