@@ -80,11 +80,11 @@ groups:
         annotations:
           summary: "A scheduler with running tasks is disconnected. mesos doctor shows when its tasks are killed."
       - alert: MesosWorkOverdue
-        expr: mesos_master_findings{finding=~"kills_overdue|launches_overdue|drains_overdue"} > 0
+        expr: mesos_master_findings{finding=~"kills_overdue|launches_overdue|drains_overdue|services_unhealthy|launches_rejected"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} tasks or agents have the finding {{ $labels.finding }}. Run mesos doctor."
+          summary: "{{ $value }} tasks, services, frameworks or agents have the finding {{ $labels.finding }}. Run mesos doctor."
       - alert: MesosContainersStuck
         expr: mesos_containers_stuck > 0
         for: 5m

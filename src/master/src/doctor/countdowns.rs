@@ -73,7 +73,8 @@ pub(super) fn frameworks(report: &mut Report, scene: &Scene<'_>, work: &Work<'_>
                 .last_launch
                 .is_some_and(|at| scene.since(at).as_secs() < ACTIVITY_SECONDS);
             let left = if tasks > 0 { left } else { f64::INFINITY };
-            (tasks > 0 || was_working || framework.revoked)
+            // The metric pages somebody, so it counts only frameworks that have tasks to lose.
+            (tasks > 0 || scene.survey.is_some() && (was_working || framework.revoked))
                 .then(|| (left, Object::framework(framework).with(text)))
         })
         .collect();
