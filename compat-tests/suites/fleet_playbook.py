@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import re
 import shutil
 
 import pytest
@@ -59,8 +60,9 @@ def builds(fleet):
 def switch(fleet, playbook, build):
     """Returns the daemons in the order of their restarts, and the leader's name before."""
     leader = next(host.name for host in fleet.masters if fleet.leader() == f"{host.address}:5050")
-    output = fleet.play(playbook, mesos_batches=[1, 3])
-    assert output.count("PASSED: nothing was lost") == 3 + 3
+    output = fleet.play(playbook, mesos_batches=[1, 3], mesos_canary=True)
+    assert output.count("PASSED") == 3 + 3
+    assert re.findall(r"The canary finished on (\d+) agent", output) == ["1", "3", "2"]
     processes = fleet.processes()
     assert set(builds(fleet).values()) == {build}
     fleet.play(playbook)
@@ -89,6 +91,21 @@ def test_nine_busy_machines_are_migrated_and_rolled_back(start):
     for host in fleet.agents:
         assert states[f"service-{host.name}"][-1] == "TASK_RUNNING"
         host.run("grep -qsa '^sleep.86400' /proc/[0-9]*/cmdline")
+
+
+def test_a_held_package_and_a_daemon_that_exits_stop_the_playbook_with_their_cause(start):
+    fleet, _ = start("deb", ["master1"], ["master1"])
+    (host,) = fleet.hosts
+    host.run("apt-mark hold mesos")
+    assert "Held packages" in fleet.play("migrate", "--check", status=ANSIBLE_FAILED)
+    host.run("apt-mark unhold mesos")
+    fleet.play("migrate", "--limit=mesos_masters")
+    assert builds(fleet) == {"master1 mesos-master": "ours", "master1 mesos-slave": "theirs"}
+
+    host.run("sed -i '1a if [[ $1 == restart ]]; then touch /etc/mesos-slave/{misspelled,?no-logger}; fi' /usr/local/sbin/systemctl")
+    output = fleet.play("migrate", status=ANSIBLE_FAILED, mesos_stable_seconds=20)
+    assert "mesos-slave has exited after its start" in output and "misspelled" in output
+    assert "Snapshot of" not in output, "it does not wait for the gate"
 
 
 def test_with_rpms_the_playbook_stops_at_a_problem_and_at_a_failed_gate(start, tmp_path):

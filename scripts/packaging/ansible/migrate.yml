@@ -7,6 +7,8 @@
   any_errors_fatal: true
   check_mode: false
   tasks:
+    - ansible.builtin.import_role: {name: mesos_switch, tasks_from: plan}
+      run_once: true
     - ansible.builtin.import_role: {name: mesos_switch, tasks_from: preflight}
       vars: {switch_direction: migrate}
 
@@ -23,7 +25,7 @@
 
 - name: Migrate the agents in batches
   hosts: mesos_pending_agents
-  serial: "{{ hostvars[groups['all'][0]].mesos_batches | default([1, '10%']) }}"
+  serial: "{{ hostvars[groups.mesos_pending_agents[0]].switch_batches | map('length') | list if 'mesos_pending_agents' in groups else 1 }}"
   gather_facts: false
   become: true
   any_errors_fatal: true

@@ -12,7 +12,7 @@
 
 - name: Roll back the agents in batches
   hosts: mesos_pending_agents
-  serial: "{{ hostvars[groups['all'][0]].mesos_batches | default([1, '10%']) }}"
+  serial: "{{ hostvars[groups.mesos_pending_agents[0]].switch_batches | map('length') | list if 'mesos_pending_agents' in groups else 1 }}"
   gather_facts: false
   become: true
   any_errors_fatal: true

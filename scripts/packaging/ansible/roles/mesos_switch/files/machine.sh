@@ -1,21 +1,41 @@
 #!/bin/sh
 # The playbook's steps on one machine, for one daemon.
 #
-#   machine.sh check     runs mesos-preflight, or prints "finished" or "stopped"
-#   machine.sh switch    runs mesos-preflight, installs the package and restarts the daemon
-#   machine.sh confirm   fails unless the package's daemon runs
+#   machine.sh check          prints the machine's names, and "finished" or "stopped"; runs mesos-preflight and rehearses the installation
+#   machine.sh switch         runs mesos-preflight, installs the package, restarts the daemon and waits until it is stable
+#   machine.sh confirm        fails unless that process still runs
+#   machine.sh unregistered   fails with the daemon's log
 #
-# DIRECTION is migrate or rollback, PACKAGE the path of a .deb or .rpm file, and SERVICE the daemon's systemd unit.
+# DIRECTION is migrate or rollback, DAEMON master or agent, PACKAGE the path of a .deb or .rpm file, and SERVICE the daemon's systemd unit.
+# A process is stable once it has run for STABLE_SECONDS.
 set -eu
 export LC_ALL=C
 cache=${PACKAGE%/*}
 preflight=$cache/mesos-preflight
+# The PID of the daemon that `switch` has started.
+started=$cache/$DAEMON.pid
 
 fail() {
   printf '%s\n' "$*" >&2
   exit 1
 }
 
+# The daemons log through `logger`, whose last lines journald may not attribute to the unit.
+show_log() {
+  unit=${SERVICE%.service}.service tag=mesos-$DAEMON
+  [ "$DAEMON" = master ] || tag=mesos-slave
+  echo "The log of $SERVICE:"
+  # Apache Mesos prints hundreds of indented lines of help after an invalid flag.
+  journalctl --no-pager --output=cat --lines=3000 "_SYSTEMD_UNIT=$unit" + "UNIT=$unit" + "SYSLOG_IDENTIFIER=mesos-$DAEMON" "SYSLOG_IDENTIFIER=$tag" 2>&1 |
+    grep -Ev '^( |$)' | tail -n 30
+}
+
+fail_with_log() {
+  show_log
+  fail "$@"
+}
+
+# `install_package rehearse` installs nothing.
 case $PACKAGE in
   *.deb)
     name=$(dpkg-deb --field "$PACKAGE" Package) version=$(dpkg-deb --field "$PACKAGE" Version)
@@ -24,11 +44,11 @@ case $PACKAGE in
     install_package() {
       # apt would remove clusterd's package first, and its daemons would lack their helpers meanwhile.
       if dpkg-query --show --showformat='${Status}' aventer-mesos 2>/dev/null | grep -q ' ok installed'; then
-        dpkg --force-confold --install "$PACKAGE"
+        dpkg ${1:+--no-act} --force-confold --install "$PACKAGE"
         return
       fi
       # needrestart would also restart the machine's other daemon.
-      DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get install -y --no-install-recommends --allow-downgrades \
+      DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get install ${1:+--simulate} -y --no-install-recommends --allow-downgrades \
         -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold "$PACKAGE"
     } ;;
   *)
@@ -44,7 +64,7 @@ case $PACKAGE in
     install_package() {
       verb=install
       if [ "$DIRECTION" = rollback ] && rpm -q --quiet "$name"; then verb=downgrade; fi
-      "$(command -v dnf || echo yum)" "$verb" -y "$PACKAGE"
+      "$(command -v dnf || echo yum)" "$verb" -y "$PACKAGE" ${1:+--setopt=tsflags=test}
     } ;;
 esac
 
@@ -56,9 +76,25 @@ find_daemon() {
   program=$(readlink "/proc/$pid/exe") || pid=
 }
 
+age() {
+  ticks=$(sed 's/.*) //' "/proc/$pid/stat" 2>/dev/null | cut -d ' ' -f 20)
+  echo $((${ticks:+$(cut -d . -f 1 /proc/uptime) - ticks / $(getconf CLK_TCK)} + 0))
+}
+
+# Like find_daemon, but a daemon in a restart loop does not count as running.
+find_stable_daemon() {
+  find_daemon
+  first=$pid
+  for _ in $(seq "$STABLE_SECONDS"); do
+    if [ -z "$pid" ] || [ "$(age)" -ge "$STABLE_SECONDS" ]; then return; fi
+    sleep 1
+    find_daemon
+    [ "$pid" = "$first" ] || pid='' program=''
+  done
+}
+
 # The kernel marks a program as deleted when a package has replaced it.
 is_finished() {
-  find_daemon
   case $program in
     *' (deleted)') return 1 ;;
     /usr/sbin/mesos-* | /usr/bin/mesos-*) is_installed ;;
@@ -89,7 +125,7 @@ fetch_preflight() {
 # Fails on any problem that does not match the pattern $1.
 run_preflight() {
   if [ -z "$pid" ]; then
-    [ "$DIRECTION" = rollback ] || is_installed || fail "$SERVICE is not running, so its flags cannot be checked"
+    [ "$DIRECTION" = rollback ] || is_installed || fail_with_log "$SERVICE is not running, so its flags cannot be checked"
     echo "$SERVICE is not running: it will be started without a check"
     echo stopped
     return
@@ -115,14 +151,17 @@ run_preflight() {
 
 case $1 in
   check)
+    echo "names: $({ uname -n; hostname -f || true; hostname -I || ip -o -4 address show scope global | grep -o 'inet [0-9.]*'; } 2>/dev/null | tr '\n' ' ')"
+    find_stable_daemon
     if is_finished; then
       echo finished
       exit
     fi
     fetch_preflight
-    run_preflight 'upgrade all masters first|roll back all agents first' ;;
+    run_preflight 'upgrade all masters first|roll back all agents first'
+    is_installed || rehearsal=$(install_package rehearse 2>&1 </dev/null) || fail "The package manager would not install $name $version: $rehearsal" ;;
   switch)
-    find_daemon
+    find_stable_daemon
     run_preflight '^$'
     if ! is_installed; then
       # This build cannot launch tasks with the helpers of a release before 1.11.
@@ -131,12 +170,14 @@ case $1 in
       is_installed || fail "The package manager has not installed $name $version"
     fi
     systemctl daemon-reload
-    systemctl restart -- "$SERVICE" ;;
+    systemctl restart -- "$SERVICE" || fail_with_log "$SERVICE does not start"
+    find_stable_daemon
+    [ -n "$pid" ] || fail_with_log "$SERVICE has exited after its start"
+    echo "$pid" >"$started" ;;
   confirm)
-    # The unit starts with a wrapper script.
-    for _ in $(seq 30); do
-      if is_finished; then exit; fi
-      sleep 1
-    done
-    fail "$SERVICE does not run the program of $name $version" ;;
+    find_daemon
+    [ "$pid" = "$(cat "$started")" ] || fail_with_log "$SERVICE has exited after its start"
+    is_finished || fail_with_log "$SERVICE does not run the program of $name $version" ;;
+  unregistered)
+    fail_with_log "$SERVICE has not joined the cluster" ;;
 esac

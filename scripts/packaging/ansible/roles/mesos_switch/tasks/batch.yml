@@ -52,15 +52,15 @@
   ansible.builtin.pause: {seconds: "{{ mesos_gate_pause }}"}
   when: mesos_gate_pause | int > 0
 
-- name: Pass the gate
+- name: Run the gate
   run_once: true
   ansible.builtin.import_tasks: verify.yml
 
-# The gate does not wait for a daemon that was down at the snapshot.
-- name: Require that the new daemon still runs
-  ansible.builtin.script: machine.sh confirm
-  environment: "{{ switch_environment }}"
-  changed_when: false
+# Before the verdict, because a daemon's log explains a gate that has waited in vain.
+- ansible.builtin.import_tasks: confirm.yml
+
+- run_once: true
+  ansible.builtin.import_tasks: verdict.yml
 
 - run_once: true
   ansible.builtin.import_tasks: workstation.yml

@@ -20,7 +20,7 @@
 - name: Name the package's copy
   ansible.builtin.set_fact:
     switch_staged: "{{ switch_cache }}/{{ switch_direction }}-{{ switch_done.stdout[:16] }}{{ switch_package[-4:] }}"
-    switch_daemons: "{{ ['master'] * ('mesos_masters' in group_names) + ['agent'] * ('mesos_agents' in group_names) }}"
+    switch_daemons: "{{ switch_selected }}"
 
 # `script` is the only way to copy a file without Python: the package is the "script", and this command its interpreter.
 - name: Copy the package
@@ -30,7 +30,7 @@
       sh -ec 'rm -f "${0%-*}"-*; install -D -m 644 "$1" "$0.part"; mv "$0.part" "$0"' {{ switch_staged | quote }}
     creates: "{{ switch_staged }}"
 
-- name: Run mesos-preflight
+- name: Run mesos-preflight and rehearse the installation
   ansible.builtin.script: machine.sh check
   environment: "{{ switch_environment }}"
   loop: "{{ switch_daemons }}"
@@ -46,20 +46,22 @@
 - name: Note the daemons that are not finished
   ansible.builtin.set_fact:
     switch_pending: "{{ switch_checks.results | rejectattr('stdout_lines', 'contains', 'finished') | map(attribute='switch_daemon') | list }}"
+    switch_running: "{{ switch_checks.results | rejectattr('stdout_lines', 'contains', 'stopped') | map(attribute='switch_daemon') | list }}"
+    switch_names: "{{ (switch_checks.results[0].stdout_lines | select('match', 'names: ') | join).split()[1:] }}"
 
 - name: Ask the cluster
   run_once: true
   block:
     # Otherwise a second run would forget the loss that stopped the first.
     - name: Repeat the gate at which an earlier run stopped
-      ansible.builtin.import_tasks: verify.yml
       when: switch_gate is exists and not ansible_check_mode
-
-    - ansible.builtin.import_tasks: workstation.yml
-      vars:
-        switch_title: Remove the earlier run's snapshot
-        switch_argv: [rm, "{{ switch_gate }}"]
-      when: switch_gate is exists and not ansible_check_mode
+      block:
+        - ansible.builtin.import_tasks: verify.yml
+        - ansible.builtin.import_tasks: verdict.yml
+        - ansible.builtin.import_tasks: workstation.yml
+          vars:
+            switch_title: Remove the earlier run's snapshot
+            switch_argv: [rm, "{{ switch_gate }}"]
 
     - name: Find the leader
       ansible.builtin.import_tasks: snapshot.yml
@@ -67,6 +69,8 @@
     - name: Show the tasks that a restart of their agent ends
       ansible.builtin.debug: {var: switch_snapshot.tasks_without_checkpoint}
       when: switch_snapshot.tasks_without_checkpoint | length > 0
+
+    - ansible.builtin.import_tasks: inventory.yml
 
     - name: Order the masters
       ansible.builtin.add_host: {name: "{{ item }}", groups: mesos_pending_masters}
@@ -79,12 +83,15 @@
         {{ ranks | dictsort(by='value') | map('first') | list }}
       changed_when: false
 
-    - name: Order the agents, those that are down first
+    - name: Divide the agents into batches
+      ansible.builtin.set_fact:
+        switch_batches: "{{ switch_batching }}"
+
+    - name: Show the batches
+      ansible.builtin.debug:
+        msg: "{{ switch_batches | map('join', ' ') | list }}"
+
+    - name: Order the agents
       ansible.builtin.add_host: {name: "{{ item }}", groups: mesos_pending_agents}
-      loop: >-
-        {%- set down, up = [], [] -%}
-        {%- for name in groups['mesos_agents'] if name in ansible_play_hosts and 'agent' in hostvars[name].switch_pending -%}
-          {%- set _ = (down if 'stopped' in hostvars[name].switch_checks.results[-1].stdout_lines else up).append(name) -%}
-        {%- endfor -%}
-        {{ down + up }}
+      loop: "{{ switch_batches | flatten }}"
       changed_when: false

@@ -3,7 +3,7 @@
 - ansible.builtin.import_tasks: workstation.yml
   vars:
     switch_title: Take a snapshot
-    switch_argv: "{{ switch_command + ['snapshot', '--output=json', switch_gate ~ '.next'] }}"
+    switch_argv: "{{ switch_take_snapshot }}"
 
 - name: Read the snapshot's summary
   ansible.builtin.set_fact:

@@ -10,3 +10,6 @@
   register: switch_done
   changed_when: false
   failed_when: switch_done.rc not in switch_accepted | default([0])
+  until: switch_until | default(true) | bool
+  retries: "{{ switch_retries | default(0) }}"
+  delay: 5
