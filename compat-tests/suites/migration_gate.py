@@ -4,94 +4,24 @@ import json
 import os
 import shutil
 import signal
-import subprocess
 
 import pytest
 
 from harness import cluster as clusters
 from harness import http
-from harness.batch import Batch
 from harness.cli import Mesos
+from harness.gate import FAILED, UNDECIDED, VOLUME, Migration
 from harness.long import long
-from harness.migrating_cluster import DISK, eggs, environment
+from harness.migrating_cluster import DISK, eggs
 from harness.waiting import eventually
 
 pytestmark = pytest.mark.needs("mesos", "mesos-migrate", *clusters.Cluster.HELPERS)
-FAILED, UNDECIDED = 7, 8
-VOLUME = DISK | {"disk": {"persistence": {"id": "data", "principal": "p"}, "volume": {"container_path": "data", "mode": "RW"}}}
-RESERVE = [{"type": "RESERVE", "reserve": {"resources": [DISK]}}, {"type": "CREATE", "create": {"volumes": [VOLUME]}}]
 RELEASE = [{"type": "DESTROY", "destroy": {"volumes": [VOLUME]}}, {"type": "UNRESERVE", "unreserve": {"resources": [DISK]}}]
-
-
-class Site:
-    """A master and an agent of the target, or of an older release."""
-
-    def __init__(self, daemons, directory, target, release=None, master_flags=None, **agent_flags):
-        genuine = target == "upstream" or release
-        more = {"environment": environment(release)} if release else {}
-        flags = {"registry": "replicated_log", "allocation_interval": "50ms"} | (master_flags or {})
-        self.master = daemons((clusters.OracleMaster if genuine else clusters.OurMaster)(flags=flags, **more)).start()
-        flags = {"resources": clusters.Cluster.RESOURCES, "registration_backoff_factor": "50ms", "strict": "false", "launcher": "posix",
-                 "executor_reregistration_timeout": "10secs"} | agent_flags
-        self.agent = daemons((clusters.OracleAgent if genuine else clusters.OurAgent)(self.master.address, flags, **more)).start(wait=False)
-        self.agent_id = self.agent.wait_registered(120)
-        self.directory, self.file, self.mesos = directory, directory / "before.json", Mesos(directory, self.master.address)
-
-    def framework(self, name, **more):
-        batch = Batch(self.master.address, name, principal="p", failover_timeout=1000.0, user="root", **more)
-        # 1.4 ignores the roles that a subscription suppresses.
-        batch.scheduler.call("SUPPRESS")
-        offers = [offer for event in batch.scheduler.of_type("OFFERS") for offer in event["offers"]["offers"]]
-        batch.scheduler.decline(offers, refuse_seconds=0.0)
-        return batch
-
-    def gated(self, batch, name, then):
-        """Starts a task that runs `then` after `release`."""
-        os.mkfifo(self.directory / name)
-        batch.start(name, f"read line <{self.directory / name}; {then}")
-
-    def release(self, batch, name):
-        (self.directory / name).write_text("\n")
-        batch.wait([name])
-
-    def reserved(self):
-        (agent,) = http.get_json(self.master.address, "/slaves")["slaves"]
-        return agent["reserved_resources_full"].get("dev", [])
-
-    def reserve(self, batch):
-        batch.accept(lambda _: RESERVE)
-        eventually(lambda: (self.agent.work_dir / "volumes/roles/dev/data").exists(), 60, "the agent has the volume")
-
-    def operate(self, call, **part):
-        response = http.post_json(self.master.address, "/api/v1", {"type": call, call.lower(): part})
-        assert response.status in (200, 202), response
-
-    def snapshot(self):
-        return self.mesos.json("migrate snapshot --timeout=60s", str(self.file))
-
-    def verify(self, status, wait="--wait=3m"):
-        """The findings as (kind, ID), by their heading."""
-        command = ["mesos", "migrate", "verify", self.file, "--timeout=60s", "-o", "json", *wait.split()]
-        done = subprocess.run(command, capture_output=True, text=True, env=self.mesos.environment)
-        assert done.returncode == status, (done.stdout, done.stderr)
-        report = json.loads(done.stdout)
-        assert report["result"] == {0: "passed", FAILED: "failed", UNDECIDED: "undecided"}[status]
-        assert not report["agents_not_asked"], report
-        return {name: sorted((one["kind"], one["id"]) for one in report[name]) for name in ("lost", "undecided", "expected_losses") if report[name]}
-
-    def tear_down(self, batch):
-        batch.scheduler.call("TEARDOWN")
-        ended = batch.scheduler.framework_id
-        eventually(lambda: ended in [one["id"] for one in self.agent.state()["completed_frameworks"]], 60, "the framework has ended")
-
-    def stop_agent(self):
-        self.agent.kill()
-        eventually(lambda: not clusters.agent_active(self.master.address), 60, "the master has noticed")
 
 
 @pytest.fixture
 def site_with(daemons, tmp_path, target):
-    return lambda **flags: Site(daemons, tmp_path, target, **flags)
+    return lambda **flags: Migration(daemons, tmp_path, target, **flags)
 
 
 def older(release):
@@ -138,9 +68,10 @@ def test_a_busy_cluster_passes_across_a_restart_of_its_agent(site):
     assert site.verify(0) == {}
 
     site.stop_agent()
-    assert site.verify(UNDECIDED, wait="")["undecided"] == [("agent", site.agent_id)]
+    assert site.verify(UNDECIDED, "")["undecided"] == [("agent", site.agent_id)]
     site.agent.start(wait=False)
-    assert site.verify(0) == {"expected_losses": [("task", "exposed")]}
+    assert site.verify(0, "--wait=3m --canary --canary-role=dev --canary-user=root") == {"expected_losses": [("task", "exposed")]}
+    assert site.report["canary_passed"] == [site.agent_id]
 
 
 @long
@@ -164,7 +95,7 @@ def test_after_a_failover_the_agent_explains_what_the_master_has_forgotten(site_
     site.master.kill()
     site.master.start()
     eventually(lambda: clusters.agent_active(site.master.address), 120, "the agent is back")
-    assert site.verify(UNDECIDED, wait="--wait=3s") == {"undecided": [("framework", web.scheduler.framework_id)]}
+    assert site.verify(UNDECIDED, "--wait=3s") == {"undecided": [("framework", web.scheduler.framework_id)]}
     web.scheduler.subscribe()
     assert site.verify(0) == {}
 
@@ -233,9 +164,12 @@ def test_a_task_that_its_health_check_kills_is_undecided_only_after_a_restart(si
         check = {"type": "COMMAND", "command": {"value": f"test ! -e {site.directory / name}"}, "delay_seconds": 0, "interval_seconds": 1,
                  "timeout_seconds": 120, "grace_period_seconds": 0, "consecutive_failures": 1}
         batch.start(name, "sleep 1000", health_check=check)
+        site.wait_health(batch, name, True)
     site.snapshot()
     (site.directory / "early").touch()
     batch.wait(["early"])
+    assert site.verify(UNDECIDED, "") == {"undecided": [("service", "early")]}
+    batch.start("early-2", "sleep 1000")
     assert site.verify(0) == {}
 
     site.snapshot()
@@ -244,6 +178,7 @@ def test_a_task_that_its_health_check_kills_is_undecided_only_after_a_restart(si
     assert site.verify(0) == {}
     (site.directory / "late").touch()
     batch.wait(["late"])
+    batch.start("late-2", "sleep 1000")
     assert site.verify(UNDECIDED) == {"undecided": [("task", "late")]}
 
 

@@ -1,4 +1,4 @@
-//! The program `mesos-migrate`: examines a cluster over HTTP before, during and after a migration. It changes nothing.
+//! The program `mesos-migrate`: examines a cluster over HTTP before, during and after a migration. Only the canary changes anything.
 //!
 //! The command line is declared in `cli::mesos::migrate`. Settings, credentials, TLS and output are those of `mesos`.
 //! [`fleet`] lists the daemons, and [`survey`] sends requests to all of them.
@@ -22,6 +22,6 @@ pub fn main() -> ExitCode {
         Command::Plan => plan::run(options).await,
         Command::Status => status::run(options).await,
         Command::Snapshot { file } => snapshot::run(options, &file).await,
-        Command::Verify { file, wait } => verify::run(options, &file, wait).await,
+        Command::Verify { file, wait, canary } => verify::run(options, &file, wait, &canary).await,
     })
 }

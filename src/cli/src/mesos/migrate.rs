@@ -18,7 +18,7 @@ pub const UNDECIDED: u8 = 8;
 pub const EPILOGUE: &str = "\
 Example: mesos migrate status
 
-These commands change nothing in the cluster. They work with Apache Mesos 1.4 to 1.11.
+Only 'verify --canary' changes the cluster. All work with Apache Mesos 1.4 to 1.11.
 
 Exit status: 0 done, 1 failed or wrong usage, 3 no leading master responds,
 4 not authenticated or not allowed, 7 problems or losses found, 8 undecided.";
@@ -40,16 +40,57 @@ pub enum Command {
         /// File to write; it holds no secrets
         file: PathBuf,
     },
-    /// Check that nothing in a snapshot was lost
-    #[command(after_help = "Example: mesos migrate verify before.json --wait=5m")]
+    /// Check that nothing was lost since a snapshot, and that tasks still work
+    #[command(after_help = "Example: mesos migrate verify before.json --wait=5m --canary")]
     Verify {
         /// File that 'snapshot' wrote
         file: PathBuf,
-        /// Wait for daemons and frameworks to reregister [default: 10m]
+        /// Wait for daemons, frameworks and services to recover [default: 10m]
         #[arg(long, value_name = "DURATION", num_args = 0..=1, require_equals = true)]
         #[arg(default_missing_value = "10m", value_parser = super::time::duration)]
         wait: Option<Duration>,
+        #[command(flatten)]
+        canary: Box<CanaryOptions>,
     },
+}
+
+#[derive(clap::Args)]
+pub struct CanaryOptions {
+    /// Run a small task on each agent that has restarted or joined
+    #[arg(long)]
+    pub canary: bool,
+    /// Role of the canary
+    #[arg(long, requires = "canary", value_name = "ROLE", default_value = "*")]
+    pub canary_role: String,
+    /// Unix user of the canary
+    #[arg(long, requires = "canary", value_name = "USER", default_value = "nobody")]
+    pub canary_user: String,
+    /// Docker image of the canary; it needs /bin/sh
+    #[arg(long, requires = "canary", value_name = "IMAGE")]
+    pub canary_image: Option<String>,
+    /// Run the image with the Docker containerizer
+    #[arg(long, requires = "canary_image")]
+    pub canary_docker: bool,
+    /// Shell command that must succeed
+    #[arg(long, requires = "canary", value_name = "COMMAND", default_value = "exit 0")]
+    pub canary_command: String,
+    /// Principal of the canary [default: --principal]
+    #[arg(long, requires_all = ["canary", "canary_secret_file"], value_name = "PRINCIPAL")]
+    canary_principal: Option<String>,
+    /// File with the secret of --canary-principal
+    #[arg(long, requires = "canary_principal", value_name = "FILE")]
+    canary_secret_file: Option<PathBuf>,
+    /// Time limit of the canary
+    #[arg(long, requires = "canary", value_name = "DURATION", default_value = "5m")]
+    #[arg(value_parser = super::time::duration)]
+    pub canary_timeout: Duration,
+}
+
+impl CanaryOptions {
+    pub fn credential(&self) -> Result<Option<(String, String)>, Failure> {
+        let secret = self.canary_secret_file.as_deref().map(super::settings::read_secret);
+        Ok(self.canary_principal.clone().zip(secret.transpose()?))
+    }
 }
 
 /// The `main` of `mesos-migrate`. `run` returns the exit status.

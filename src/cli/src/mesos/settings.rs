@@ -147,6 +147,11 @@ pub fn clusters(options: &Options) -> Result<(), Failure> {
     table.print(options.output)
 }
 
+pub fn read_secret(path: &Path) -> Result<String, Failure> {
+    let bytes = std::fs::read(path).map_err(|error| Failure::of_file(path, &error))?;
+    Ok(stout::text::decode(&bytes).trim_end_matches(['\r', '\n']).to_owned())
+}
+
 /// The credential that is not, or not wholly, in the settings file. It is for master and agents alike.
 fn given_credential(options: &Options, master: &Daemon) -> Result<Option<(String, String)>, Failure> {
     let Some(principal) = options.principal.as_ref().or(master.principal.as_ref()) else {
@@ -154,10 +159,7 @@ fn given_credential(options: &Options, master: &Daemon) -> Result<Option<(String
     };
     let saved = master.secret.clone().filter(|_| master.principal.as_ref() == Some(principal));
     let secret = match (&options.secret_file, saved.or_else(|| std::env::var("MESOS_CLI_SECRET").ok())) {
-        (Some(path), _) => {
-            let bytes = std::fs::read(path).map_err(|error| Failure::of_file(path, &error))?;
-            stout::text::decode(&bytes).trim_end_matches(['\r', '\n']).to_owned()
-        }
+        (Some(path), _) => read_secret(path)?,
         (None, _) if options.principal.is_none() && master.secret.is_some() => return Ok(None),
         (None, Some(secret)) => secret,
         (None, None) if terminal::present() => terminal::ask_secret(principal)?,

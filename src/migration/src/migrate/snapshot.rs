@@ -1,36 +1,58 @@
 //! `mesos migrate snapshot`: records what `verify` will look for.
 //!
-//! [`observe`] sends the requests; [`responses`], [`sighting`] and [`holdings`] turn the responses into the [`model`];
-//! [`file`] stores it.
+//! [`observe`] and [`masters`] send the requests; [`record`], [`sighting`], [`holdings`] and [`work`] turn the responses into the
+//! [`model`]; [`file`] stores it.
 
 pub mod file;
 mod holdings;
+mod masters;
 pub mod model;
 pub mod observe;
-pub mod responses;
+mod record;
 pub mod sighting;
 #[cfg(test)]
 mod tests;
+mod work;
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::time::Duration;
 
 use cli::mesos::Failure;
+use cli::mesos::cluster::Cluster;
+use cli::mesos::migrate::UNDECIDED;
 use cli::mesos::options::Options;
 use cli::mesos::output::{self, Format, counted, note, say};
 use cli::mesos::table::Table;
 use serde_json::json;
 
 use super::fleet;
-use model::{AgentState, Snapshot};
+use model::{AgentState, Snapshot, Work};
 
 /// The rows of a list that are shown without `-o wide`.
 pub const MOST_ROWS: usize = 20;
 
+async fn take(cluster: &Cluster) -> Result<Snapshot, Failure> {
+    let reading = observe::observe(cluster, None).await?;
+    Ok(Snapshot { work: Some(Work::of(&reading.observed, &reading.state)), ..reading.state })
+}
+
 pub async fn run(options: &Options, path: &Path) -> Result<u8, Failure> {
     let cluster = fleet::connect(options).await?;
-    let snapshot = observe::observe(&cluster, None).await?.state;
+    let mut snapshot = take(&cluster).await?;
+    // On a busy cluster, the list and the counters can disagree for a moment.
+    if snapshot.unseen().is_some() {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        snapshot = take(&cluster).await?;
+    }
     file::write(path, &snapshot)?;
+    print(&snapshot, path, options)?;
+    let Some(why) = snapshot.unseen() else { return Ok(0) };
+    note(&format!("The snapshot is incomplete, so 'verify' cannot pass: {why}"));
+    Ok(UNDECIDED)
+}
+
+fn print(snapshot: &Snapshot, path: &Path, options: &Options) -> Result<(), Failure> {
     let agents = snapshot.agents.values();
     let recovering = agents
         .filter(|agent| agent.state == AgentState::Recovering)
@@ -49,13 +71,13 @@ pub async fn run(options: &Options, path: &Path) -> Result<u8, Failure> {
         let exposed: Vec<_> = exposed.map(|task| &task.key).collect();
         output::json(&json!({
             "file": path.to_string_lossy(), "principal": snapshot.principal, "masters": snapshot.masters,
-            "recorded": Counts::of(&snapshot), "recovering_agents": recovering, "tasks_without_checkpoint": exposed,
+            "recorded": Counts::of(snapshot), "recovering_agents": recovering, "tasks_without_checkpoint": exposed,
         }))?;
-        return Ok(0);
+        return Ok(());
     }
     say(&format!(
         "Saved {} to {}.",
-        Counts::of(&snapshot),
+        Counts::of(snapshot),
         path.display()
     ))?;
     let mut table = Table::new(&["Task", "Agent", "Framework"], &[]);
@@ -71,8 +93,7 @@ pub async fn run(options: &Options, path: &Path) -> Result<u8, Failure> {
         "Tasks without checkpointing, which end when their agent restarts",
         MOST_ROWS,
         options.output,
-    )?;
-    Ok(0)
+    )
 }
 
 /// How many objects of each kind a snapshot has.

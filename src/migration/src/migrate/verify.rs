@@ -2,9 +2,10 @@
 //!
 //! An [`inquiry`] asks the masters, and each agent that has reregistered or is in doubt ([`witness`]). The [`evidence`] is
 //! compared with the snapshot in pure code: [`agents`], [`tasks`], [`reservations`] and [`masters`] each return a
-//! [`finding`] for what they cannot account for.
+//! [`finding`] for what they cannot account for. [`work`] adds the shared assessment of outcomes, and the [`canary`] runs last.
 
 mod agents;
+mod canary;
 mod evidence;
 mod finding;
 mod inquiry;
@@ -17,11 +18,14 @@ mod tasks;
 #[cfg(test)]
 mod tests;
 mod witness;
+mod work;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use cli::mesos::cluster::{Cluster, follow_leader};
+use cli::mesos::migrate::CanaryOptions;
 use cli::mesos::options::Options;
 use cli::mesos::output::{Format, note};
 use cli::mesos::settings::Settings;
@@ -29,24 +33,37 @@ use cli::mesos::{Failure, Kind};
 
 use super::snapshot::model::Snapshot;
 use super::snapshot::{file, observe};
+use canary::Canary;
 use finding::{Finding, Verdict};
 use inquiry::Inquiry;
+use report::Report;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
-pub async fn run(options: &Options, path: &Path, wait: Option<Duration>) -> Result<u8, Failure> {
+pub async fn run(options: &Options, path: &Path, wait: Option<Duration>, canary: &CanaryOptions) -> Result<u8, Failure> {
     let before = file::read(path)?;
     let settings = Settings::new(options)?;
-    let deadline = Instant::now() + wait.unwrap_or_default();
+    let canary = canary.canary.then(|| Canary::new(canary, &settings)).transpose()?;
     let mut inquiry = Inquiry::new(&before);
+    let find_leader = async || connect(&settings, options.output, &before).await;
+    let mut report = Report {
+        before: &before,
+        findings: settle(&mut inquiry, find_leader, wait.unwrap_or_default()).await?,
+        unchecked: &inquiry.unchecked,
+        canary_passed: BTreeSet::new(),
+    };
+    if let Some(canary) = canary.filter(|_| report.gravest() < Some(Verdict::Failing)) {
+        report.add_canary(canary.run(&inquiry.changed).await);
+    }
+    report.print(options.output)
+}
+
+/// Repeats the inquiry until its result is final, or for `wait`.
+async fn settle(inquiry: &mut Inquiry<'_>, find_leader: impl AsyncFn() -> Result<Cluster, Failure>, wait: Duration) -> Result<Vec<Finding>, Failure> {
+    let deadline = Instant::now() + wait;
     let (mut was_settled, mut announced) = (false, String::new());
     loop {
-        let outcome = async {
-            inquiry
-                .round(&connect(&settings, options.output, &before).await?)
-                .await
-        }
-        .await;
+        let outcome = async { inquiry.round(&find_leader().await?).await }.await;
         let awaited = match &outcome {
             Err(failure) if failure.kind == Kind::Unreachable => {
                 Some("a leading master".to_owned())
@@ -56,7 +73,7 @@ pub async fn run(options: &Options, path: &Path, wait: Option<Duration>) -> Resu
         };
         let left = deadline.saturating_duration_since(Instant::now());
         let Some(awaited) = awaited.filter(|_| !left.is_zero()) else {
-            return report::print(&before, &outcome?, &inquiry.unchecked, options.output);
+            return outcome;
         };
         if awaited != announced {
             note(&format!("Waiting for {awaited}"));
@@ -97,7 +114,7 @@ async fn connect(
 /// Once nothing is reregistering, an incomplete result gets one more round, for the status updates that are on their way.
 fn awaited(findings: &[Finding], has_unchecked: bool, was_settled: &mut bool) -> Option<String> {
     let first = |verdict| findings.iter().find(|finding| finding.verdict == verdict);
-    if first(Verdict::Lost).is_some() {
+    if findings.iter().any(|finding| finding.verdict >= Verdict::Failing) {
         return None;
     }
     if let Some(Finding {

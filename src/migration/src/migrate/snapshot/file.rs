@@ -5,6 +5,7 @@ use std::path::Path;
 
 use cli::mesos::Failure;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::model::Snapshot;
 
@@ -17,6 +18,8 @@ struct Contents<S> {
     version: u64,
     checksum: u32,
     snapshot: S,
+    work_checksum: Option<u32>,
+    work: Option<Value>,
 }
 
 #[derive(Deserialize)]
@@ -58,12 +61,25 @@ fn checksum(snapshot: &Snapshot) -> Result<u32, serde_json::Error> {
     Ok(crc32c::crc32c(&serde_json::to_vec(snapshot)?))
 }
 
+/// Of the JSON itself, so that `outcomes` may add fields. The order of keys and the spelling of numbers do not matter.
+fn checksum_of_json(value: &Value) -> u32 {
+    let of_text = |text: String| crc32c::crc32c(text.as_bytes());
+    match value {
+        Value::Object(fields) => (fields.iter()).map(|(key, value)| of_text(format!("{key}:{}", checksum_of_json(value)))).fold(0, u32::wrapping_add),
+        Value::Array(items) => of_text(items.iter().map(|item| checksum_of_json(item).to_string() + ",").collect()),
+        _ => of_text(value.as_f64().map_or_else(|| value.to_string(), |number| format!("{number:.3}"))),
+    }
+}
+
 pub fn encode(snapshot: &Snapshot) -> Result<Vec<u8>, serde_json::Error> {
+    let work = snapshot.work.as_ref().map(serde_json::to_value).transpose()?;
     let contents = Contents {
         format: FORMAT.to_owned(),
         version: VERSION,
         checksum: checksum(snapshot)?,
         snapshot,
+        work_checksum: work.as_ref().map(checksum_of_json),
+        work,
     };
     let mut bytes = serde_json::to_vec_pretty(&contents)?;
     bytes.push(b'\n');
@@ -84,10 +100,10 @@ pub fn decode(bytes: &[u8]) -> Result<Snapshot, Invalid> {
         _ => return Err(Invalid::Foreign),
     }
     let contents: Contents<Snapshot> = serde_json::from_str(&text)?;
-    if checksum(&contents.snapshot)? != contents.checksum {
+    if checksum(&contents.snapshot)? != contents.checksum || contents.work.as_ref().map(checksum_of_json) != contents.work_checksum {
         return Err(Invalid::Checksum);
     }
-    Ok(contents.snapshot)
+    Ok(Snapshot { work: contents.work.map(serde_json::from_value).transpose()?, ..contents.snapshot })
 }
 
 /// Refuses devices and pipes: a rename would replace them, and a read may never end.

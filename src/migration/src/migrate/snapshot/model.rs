@@ -1,10 +1,11 @@
 //! What a snapshot records. Commands, environments, labels and flags may be secret, and have no field here.
 //!
-//! All numbers are integers, so that a program that reformats the file does not change them. A changed field is a new
+//! Outside [`Work`], all numbers are integers, so that a program that reformats the file does not change them. A changed field is a new
 //! version of the file.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use client::model::TaskState;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -30,12 +31,23 @@ pub struct Snapshot {
     pub loss_count: Option<u64>,
     /// How many deactivated agents are disconnected. Only the metrics show that.
     pub disconnected_deactivated: u64,
+    /// Stored beside the rest, so that release 0.4.0 can read the file. Its own snapshots have none.
+    #[serde(skip)]
+    pub work: Option<Work>,
+}
+
+/// What worked at the time of the snapshot.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Work {
+    pub baseline: outcomes::Baseline,
+    /// Why tasks may be missing from the snapshot.
+    pub unseen: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Master {
     pub leader: bool,
-    /// It answers, and has recovered its replica of the log.
+    /// It answers, has recovered its replica of the log, and is not known to be cut off from the quorum.
     pub ready: bool,
     /// The number of replicas that it knows.
     pub replicas: u64,
@@ -126,7 +138,7 @@ pub struct TaskKey {
 pub struct Task {
     #[serde(flatten)]
     pub key: TaskKey,
-    pub state: String,
+    pub state: TaskState,
     /// Tells this task from others with the same ID. Unknown until its first status.
     pub container: Option<String>,
     /// Its framework names an executor.
@@ -144,6 +156,10 @@ pub struct Window {
 }
 
 impl Snapshot {
+    pub fn unseen(&self) -> Option<&str> {
+        self.work.as_ref()?.unseen.as_deref()
+    }
+
     /// Whether a restart of its agent leaves the task running.
     pub fn is_checkpointed(&self, task: &Task) -> bool {
         let framework = self.frameworks.get(&task.key.framework_id);

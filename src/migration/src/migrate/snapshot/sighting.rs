@@ -2,8 +2,7 @@
 
 use std::collections::HashMap;
 
-use serde::Deserialize;
-use serde_json::Value;
+use client::model::{Source, Status, Task, TaskState};
 
 use super::model::TaskKey;
 
@@ -15,11 +14,12 @@ const SIGNALED: [&str; 4] = [
 ];
 
 /// What is known of one run of a task.
-#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
-#[serde(from = "Listed")]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct Sighting {
     pub key: TaskKey,
-    pub state: String,
+    pub state: TaskState,
+    /// Whether it has reached TASK_RUNNING.
+    pub has_run: bool,
     pub container: Option<String>,
     pub has_executor: bool,
     /// Of the last status.
@@ -52,93 +52,32 @@ pub fn index(sightings: impl IntoIterator<Item = Sighting>) -> Sightings {
     index
 }
 
-impl Sighting {
-    pub fn has_ended(&self) -> bool {
-        !matches!(
-            self.state.as_str(),
-            "TASK_STAGING" | "TASK_STARTING" | "TASK_RUNNING" | "TASK_KILLING" | "TASK_UNREACHABLE"
-        )
-    }
+fn cause(status: &Status) -> Option<Cause> {
+    let message = status.message.as_deref().unwrap_or_default();
+    Some(Cause {
+        by_executor: *status.source.as_ref()? == Source::Executor,
+        reason: status.reason.clone().unwrap_or_default(),
+        by_signal: SIGNALED.iter().any(|text| message.contains(text)),
+        is_unhealthy: status.healthy == Some(false),
+    })
 }
 
-/// An ID, which the v1 API wraps in an object.
-#[derive(Deserialize)]
-#[serde(untagged)]
-pub enum Id {
-    Wrapped { value: String },
-    Plain(String),
+pub fn key(task: &Task) -> TaskKey {
+    TaskKey { framework_id: task.framework_id.clone(), id: task.id.clone(), agent_id: task.slave_id.clone() }
 }
 
-impl From<Id> for String {
-    fn from(id: Id) -> Self {
-        let (Id::Wrapped { value } | Id::Plain(value)) = id;
-        value
-    }
-}
-
-#[derive(Deserialize)]
-struct Listed {
-    #[serde(alias = "id")]
-    task_id: Id,
-    framework_id: Id,
-    #[serde(alias = "slave_id")]
-    agent_id: Id,
-    executor_id: Option<Id>,
-    state: String,
-    #[serde(default)]
-    statuses: Vec<Status>,
-}
-
-#[derive(Deserialize)]
-struct Status {
-    state: String,
-    /// Set by executors, so it need not be a finite number.
-    #[serde(default)]
-    timestamp: Value,
-    source: Option<String>,
-    reason: Option<String>,
-    message: Option<String>,
-    healthy: Option<bool>,
-    container_status: Option<ContainerStatus>,
-}
-
-#[derive(Deserialize)]
-struct ContainerStatus {
-    container_id: Option<Id>,
-}
-
-impl Status {
-    fn cause(&self) -> Option<Cause> {
-        let message = self.message.as_deref().unwrap_or_default();
-        Some(Cause {
-            by_executor: self.source.as_ref()? == "SOURCE_EXECUTOR",
-            reason: self.reason.clone().unwrap_or_default(),
-            by_signal: SIGNALED.iter().any(|text| message.contains(text)),
-            is_unhealthy: self.healthy == Some(false),
-        })
-    }
-}
-
-impl From<Listed> for Sighting {
-    fn from(task: Listed) -> Self {
+impl From<&Task> for Sighting {
+    fn from(task: &Task) -> Self {
         let last = task.statuses.last();
         let seconds = last.and_then(|status| status.timestamp.as_f64());
-        let current = last.filter(|status| status.state == task.state);
         Self {
-            key: TaskKey {
-                framework_id: task.framework_id.into(),
-                id: task.task_id.into(),
-                agent_id: task.agent_id.into(),
-            },
-            has_executor: task
-                .executor_id
-                .is_some_and(|id| !String::from(id).is_empty()),
+            key: key(task),
+            has_run: task.statuses.iter().any(|status| status.state == TaskState::Running),
+            has_executor: !task.executor_id.is_empty(),
             time_ms: (seconds.unwrap_or(0.0) * 1000.0) as u64,
-            cause: current.and_then(Status::cause),
-            container: (task.statuses.into_iter())
-                .find_map(|status| status.container_status?.container_id)
-                .map(String::from),
-            state: task.state,
+            cause: last.filter(|status| status.state == task.state).and_then(cause),
+            container: task.container_id().map(|id| id.value.clone()),
+            state: task.state.clone(),
         }
     }
 }

@@ -1,8 +1,9 @@
+use client::model::{Agent, ClusterState};
 use serde_json::json;
 
 use super::file::{Invalid, decode, encode};
-use super::model::{Holdings, Snapshot};
-use super::responses::{self, State};
+use super::model::{Holdings, Snapshot, Work};
+use super::record;
 
 fn snapshot() -> Snapshot {
     let labels = json!({ "labels": [{ "key": "token", "value": "hunter2" }] });
@@ -10,14 +11,18 @@ fn snapshot() -> Snapshot {
     let cpus = json!({ "name": "cpus", "type": "SCALAR", "scalar": { "value": 1.5 }, "reservations": reservations });
     let status = json!({ "state": "TASK_RUNNING", "timestamp": "NaN", "message": "hunter2" });
     let task = json!({
-        "task_id": { "value": "größe" }, "framework_id": { "value": "f" }, "agent_id": { "value": "a" },
-        "state": "TASK_RUNNING", "labels": labels, "statuses": [status],
+        "id": "größe", "framework_id": "f", "slave_id": "a",
+        "state": "TASK_RUNNING", "labels": labels["labels"], "statuses": [status],
     });
-    let agent = json!({ "agent_info": { "id": { "value": "a" }, "hostname": "h" }, "active": true, "total_resources": [cpus] });
-    let state = json!({ "get_state": { "get_agents": { "agents": [agent] }, "get_tasks": { "tasks": [task] } } });
+    let listed = ClusterState {
+        agents: vec![Agent { id: "a".into(), total_resources: vec![cpus], ..Agent::default() }],
+        tasks: vec![serde_json::from_value(task).unwrap()],
+        ..ClusterState::default()
+    };
     let mut snapshot = Snapshot::default();
-    let state: State = serde_json::from_value(state).unwrap();
-    state.record(&mut snapshot).unwrap();
+    record::state(&listed, &mut snapshot).unwrap();
+    let observed = client::Observed { state: listed, time: 1_798_596_710.123_456, ..client::Observed::default() };
+    snapshot.work = Some(Work::of(&observed, &snapshot));
     snapshot
 }
 
@@ -105,8 +110,8 @@ fn the_quota_of_an_old_master_equals_what_a_new_one_makes_of_it() {
         json!([{ "role": "db", "guarantee": [{ "name": "cpus", "scalar": { "value": 2.0 } }] }]);
     let cpus = json!({ "cpus": { "value": 2 } });
     let configs = json!([{ "role": "db", "guarantees": cpus, "limits": cpus }]);
-    let old = responses::quotas(&json!({ "get_quota": { "status": { "infos": infos } } }));
-    let new = responses::quotas(
+    let old = record::quotas(&json!({ "get_quota": { "status": { "infos": infos } } }));
+    let new = record::quotas(
         &json!({ "get_quota": { "status": { "infos": infos, "configs": configs } } }),
     );
     assert_eq!(old["db"].len(), 2);

@@ -4,19 +4,28 @@ use serde::Serialize;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
+    /// The release cannot report it, or nothing has exercised it.
+    NotTested,
+    /// It did not work at the snapshot either.
+    Preexisting,
     /// A loss that the operator was told of, or that began before the snapshot.
     Expected,
     /// Undecided, and time may decide it.
     Waiting,
     Undecided,
+    /// Tasks fail on an agent.
+    Failing,
     Lost,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Object {
+    Cluster,
     Master,
     Agent,
     Framework,
+    Service,
+    Canary,
     Task,
     Reservation,
     Volume,
@@ -28,9 +37,12 @@ pub enum Object {
 impl Object {
     pub fn name(self) -> &'static str {
         match self {
+            Self::Cluster => "cluster",
             Self::Master => "master",
             Self::Agent => "agent",
             Self::Framework => "framework",
+            Self::Service => "service",
+            Self::Canary => "canary",
             Self::Task => "task",
             Self::Reservation => "reservation",
             Self::Volume => "volume",

@@ -1,17 +1,18 @@
 //! Collects evidence from masters and agents, once or repeatedly.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use cli::mesos::Failure;
-use cli::mesos::client::Server;
 use cli::mesos::cluster::Cluster;
+use client::model::Task;
+use client::{Failure, Server};
 
 use super::evidence::{Evidence, History};
 use super::finding::{Finding, Verdict};
 use super::witness::{self, Witness};
+use super::{canary, work};
 use crate::migrate::snapshot::model::{AgentState, Snapshot};
-use crate::migrate::snapshot::observe::{Observation, observe};
-use crate::migrate::snapshot::sighting::Sightings;
+use crate::migrate::snapshot::observe::observe;
+use crate::migrate::snapshot::sighting::{self, Sightings};
 use crate::migrate::survey;
 
 pub struct Inquiry<'a> {
@@ -22,6 +23,10 @@ pub struct Inquiry<'a> {
     settled: HashMap<String, String>,
     /// The agents that could not be asked, with the cause.
     pub unchecked: BTreeMap<String, String>,
+    /// The agents that have restarted or joined.
+    pub changed: BTreeSet<String>,
+    /// The agents that have registered again without a restart.
+    reconnected: HashSet<String>,
 }
 
 impl<'a> Inquiry<'a> {
@@ -31,15 +36,18 @@ impl<'a> Inquiry<'a> {
             ended: Sightings::new(),
             settled: HashMap::new(),
             unchecked: BTreeMap::new(),
+            changed: BTreeSet::new(),
+            reconnected: HashSet::new(),
         }
     }
 
     pub async fn round(&mut self, cluster: &Cluster) -> Result<Vec<Finding>, Failure> {
-        let Observation { state: now, ended } = observe(cluster, Some(self.before)).await?;
-        self.remember(ended);
+        let mut reading = observe(cluster, Some(self.before)).await?;
+        self.remember(std::mem::take(&mut reading.ended));
+        let now = &reading.state;
         let by_masters = Evidence {
             before: self.before,
-            now: &now,
+            now,
             ended: &self.ended,
             witnesses: &HashMap::new(),
         };
@@ -61,13 +69,23 @@ impl<'a> Inquiry<'a> {
                 Err(failure) => drop(self.unchecked.insert(id.clone(), failure.to_string())),
             }
         }
-        let findings = Evidence {
-            witnesses: &witnesses,
-            ..by_masters
+        let evidence = Evidence { witnesses: &witnesses, ..by_masters };
+        let mut findings = evidence.compare();
+        for id in now.agents.keys() {
+            match evidence.history(id) {
+                History::Reconnected => self.reconnected.insert(id.clone()),
+                History::Untouched | History::Unknown if self.before.agents.contains_key(id) => continue,
+                _ => self.changed.insert(id.clone()),
+            };
         }
-        .compare();
+        self.reconnected.retain(|id| !self.changed.contains(id));
+        let tasks = &mut reading.observed.state.tasks;
+        // Earlier canaries have had their own verdicts.
+        tasks.retain(|task| task.name != canary::NAME || task.state.is_active());
+        add_forgotten(tasks, &evidence);
+        findings.extend(work::check(&evidence, &reading.observed.observation(), &self.reconnected));
         let open: HashSet<_> = (findings.iter())
-            .filter(|finding| finding.verdict != Verdict::Expected)
+            .filter(|finding| finding.verdict > Verdict::Expected)
             .map(|finding| &finding.agent_id)
             .collect();
         for (id, _) in asked {
@@ -116,6 +134,17 @@ impl<'a> Inquiry<'a> {
         });
         chosen.collect()
     }
+}
+
+/// Adds the tasks of the snapshot whose ends only their agents remember.
+fn add_forgotten(listed: &mut Vec<Task>, evidence: &Evidence<'_>) {
+    let mut forgotten: HashSet<_> = evidence.before.tasks.iter().map(|task| &task.key).collect();
+    for task in &*listed {
+        forgotten.remove(&sighting::key(task));
+    }
+    let views = evidence.witnesses.values().flat_map(|witness| &witness.state);
+    let ended = views.flat_map(|view| &view.ended);
+    listed.extend(ended.filter(|task| forgotten.contains(&sighting::key(task))).cloned());
 }
 
 async fn ask<'a>(

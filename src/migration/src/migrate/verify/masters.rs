@@ -1,4 +1,4 @@
-//! What the masters keep: their replicas, the frameworks' connections, quotas, weights and the maintenance schedule.
+//! What the masters keep: their replicas, quotas, weights and the maintenance schedule.
 
 use std::collections::HashSet;
 
@@ -7,7 +7,7 @@ use super::finding::Verdict::{Lost, Undecided, Waiting};
 use super::finding::{Finding, Object};
 
 pub fn check(evidence: &Evidence<'_>) -> Vec<Finding> {
-    [replicas, frameworks, quotas, weights, maintenance]
+    [replicas, quotas, weights, maintenance]
         .iter()
         .flat_map(|check| check(evidence))
         .collect()
@@ -29,23 +29,8 @@ fn replicas(evidence: &Evidence<'_>) -> Vec<Finding> {
         .filter(|(address, master)| master.ready && !is_back(*address, master.replicas.min(ready)))
         .map(|(address, _)| {
             Waiting
-                .because("It has not rejoined the other masters")
+                .because("It has not rejoined the other masters, or cannot vote")
                 .about(Object::Master, address)
-        })
-        .collect()
-}
-
-/// A new leader lists a framework with tasks before its scheduler is back.
-fn frameworks(evidence: &Evidence<'_>) -> Vec<Finding> {
-    let is_awaited = |id| {
-        let now = evidence.now.frameworks.get(id);
-        !evidence.has_same_leader() && now.is_some_and(|now| !now.connected && !now.completed)
-    };
-    (evidence.before.frameworks.iter())
-        .filter(|(id, framework)| framework.connected && is_awaited(*id))
-        .map(|(id, framework)| {
-            let text = format!("'{}' has not subscribed to the new leader", framework.name);
-            Waiting.because(text).about(Object::Framework, id)
         })
         .collect()
 }

@@ -36,7 +36,7 @@ pub fn run(state: &str, source: &str, reason: &str) -> Sighting {
     };
     Sighting {
         key: key(),
-        state: format!("TASK_{state}"),
+        state: format!("TASK_{state}").into(),
         container: Some("c".into()),
         time_ms: 50,
         cause: Some(cause).filter(|_| !source.is_empty()),

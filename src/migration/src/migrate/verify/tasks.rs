@@ -2,6 +2,8 @@
 
 use std::collections::HashMap;
 
+use client::model::TaskState::{Error, Failed, Finished, Killed, Killing, Staging};
+
 use super::evidence::{Evidence, History};
 use super::finding::Verdict::{self, Expected, Lost, Undecided, Waiting};
 use super::finding::{Finding, Judgement, Object};
@@ -40,6 +42,8 @@ pub fn check(evidence: &Evidence<'_>, absent: &HashMap<String, Verdict>) -> Vec<
                 "Its framework does not enable checkpointing. {}",
                 judgement.1
             ));
+        } else if judgement.0 > Waiting && has_never_run(evidence, task) {
+            judgement = Expected.because(format!("It had not started yet. {}", judgement.1));
         }
         let finding = Finding {
             framework_id: key.framework_id.clone(),
@@ -51,8 +55,16 @@ pub fn check(evidence: &Evidence<'_>, absent: &HashMap<String, Verdict>) -> Vec<
         .before
         .tasks
         .iter()
-        .filter(|task| task.state != "TASK_KILLING");
+        .filter(|task| task.state != Killing);
     wanted.filter_map(judge).collect()
+}
+
+fn has_never_run(evidence: &Evidence<'_>, task: &Task) -> bool {
+    let witness = evidence.witnesses.get(&task.key.agent_id);
+    let view = witness.and_then(|witness| witness.state.as_ref());
+    let of_agent = view.into_iter().flat_map(|view| runs(task, &view.tasks));
+    let mut seen = runs(task, evidence.ended).chain(of_agent).peekable();
+    task.state == Staging && (view.is_some() || seen.peek().is_some()) && seen.all(|run| !run.has_run)
 }
 
 fn may_be_same(task: &Task, container: Option<&String>) -> bool {
@@ -67,7 +79,7 @@ fn runs<'a>(task: &'a Task, sightings: &'a Sightings) -> impl Iterator<Item = &'
     let namesakes = sightings.get(&task.key).into_iter().flatten();
     namesakes.filter(|run| {
         let is_earlier =
-            run.has_ended() && task.reused_after_ms.is_some_and(|time| run.time_ms <= time);
+            run.state.has_ended() && task.reused_after_ms.is_some_and(|time| run.time_ms <= time);
         !is_earlier && may_be_same(task, run.container.as_ref())
     })
 }
@@ -83,7 +95,7 @@ fn end<'a>(
     let ends: Vec<_> = (runs(task, evidence.ended).chain(of_agent))
         // An end without a container may be that of an earlier launch, which only the agent remembered.
         .filter(|run| {
-            run.has_ended() && !(is_listed && task.container.is_some() && run.container.is_none())
+            run.state.has_ended() && !(is_listed && task.container.is_some() && run.container.is_none())
         })
         .collect();
     let first = ends.iter().min_by_key(|run| run.time_ms)?;
@@ -115,7 +127,7 @@ fn judge(
         (Some(_), None) => None,
         (None, None) if is_listed => {
             let is_unknown = view.is_some_and(|view| runs(task, &view.tasks).next().is_none());
-            (history == History::Restarted && is_unknown && task.state != "TASK_STAGING").then(|| {
+            (history == History::Restarted && is_unknown && task.state != Staging).then(|| {
                 Waiting.because("The master lists it, but its restarted agent does not, or hides it from this principal")
             })
         }
@@ -135,23 +147,23 @@ fn judge_end(task: &Task, end: &Sighting, history: History) -> Option<Judgement>
         }
         _ => Some(Lost.because(&status)),
     };
-    match (end.state.as_str(), &end.cause) {
-        ("TASK_KILLED", Some(cause)) if cause.is_unhealthy && !was_up => Some(Undecided.because(
+    match (&end.state, &end.cause) {
+        (Killed, Some(cause)) if cause.is_unhealthy && !was_up => Some(Undecided.because(
             "TASK_KILLED by its health check, which a restart of its agent may have broken",
         )),
-        ("TASK_FINISHED" | "TASK_KILLED" | "TASK_ERROR", _) => None,
+        (Finished | Killed | Error, _) => None,
         _ if reason == "REASON_CONTAINER_PREEMPTED" => None,
-        ("TASK_FAILED", None) => {
+        (Failed, None) => {
             Some(Undecided.because("TASK_FAILED, and neither master nor agent shows why"))
         }
-        ("TASK_FAILED", Some(cause)) if cause.by_executor => (cause.by_signal
+        (Failed, Some(cause)) if cause.by_executor => (cause.by_signal
             && !was_up
             && !reason.starts_with("REASON_CONTAINER_LIMITATION"))
         .then(|| {
             Undecided.because("TASK_FAILED by a signal, which a restart of its agent may have sent")
         }),
-        ("TASK_FAILED", Some(_)) if EXECUTOR_DIED.contains(&reason) => unless_own_fault(),
-        ("TASK_FAILED", Some(_)) => None,
+        (Failed, Some(_)) if EXECUTOR_DIED.contains(&reason) => unless_own_fault(),
+        (Failed, Some(_)) => None,
         (_, Some(cause)) if cause.by_executor => unless_own_fault(),
         _ => Some(Lost.because(&status)),
     }

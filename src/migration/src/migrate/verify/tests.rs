@@ -241,7 +241,7 @@ fn after_a_failover_the_agent_tells_whether_a_reservation_was_released() {
 }
 
 #[test]
-fn masters_and_frameworks_are_awaited() {
+fn masters_are_awaited() {
     let master = |ready| {
         [(
             "m:5050".to_owned(),
@@ -255,12 +255,16 @@ fn masters_and_frameworks_are_awaited() {
     let joining = Scene::new()
         .with(|scene| (scene.before.masters, scene.now.masters) = (master(true), master(false)));
     assert_eq!(joining.verdicts(), [("master", Waiting)]);
-    let disconnected = || Scene::new().with(|scene| scene.framework().connected = false);
-    assert_eq!(disconnected().verdicts(), []);
-    assert_eq!(
-        disconnected().fail_over().verdicts(),
-        [("framework", Waiting)]
-    );
+}
+
+#[test]
+fn a_staging_task_is_an_expected_loss_unless_it_has_run_since() {
+    let staging = || Scene::new().restart().with(|scene| scene.before.tasks[0].state = "TASK_STAGING".into());
+    let lost = |has_run| Sighting { has_run, ..run("LOST", "agent", "EXECUTOR_REREGISTRATION_TIMEOUT") };
+    assert_eq!(staging().end(lost(false)).verdicts(), [("task", Expected)]);
+    assert_eq!(staging().end(lost(true)).verdicts(), [("task", Lost)]);
+    assert_eq!(staging().forget().verdicts(), [("task", Undecided)]);
+    assert_eq!(staging().forget().ask(&[]).verdicts(), [("task", Expected)]);
 }
 
 #[test]

@@ -1,0 +1,43 @@
+//! The baseline for the shared assessment of outcomes.
+
+use client::Observed;
+use outcomes::{Baseline, Observation, Question};
+
+use super::model::{Snapshot, Work};
+use super::masters;
+
+impl Work {
+    pub fn of(observed: &Observed, state: &Snapshot) -> Self {
+        let mut observation = observed.observation();
+        // More digits would not survive the file.
+        observation.time = (observation.time * 1000.0).round() / 1000.0;
+        if observation.quorum.is_none() {
+            observation.quorum = masters::presumed_quorum(&state.masters);
+        }
+        let assessment = outcomes::assess(&observation);
+        let unseen = assessment.blocking().find(|check| check.question == Question::Visibility);
+        Self {
+            baseline: Baseline::of(&observation),
+            unseen: unseen.map(|check| check.detail.clone()),
+        }
+    }
+}
+
+impl Snapshot {
+    /// For a snapshot without [`Work`]. It covers only schedulers and votes.
+    pub fn partial_baseline(&self) -> Baseline {
+        let frameworks = self.frameworks.iter().map(|(id, one)| outcomes::Framework {
+            id: id.into(),
+            name: one.name.as_str().into(),
+            subscribed: one.connected,
+            completed: one.completed,
+            ..outcomes::Framework::default()
+        });
+        Baseline::of(&Observation {
+            time: self.taken_ms as f64 / 1000.0,
+            frameworks: frameworks.collect(),
+            quorum: masters::presumed_quorum(&self.masters),
+            ..Observation::default()
+        })
+    }
+}

@@ -1,0 +1,120 @@
+//! The canary: a short-lived framework that runs one small task on each changed agent.
+//!
+//! [`trial`] decides, and [`session`] talks to the leader. The framework has no failover timeout, so the leader removes it
+//! and its tasks even if this program is killed.
+
+mod session;
+mod trial;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use cli::mesos::migrate::CanaryOptions;
+use cli::mesos::output::{counted, note};
+use cli::mesos::settings::Settings;
+use client::{Failure, Kind, Server};
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use super::finding::Verdict::{NotTested, Undecided};
+use super::finding::{Finding, Object};
+use session::Session;
+use trial::Trial;
+
+pub const NAME: &str = "mesos-migrate-canary";
+/// Other frameworks may hold an agent's resources for any time.
+const OFFER_WAIT: Duration = Duration::from_secs(30);
+/// Long enough for an election.
+const CLEANUP_WAIT: Duration = Duration::from_secs(60);
+
+pub struct Canary<'a> {
+    options: &'a CanaryOptions,
+    settings: &'a Settings,
+    credential: Option<(String, String)>,
+}
+
+#[derive(Default)]
+pub struct Results {
+    /// The IDs of the agents on which the task finished.
+    pub passed: BTreeSet<String>,
+    pub findings: Vec<Finding>,
+}
+
+impl<'a> Canary<'a> {
+    pub fn new(options: &'a CanaryOptions, settings: &'a Settings) -> Result<Self, Failure> {
+        Ok(Self { options, settings, credential: options.credential()? })
+    }
+
+    pub async fn run(&self, changed: &BTreeSet<String>) -> Results {
+        let mut results = Results::default();
+        let judgement = if changed.is_empty() {
+            NotTested.because("No agent is known to have restarted or joined since the snapshot")
+        } else {
+            note(&format!("Running the canary on {}", counted(changed.len(), "agent")));
+            match self.try_run(changed).await {
+                Ok(results) => return results,
+                Err(failure) => Undecided.because(failure.to_string()),
+            }
+        };
+        results.findings.push(judgement.about(Object::Canary, NAME));
+        results
+    }
+
+    async fn try_run(&self, changed: &BTreeSet<String>) -> Result<Results, Failure> {
+        let master = self.settings.master().await?;
+        let mut agents = master.admitted_agents(None).await?;
+        agents.retain(|agent| changed.contains(&agent.id));
+        let mut trial = Trial::new(self.options, &agents);
+        if !trial.is_over() {
+            let mut session = self.subscribe(master, None).await?;
+            let outcome = self.drive(&mut session, &mut trial).await;
+            if session.tear_down().await.is_err() {
+                self.remove(&session.framework_id).await;
+            }
+            outcome?;
+        }
+        Ok(trial.results())
+    }
+
+    async fn subscribe(&self, mut master: Server, id: Option<&Value>) -> Result<Session, Failure> {
+        if self.credential.is_some() {
+            master.access.credential.clone_from(&self.credential);
+        }
+        // Without these, some agents are never offered.
+        let capabilities = ["MULTI_ROLE", "GPU_RESOURCES", "REGION_AWARE", "RESERVATION_REFINEMENT"].map(|name| json!({ "type": name }));
+        let mut info = json!({ "name": NAME, "user": self.options.canary_user, "roles": [self.options.canary_role], "capabilities": capabilities });
+        if let Some((principal, _)) = &master.access.credential {
+            info["principal"] = json!(principal);
+        }
+        if let Some(id) = id {
+            info["id"] = id.clone();
+        }
+        Session::open(master, info).await
+    }
+
+    async fn drive(&self, session: &mut Session, trial: &mut Trial<'_>) -> Result<(), Failure> {
+        let (start, limit) = (Instant::now(), self.options.canary_timeout);
+        for deadline in [start + OFFER_WAIT.min(limit), start + limit] {
+            while !trial.is_over() && Instant::now() < deadline && let Ok(event) = timeout_at(deadline, session.next()).await {
+                for (call, part) in trial.handle(&event?) {
+                    session.call(call, part).await?;
+                }
+            }
+            trial.stop_launching();
+        }
+        Ok(())
+    }
+
+    /// A new leader keeps a framework that has not subscribed to it for as long as an agent reports one of its tasks.
+    async fn remove(&self, id: &Value) {
+        let attempt = async || self.subscribe(self.settings.master().await?, Some(id)).await?.tear_down().await;
+        let repeat = async {
+            while attempt().await.is_err_and(|failure| failure.kind == Kind::Unreachable) {
+                sleep(Duration::from_secs(1)).await;
+            }
+        };
+        if timeout(CLEANUP_WAIT, repeat).await.is_err() {
+            note(&format!("Warning: the canary may be left over. Remove it with 'mesos framework teardown {NAME}'"));
+        }
+    }
+}
