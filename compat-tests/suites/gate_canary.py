@@ -8,7 +8,7 @@ import tarfile
 import pytest
 
 from harness import http, images
-from harness.cgroups import disposable, why_not
+from harness.cgroups import ROOT, no_cgroup_is_left, why_not  # noqa: F401
 from harness.cluster import Cluster, OurAgent
 from harness.gate import FAILED, UNDECIDED, Migration
 from harness.long import long
@@ -103,10 +103,8 @@ def test_it_is_removed_from_a_new_leader(restarted):
 def test_it_runs_in_the_given_image(restarted, tmp_path):
     busybox = pathlib.Path(shutil.which("busybox")).read_bytes()
     images.forge(tmp_path, "box", ("bin", tarfile.DIRTYPE, None), ("bin/sh", tarfile.REGTYPE, busybox))
-    with disposable("canary") as root:
-        site = restarted(launcher="linux", cgroups_root=root, isolation="filesystem/linux,docker/runtime", image_providers="docker",
-                         image_provisioner_backend="copy", docker_registry=tmp_path, docker_store_dir=tmp_path / "store")
-        assert site.verify(0, "--canary --canary-image=box --canary-command='test ! -e /usr'") == {} and site.report["canary_passed"]
-        assert site.verify(FAILED, "--wait --canary --canary-image=absent") == {"failing": CANARY} and "absent" in site.evidence("failing")
-        eventually(lambda: not site.agent.state()["frameworks"], 60, "the containers are gone")
-        site.agent.kill()
+    site = restarted(launcher="linux", cgroups_root=ROOT, isolation="filesystem/linux,docker/runtime", image_providers="docker",
+                     image_provisioner_backend="copy", docker_registry=tmp_path, docker_store_dir=tmp_path / "store")
+    assert site.verify(0, "--canary --canary-image=box --canary-command='test ! -e /usr'") == {} and site.report["canary_passed"]
+    assert site.verify(FAILED, "--wait --canary --canary-image=absent") == {"failing": CANARY} and "absent" in site.evidence("failing")
+    eventually(lambda: not site.agent.state()["frameworks"], 60, "the containers are gone")

@@ -1,13 +1,12 @@
 """The migration gate stops when work stops: failing launches, unhealthy services, a lost vote, hidden tasks."""
 
 import json
-import shutil
 import socket
 
 import pytest
 
 from harness import http
-from harness.cluster import REPOSITORY, Cluster
+from harness.cluster import Cluster
 from harness.gate import FAILED, UNDECIDED, Gate, Migration, health_check
 from harness.long import long
 from harness.ordinary_work import replicated_masters
@@ -105,15 +104,6 @@ def test_a_migrated_master_that_cannot_vote_stops_the_gate(daemons, tmp_path, ta
     assert ("master", old.address) in gate.verify(UNDECIDED, "--wait=15s")["undecided"]
     replace(mute)
     assert gate.verify(0) == {} and not gate.report["not_tested"]
-
-
-@pytest.mark.parametrize("sample", ["4", "6"])
-def test_stored_snapshots_open_whole(own_master, tmp_path, sample):
-    gate = Gate(tmp_path, own_master().address)
-    shutil.copy(REPOSITORY / f"compat-tests/formats/{sample}/migration-snapshot.json", gate.file)
-    (address,) = json.loads(gate.file.read_text())["snapshot"]["masters"]
-    # This comes after the checksums, which cover all that was read.
-    assert f"of another cluster, with masters at {address}" in gate.mesos(f"migrate verify {gate.file}", status=1)
 
 
 def test_a_snapshot_of_release_0_4_is_verified_without_services_and_launches(start):

@@ -6,14 +6,13 @@ import collections
 import contextlib
 import json
 import os
-import random
 import subprocess
 import time
 
 import pytest
 
 from harness import http
-from harness.chance import SEED
+from harness.chance import randomness
 from harness.cluster import Cluster
 from harness.gate import Gate, health_check
 from harness.ordinary_work import Application, Suppressed, leader_of, replicated_masters
@@ -35,7 +34,7 @@ class Day:
                  "executor_reregistration_timeout": "15secs"}
         self.agents = [daemons(FollowingAgent(zk, flags | {"hostname": f"node{number}"})).start(wait=False) for number in range(3)]
         self.gate = Gate(directory, ",".join(master.address for master in self.masters))
-        self.chance, self.alarms, self.counts = random.Random(SEED), {}, collections.Counter()
+        self.chance, self.alarms, self.counts = randomness("jobs"), {}, collections.Counter()
         check = health_check("test -e ready", 4 if SECONDS else 1) | {"grace_period_seconds": 120}
         self.web = Application(self.leader, "web", 3, lambda: f"sleep {20 if SECONDS else 0.5}; touch ready; exec sleep 86400", health_check=check)
         self.jobs, self.filler = Application(self.leader, "jobs", 3, self.job), Application(self.leader, "filler", 0)

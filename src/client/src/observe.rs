@@ -23,7 +23,7 @@ pub struct Observed {
 }
 
 impl Server {
-    /// Reads all that the assessment needs, except for [`Observed::add_quorum`].
+    /// Reads all that the assessment needs, except for [`Server::quorum`].
     pub async fn observe(&self) -> Result<Observed, Failure> {
         let time = self.leader_time().await?;
         let leader = self.address();
@@ -42,7 +42,14 @@ impl Server {
         match (before, self.metrics().await) {
             (Ok(before), Ok(after)) => observed.metrics = Some([before, after]),
             (Err(failure), _) | (_, Err(failure)) => {
-                observed.add_gap(Question::Visibility, "whether ACLs hide tasks", failure)?
+                if failure.kind == Kind::Unreachable {
+                    return Err(failure);
+                }
+                observed.gaps.push(Gap {
+                    question: Question::Visibility,
+                    unsupported: false,
+                    detail: format!("it is unknown whether ACLs hide tasks. {failure}"),
+                });
             }
         }
         Ok(observed)
@@ -66,25 +73,9 @@ impl Server {
             .map(seconds)
             .map_or(own, |date| own.clamp(date, date + 1.0)))
     }
-}
 
-impl Observed {
-    fn add_gap(&mut self, question: Question, what: &str, failure: Failure) -> Result<(), Failure> {
-        let detail = match failure.kind {
-            Kind::Unreachable => return Err(failure),
-            Kind::NotFound => format!("the leader's release does not report {what}"),
-            _ => format!("it is unknown {what}. {failure}"),
-        };
-        self.gaps.push(Gap {
-            question,
-            unsupported: failure.kind == Kind::NotFound,
-            detail,
-        });
-        Ok(())
-    }
-
-    /// Has the leader probe the replicas of the registry. This can take seconds.
-    pub async fn add_quorum(&mut self, leader: &Server) -> Result<(), Failure> {
+    /// Has this master probe the replicas of the registry, which can take seconds. Apache Mesos responds with `NotFound`.
+    pub async fn quorum(&self) -> Result<Option<Quorum>, Failure> {
         #[derive(Deserialize)]
         struct Master {
             address: String,
@@ -95,11 +86,8 @@ impl Observed {
             quorum: Option<usize>,
             masters: Vec<Master>,
         }
-        let report: Report = match leader.get("/master/doctor").await {
-            Ok(report) => report,
-            Err(failure) => return self.add_gap(Question::Quorum, "which masters vote", failure),
-        };
-        self.quorum = report.quorum.map(|size| {
+        let report: Report = self.get("/master/doctor").await?;
+        Ok(report.quorum.map(|size| {
             let mut quorum = Quorum {
                 size,
                 ..Quorum::default()
@@ -112,10 +100,11 @@ impl Observed {
                 }
             }
             quorum
-        });
-        Ok(())
+        }))
     }
+}
 
+impl Observed {
     pub fn observation(&self) -> Observation<'_> {
         let mut now = Observation {
             time: self.time,

@@ -63,7 +63,12 @@ pub struct CanaryOptions {
     #[arg(long, requires = "canary", value_name = "ROLE", default_value = "*")]
     pub canary_role: String,
     /// Unix user of the canary
-    #[arg(long, requires = "canary", value_name = "USER", default_value = "nobody")]
+    #[arg(
+        long,
+        requires = "canary",
+        value_name = "USER",
+        default_value = "nobody"
+    )]
     pub canary_user: String,
     /// Docker image of the canary; it needs /bin/sh
     #[arg(long, requires = "canary", value_name = "IMAGE")]
@@ -72,7 +77,12 @@ pub struct CanaryOptions {
     #[arg(long, requires = "canary_image")]
     pub canary_docker: bool,
     /// Shell command that must succeed
-    #[arg(long, requires = "canary", value_name = "COMMAND", default_value = "exit 0")]
+    #[arg(
+        long,
+        requires = "canary",
+        value_name = "COMMAND",
+        default_value = "exit 0"
+    )]
     pub canary_command: String,
     /// Principal of the canary [default: --principal]
     #[arg(long, requires_all = ["canary", "canary_secret_file"], value_name = "PRINCIPAL")]
@@ -81,14 +91,22 @@ pub struct CanaryOptions {
     #[arg(long, requires = "canary_principal", value_name = "FILE")]
     canary_secret_file: Option<PathBuf>,
     /// Time limit of the canary
-    #[arg(long, requires = "canary", value_name = "DURATION", default_value = "5m")]
+    #[arg(
+        long,
+        requires = "canary",
+        value_name = "DURATION",
+        default_value = "5m"
+    )]
     #[arg(value_parser = super::time::duration)]
     pub canary_timeout: Duration,
 }
 
 impl CanaryOptions {
     pub fn credential(&self) -> Result<Option<(String, String)>, Failure> {
-        let secret = self.canary_secret_file.as_deref().map(super::settings::read_secret);
+        let secret = self
+            .canary_secret_file
+            .as_deref()
+            .map(super::settings::read_secret);
         Ok(self.canary_principal.clone().zip(secret.transpose()?))
     }
 }

@@ -34,7 +34,10 @@ pub const MOST_ROWS: usize = 20;
 
 async fn take(cluster: &Cluster) -> Result<Snapshot, Failure> {
     let reading = observe::observe(cluster, None).await?;
-    Ok(Snapshot { work: Some(Work::of(&reading.observed, &reading.state)), ..reading.state })
+    Ok(Snapshot {
+        work: Some(Work::of(&reading.observed, &reading.state)),
+        ..reading.state
+    })
 }
 
 pub async fn run(options: &Options, path: &Path) -> Result<u8, Failure> {
@@ -47,8 +50,12 @@ pub async fn run(options: &Options, path: &Path) -> Result<u8, Failure> {
     }
     file::write(path, &snapshot)?;
     print(&snapshot, path, options)?;
-    let Some(why) = snapshot.unseen() else { return Ok(0) };
-    note(&format!("The snapshot is incomplete, so 'verify' cannot pass: {why}"));
+    let Some(why) = snapshot.unseen() else {
+        return Ok(0);
+    };
+    note(&format!(
+        "The snapshot is incomplete, so 'verify' cannot pass: {why}"
+    ));
     Ok(UNDECIDED)
 }
 

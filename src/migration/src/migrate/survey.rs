@@ -4,7 +4,6 @@ use std::io::{IsTerminal as _, Write as _};
 use std::time::{Duration, Instant};
 
 use client::{Failure, Kind, Server};
-use serde::de::DeserializeOwned;
 use tokio::task::JoinSet;
 
 /// Each connection takes a descriptor, and a workstation's limit is often 1,024.
@@ -46,11 +45,6 @@ where
     }
     results.sort_by_key(|(index, _)| *index);
     results.into_iter().map(|(_, result)| result).collect()
-}
-
-/// A GET that sends the password only on demand.
-pub async fn get<T: DeserializeOwned>(server: &Server, path: &str) -> Result<T, Failure> {
-    server.clone().with_password_on_demand().get(path).await
 }
 
 /// A counter on standard error, if that is a terminal. It is erased at the end.

@@ -40,10 +40,18 @@ use report::Report;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
-pub async fn run(options: &Options, path: &Path, wait: Option<Duration>, canary: &CanaryOptions) -> Result<u8, Failure> {
+pub async fn run(
+    options: &Options,
+    path: &Path,
+    wait: Option<Duration>,
+    canary: &CanaryOptions,
+) -> Result<u8, Failure> {
     let before = file::read(path)?;
     let settings = Settings::new(options)?;
-    let canary = canary.canary.then(|| Canary::new(canary, &settings)).transpose()?;
+    let canary = canary
+        .canary
+        .then(|| Canary::new(canary, &settings))
+        .transpose()?;
     let mut inquiry = Inquiry::new(&before);
     let find_leader = async || connect(&settings, options.output, &before).await;
     let mut report = Report {
@@ -59,7 +67,11 @@ pub async fn run(options: &Options, path: &Path, wait: Option<Duration>, canary:
 }
 
 /// Repeats the inquiry until its result is final, or for `wait`.
-async fn settle(inquiry: &mut Inquiry<'_>, find_leader: impl AsyncFn() -> Result<Cluster, Failure>, wait: Duration) -> Result<Vec<Finding>, Failure> {
+async fn settle(
+    inquiry: &mut Inquiry<'_>,
+    find_leader: impl AsyncFn() -> Result<Cluster, Failure>,
+    wait: Duration,
+) -> Result<Vec<Finding>, Failure> {
     let deadline = Instant::now() + wait;
     let (mut was_settled, mut announced) = (false, String::new());
     loop {
@@ -114,7 +126,10 @@ async fn connect(
 /// Once nothing is reregistering, an incomplete result gets one more round, for the status updates that are on their way.
 fn awaited(findings: &[Finding], has_unchecked: bool, was_settled: &mut bool) -> Option<String> {
     let first = |verdict| findings.iter().find(|finding| finding.verdict == verdict);
-    if findings.iter().any(|finding| finding.verdict >= Verdict::Failing) {
+    if findings
+        .iter()
+        .any(|finding| finding.verdict >= Verdict::Failing)
+    {
         return None;
     }
     if let Some(Finding {

@@ -65,14 +65,29 @@ fn checksum(snapshot: &Snapshot) -> Result<u32, serde_json::Error> {
 fn checksum_of_json(value: &Value) -> u32 {
     let of_text = |text: String| crc32c::crc32c(text.as_bytes());
     match value {
-        Value::Object(fields) => (fields.iter()).map(|(key, value)| of_text(format!("{key}:{}", checksum_of_json(value)))).fold(0, u32::wrapping_add),
-        Value::Array(items) => of_text(items.iter().map(|item| checksum_of_json(item).to_string() + ",").collect()),
-        _ => of_text(value.as_f64().map_or_else(|| value.to_string(), |number| format!("{number:.3}"))),
+        Value::Object(fields) => (fields.iter())
+            .map(|(key, value)| of_text(format!("{key}:{}", checksum_of_json(value))))
+            .fold(0, u32::wrapping_add),
+        Value::Array(items) => of_text(
+            items
+                .iter()
+                .map(|item| checksum_of_json(item).to_string() + ",")
+                .collect(),
+        ),
+        _ => of_text(
+            value
+                .as_f64()
+                .map_or_else(|| value.to_string(), |number| format!("{number:.3}")),
+        ),
     }
 }
 
 pub fn encode(snapshot: &Snapshot) -> Result<Vec<u8>, serde_json::Error> {
-    let work = snapshot.work.as_ref().map(serde_json::to_value).transpose()?;
+    let work = snapshot
+        .work
+        .as_ref()
+        .map(serde_json::to_value)
+        .transpose()?;
     let contents = Contents {
         format: FORMAT.to_owned(),
         version: VERSION,
@@ -100,10 +115,15 @@ pub fn decode(bytes: &[u8]) -> Result<Snapshot, Invalid> {
         _ => return Err(Invalid::Foreign),
     }
     let contents: Contents<Snapshot> = serde_json::from_str(&text)?;
-    if checksum(&contents.snapshot)? != contents.checksum || contents.work.as_ref().map(checksum_of_json) != contents.work_checksum {
+    if checksum(&contents.snapshot)? != contents.checksum
+        || contents.work.as_ref().map(checksum_of_json) != contents.work_checksum
+    {
         return Err(Invalid::Checksum);
     }
-    Ok(Snapshot { work: contents.work.map(serde_json::from_value).transpose()?, ..contents.snapshot })
+    Ok(Snapshot {
+        work: contents.work.map(serde_json::from_value).transpose()?,
+        ..contents.snapshot
+    })
 }
 
 /// Refuses devices and pipes: a rename would replace them, and a read may never end.

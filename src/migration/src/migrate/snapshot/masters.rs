@@ -11,7 +11,11 @@ use super::model::{Master, Snapshot};
 use crate::migrate::survey;
 
 /// Fills in the masters. Returns the votes, if the registry has several replicas or had them at the `earlier` snapshot.
-pub async fn record(cluster: &Cluster, earlier: Option<&Snapshot>, state: &mut Snapshot) -> Result<Option<Result<Quorum, Gap>>, Failure> {
+pub async fn record(
+    cluster: &Cluster,
+    earlier: Option<&Snapshot>,
+    state: &mut Snapshot,
+) -> Result<Option<Result<Quorum, Gap>>, Failure> {
     let servers = find(cluster, earlier).await?;
     state.masters = examine(&servers).await;
     let is_replicated = |state: &Snapshot| presumed_quorum(&state.masters).is_some();
@@ -25,7 +29,9 @@ pub async fn record(cluster: &Cluster, earlier: Option<&Snapshot>, state: &mut S
 async fn find(cluster: &Cluster, earlier: Option<&Snapshot>) -> Result<Vec<Server>, Failure> {
     let mut servers = cluster.settings.masters().await?;
     let mut addresses: BTreeSet<_> = servers.iter().map(Server::address).collect();
-    let known = earlier.into_iter().flat_map(|snapshot| snapshot.masters.keys());
+    let known = earlier
+        .into_iter()
+        .flat_map(|snapshot| snapshot.masters.keys());
     let is_related = known.clone().any(|address| addresses.contains(address));
     for address in known.filter(|_| is_related) {
         if addresses.insert(address.clone()) {
@@ -38,7 +44,9 @@ async fn find(cluster: &Cluster, earlier: Option<&Snapshot>) -> Result<Vec<Serve
 async fn examine(servers: &[Server]) -> BTreeMap<String, Master> {
     let ask = |server: Server| async move { server.metrics().await };
     let answers = survey::ask_all("Asking masters", servers.to_vec(), ask).await;
-    let masters = answers.into_iter().map(|answer| describe(&answer.unwrap_or_default()));
+    let masters = answers
+        .into_iter()
+        .map(|answer| describe(&answer.unwrap_or_default()));
     servers.iter().map(Server::address).zip(masters).collect()
 }
 
@@ -66,11 +74,22 @@ pub fn presumed_quorum(masters: &BTreeMap<String, Master>) -> Option<Quorum> {
 /// The worst result of the masters' own probes. A follower that cannot hear a quorum is marked as not ready instead.
 ///
 /// Followers are asked too: the leader may run Apache Mesos, which has no probe, or reuse a probe from before the restart.
-async fn probe(mut servers: Vec<Server>, masters: &mut BTreeMap<String, Master>) -> Result<Quorum, Gap> {
-    servers.retain(|server| masters.get(&server.address()).is_some_and(|master| master.ready));
+async fn probe(
+    mut servers: Vec<Server>,
+    masters: &mut BTreeMap<String, Master>,
+) -> Result<Quorum, Gap> {
+    servers.retain(|server| {
+        masters
+            .get(&server.address())
+            .is_some_and(|master| master.ready)
+    });
     let ask = |server: Server| async move { server.quorum().await };
     let answers = survey::ask_all("Probing replicas", servers.clone(), ask).await;
-    let gap = |unsupported, detail| Gap { question: Question::Quorum, unsupported, detail };
+    let gap = |unsupported, detail| Gap {
+        question: Question::Quorum,
+        unsupported,
+        detail,
+    };
     let mut views = Vec::new();
     for (server, answer) in servers.iter().zip(answers) {
         let view = match answer {
@@ -85,5 +104,10 @@ async fn probe(mut servers: Vec<Server>, masters: &mut BTreeMap<String, Master>)
         }
     }
     let worst = views.into_iter().min_by_key(|view| view.voting);
-    worst.ok_or_else(|| gap(true, "this release of the masters does not report which replicas vote".to_owned()))
+    worst.ok_or_else(|| {
+        gap(
+            true,
+            "this release of the masters does not report which replicas vote".to_owned(),
+        )
+    })
 }

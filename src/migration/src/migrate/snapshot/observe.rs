@@ -44,7 +44,8 @@ pub async fn observe(cluster: &Cluster, earlier: Option<&Snapshot>) -> Result<Re
         Ok(quorum) => observed.quorum = quorum,
         Err(gap) => observed.gaps.push(gap),
     }
-    let ended = record::state(&observed.state, &mut state).map_err(|error| leader.malformed(error))?;
+    let ended =
+        record::state(&observed.state, &mut state).map_err(|error| leader.malformed(error))?;
     // The difference of these counters includes everything that happened between the two states.
     if let Some([first, last]) = &observed.metrics {
         record::counters(if earlier.is_some() { last } else { first }, &mut state);
@@ -58,5 +59,9 @@ pub async fn observe(cluster: &Cluster, earlier: Option<&Snapshot>) -> Result<Re
             Kind::Unreachable.because("The leading master changed while its state was read")
         );
     }
-    Ok(Reading { state, ended, observed })
+    Ok(Reading {
+        state,
+        ended,
+        observed,
+    })
 }

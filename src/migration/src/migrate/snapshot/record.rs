@@ -21,7 +21,10 @@ const LOSS_METRICS: [&str; 7] = [
 ];
 
 /// Fills in agents, frameworks and tasks. Returns the tasks that have ended.
-pub fn state(listed: &ClusterState, snapshot: &mut Snapshot) -> Result<Sightings, serde_json::Error> {
+pub fn state(
+    listed: &ClusterState,
+    snapshot: &mut Snapshot,
+) -> Result<Sightings, serde_json::Error> {
     // In reverse, so that a current entry overrides a recovered or completed one with its ID.
     for one in listed.agents.iter().rev() {
         snapshot.agents.insert(one.id.clone(), agent(one)?);
@@ -31,7 +34,11 @@ pub fn state(listed: &ClusterState, snapshot: &mut Snapshot) -> Result<Sightings
     }
     // Unreachable tasks may return, so their agents decide.
     let reachable = || listed.tasks.iter().filter(|task| !task.is_unreachable);
-    let ended = sighting::index(reachable().filter(|task| task.state.has_ended()).map(Sighting::from));
+    let ended = sighting::index(
+        reachable()
+            .filter(|task| task.state.has_ended())
+            .map(Sighting::from),
+    );
     let live = reachable().filter(|task| !task.is_completed && !task.state.has_ended());
     for task in live.map(Sighting::from) {
         let earlier = ended.get(&task.key).into_iter().flatten();
@@ -92,7 +99,9 @@ pub fn counters(metrics: &Metrics, snapshot: &mut Snapshot) {
     let disconnected = metrics.count("master/slaves_disconnected").unwrap_or(0);
     snapshot.disconnected_deactivated = disconnected.saturating_sub(listed as u64);
     for (id, name, count) in framework_metrics(metrics) {
-        let Some(Framework { operations, .. }) = snapshot.frameworks.get_mut(id) else { continue };
+        let Some(Framework { operations, .. }) = snapshot.frameworks.get_mut(id) else {
+            continue;
+        };
         match name {
             "operations/reserve" => operations.get_or_insert_default().reserve = count,
             "operations/unreserve" => operations.get_or_insert_default().unreserve = count,

@@ -63,7 +63,11 @@ fn cause(status: &Status) -> Option<Cause> {
 }
 
 pub fn key(task: &Task) -> TaskKey {
-    TaskKey { framework_id: task.framework_id.clone(), id: task.id.clone(), agent_id: task.slave_id.clone() }
+    TaskKey {
+        framework_id: task.framework_id.clone(),
+        id: task.id.clone(),
+        agent_id: task.slave_id.clone(),
+    }
 }
 
 impl From<&Task> for Sighting {
@@ -72,10 +76,15 @@ impl From<&Task> for Sighting {
         let seconds = last.and_then(|status| status.timestamp.as_f64());
         Self {
             key: key(task),
-            has_run: task.statuses.iter().any(|status| status.state == TaskState::Running),
+            has_run: task
+                .statuses
+                .iter()
+                .any(|status| status.state == TaskState::Running),
             has_executor: !task.executor_id.is_empty(),
             time_ms: (seconds.unwrap_or(0.0) * 1000.0) as u64,
-            cause: last.filter(|status| status.state == task.state).and_then(cause),
+            cause: last
+                .filter(|status| status.state == task.state)
+                .and_then(cause),
             container: task.container_id().map(|id| id.value.clone()),
             state: task.state.clone(),
         }

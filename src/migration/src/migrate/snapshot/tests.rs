@@ -1,5 +1,5 @@
 use client::model::{Agent, ClusterState};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::file::{Invalid, decode, encode};
 use super::model::{Holdings, Snapshot, Work};
@@ -15,13 +15,21 @@ fn snapshot() -> Snapshot {
         "state": "TASK_RUNNING", "labels": labels["labels"], "statuses": [status],
     });
     let listed = ClusterState {
-        agents: vec![Agent { id: "a".into(), total_resources: vec![cpus], ..Agent::default() }],
+        agents: vec![Agent {
+            id: "a".into(),
+            total_resources: vec![cpus],
+            ..Agent::default()
+        }],
         tasks: vec![serde_json::from_value(task).unwrap()],
         ..ClusterState::default()
     };
     let mut snapshot = Snapshot::default();
     record::state(&listed, &mut snapshot).unwrap();
-    let observed = client::Observed { state: listed, time: 1_798_596_710.123_456, ..client::Observed::default() };
+    let observed = client::Observed {
+        state: listed,
+        time: 1_798_596_710.123_456,
+        ..client::Observed::default()
+    };
     snapshot.work = Some(Work::of(&observed, &snapshot));
     snapshot
 }
@@ -38,9 +46,7 @@ fn labels_and_messages_are_not_recorded() {
 
 #[test]
 fn a_file_that_was_saved_again_is_the_same_snapshot() {
-    let sorted = serde_json::from_str::<serde_json::Value>(&text())
-        .unwrap()
-        .to_string();
+    let sorted = serde_json::from_str::<Value>(&text()).unwrap().to_string();
     let utf16 = format!("\u{feff}{}", text())
         .encode_utf16()
         .flat_map(u16::to_le_bytes)
@@ -48,6 +54,26 @@ fn a_file_that_was_saved_again_is_the_same_snapshot() {
     let windows = format!("\u{feff}\r\n{}  ", text().replace('\n', "\r\n"));
     for bytes in [sorted.into_bytes(), utf16, windows.into_bytes()] {
         assert_eq!(decode(&bytes).unwrap(), snapshot());
+    }
+}
+
+#[test]
+fn the_stored_samples_open_whole() {
+    fn contains(whole: &Value, part: &Value) -> bool {
+        match part.as_object() {
+            Some(fields) => fields.iter().all(|(key, part)| contains(&whole[key], part)),
+            None => whole == part,
+        }
+    }
+    for format in [4, 6] {
+        let formats = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compat-tests/formats");
+        let bytes = std::fs::read(format!("{formats}/{format}/migration-snapshot.json")).unwrap();
+        let again = encode(&decode(&bytes).unwrap()).unwrap();
+        let [stored, again] =
+            [bytes, again].map(|bytes| serde_json::from_slice::<Value>(&bytes).unwrap());
+        for part in ["snapshot", "work"] {
+            assert!(contains(&again[part], &stored[part]), "{format}: {part}");
+        }
     }
 }
 

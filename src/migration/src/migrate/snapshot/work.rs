@@ -3,8 +3,8 @@
 use client::Observed;
 use outcomes::{Baseline, Observation, Question};
 
-use super::model::{Snapshot, Work};
 use super::masters;
+use super::model::{Snapshot, Work};
 
 impl Work {
     pub fn of(observed: &Observed, state: &Snapshot) -> Self {
@@ -15,7 +15,9 @@ impl Work {
             observation.quorum = masters::presumed_quorum(&state.masters);
         }
         let assessment = outcomes::assess(&observation);
-        let unseen = assessment.blocking().find(|check| check.question == Question::Visibility);
+        let unseen = assessment
+            .blocking()
+            .find(|check| check.question == Question::Visibility);
         Self {
             baseline: Baseline::of(&observation),
             unseen: unseen.map(|check| check.detail.clone()),

@@ -42,7 +42,11 @@ pub struct Results {
 
 impl<'a> Canary<'a> {
     pub fn new(options: &'a CanaryOptions, settings: &'a Settings) -> Result<Self, Failure> {
-        Ok(Self { options, settings, credential: options.credential()? })
+        Ok(Self {
+            options,
+            settings,
+            credential: options.credential()?,
+        })
     }
 
     pub async fn run(&self, changed: &BTreeSet<String>) -> Results {
@@ -50,7 +54,10 @@ impl<'a> Canary<'a> {
         let judgement = if changed.is_empty() {
             NotTested.because("No agent is known to have restarted or joined since the snapshot")
         } else {
-            note(&format!("Running the canary on {}", counted(changed.len(), "agent")));
+            note(&format!(
+                "Running the canary on {}",
+                counted(changed.len(), "agent")
+            ));
             match self.try_run(changed).await {
                 Ok(results) => return results,
                 Err(failure) => Undecided.because(failure.to_string()),
@@ -81,7 +88,13 @@ impl<'a> Canary<'a> {
             master.access.credential.clone_from(&self.credential);
         }
         // Without these, some agents are never offered.
-        let capabilities = ["MULTI_ROLE", "GPU_RESOURCES", "REGION_AWARE", "RESERVATION_REFINEMENT"].map(|name| json!({ "type": name }));
+        let capabilities = [
+            "MULTI_ROLE",
+            "GPU_RESOURCES",
+            "REGION_AWARE",
+            "RESERVATION_REFINEMENT",
+        ]
+        .map(|name| json!({ "type": name }));
         let mut info = json!({ "name": NAME, "user": self.options.canary_user, "roles": [self.options.canary_role], "capabilities": capabilities });
         if let Some((principal, _)) = &master.access.credential {
             info["principal"] = json!(principal);
@@ -95,7 +108,10 @@ impl<'a> Canary<'a> {
     async fn drive(&self, session: &mut Session, trial: &mut Trial<'_>) -> Result<(), Failure> {
         let (start, limit) = (Instant::now(), self.options.canary_timeout);
         for deadline in [start + OFFER_WAIT.min(limit), start + limit] {
-            while !trial.is_over() && Instant::now() < deadline && let Ok(event) = timeout_at(deadline, session.next()).await {
+            while !trial.is_over()
+                && Instant::now() < deadline
+                && let Ok(event) = timeout_at(deadline, session.next()).await
+            {
                 for (call, part) in trial.handle(&event?) {
                     session.call(call, part).await?;
                 }
@@ -107,14 +123,24 @@ impl<'a> Canary<'a> {
 
     /// A new leader keeps a framework that has not subscribed to it for as long as an agent reports one of its tasks.
     async fn remove(&self, id: &Value) {
-        let attempt = async || self.subscribe(self.settings.master().await?, Some(id)).await?.tear_down().await;
+        let attempt = async || {
+            self.subscribe(self.settings.master().await?, Some(id))
+                .await?
+                .tear_down()
+                .await
+        };
         let repeat = async {
-            while attempt().await.is_err_and(|failure| failure.kind == Kind::Unreachable) {
+            while attempt()
+                .await
+                .is_err_and(|failure| failure.kind == Kind::Unreachable)
+            {
                 sleep(Duration::from_secs(1)).await;
             }
         };
         if timeout(CLEANUP_WAIT, repeat).await.is_err() {
-            note(&format!("Warning: the canary may be left over. Remove it with 'mesos framework teardown {NAME}'"));
+            note(&format!(
+                "Warning: the canary may be left over. Remove it with 'mesos framework teardown {NAME}'"
+            ));
         }
     }
 }

@@ -69,12 +69,17 @@ impl<'a> Inquiry<'a> {
                 Err(failure) => drop(self.unchecked.insert(id.clone(), failure.to_string())),
             }
         }
-        let evidence = Evidence { witnesses: &witnesses, ..by_masters };
+        let evidence = Evidence {
+            witnesses: &witnesses,
+            ..by_masters
+        };
         let mut findings = evidence.compare();
         for id in now.agents.keys() {
             match evidence.history(id) {
                 History::Reconnected => self.reconnected.insert(id.clone()),
-                History::Untouched | History::Unknown if self.before.agents.contains_key(id) => continue,
+                History::Untouched | History::Unknown if self.before.agents.contains_key(id) => {
+                    continue;
+                }
                 _ => self.changed.insert(id.clone()),
             };
         }
@@ -83,7 +88,11 @@ impl<'a> Inquiry<'a> {
         // Earlier canaries have had their own verdicts.
         tasks.retain(|task| task.name != canary::NAME || task.state.is_active());
         add_forgotten(tasks, &evidence);
-        findings.extend(work::check(&evidence, &reading.observed.observation(), &self.reconnected));
+        findings.extend(work::check(
+            &evidence,
+            &reading.observed.observation(),
+            &self.reconnected,
+        ));
         let open: HashSet<_> = (findings.iter())
             .filter(|finding| finding.verdict > Verdict::Expected)
             .map(|finding| &finding.agent_id)
@@ -142,9 +151,16 @@ fn add_forgotten(listed: &mut Vec<Task>, evidence: &Evidence<'_>) {
     for task in &*listed {
         forgotten.remove(&sighting::key(task));
     }
-    let views = evidence.witnesses.values().flat_map(|witness| &witness.state);
+    let views = evidence
+        .witnesses
+        .values()
+        .flat_map(|witness| &witness.state);
     let ended = views.flat_map(|view| &view.ended);
-    listed.extend(ended.filter(|task| forgotten.contains(&sighting::key(task))).cloned());
+    listed.extend(
+        ended
+            .filter(|task| forgotten.contains(&sighting::key(task)))
+            .cloned(),
+    );
 }
 
 async fn ask<'a>(

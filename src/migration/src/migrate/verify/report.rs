@@ -10,7 +10,9 @@ use cli::mesos::time;
 use serde_json::json;
 
 use super::canary::Results;
-use super::finding::Verdict::{self, Expected, Failing, Lost, NotTested, Preexisting, Undecided, Waiting};
+use super::finding::Verdict::{
+    self, Expected, Failing, Lost, NotTested, Preexisting, Undecided, Waiting,
+};
 use super::finding::{Finding, Object};
 use crate::migrate::snapshot::model::Snapshot;
 use crate::migrate::snapshot::{Counts, MOST_ROWS};
@@ -21,7 +23,11 @@ const SECTIONS: [(&str, &str, &[Verdict]); 6] = [
     ("Failing", "failing", &[Failing]),
     ("Undecided", "undecided", &[Undecided, Waiting]),
     ("Expected losses", "expected_losses", &[Expected]),
-    ("Not working before the change either", "preexisting", &[Preexisting]),
+    (
+        "Not working before the change either",
+        "preexisting",
+        &[Preexisting],
+    ),
     ("Not tested", "not_tested", &[NotTested]),
 ];
 
@@ -41,14 +47,24 @@ impl Report<'_> {
 
     /// The canary's result replaces the remark that no launch has tested an agent.
     pub fn add_canary(&mut self, results: Results) {
-        let tried: BTreeSet<_> = results.findings.iter().map(|one| &one.agent_id).chain(&results.passed).collect();
-        self.findings.retain(|one| !(one.verdict == NotTested && one.kind == Object::Agent && tried.contains(&one.id)));
+        let tried: BTreeSet<_> = results
+            .findings
+            .iter()
+            .map(|one| &one.agent_id)
+            .chain(&results.passed)
+            .collect();
+        self.findings.retain(|one| {
+            !(one.verdict == NotTested && one.kind == Object::Agent && tried.contains(&one.id))
+        });
         self.findings.extend(results.findings);
         self.canary_passed = results.passed;
     }
 
     fn with(&self, verdicts: &[Verdict]) -> Vec<&Finding> {
-        self.findings.iter().filter(|finding| verdicts.contains(&finding.verdict)).collect()
+        self.findings
+            .iter()
+            .filter(|finding| verdicts.contains(&finding.verdict))
+            .collect()
     }
 
     /// Returns the exit status.
@@ -56,8 +72,16 @@ impl Report<'_> {
         let (status, result, summary) = match self.gravest() {
             Some(Lost) => (FOUND, "failed", "FAILED: something was lost."),
             Some(Failing) => (FOUND, "failed", "FAILED: tasks fail on an agent."),
-            Some(Undecided) => (UNDECIDED, "undecided", "UNDECIDED: no loss is proven, but the evidence is incomplete."),
-            Some(Waiting) => (UNDECIDED, "undecided", "UNDECIDED: no loss is proven, but the cluster has not settled."),
+            Some(Undecided) => (
+                UNDECIDED,
+                "undecided",
+                "UNDECIDED: no loss is proven, but the evidence is incomplete.",
+            ),
+            Some(Waiting) => (
+                UNDECIDED,
+                "undecided",
+                "UNDECIDED: no loss is proven, but the cluster has not settled.",
+            ),
             Some(Expected) => (0, "passed", "PASSED, with expected losses."),
             Some(Preexisting | NotTested) | None => (0, "passed", "PASSED: nothing was lost."),
         };
@@ -65,16 +89,28 @@ impl Report<'_> {
         if format == Format::Json {
             return self.print_json(result, &taken).map(|()| status);
         }
-        say(&format!("Snapshot of {taken}: {}.", Counts::of(self.before)))?;
+        say(&format!(
+            "Snapshot of {taken}: {}.",
+            Counts::of(self.before)
+        ))?;
         self.print_tables(format)?;
         say("")?;
         if !self.canary_passed.is_empty() {
-            say(&format!("The canary finished on {}.", counted(self.canary_passed.len(), "agent")))?;
+            say(&format!(
+                "The canary finished on {}.",
+                counted(self.canary_passed.len(), "agent")
+            ))?;
         }
-        let untested = self.with(&[NotTested]).into_iter().filter(|one| !one.agent_id.is_empty());
+        let untested = self
+            .with(&[NotTested])
+            .into_iter()
+            .filter(|one| !one.agent_id.is_empty());
         match untested.count() {
             0 => say(summary)?,
-            count => say(&format!("{summary} Launches were not tested on {}.", counted(count, "agent")))?,
+            count => say(&format!(
+                "{summary} Launches were not tested on {}.",
+                counted(count, "agent")
+            ))?,
         }
         Ok(status)
     }
@@ -95,9 +131,19 @@ impl Report<'_> {
 
     fn print_tables(&self, format: Format) -> Result<(), Failure> {
         for (heading, _, verdicts) in SECTIONS {
-            let mut table = Table::new(&["Kind", "ID", "Agent", "Evidence"], &["Framework ID", "Agent ID"]);
+            let mut table = Table::new(
+                &["Kind", "ID", "Agent", "Evidence"],
+                &["Framework ID", "Agent ID"],
+            );
             for one in self.with(verdicts) {
-                table.row(&[&one.kind.name(), &one.id, &one.hostname, &one.evidence, &one.framework_id, &one.agent_id]);
+                table.row(&[
+                    &one.kind.name(),
+                    &one.id,
+                    &one.hostname,
+                    &one.evidence,
+                    &one.framework_id,
+                    &one.agent_id,
+                ]);
             }
             table.section(heading, MOST_ROWS, format)?;
         }
@@ -105,6 +151,10 @@ impl Report<'_> {
         for (id, cause) in self.unchecked {
             table.row(&[&self.before.hostname(id), cause, id]);
         }
-        table.section("Agents that could not be queried, and were checked against the master's state only", MOST_ROWS, format)
+        table.section(
+            "Agents that could not be queried, and were checked against the master's state only",
+            MOST_ROWS,
+            format,
+        )
     }
 }

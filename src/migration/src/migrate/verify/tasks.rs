@@ -64,7 +64,9 @@ fn has_never_run(evidence: &Evidence<'_>, task: &Task) -> bool {
     let view = witness.and_then(|witness| witness.state.as_ref());
     let of_agent = view.into_iter().flat_map(|view| runs(task, &view.tasks));
     let mut seen = runs(task, evidence.ended).chain(of_agent).peekable();
-    task.state == Staging && (view.is_some() || seen.peek().is_some()) && seen.all(|run| !run.has_run)
+    task.state == Staging
+        && (view.is_some() || seen.peek().is_some())
+        && seen.all(|run| !run.has_run)
 }
 
 fn may_be_same(task: &Task, container: Option<&String>) -> bool {
@@ -95,7 +97,8 @@ fn end<'a>(
     let ends: Vec<_> = (runs(task, evidence.ended).chain(of_agent))
         // An end without a container may be that of an earlier launch, which only the agent remembered.
         .filter(|run| {
-            run.state.has_ended() && !(is_listed && task.container.is_some() && run.container.is_none())
+            run.state.has_ended()
+                && !(is_listed && task.container.is_some() && run.container.is_none())
         })
         .collect();
     let first = ends.iter().min_by_key(|run| run.time_ms)?;

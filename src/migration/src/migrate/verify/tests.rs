@@ -259,8 +259,15 @@ fn masters_are_awaited() {
 
 #[test]
 fn a_staging_task_is_an_expected_loss_unless_it_has_run_since() {
-    let staging = || Scene::new().restart().with(|scene| scene.before.tasks[0].state = "TASK_STAGING".into());
-    let lost = |has_run| Sighting { has_run, ..run("LOST", "agent", "EXECUTOR_REREGISTRATION_TIMEOUT") };
+    let staging = || {
+        Scene::new()
+            .restart()
+            .with(|scene| scene.before.tasks[0].state = "TASK_STAGING".into())
+    };
+    let lost = |has_run| Sighting {
+        has_run,
+        ..run("LOST", "agent", "EXECUTOR_REREGISTRATION_TIMEOUT")
+    };
     assert_eq!(staging().end(lost(false)).verdicts(), [("task", Expected)]);
     assert_eq!(staging().end(lost(true)).verdicts(), [("task", Lost)]);
     assert_eq!(staging().forget().verdicts(), [("task", Undecided)]);

@@ -66,7 +66,10 @@ async fn view(agent: &Server) -> Result<AgentView, Failure> {
     Ok(AgentView {
         id,
         tasks: sighting::index(listed.chain(explained.iter().map(Sighting::from))),
-        ended: explained.into_iter().filter(|task| task.state.has_ended()).collect(),
+        ended: explained
+            .into_iter()
+            .filter(|task| task.state.has_ended())
+            .collect(),
         completed_frameworks,
         holdings: holdings.map_err(|error| agent.malformed(error))?,
     })

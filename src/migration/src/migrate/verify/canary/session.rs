@@ -31,16 +31,30 @@ impl Session {
         if let Some(id) = info.get("id") {
             call["framework_id"] = id.clone();
         }
-        let response = master.send(PATH, headers.clone(), call.to_string().into()).await?;
-        let stream = master.accepted("SUBSCRIBE", response).await.map_err(|failure| match failure.kind {
-            Kind::Denied => failure.and("--canary-principal gives the canary credentials of its own"),
-            _ => failure,
-        })?;
+        let response = master
+            .send(PATH, headers.clone(), call.to_string().into())
+            .await?;
+        let stream =
+            master
+                .accepted("SUBSCRIBE", response)
+                .await
+                .map_err(|failure| match failure.kind {
+                    Kind::Denied => {
+                        failure.and("--canary-principal gives the canary credentials of its own")
+                    }
+                    _ => failure,
+                })?;
         if let Some(id) = stream.header(STREAM_ID).and_then(|id| id.parse().ok()) {
             headers.insert(STREAM_ID, id);
         }
         let decoder = Decoder::new(client::LARGEST_RESPONSE);
-        let mut session = Self { master, headers, stream, decoder, framework_id: Value::Null };
+        let mut session = Self {
+            master,
+            headers,
+            stream,
+            decoder,
+            framework_id: Value::Null,
+        };
         while session.framework_id.is_null() {
             session.framework_id = session.next().await?["subscribed"]["framework_id"].clone();
         }
@@ -51,15 +65,28 @@ impl Session {
     pub async fn next(&mut self) -> Result<Value, Failure> {
         let master = &self.master;
         loop {
-            if let Some(record) = self.decoder.next_record().map_err(|error| master.malformed(error))? {
+            if let Some(record) = self
+                .decoder
+                .next_record()
+                .map_err(|error| master.malformed(error))?
+            {
                 let event: Value = master.parse(&record)?;
                 return match event["error"]["message"].as_str() {
-                    Some(message) => Err(Failure::new(format!("{master} refused the canary: {message}"))),
+                    Some(message) => Err(Failure::new(format!(
+                        "{master} refused the canary: {message}"
+                    ))),
                     None => Ok(event),
                 };
             }
-            let ended = || Kind::Unreachable.because(format!("{master} has ended the canary's subscription"));
-            self.decoder.push(&master.piece(&mut self.stream, SILENCE).await?.ok_or_else(ended)?);
+            let ended = || {
+                Kind::Unreachable.because(format!("{master} has ended the canary's subscription"))
+            };
+            self.decoder.push(
+                &master
+                    .piece(&mut self.stream, SILENCE)
+                    .await?
+                    .ok_or_else(ended)?,
+            );
         }
     }
 
@@ -68,7 +95,10 @@ impl Session {
         if !part.is_null() {
             call[name.to_lowercase()] = part;
         }
-        let response = self.master.send(PATH, self.headers.clone(), call.to_string().into()).await?;
+        let response = self
+            .master
+            .send(PATH, self.headers.clone(), call.to_string().into())
+            .await?;
         self.master.accepted(name, response).await.map(drop)
     }
 

@@ -45,7 +45,8 @@ fn text(value: &Value) -> &str {
 /// `None` if it does not fit.
 fn task(options: &CanaryOptions, offer: &Value) -> Option<Value> {
     let take = |(name, needed): &(&str, f64)| {
-        let fits = |one: &&Value| one["name"] == *name && one["scalar"]["value"].as_f64() >= Some(*needed);
+        let fits =
+            |one: &&Value| one["name"] == *name && one["scalar"]["value"].as_f64() >= Some(*needed);
         let mut resource = offer["resources"].as_array()?.iter().find(fits)?.clone();
         resource["scalar"]["value"] = json!(needed);
         Some(resource)
@@ -69,14 +70,21 @@ impl<'a> Trial<'a> {
     pub fn new(options: &'a CanaryOptions, agents: &[Agent]) -> Self {
         let agents = agents.iter().map(|agent| {
             let stage = match &agent.state {
-                AgentState::Active if is_full(agent) => Stage::Judged(NotTested.because("The agent is full")),
+                AgentState::Active if is_full(agent) => {
+                    Stage::Judged(NotTested.because("The agent is full"))
+                }
                 AgentState::Active => Stage::AwaitsOffer,
-                state if state.is_away() => Stage::Judged(Undecided.because(format!("The agent is {state}"))),
+                state if state.is_away() => {
+                    Stage::Judged(Undecided.because(format!("The agent is {state}")))
+                }
                 state => Stage::Judged(NotTested.because(format!("The agent is {state}"))),
             };
             (agent.id.clone(), (agent.hostname.clone(), stage))
         });
-        Self { options, agents: agents.collect() }
+        Self {
+            options,
+            agents: agents.collect(),
+        }
     }
 
     pub fn is_over(&self) -> bool {
@@ -86,7 +94,10 @@ impl<'a> Trial<'a> {
     pub fn handle(&mut self, event: &Value) -> Vec<Call> {
         match event["offers"]["offers"].as_array() {
             Some(offers) => self.answer(offers),
-            None => self.update(&event["update"]["status"]).into_iter().collect(),
+            None => self
+                .update(&event["update"]["status"])
+                .into_iter()
+                .collect(),
         }
     }
 
@@ -98,7 +109,10 @@ impl<'a> Trial<'a> {
                 (Some((_, stage @ Stage::AwaitsOffer)), Some(task)) => {
                     *stage = Stage::Launched(TaskState::Staging);
                     let launch = json!({ "type": "LAUNCH", "launch": { "task_infos": [task] } });
-                    accepts.push(("ACCEPT", json!({ "offer_ids": [offer["id"]], "operations": [launch] })));
+                    accepts.push((
+                        "ACCEPT",
+                        json!({ "offer_ids": [offer["id"]], "operations": [launch] }),
+                    ));
                     continue;
                 }
                 // The master may yet drop a launch whose offer it has rescinded.
@@ -107,26 +121,40 @@ impl<'a> Trial<'a> {
             };
             declined.entry(seconds).or_default().push(&offer["id"]);
         }
-        let decline = |(seconds, ids)| ("DECLINE", json!({ "offer_ids": ids, "filters": { "refuse_seconds": seconds } }));
+        let decline = |(seconds, ids)| {
+            (
+                "DECLINE",
+                json!({ "offer_ids": ids, "filters": { "refuse_seconds": seconds } }),
+            )
+        };
         declined.into_iter().map(decline).chain(accepts).collect()
     }
 
     fn update(&mut self, status: &Value) -> Option<Call> {
-        if let (_, stage @ Stage::Launched(_)) = self.agents.get_mut(text(&status["agent_id"]["value"]))? {
-            let [state, reason, message] = ["state", "reason", "message"].map(|name| text(&status[name]));
-            let ending = outcomes::brief(&format!("{}: {message}", [state, reason].join(" ").trim_end()));
+        if let (_, stage @ Stage::Launched(_)) =
+            self.agents.get_mut(text(&status["agent_id"]["value"]))?
+        {
+            let [state, reason, message] =
+                ["state", "reason", "message"].map(|name| text(&status[name]));
+            let ending = outcomes::brief(&format!(
+                "{}: {message}",
+                [state, reason].join(" ").trim_end()
+            ));
             *stage = match TaskState::from(state) {
                 TaskState::Finished => Stage::Finished,
                 _ if reason == "REASON_INVALID_OFFERS" => Stage::AwaitsOffer,
-                TaskState::Error if status["source"] == "SOURCE_MASTER" => {
-                    Stage::Judged(Undecided.because(format!("The master rejected the task with {ending}")))
-                }
+                TaskState::Error if status["source"] == "SOURCE_MASTER" => Stage::Judged(
+                    Undecided.because(format!("The master rejected the task with {ending}")),
+                ),
                 state if state.is_active() => Stage::Launched(state),
                 _ => Stage::Judged(Failing.because(ending)),
             };
         }
         let uuid = status.get("uuid")?;
-        Some(("ACKNOWLEDGE", json!({ "agent_id": status["agent_id"], "task_id": status["task_id"], "uuid": uuid })))
+        Some((
+            "ACKNOWLEDGE",
+            json!({ "agent_id": status["agent_id"], "task_id": status["task_id"], "uuid": uuid }),
+        ))
     }
 
     /// Gives up on the agents that have not been offered.
@@ -147,15 +175,22 @@ impl<'a> Trial<'a> {
                     continue;
                 }
                 Stage::AwaitsOffer => not_offered(self.options),
-                Stage::Launched(state) => Undecided.because(format!("The task is still {state} after --canary-timeout")),
+                Stage::Launched(state) => {
+                    Undecided.because(format!("The task is still {state} after --canary-timeout"))
+                }
                 Stage::Judged(judgement) => judgement,
             };
-            results.findings.push(judgement.about(Object::Canary, NAME).on(&id, &hostname));
+            results
+                .findings
+                .push(judgement.about(Object::Canary, NAME).on(&id, &hostname));
         }
         results
     }
 }
 
 fn not_offered(options: &CanaryOptions) -> Judgement {
-    NotTested.because(format!("Too little was offered to role '{}'; check reservations, quotas and held offers", options.canary_role))
+    NotTested.because(format!(
+        "Too little was offered to role '{}'; check reservations, quotas and held offers",
+        options.canary_role
+    ))
 }
