@@ -38,7 +38,7 @@ class PackagedAgent(OurAgent):
         command = command or ["/usr/sbin/mesos-agent", *self.arguments()]
         self.spawn(["unshare", "--mount", "sh", "-ec", PRIVATE_FILES, "sh", *command], plain_environment() | environment, cwd=self.directory)
         self.wait_registered()
-        self.etc = pathlib.Path(f"/proc/{self.process.pid}/root/etc")
+        self.etc = pathlib.Path(f"/proc/{self.process.pid}/root") / "etc"
         self.unit()
 
     def unit(self, *properties):
@@ -77,9 +77,6 @@ def test_edited_files_are_checked_and_the_differences_are_named(agent):
     (agent.etc / "default/mesos").write_text("")
     problems, warnings = agent.check()
     assert "Incompatible agent info" in problems and "would remove --attributes" in warnings
-
-    (agent.etc / "mesos-slave/work_dir").write_text(f"{agent.directory}/other")
-    assert "would change --work_dir" in agent.check()[0]
 
     (agent.etc / "default/mesos").write_text("PASSWORD=(hunter2))\n")
     assert "after reading /etc/default/mesos" in agent.check()[0]

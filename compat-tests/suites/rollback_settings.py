@@ -29,6 +29,8 @@ REFUSED = {
     "number in a file": ("MESOS_GC_DISK_HEADROOM", b"0.5\n"),
     "list in a file": ("MESOS_ISOLATION", b"posix/cpu\n"),
     "plug-in": ("MESOS_MODULES", PLUGIN),
+    "missing library": ("MESOS_MODULES", PLUGIN.replace("/bin/true", "/missing.so").replace("org_example", "com_mesosphere_dcos_RemoverHook")),
+    "no removals": ("MESOS_AGENT_REMOVAL_RATE_LIMIT", "0/1mins"),
     "libprocess": ("LIBPROCESS_REQUIRE_PEER_ADDRESS_IP_MATCH", "false\r"),
 }
 ACCEPTED = {
@@ -56,7 +58,8 @@ def agent(directory):
 
 @pytest.mark.parametrize("case", REFUSED)
 def test_a_setting_that_apache_mesos_refuses_is_named(case, tmp_path):
-    (problem,) = preflight("--rollback-to=1.11", *agent(tmp_path), status=1, **variables(case, tmp_path))["PROBLEM"]
+    daemon = ["master", "--ip=127.0.0.1", f"--port={free_port()}", "--registry=in_memory"] if case == "no removals" else agent(tmp_path)
+    (problem,) = preflight("--rollback-to=1.11", *daemon, status=1, **variables(case, tmp_path))["PROBLEM"]
     assert problem.lower().startswith(f"rollback: {REFUSED[case][0].replace('MESOS_', '--').lower()}: ") and "hunter2" not in problem
 
 

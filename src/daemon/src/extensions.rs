@@ -5,7 +5,7 @@ use std::path::Path;
 use proto::mesos::Modules;
 use stout::flags::{Extension, FilePath};
 
-use crate::modules::{FILE_SECRETS, Named, VAULT_SECRETS};
+use crate::modules::{FILE_SECRETS, FIXED, LOAD, LOGROTATE, Named, URI_PROFILES, VAULT_SECRETS, manifest};
 
 /// The paths of a directory's entries.
 pub fn files(directory: &str) -> impl Iterator<Item = String> {
@@ -38,25 +38,29 @@ pub fn hostname(name: &str) -> Option<&'static str> {
 
 /// For `--modules`.
 pub fn modules(manifest: &Modules) -> Vec<Extension> {
-    without_library(&Named::read(Some(manifest), None))
+    let programs = Named::read(Some(manifest), None).programs;
+    let of_module = |file: &str, name: &str| -> Option<Extension> {
+        if programs.contains_key(name) || [FILE_SECRETS, VAULT_SECRETS].contains(&name) {
+            return Some(format!("cannot load '{name}', which is not a C++ library; remove that module").into());
+        }
+        // Apache's package restores its own libraries.
+        let is_missing = ![LOGROTATE, FIXED, LOAD, URI_PROFILES].contains(&name) && !Path::new(file).is_file();
+        is_missing.then(|| Extension {
+            text: format!("needs the library of '{name}', which was not found; install it, or remove that module"),
+            // The loader may still find one that has only a name.
+            prevents_rollback: file.contains('/'),
+        })
+    };
+    let all = manifest.libraries.iter().flat_map(|library| library.modules.iter().map(|module| (library.file(), module.name())));
+    all.filter_map(|(file, name)| of_module(file, name)).collect()
 }
 
 /// For `--modules_dir`.
 pub fn modules_dir(directory: &str) -> Vec<Extension> {
-    let mut found = without_library(&Named::read(None, Some(directory)));
-    found.extend(files(directory).filter_map(|path| text_file(&FilePath(path))));
+    let mut found = Vec::new();
+    for path in files(directory) {
+        found.extend(manifest(path.as_ref()).iter().flat_map(modules));
+        found.extend(text_file(&FilePath(path)));
+    }
     found
-}
-
-fn without_library(named: &Named) -> Vec<Extension> {
-    let own = named
-        .built_in
-        .keys()
-        .filter(|name| [FILE_SECRETS, VAULT_SECRETS].contains(&name.as_str()));
-    let names = named.programs.keys().chain(own);
-    names
-        .map(|name| {
-            format!("cannot load '{name}', which is not a C++ library; remove that module").into()
-        })
-        .collect()
 }

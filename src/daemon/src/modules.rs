@@ -217,7 +217,7 @@ fn files(directory: &str) -> std::io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-fn manifest(file: &Path) -> Result<Modules, String> {
+pub(crate) fn manifest(file: &Path) -> Result<Modules, String> {
     let bytes = std::fs::read(file).map_err(|error| stout::strerror(&error))?;
     stout::flags::json::message(&bytes, |remark| {
         tracing::warn!("In '{}': {remark}", file.display())

@@ -32,7 +32,7 @@ stout::flags! {
         /// Maximum rate at which agents are marked unreachable, such as `1/10mins` or
         /// `2/3hrs`. Unlimited by default.
         agent_removal_rate_limit: Option<String>, Implemented,
-            deprecated "slave_removal_rate_limit";
+            deprecated "slave_removal_rate_limit", extension without_rate;
         /// Reject agents that have no fault domain.
         require_agent_domain: bool = false, Implemented, since Apache(5);
         /// Maximum number of executors per agent. Intended for agents with the isolator
@@ -90,4 +90,9 @@ impl AgentFlags {
         }
         Ok(())
     }
+}
+
+fn without_rate(limit: &str) -> Option<&'static str> {
+    let limit = stout::RateLimit::parse(limit).ok()?;
+    (limit.permits <= 0 || limit.interval <= Duration::ZERO).then_some("aborts unless the number and the duration are positive")
 }

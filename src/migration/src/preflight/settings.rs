@@ -213,16 +213,10 @@ fn differences(
             "the settings under /etc are those of the running daemon".to_owned(),
         )];
     }
-    let real = |path: &String| std::fs::canonicalize(path.trim()).ok();
     let names: BTreeSet<&String> = running.keys().chain(next.keys()).collect();
     let finding = |name: &String| {
         let change = match (running.get(name), next.get(name)) {
             (old, new) if old == new => return None,
-            (Some(old), Some(new)) if name == "--work_dir" && real(old) != real(new) => {
-                return Some(Finding::Problem(format!(
-                    "the restart would change --work_dir to {new}, but the daemon's state is in {old}"
-                )));
-            }
             (None, _) => "add",
             (_, None) => "remove",
             _ => "change",

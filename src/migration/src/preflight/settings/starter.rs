@@ -80,8 +80,8 @@ pub(super) fn inherited_by_wrapper(
     findings: &mut Vec<Finding>,
 ) -> Option<BTreeSet<String>> {
     let program = running.command.first()?;
-    let identity = |path: &str| {
-        std::fs::metadata(path)
+    let identity = |root: &str| {
+        std::fs::metadata(format!("{root}/etc"))
             .ok()
             .map(|file| (file.dev(), file.ino()))
     };
@@ -89,7 +89,7 @@ pub(super) fn inherited_by_wrapper(
         .iter()
         .any(|prefix| program.starts_with(prefix));
     // A daemon in a container has other files.
-    if !is_packaged || identity(&format!("/proc/{pid}/root/etc")) != identity("/etc") {
+    if !is_packaged || identity(&format!("/proc/{pid}/root")) != identity("/") {
         return None;
     }
     let unit = Unit::of(pid, role);
