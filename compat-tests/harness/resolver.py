@@ -41,6 +41,7 @@ class ResolvedHost:
         mkdir -p /run/upper /run/work /run/systemd/resolve
         mount -t overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work overlay /etc
         ln -sf ../run/systemd/resolve/stub-resolv.conf /etc/resolv.conf
+        mount --make-rshared /
         echo ready
         exec cat"""
 

@@ -3,7 +3,9 @@
 import contextlib
 import json
 import os
+import pathlib
 import re
+import subprocess
 
 import pytest
 
@@ -18,12 +20,15 @@ WHY_NOT = cni.why_not() or plain_image.why_not()
 pytestmark = [pytest.mark.ours_only("Apache Mesos gives tasks the address of the stub"), pytest.mark.skipif(bool(WHY_NOT), reason=str(WHY_NOT))]
 UPLINK, EXPLICIT = "10.76.0.1", "10.76.0.2"
 ANSWERS = {UPLINK: "10.79.0.1", EXPLICIT: "10.79.0.2"}
-LOOKUP = r"/bin/busybox nslookup -type=a db.shop.test. | /bin/busybox tee -a lookups | grep -o '10\.79\..*'"
+HAS_MOVE_MOUNT = [int(number) for number in re.findall(r"\d+", os.uname().release)[:2]] >= [5, 2]
+LOOKUP = r"/bin/busybox nslookup -type=a db.shop.test. | grep -o '10\.79\..*'"
 
 
 @pytest.fixture(scope="module", params=["files", pytest.param("real", marks=current_system)])
 def host(request):
     with own_network(), dns_server(UPLINK, ANSWERS[UPLINK]), dns_server(EXPLICIT, ANSWERS[EXPLICIT]):
+        # Otherwise the bridge's MAC address changes with its ports, which cuts off running tasks.
+        subprocess.run(["ip", "link", "set", BRIDGE, "address", "02:00:00:00:00:01"], check=True)
         with contextlib.closing(ResolvedHost(request.param == "real")) as made:
             made.configure(UPLINK, "first.test")
             yield made
@@ -50,10 +55,7 @@ def test_tasks_resolve_names_before_and_after_the_hosts_file_is_replaced(host, a
     (tmp_path / "own").write_text(f"nameserver {EXPLICIT}\n")
     volume = {"volumes": [{"host_path": str(tmp_path / "own"), "container_path": "/etc/resolv.conf", "mode": "RO"}]}
     cases = [(on("plain"), UPLINK), (on("with-dns"), EXPLICIT), (on("with-flag"), EXPLICIT), (on("plain") | volume, EXPLICIT)]
-    covers_links = [int(number) for number in re.findall(r"\d+", os.uname().release)[:2]] >= [5, 2]
-    cases = [(container | plain_image.IN_IMAGE, server) for container, server in cases] + cases * covers_links
-    if host.real:
-        cases += [(None, UPLINK), (plain_image.IN_IMAGE, UPLINK)]
+    cases = [(container | plain_image.IN_IMAGE, server) for container, server in cases] + cases * HAS_MOVE_MOUNT
     command = f"{LOOKUP}; echo waits; until test -e go; do sleep 0.1; done; {LOOKUP}"
     names = [agent.launch(command, container, user="nobody") for container, _ in cases]
     eventually(lambda: all("waits" in agent.output(name) for name in names), 60, "all tasks have made their first lookup")
@@ -62,11 +64,31 @@ def test_tasks_resolve_names_before_and_after_the_hosts_file_is_replaced(host, a
         host.configure(UPLINK, "second.test")
         assert os.fstat(before.fileno()).st_ino != file.stat().st_ino and "127.0.0.53" in file.read_text()
     for sandbox in agent.agent.work_dir.glob("slaves/*/frameworks/*/executors/*/runs/latest"):
-        print((sandbox / "lookups").read_text(), (sandbox / "stderr").read_text()[-200:])
         (sandbox / "go").touch()
     agent.batch.wait(names)
     assert [agent.output(name).split() for name in names] == [[ANSWERS[server], "waits", ANSWERS[server]] for _, server in cases]
     assert "search second.test" in agent.run("cat /etc/resolv.conf", on("plain"))
+    assert "nameserver 127.0.0.53" in agent.run("cat /etc/resolv.conf", plain_image.IN_IMAGE)
+
+
+@pytest.mark.skipif(not HAS_MOVE_MOUNT, reason="needs Linux 5.2")
+def test_a_task_gets_its_files_back_after_the_host_replaces_them_in_etc(host, agent):
+    name = agent.launch("echo $$; exec sleep 600", on("with-dns") | {"hostname": "shop"}, user="nobody")
+    inside = pathlib.Path("/proc", eventually(lambda: agent.output(name), 30, "the task runs").strip(), "root/etc")
+    replace = "cd /etc; for name in hosts $(readlink resolv.conf) resolv.conf; do cp -P $name $name.new; mv -T $name.new $name; done"
+
+    def has_own(etc):
+        return ["shop" in (etc / "hosts").read_text(), EXPLICIT in (etc / "resolv.conf").read_text()]
+
+    subprocess.run([*host.enter, "sh", "-ec", replace], check=True)
+    eventually(lambda: all(has_own(inside)), 10, "the agent restores both")
+    agent.agent.kill()
+    subprocess.run([*host.enter, "sh", "-ec", replace], check=True)
+    assert not any(has_own(inside))
+    agent.restart()
+    eventually(lambda: all(has_own(inside)), 10, "the next agent restores both")
+    assert not any(has_own(host.root / "etc"))
+    agent.kill(name)
 
 
 @pytest.mark.parametrize(("text", "warnings"), [(f"nameserver 127.0.0.53\nnameserver\t{EXPLICIT} # spare\n", 0), (f"#nameserver {EXPLICIT}\nnameserver ::1\n", 1)],

@@ -2,6 +2,7 @@
 //!
 //! Upstream: `src/linux/fs.cpp`.
 
+mod cover;
 mod search;
 mod table;
 
@@ -13,6 +14,7 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::stat::Mode;
 use nix::sys::statvfs::{FsFlags, statvfs};
 
+pub use self::cover::{cover, locate};
 pub use self::search::detach_by_search;
 pub use self::table::{Mount, around, parse, table};
 

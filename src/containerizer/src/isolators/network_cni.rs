@@ -7,6 +7,7 @@
 
 mod attachment;
 mod chain;
+mod etc_mounts;
 mod host_dns;
 mod names;
 mod networks;
@@ -31,11 +32,12 @@ use proto::mesos::{ContainerInfo, ContainerStatus, Environment, NetworkInfo, Res
 use resources::Ranges;
 
 use crate::error::Error;
-use crate::ContainerId;
+use crate::{ContainerId, checkpoint, paths, runtime_dir};
 use crate::config::{Config, NetworkSettings};
 use crate::isolator::{Dependency, Isolator, Operation, Processes, Recovered, Service, launched_with};
 use crate::program::Call;
 use attachment::Attachment;
+use etc_mounts::EtcMounts;
 use networks::Networks;
 
 const NAME: &str = "network/cni";
@@ -104,6 +106,7 @@ pub struct NetworkCni {
     metrics: bool,
     helper: PathBuf,
     runtime_dir: PathBuf,
+    etc_mounts: Arc<EtcMounts>,
     /// Those that have anything that is not the host's.
     containers: Mutex<HashMap<ContainerId, Container>>,
 }
@@ -172,6 +175,7 @@ impl NetworkCni {
             metrics: config.networks.metrics,
             helper: config.launcher_dir.join("mesos-containerizer"),
             runtime_dir: config.runtime_dir.clone(),
+            etc_mounts: EtcMounts::start(config.networks.config_dir.is_some())?,
             containers: Mutex::default(),
         })
     }
@@ -360,6 +364,14 @@ impl Isolator for NetworkCni {
                 self.containers().insert(id, Container { networks, ..Container::default() });
             }
         }
+        for Recovered { id, .. } in known {
+            let owner = owner(&self.containers(), id);
+            if self.containers().contains_key(owner)
+                && let Ok(Some(pid)) = checkpoint::read_number(&runtime_dir::of(&self.runtime_dir, id).join(paths::PID))
+            {
+                self.etc_mounts.watch(id, pid, attachable.attachment(owner).directory);
+            }
+        }
         orphans::release(attachable, unknown);
         Ok(())
     }
@@ -412,12 +424,15 @@ impl Isolator for NetworkCni {
         if container.networks.is_empty() {
             return self.set_up(&container, pid, Path::new("/etc"), &["--bind_readonly"]);
         }
-        if !container.shares {
-            return self.attach(id, &mut container, pid);
-        }
         let owner = owner(&self.containers(), id).clone();
         let directory = self.attachment(&owner)?.directory;
-        self.set_up(&container, pid, &directory, &["--bind_host_files"])
+        if container.shares {
+            self.set_up(&container, pid, &directory, &["--bind_host_files"])?;
+        } else {
+            self.attach(id, &mut container, pid)?;
+        }
+        self.etc_mounts.watch(id, pid, directory);
+        Ok(())
     }
 
     fn usage(&self, id: &ContainerId, pid: i32, _: &Processes) -> Result<ResourceStatistics, Error> {
@@ -440,6 +455,7 @@ impl Isolator for NetworkCni {
     }
 
     fn cleanup(&self, id: &ContainerId) -> Result<(), Error> {
+        self.etc_mounts.forget(id);
         let Some(container) = self.containers().get(id).cloned() else { return Ok(()) };
         if let Some(attachable) = self.attachable.as_ref().filter(|_| !container.shares) {
             match attachable.attachment(id).surviving_plugin(&container.networks) {

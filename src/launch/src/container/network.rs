@@ -3,12 +3,10 @@
 //!
 //! Upstream: `NetworkCniIsolatorSetup` in `src/slave/containerizer/mesos/isolators/network/cni/cni.cpp`.
 
-use std::ffi::CStr;
 use std::fs::File;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::path::{Path, PathBuf};
 
-use nix::NixPath;
 use nix::errno::Errno;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, setns};
@@ -60,7 +58,7 @@ fn set_up(flags: &NetworkFlags) -> Result<(), Failure> {
             bind(source, target, flags.bind_readonly)?;
             if target.is_symlink() {
                 // Fails before Linux 5.2, which leaves the mount on the link's target.
-                let _ = target.with_nix_path(cover_link);
+                let _ = cover_link(target);
             }
         }
         if let Some(rootfs) = &flags.rootfs {
@@ -97,16 +95,8 @@ fn bind(source: &Path, target: &Path, read_only: bool) -> Result<(), Failure> {
 
 /// Mounts the file that a symbolic link leads to on the link itself. The kernel removes the mounts on a file in all namespaces
 /// when the file is replaced, and resolvers replace the target of `/etc/resolv.conf` at every change.
-fn cover_link(link: &CStr) -> Result<(), Errno> {
-    const OPEN_TREE_CLONE: libc::c_int = 1;
-    const MOVE_MOUNT_F_EMPTY_PATH: libc::c_int = 4;
-    // SAFETY: the calls read only texts that end with NUL; the descriptor is new.
-    unsafe {
-        let copy = Errno::result(libc::syscall(libc::SYS_open_tree, libc::AT_FDCWD, link.as_ptr(), OPEN_TREE_CLONE | libc::O_CLOEXEC))?;
-        let copy = OwnedFd::from_raw_fd(copy as libc::c_int);
-        let moved = libc::syscall(libc::SYS_move_mount, copy.as_raw_fd(), c"".as_ptr(), libc::AT_FDCWD, link.as_ptr(), MOVE_MOUNT_F_EMPTY_PATH);
-        Errno::result(moved).map(drop)
-    }
+fn cover_link(link: &Path) -> std::io::Result<()> {
+    linux::mounts::cover(&File::open(link)?, &linux::mounts::locate(link)?)
 }
 
 /// The place of a file in the container's root file system, made if it is missing. An image may hold links that lead
