@@ -8,11 +8,15 @@ import sys
 import pytest
 
 from harness import plain_image
+from harness.cluster import BIN_DIR
 from harness.linux_agent import linux_agent
 from harness.long import current_system
+from harness.ports import free_port
+from harness.preflight import preflight
 
 pytestmark = [pytest.mark.ours_only("Apache Mesos reads only the format of 2018"), pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not()))]
-CURRENT = json.loads((pathlib.Path(__file__).parent.parent / "seccomp/default_deny.json").read_text())
+PROFILES = pathlib.Path(__file__).parent.parent / "seccomp"
+CURRENT = json.loads((PROFILES / "default_deny.json").read_text())
 PYTHON = shutil.which("python3", path="/usr/bin") or sys.executable
 #: Prints the results of a denied call, of the same call with an allowed argument, and of fchmodat2 (Linux 6.6), which no list has.
 PROBE = f"""{PYTHON} -Sc 'import ctypes, errno
@@ -90,3 +94,11 @@ def test_a_call_has_the_result_that_the_profile_names(agent, profile, result):
 ])
 def test_a_profile_that_cannot_be_enforced_as_written_is_refused(agent, profile, message):
     assert message in agent.refusal(under(agent, profile))
+
+
+@pytest.mark.needs("mesos-preflight")
+@pytest.mark.parametrize(("name", "status"), [("usual.json", 0), ("default_deny.json", 1)])
+def test_the_rollback_check_names_a_default_profile_in_the_current_format(tmp_path, name, status):
+    flags = [f"--master=127.0.0.1:{free_port()}", "--ip=127.0.0.1", f"--port={free_port()}", f"--work_dir={tmp_path}", f"--launcher_dir={BIN_DIR}",
+             "--launcher=posix", "--isolation=linux/seccomp", f"--seccomp_config_dir={PROFILES}", f"--seccomp_profile_name={name}"]
+    assert str(preflight("--rollback-to=1.11", "agent", *flags, status=status)).count("restore the earlier profile") == status

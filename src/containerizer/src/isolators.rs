@@ -193,6 +193,7 @@ pub(crate) const TABLE: &[Row] = &[
         check_flags: |config| linux_seccomp::directory(&config.privileges).map(drop),
         check_machine: |config| linux_seccomp::LinuxSeccomp::new(&config.privileges).map(drop),
         since: Apache(8),
+        extension: linux_seccomp::apache::extension,
         ..Row::new("linux/seccomp", |c| created(linux_seccomp::LinuxSeccomp::new(&c.config.privileges)?))
     },
     Row { since: Apache(9), ..Row::new("linux/nnp", |_| created(launch_only::NoNewPrivileges)) },

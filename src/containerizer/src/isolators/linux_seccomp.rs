@@ -2,6 +2,7 @@
 //!
 //! Upstream: `src/slave/containerizer/mesos/isolators/linux/seccomp.cpp`.
 
+pub mod apache;
 mod profile;
 
 use std::path::{Component, Path, PathBuf};

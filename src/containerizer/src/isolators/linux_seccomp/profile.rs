@@ -42,7 +42,7 @@ fn check_spelling(object: &Object, omissible: &[&str], others: &[&str], of: &str
 }
 
 /// Names in `arches` that the schema lacks. The agent runs on none of them.
-const FOREIGN: [&str; 12] = ["loong64", "loongarch64", "m68k", "mips3l64n32", "mips64le", "mipsle", "parisc", "parisc64", "riscv32", "riscv64", "sh", "sheb"];
+pub(super) const FOREIGN: [&str; 12] = ["loong64", "loongarch64", "m68k", "mips3l64n32", "mips64le", "mipsle", "parisc", "parisc64", "riscv32", "riscv64", "sh", "sheb"];
 /// The kernel's limit for error numbers.
 const MAX_ERRNO: u16 = 4095;
 
