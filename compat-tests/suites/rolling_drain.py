@@ -5,11 +5,9 @@ import signal
 
 import pytest
 
-from harness import http
 from harness.cli import Mesos
 from harness.long import long
 from harness.replicated_service import ReplicatedService
-from harness.waiting import eventually
 
 pytestmark = pytest.mark.needs("mesos")
 
@@ -41,6 +39,7 @@ def test_the_next_agent_waits_for_a_healthy_replacement_also_after_an_interrupti
     assert warning in mesos("agent drain a b c --plan")
     assert warning in mesos("agent drain a b c", status=5)
     assert warning in mesos("agent drain a b c --plan --wait-healthy --max-parallel 3")
+    assert "no active agent would be left" in mesos("agent drain a b c z --plan --wait-healthy")
     assert "warnings" not in mesos.json("agent drain a b --plan") | mesos.json("agent drain a b c --plan --wait-healthy")
 
     with mesos.running("agent drain a b c --yes --wait-healthy") as (process, sees):
@@ -50,7 +49,7 @@ def test_the_next_agent_waits_for_a_healthy_replacement_also_after_an_interrupti
         sees("Not started: b, c")
     with mesos.running("agent drain c b a --yes --wait-healthy") as (process, sees):
         sees("2 of 3 replicas are healthy; task web.3 on z")
-        assert states(mesos) == ["drained", "active", "active", "active"]
+        assert states(mesos) == ["drained", "deactivated", "deactivated", "active"], "replacements must not gather on b or c"
         web.admit(3, 4)
         sees("task web.5 on z")
         web.admit(5)
@@ -59,6 +58,7 @@ def test_the_next_agent_waits_for_a_healthy_replacement_also_after_an_interrupti
     assert [agent["result"] for agent in mesos.json("agent drain a b c --yes --wait-healthy")["agents"]] == ["drained"] * 3
 
 
+@long
 def test_a_replica_that_nobody_relaunches_stops_every_run_until_it_is_ignored(start):
     mesos, _, _ = start("ab", spare=None)
     for _ in range(2):
@@ -96,9 +96,8 @@ def test_a_running_and_a_resumed_drain_still_wait_under_a_new_leader(start):
         with mesos.running("agent drain a b --yes --wait-healthy") as (_, second_sees):
             second_sees("1 of 2 replicas")
             second_sees("its scheduler is not subscribed")
-        assert states(mesos)[1] == "active"
+        assert states(mesos)[1] == "deactivated"
         web.scheduler.subscribe()
-        eventually(lambda: http.get_json(master.address, "/frameworks")["frameworks"][0]["connected"])
         web.spare = "z"
         web.admit(2, 3)
         assert process.wait(90) == 0

@@ -159,6 +159,12 @@ impl Drain {
             None => vec![agents],
         };
         let mut warnings = health::outages(snapshot, &groups);
+        let selected = health::change(agents).drained;
+        let is_spare =
+            |agent: &Agent| agent.state == AgentState::Active && !selected.contains(&agent.id);
+        if self.wait_healthy.is_some() && !snapshot.agents.iter().any(is_spare) {
+            warnings.push("no active agent would be left for the replacements".to_owned());
+        }
         for name in &self.ignore {
             let has_name = |task: &Task| {
                 [&task.service, &task.framework_name, &task.framework_id].contains(&name)

@@ -188,7 +188,10 @@ pub async fn drain(cluster: &mut Cluster, command: &Drain) -> Result<(), Failure
         .iter()
         .map(|agent| name_or(&agent.hostname, &agent.id))
         .collect();
-    let change = format!("{change} The order is: {}.", names.join(", "));
+    let mut change = format!("{change} The order is: {}.", names.join(", "));
+    if command.wait_healthy.is_some() && agents.len() > 1 {
+        change += " All are deactivated first.";
+    }
     if !command
         .selection
         .preview

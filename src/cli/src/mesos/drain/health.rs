@@ -244,7 +244,7 @@ fn explained(check: &outcomes::Check, all: &[outcomes::Check]) -> String {
     match (failed, check.cause) {
         (Some(other), _) => format!("{check} ({})", other.detail),
         (None, Some(Cause::NotRelaunched)) => {
-            format!("{check} (its scheduler has found no room, or does not relaunch it)")
+            format!("{check} (its scheduler has found no room yet, or does not relaunch it)")
         }
         _ => check.to_string(),
     }

@@ -8,9 +8,10 @@ use tokio::time::{Instant, timeout};
 
 use super::batch::{DRAINING, Results, wait_until_fewer};
 use super::health::{Health, change};
-use super::{Drain, state_of};
+use super::{Drain, part, state_of};
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::{Agent, AgentState};
+use crate::mesos::output::{counted, note};
 use crate::mesos::{Failure, Kind};
 
 pub fn has_begun(agent: &Agent) -> bool {
@@ -55,11 +56,45 @@ pub async fn drain(
     for group in rest.chunks(command.max_parallel.get()) {
         let change = change(group);
         let before = health.baseline(cluster, &change).await?;
+        if first == begun.len() && rest.len() > 1 {
+            deactivate(cluster, rest, limit).await?;
+        }
         drain_group(cluster, command, limit, group, first, results).await?;
         health.restored(cluster, &before, &change).await?;
         first += group.len();
     }
     Ok(())
+}
+
+/// Otherwise replacements could gather on an agent that is drained later, and all stop at once.
+async fn deactivate(
+    cluster: &mut Cluster,
+    agents: &[&Agent],
+    limit: Duration,
+) -> Result<(), Failure> {
+    note(&format!(
+        "Deactivating {}, so that no replica moves there. 'mesos agent undrain' undoes this",
+        counted(agents.len(), "agent")
+    ));
+    for agent in agents.iter().filter(|agent| !agent.deactivated) {
+        // A second deactivation changes nothing.
+        let request = async {
+            while let Err(failure) = cluster.change("DEACTIVATE_AGENT", part(agent)).await {
+                cluster.recover(failure).await?;
+            }
+            Ok(())
+        };
+        within(limit, request).await?;
+    }
+    Ok(())
+}
+
+async fn within(
+    limit: Duration,
+    request: impl Future<Output = Result<(), Failure>>,
+) -> Result<(), Failure> {
+    let silent = |_| Kind::Unreachable.because(format!("No leader has answered within {limit:?}"));
+    timeout(limit, request).await.map_err(silent)?
 }
 
 /// `first` is the position of the group in `results`.
@@ -76,12 +111,7 @@ async fn drain_group(
         // A drained agent may be switched off by now, and could not complete another drain.
         if agent.state != AgentState::Drained || command.mark_gone {
             let request = async {
-                let silent = |_| {
-                    Kind::Unreachable.because(format!("No leader has answered within {limit:?}"))
-                };
-                timeout(limit, start(cluster, command, agent))
-                    .await
-                    .map_err(silent)??;
+                within(limit, start(cluster, command, agent)).await?;
                 Ok(DRAINING.to_owned())
             };
             results.record(index, request).await?;

@@ -148,7 +148,7 @@ impl Cursor {
             log.read(0, 1).await?;
         }
         note(
-            "The file was truncated or rotated, and its old contents are deleted or compressed: lines may be missing",
+            "Warning: lines may be missing. No uncompressed copy was kept when the file was truncated or rotated",
         );
         *self = Self::at(log, 0, 0).await?;
         Ok(())
