@@ -1,24 +1,78 @@
 //! Lists in `--acls` that do not exist. Upstream ignores them without a word, and what they were to forbid is allowed.
 
+use std::collections::BTreeSet;
+
 use proto::descriptor::MessageDescriptor;
 use proto::json::Value;
 use proto::mesos::AcLs;
 
-/// Lists that earlier releases had, and what they are called now.
-const RENAMED: [(&str, &str); 3] = [
-    ("shutdown_frameworks", "teardown_frameworks"),
-    ("set_quotas", "update_quotas"),
-    ("remove_quotas", "update_quotas"),
+/// Lists that earlier releases had, and what replaces them.
+const REMOVED: [(&str, &str); 3] = [
+    ("shutdown_frameworks", "did you mean 'teardown_frameworks'?"),
+    ("set_quotas", MERGED_QUOTAS),
+    ("remove_quotas", MERGED_QUOTAS),
+];
+const MERGED_QUOTAS: &str = "its successor 'update_quotas' allows both setting and removing";
+
+/// Lists that exist only in the manual of Apache Mesos, and the lists that decide instead.
+const ONLY_IN_MANUAL: [(&str, &str); 2] = [
+    ("get_weights", "view_roles"),
+    ("resize_volume", "resize_volumes"),
 ];
 
 /// A name that means nothing in access control lists.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no '{name}' in access control lists; did you mean '{nearest}'?")]
+#[error("there is no '{name}' in access control lists; {advice}")]
 pub struct UnknownName {
-    /// As it was written.
-    pub name: String,
-    /// The one that is most like it.
-    pub nearest: String,
+    name: String,
+    advice: String,
+}
+
+/// Removes the mistakes that operators copy from the manual of Apache Mesos, which ignores them. Returns a warning for each.
+pub fn remove_published_mistakes(acls: &mut Value) -> Vec<String> {
+    let mut warnings = Vec::new();
+    let Value::Object(lists) = acls else {
+        return warnings;
+    };
+    for (name, actual) in ONLY_IN_MANUAL {
+        if lists.remove(name).is_some() {
+            warnings.push(format!("the list '{name}' neither allows nor denies anything, as in Apache Mesos; '{actual}' decides instead"));
+        }
+    }
+    for (list, rules) in lists {
+        let Value::Array(rules) = rules else { continue };
+        for name in rules.iter_mut().filter_map(take_principal_from_type) {
+            warnings.push(format!("the principal type {name:?} in '{list}' is ignored, as in Apache Mesos; names belong in 'values'"));
+        }
+    }
+    warnings
+}
+
+/// Only from a rule that allows something: one that denies would fail open. A word in capitals may be a mistyped NONE.
+fn take_principal_from_type(rule: &mut Value) -> Option<String> {
+    let type_of = |entity: &Value| match entity {
+        Value::Object(fields) => match fields.get("type")? {
+            Value::String(name) => Some(name.clone()),
+            _ => None,
+        },
+        _ => None,
+    };
+    let Value::Object(entities) = rule else {
+        return None;
+    };
+    let name = type_of(entities.get("principals")?)?;
+    let is_type = name == name.to_uppercase()
+        || ["ANY", "NONE", "SOME"]
+            .iter()
+            .any(|known| is_typo(&name, known));
+    let denies = entities
+        .values()
+        .filter_map(type_of)
+        .any(|name| name == "NONE");
+    match entities.get_mut("principals")? {
+        Value::Object(fields) if !is_type && !denies => fields.remove("type").map(|_| name),
+        _ => None,
+    }
 }
 
 /// Whether each name in these lists means something.
@@ -30,20 +84,14 @@ fn check(value: &Value, descriptor: MessageDescriptor) -> Result<(), UnknownName
     match value {
         Value::Array(values) => values.iter().try_for_each(|value| check(value, descriptor)),
         Value::Object(fields) => fields.iter().try_for_each(|(name, value)| {
-            let field = descriptor.fields().find(|field| field.name() == name);
-            let field = field.ok_or_else(|| UnknownName {
-                name: name.clone(),
-                nearest: nearest(name, descriptor),
-            })?;
+            let field = descriptor.field_by_name(name);
+            let field = field
+                .ok_or_else(|| unknown(name, descriptor.fields().map(|field| field.name())))?;
             // It would count as SOME, of nobody.
             if let (Some(types), Value::String(name)) = (field.enumeration(), value)
                 && types.number_of(name).is_none()
             {
-                let nearest = stout::names::nearest(name, types.values().map(|(name, _)| name));
-                return Err(UnknownName {
-                    name: name.clone(),
-                    nearest: nearest.unwrap_or_default().to_owned(),
-                });
+                return Err(unknown(name, types.values().map(|(name, _)| name)));
             }
             field.message().map_or(Ok(()), |inner| check(value, inner))
         }),
@@ -51,15 +99,32 @@ fn check(value: &Value, descriptor: MessageDescriptor) -> Result<(), UnknownName
     }
 }
 
-fn nearest(name: &str, descriptor: MessageDescriptor) -> String {
-    let renamed = RENAMED
-        .iter()
-        .find(|(old, _)| *old == name)
-        .map(|(_, new)| (*new).to_owned());
-    let alike = || stout::names::nearest(name, descriptor.fields().map(|field| field.name()));
-    renamed
-        .or_else(|| alike().map(str::to_owned))
-        .unwrap_or_default()
+/// Suggests only the correction of a typo. A name that is merely similar may be a wider permission.
+fn unknown<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> UnknownName {
+    let removed = REMOVED.iter().find(|(old, _)| *old == name);
+    let meant = stout::names::nearest(name, known.filter(|known| is_typo(name, known)));
+    let advice = match (removed, meant) {
+        (Some((_, advice)), _) => (*advice).to_owned(),
+        (None, Some(meant)) => format!("did you mean '{meant}'?"),
+        (None, None) => "see docs/operate/acls.md".to_owned(),
+    };
+    UnknownName {
+        name: name.to_owned(),
+        advice,
+    }
+}
+
+/// The same initial, which tells `get` from `set`, and at most two letters more or less. Case and order do not count.
+fn is_typo(name: &str, known: &str) -> bool {
+    let (name, known) = (name.to_lowercase(), known.to_lowercase());
+    let letters: BTreeSet<char> = name.chars().chain(known.chars()).collect();
+    let difference = |letter: char| {
+        name.matches(letter)
+            .count()
+            .abs_diff(known.matches(letter).count())
+    };
+    name.chars().next() == known.chars().next()
+        && letters.into_iter().map(difference).sum::<usize>() <= 2
 }
 
 #[cfg(test)]
@@ -69,7 +134,7 @@ mod tests {
     fn meant(acls: &str) -> Option<String> {
         check_names(&proto::json::parse_value(acls.as_bytes()).unwrap())
             .err()
-            .map(|unknown| unknown.nearest)
+            .and_then(|unknown| unknown.advice.split('\'').nth(1).map(str::to_owned))
     }
 
     #[test]

@@ -178,6 +178,9 @@ fn variables(object: &BTreeMap<String, Value>) -> Result<Environment, String> {
 fn volumes(flags: &ExecuteFlags) -> Result<Vec<Volume>, String> {
     let Some(text) = &flags.volumes else { return Ok(Vec::new()) };
     let failed = |error: String| format!("Failed to convert '--volumes' to protobuf: {error}");
+    // As with JSON objects, an absolute path needs no `file://`.
+    let read = || stout::text::of_file(std::fs::read(text)).map_err(|error| failed(format!("Error reading file '{text}': {error}")));
+    let text = &if text.starts_with('/') && !text.contains(['\n', '{']) { read()? } else { text.clone() };
     json::remarks::<Volume>(text).iter().for_each(|remark| logging::errln!("Warning: Flag 'volumes': {remark}"));
     match json::parse(text).map_err(failed)? {
         Value::Array(values) => {

@@ -1,0 +1,58 @@
+"""What operators copy from the manual of Apache Mesos works as it does there, including its mistakes."""
+
+import contextlib
+import json
+import subprocess
+
+import pytest
+
+from harness import http
+from harness.cluster import BIN_DIR, plain_environment
+from harness.v1_scheduler import V1Scheduler
+
+ANY, NONE = {"type": "ANY"}, {"type": "NONE"}
+MISTAKES = {
+    "get_weights": [{"principals": ANY, "roles": NONE}],
+    "resize_volume": [{"principals": ANY, "roles": ANY}],
+    "register_frameworks": [{"principals": who, "roles": {"values": ["web"]}} for who in ({"type": "carol"}, {"values": ["dave"]}, NONE)],
+}
+
+
+def test_the_mistakes_in_acls_neither_allow_nor_deny(start_cluster, target):
+    cluster = start_cluster(target, {"acls": json.dumps(MISTAKES)}, acls=json.dumps(MISTAKES))
+    address, weights = cluster.master.address, [{"role": "web", "weight": 3}]
+    for principal, event in {"carol": "ERROR", "dave": "SUBSCRIBED"}.items():
+        with contextlib.closing(V1Scheduler(address, name=principal, principal=principal, role="web")) as scheduler:
+            scheduler.subscribe(wait=False)
+            scheduler.wait(event)
+    assert http.request(address, "PUT", "/weights", body=json.dumps(weights).encode()).status == 200
+    assert http.get_json(address, "/weights") == weights
+    for daemon in (cluster.master, cluster.agent) if target == "ours" else ():
+        for text in ("the list 'get_weights'", "the list 'resize_volume'", 'the principal type "carol"'):
+            daemon.wait_logged(text)
+        assert "did you mean" not in daemon.log()
+
+
+@pytest.mark.ours_only("1.11.0 ignores unknown names in ACLs")
+@pytest.mark.parametrize("acls, meant", [
+    ({"view_weights": []}, None),
+    ({"get_log_level": []}, None),
+    ({"create_volume": []}, "create_volumes"),
+    ({"run_tasks": [{"principals": {"type": "carol"}, "users": NONE}]}, None),
+    ({"run_tasks": [{"principals": {"type": "DENY"}, "users": ANY}]}, None),
+    ({"run_tasks": [{"principals": {"type": "noen"}, "users": ANY}]}, "NONE"),
+    ({"run_tasks": [{"principals": ANY, "users": {"type": "root"}}]}, None),
+])
+def test_other_unknown_names_in_acls_are_fatal_and_no_wider_permission_is_suggested(acls, meant):
+    done = subprocess.run([BIN_DIR / "mesos-master", f"--acls={json.dumps(acls)}"], env=plain_environment(), capture_output=True, text=True, timeout=30)
+    advice = f"did you mean '{meant}'?" if meant else "see docs"
+    assert done.returncode == 1 and f"in access control lists; {advice}" in done.stderr, done.stderr[:500]
+
+
+@pytest.mark.needs("mesos-execute")
+def test_mesos_execute_reads_volumes_from_a_plain_path(master, agents, tmp_path, request):
+    agent, file = agents(), tmp_path / "volumes.json"
+    file.write_text(json.dumps([{"container_path": "data", "host_path": "/srv", "mode": "RO"}]))
+    command = [BIN_DIR / "mesos-execute", f"--master={master.address}", "--name=t", "--command=true", f"--volumes={file}"]
+    request.addfinalizer(subprocess.Popen(command, env=plain_environment()).kill)
+    assert [volume.container_path for volume in agent.wait("RunTaskMessage").task.container.volumes] == ["data"]
