@@ -25,7 +25,11 @@ impl Detector for MasterDetector {
 }
 
 /// Follows what a user writes as `--master`: `host:port`, `zk://...` or `file:///path`.
+/// For `local`, starts the program `mesos-local`, which ends when the detector is dropped.
 pub async fn parse(text: &str) -> Result<Box<dyn Detector>, DetectorError> {
+    if text == "local" {
+        return Ok(Box::new(crate::local::LocalCluster::start().await?));
+    }
     Ok(Box::new(MasterDetector::create(text, zookeeper::SESSION_TIMEOUT).await?))
 }
 

@@ -14,6 +14,7 @@
 
 pub mod adapter;
 pub mod detector;
+mod local;
 pub mod program;
 mod random;
 pub mod v0;

@@ -52,7 +52,7 @@ fn stopping_an_aborted_driver_says_that_it_was_aborted() {
 
 #[test]
 fn a_master_that_cannot_be_detected_aborts_the_start() {
-    for master in ["nonsense", "local"] {
+    for master in ["nonsense", "localhost"] {
         let (errors, heard) = channel();
         let driver = Driver::new(Box::new(Errors(errors)), FrameworkInfo::default(), master, Options::default());
         assert_eq!(driver.run(), Status::DriverAborted);

@@ -10,9 +10,13 @@
 
 mod directory;
 mod members;
+mod temporary;
 
 use std::collections::BTreeMap;
 
+use agent::shell::{Input, Inputs};
+use agent_core::Event;
+use agent_core::event::Signal;
 use agent_core::state::AgentState;
 use daemon::{LogControl, Signals};
 use logging::Logging;
@@ -33,6 +37,10 @@ stout::flags! {
         port: u16 = 5050u16, Implemented;
         /// The address to listen on.
         ip: Option<String>, Implemented;
+        /// Print only the master's address. When standard input ends or the parent process
+        /// exits, kill all tasks and exit. The default work directory is then a new one,
+        /// which is removed at the end.
+        temporary: bool = false, Implemented;
     }
 }
 
@@ -48,6 +56,9 @@ stout::flag_groups! {
 
 /// How long the start waits for an agent to register.
 const REGISTRATION: std::time::Duration = std::time::Duration::from_secs(30);
+
+/// How long a temporary cluster waits for its tasks to end.
+const SHUTDOWN: std::time::Duration = std::time::Duration::from_secs(120);
 
 /// Why a cluster could not start.
 #[derive(Debug, thiserror::Error)]
@@ -117,7 +128,19 @@ pub fn main() -> i32 {
             return 1;
         }
     };
-    let ended = run_in_work_dir(&flags.cluster, environment, &logging);
+    let ended = if flags.cluster.temporary && flags.cluster.work_dir == directory::default() {
+        temporary::create_directory().and_then(|work_dir| {
+            let cluster = ClusterFlags {
+                work_dir,
+                ..flags.cluster.clone()
+            };
+            let ended = run_in_work_dir(&cluster, environment, &logging);
+            temporary::remove_directory(&cluster.work_dir);
+            ended
+        })
+    } else {
+        run_in_work_dir(&flags.cluster, environment, &logging)
+    };
     if let Err(error) = &ended {
         daemon::report_failure(1, &error.to_string(), flags.logging.quiet);
     }
@@ -154,14 +177,24 @@ async fn run(
     logging: &Logging,
 ) -> Result<(), LocalError> {
     let mut signals = Signals::new()?;
-    let serve = async {
-        let mut cluster = Cluster::start(flags, environment, logging).await?;
-        Err(LocalError::Ended(cluster.ended().await.1))
+    let parent = nix::unistd::getppid();
+    let mut cluster = tokio::select! {
+        started = Cluster::start(flags, environment, logging) => started?,
+        _ = signals.receive() => return Ok(()),
     };
-    tokio::select! {
-        failed = serve => failed,
+    let ended = tokio::select! {
+        (_, text) = cluster.ended() => Err(LocalError::Ended(text)),
         _ = signals.receive() => Ok(()),
+        () = temporary::owner_gone(parent), if flags.temporary => Ok(()),
+    };
+    if flags.temporary
+        && tokio::time::timeout(SHUTDOWN, cluster.shut_down())
+            .await
+            .is_err()
+    {
+        tracing::warn!("Exiting although some tasks have not ended");
     }
+    ended
 }
 
 enum Member {
@@ -173,6 +206,7 @@ enum Member {
 pub struct Cluster {
     /// Each gives its last words.
     members: JoinSet<(Member, String)>,
+    agents: Vec<Inputs>,
 }
 
 impl Cluster {
@@ -195,11 +229,12 @@ impl Cluster {
                 Err(error) => (Member::Master, format!("the master failed: {error}")),
             }
         });
-        let mut agents = Vec::new();
+        let (mut agents, mut inputs) = (Vec::new(), Vec::new());
         for index in 0..flags.num_slaves {
             let (agent_flags, plan) = members::agent_flags(flags, &environment, index, &address)?;
             let agent = agent::program::start(&agent_flags, plan, log.clone()).await?;
             agents.push(agent.handle.watch());
+            inputs.push(agent.handle.inputs().clone());
             members.spawn(async move {
                 match agent.ended.await {
                     Ok(ended) => (
@@ -222,7 +257,10 @@ impl Cluster {
                 }
             }
         };
-        let mut cluster = Cluster { members };
+        let mut cluster = Cluster {
+            members,
+            agents: inputs,
+        };
         tokio::select! {
             ended = cluster.ended() => return Err(match ended {
                 (Member::Master, text) => LocalError::MasterStart(text),
@@ -231,10 +269,25 @@ impl Cluster {
             _ = tokio::time::timeout(REGISTRATION, registered) => {}
         }
         logging::flush();
+        if flags.temporary {
+            logging::outln!("{address}");
+            return Ok(cluster);
+        }
         logging::outln!(
             "Web UI: http://{address}/\nRun a task: mesos-execute --master={address} --name=hello --command='echo hello'"
         );
         Ok(cluster)
+    }
+
+    /// Returns when the agents have killed their tasks and ended.
+    async fn shut_down(&self) {
+        for agent in &self.agents {
+            // It may have ended already.
+            let _ = agent.send(Input::Event(Event::Signal(Signal::Usr1))).await;
+        }
+        for agent in &self.agents {
+            agent.closed().await;
+        }
     }
 
     /// Waits until the first member ends.
