@@ -5,6 +5,7 @@ use agent_core::Event;
 use agent_core::ids::Pid;
 use agent_core::message::IncomingMessage;
 use bytes::Bytes;
+use daemon::DroppedFields;
 use libprocess::{Event as Arrival, Mailbox, Message, Upid};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -22,9 +23,13 @@ pub fn pid_of(upid: &Upid) -> Pid {
     Pid::new(upid.to_string())
 }
 
-fn decode(from: &Upid, name: &str, body: &Bytes) -> Option<Input> {
-    match IncomingMessage::decode(name, body) {
-        Some(Ok(message)) => Some(Input::Event(Event::Message { from: pid_of(from), message })),
+fn decode(from: &Upid, name: &str, body: &Bytes, dropped: &DroppedFields) -> Option<Input> {
+    let mut unknown = proto::UnknownFields::default();
+    match IncomingMessage::decode_reporting(name, body, &mut unknown) {
+        Some(Ok(message)) => {
+            dropped.record(&unknown, format_args!("'{name}' from {from}"));
+            Some(Input::Event(Event::Message { from: pid_of(from), message }))
+        }
         Some(Err(error)) => {
             tracing::error!("Failed to deserialize '{name}' from {from}: {error}");
             None
@@ -42,16 +47,17 @@ enum Decoding {
 }
 
 /// Forwards what arrives in `mailbox` until the process is terminated or the loop has ended.
-pub fn forward(mut mailbox: Mailbox, inputs: Inputs) {
+pub fn forward(mut mailbox: Mailbox, inputs: Inputs, dropped: DroppedFields) {
     let (ordered, mut waiting) = mpsc::channel::<Decoding>(AHEAD);
     tokio::spawn(async move {
         while let Some(arrival) = mailbox.recv().await {
             let decoding = match arrival {
                 Arrival::Exited(upid) => Decoding::Done(Some(Input::Event(Event::Exited { pid: pid_of(&upid) }))),
                 Arrival::Message(Message { from, name, body, .. }) if body.len() >= LARGE => {
-                    Decoding::Elsewhere(tokio::spawn(async move { decode(&from, &name, &body) }))
+                    let dropped = dropped.clone();
+                    Decoding::Elsewhere(tokio::spawn(async move { decode(&from, &name, &body, &dropped) }))
                 }
-                Arrival::Message(Message { from, name, body, .. }) => Decoding::Done(decode(&from, &name, &body)),
+                Arrival::Message(Message { from, name, body, .. }) => Decoding::Done(decode(&from, &name, &body, &dropped)),
             };
             if ordered.send(decoding).await.is_err() {
                 return;

@@ -10,6 +10,7 @@ pub mod answers;
 pub mod authenticator_plugin;
 pub mod authorization;
 pub mod authorizer_plugin;
+mod dropped_fields;
 pub mod extensions;
 mod files;
 pub mod forks;
@@ -31,6 +32,7 @@ mod version;
 pub mod vitals;
 
 pub use acls::Acls;
+pub use dropped_fields::DroppedFields;
 pub use files::files;
 pub use listen::{Listen, ListenError, discover, hostname, lookup, warn_of_loopback};
 pub use mechanism::cram_md5_only;

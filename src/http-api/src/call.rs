@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use prost::{Message, Name};
-use proto::DecodeError;
 use proto::json::{self, ParseError};
+use proto::{DecodeError, UnknownFields};
 
 use crate::{ContentType, Rejection, body};
 
@@ -13,12 +13,12 @@ pub fn parse_call<M: Message + Name + Default>(content_type: ContentType, body: 
     read_call::<M, M>(content_type, body, proto::decode)
 }
 
-/// Like [`parse_call`], but the call stays encoded. Its fields are in no particular order.
-pub fn check_call<M: Message + Name + Default>(content_type: ContentType, body: &Bytes) -> Result<Bytes, Rejection> {
+/// Like [`parse_call`], but the call stays encoded. Its fields are in no particular order. `unknown` is set only for protobuf.
+pub fn check_call<M: Message + Name + Default>(content_type: ContentType, body: &Bytes, unknown: &mut UnknownFields) -> Result<Bytes, Rejection> {
     read_call::<M, Bytes>(content_type, body, |wire| match content_type {
         // The conversion leaves nothing to repair.
         ContentType::Json => proto::decode_as(&M::full_name(), wire.clone()).map(|()| wire),
-        ContentType::Protobuf | ContentType::RecordIo => proto::canonical::<M>(wire),
+        ContentType::Protobuf | ContentType::RecordIo => proto::canonical_reporting::<M>(wire, unknown),
     })
 }
 
@@ -96,7 +96,7 @@ mod tests {
         for (content_type, valid) in [(ContentType::Json, text), (ContentType::Protobuf, wire)] {
             for (at, byte) in (0..valid.len()).flat_map(|at| (0..=255).map(move |byte| (at, byte))) {
                 let body = Bytes::from([&valid[..at], &[byte], &valid[at + 1..]].concat());
-                let checked = check_call::<Call>(content_type, &body).map(|wire| Call::decode(wire).unwrap());
+                let checked = check_call::<Call>(content_type, &body, &mut UnknownFields::default()).map(|wire| Call::decode(wire).unwrap());
                 assert_eq!(checked.map_err(|error| error.text), parse_call(content_type, &body).map_err(|error| error.text));
             }
         }

@@ -23,6 +23,7 @@ pub mod handles;
 pub mod message;
 pub mod native;
 mod c_api;
+mod decoding;
 mod driver;
 mod executor_driver;
 mod log;

@@ -17,7 +17,7 @@ pub fn from_java<M: Message + Name + Default>(env: &mut Env<'_>, object: &JObjec
     let bytes = env.call_method(object, jni_str!("toByteArray"), jni_sig!("()[B"), &[])?.l()?;
     let bytes = env.cast_local::<JByteArray<'_>>(bytes)?;
     let bytes = bytes_from_java(env, &bytes)?;
-    proto::decode(bytes).map_err(|error| Failure::argument(format!("Failed to parse {}: {error}", M::NAME)))
+    crate::decoding::decode(bytes.into()).map_err(|error| Failure::argument(format!("Failed to parse {}: {error}", M::NAME)))
 }
 
 /// The messages of a `java.util.Collection`.

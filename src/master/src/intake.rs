@@ -52,11 +52,13 @@ impl Received {
     }
 
     /// `None`: it is no valid message for a master.
-    pub fn decode(self, master: &Master) -> Option<Event> {
+    pub fn decode(self, master: &Master, dropped: &daemon::DroppedFields) -> Option<Event> {
         let Message { from, name, body, .. } = &self.message;
         let sender = pid_of(from);
-        match master.decode(&sender, name, body) {
+        let mut unknown = proto::UnknownFields::default();
+        match master.decode(&sender, name, body, &mut unknown) {
             Some(Ok(message)) => {
+                dropped.record(&unknown, format_args!("'{name}' from {from}"));
                 let principal = self.principal.filter(|_| !(self.revoked && subscribes(&message)));
                 Some(Event::Message { from: sender, message, principal })
             }

@@ -30,6 +30,7 @@ pub(crate) fn install(metrics: &Metrics, handle: Handle, quorum: Option<usize>) 
         });
     }
     daemon::series::install(metrics);
+    handle.dropped_fields.install(metrics);
     metrics.collector(Some(("master", "/state")), move |request, all| {
         if request.query.get("details") == Some("false") {
             return;

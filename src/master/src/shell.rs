@@ -265,7 +265,7 @@ impl Shell {
         match input {
             PeerInput::Event(event) => Step::Take(event),
             PeerInput::Message(received) => {
-                let Some(event) = received.decode(master) else { return Step::Skip };
+                let Some(event) = received.decode(master, &handle.dropped_fields) else { return Step::Skip };
                 if let Event::Message { from, message, .. } = &event
                     && daemon::hardening::refuses_sender(from, master.impersonated(from, message))
                 {

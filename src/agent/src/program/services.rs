@@ -83,6 +83,7 @@ pub(super) struct Services<'a> {
     pub work_dir: String,
     pub began: Began,
     pub log: LogControl,
+    pub dropped_fields: daemon::DroppedFields,
 }
 
 impl Services<'_> {
@@ -140,6 +141,7 @@ impl Services<'_> {
             self.flags.directories.fetcher_cache_size,
             self.began.instant,
         );
+        self.dropped_fields.install(&all);
         series::install(&all, self.handle, &self.containerizer, &self.authorizer);
         for (name, pulls) in pulls.0 {
             pulls

@@ -117,7 +117,8 @@ pub async fn start(
         &access.authorizer,
         handle.inputs().clone(),
     );
-    intake::forward(mailbox, handle.inputs().clone());
+    let dropped_fields = daemon::DroppedFields::default();
+    intake::forward(mailbox, handle.inputs().clone(), dropped_fields.clone());
 
     let services = Services {
         flags,
@@ -128,6 +129,7 @@ pub async fn start(
         work_dir: core.work_dir,
         began,
         log,
+        dropped_fields,
     };
     services.start(modules, pulls, csi, files, socket)?;
     let ended = tokio::spawn(async move {

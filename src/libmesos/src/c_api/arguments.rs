@@ -99,5 +99,5 @@ fn utf8(position: usize, data: Bytes) -> Result<String, Error> {
 }
 
 fn decode<M: Message + Name + Default>(data: Bytes) -> Result<M, Error> {
-    proto::decode(data).map_err(|error| Error::Decode(M::NAME, error))
+    crate::decoding::decode(data).map_err(|error| Error::Decode(M::NAME, error))
 }

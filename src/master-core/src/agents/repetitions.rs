@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use proto::DecodeError;
 use proto::mesos::{FrameworkInfo, internal as m};
+use proto::{DecodeError, UnknownFields};
 use record::info;
 
 use super::Reregistration;
@@ -68,13 +68,19 @@ impl Master {
         from: &Pid,
         name: &str,
         body: &Bytes,
+        unknown: &mut UnknownFields,
     ) -> Option<Result<IncomingMessage, DecodeError>> {
         if !proto::is_name_of::<m::ReregisterSlaveMessage>(name) {
-            return IncomingMessage::decode(name, body);
+            return IncomingMessage::decode_reporting(name, body, unknown);
         }
         let told = Reregistration::unchecked(body.clone());
         let is_known = self.repeating_agent(from, told.digest).is_some();
-        Some(if is_known { Ok(told) } else { told.checked() }.map(Into::into))
+        let told = if is_known {
+            Ok(told)
+        } else {
+            told.checked(unknown)
+        };
+        Some(told.map(Into::into))
     }
 
     fn repeating_agent(&self, from: &Pid, digest: Digest) -> Option<&Arc<Agent>> {

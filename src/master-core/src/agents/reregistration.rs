@@ -9,7 +9,7 @@ use proto::mesos::internal as m;
 use proto::mesos::{ExecutorInfo, FrameworkInfo, Resource, resource::AllocationInfo};
 use proto::numbers::mesos::internal::archive;
 use proto::numbers::mesos::internal::reregister_slave_message::{COMPLETED_FRAMEWORKS, TASKS};
-use proto::{DecodeError, Member};
+use proto::{DecodeError, Member, UnknownFields};
 
 use super::add::NewAgent;
 use crate::Fields;
@@ -42,9 +42,10 @@ impl Reregistration {
         }
     }
 
-    pub(super) fn checked(mut self) -> Result<Self, DecodeError> {
+    pub(super) fn checked(mut self, unknown: &mut UnknownFields) -> Result<Self, DecodeError> {
         if !std::mem::replace(&mut self.is_checked, true) {
-            self.body = proto::canonical::<m::ReregisterSlaveMessage>(self.body)?;
+            self.body =
+                proto::canonical_reporting::<m::ReregisterSlaveMessage>(self.body, unknown)?;
         }
         Ok(self)
     }
@@ -61,7 +62,7 @@ pub(super) struct Report {
 
 impl Report {
     pub(super) fn read(told: Reregistration) -> Result<Self, DecodeError> {
-        let Reregistration { digest, body, .. } = told.checked()?;
+        let Reregistration { digest, body, .. } = told.checked(&mut UnknownFields::default())?;
         let (mut fields, mut rest) = (Fields::new(&body), Vec::with_capacity(512));
         for number in [TASKS, COMPLETED_FRAMEWORKS] {
             rest.extend(fields.below(number));
@@ -80,7 +81,7 @@ impl Member for Reregistration {
     type Wire = m::ReregisterSlaveMessage;
 
     fn from_body(body: Bytes) -> Result<Self, DecodeError> {
-        Self::unchecked(body).checked()
+        Self::unchecked(body).checked(&mut UnknownFields::default())
     }
 
     fn to_body(&self) -> Vec<u8> {

@@ -140,7 +140,7 @@ impl Harness {
     pub fn message(&mut self, from: &str, message: impl Into<IncomingMessage>) -> Vec<Effect> {
         let (mut message, principal) = (message.into(), self.principal.clone());
         if let IncomingMessage::ReregisterSlave(_) = message {
-            message = self.master.decode(&pid(from), message.name(), &message.encode_to_vec().into()).unwrap().unwrap();
+            message = self.master.decode(&pid(from), message.name(), &message.encode_to_vec().into(), &mut Default::default()).unwrap().unwrap();
         }
         self.handle(Event::Message { from: pid(from), message, principal })
     }

@@ -37,9 +37,10 @@ pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
     let parsing = context.decoding.scheduler_turn(&request.body, context.handle.delays()).await;
     let parsed = decoding::run(&request.body, move |body| {
         let _parsing = parsing;
-        check_call::<v1::scheduler::Call>(content_type, body).map(|wire| summarized(&wire))
+        let mut unknown = proto::UnknownFields::default();
+        check_call::<v1::scheduler::Call>(content_type, body, &mut unknown).map(|wire| (summarized(&wire), unknown))
     });
-    let (call, wire) = match parsed.await {
+    let ((call, wire), unknown) = match parsed.await {
         Ok(parsed) => parsed,
         Err(rejection) => return refused(rejection),
     };
@@ -69,6 +70,7 @@ pub async fn api(context: Arc<Context>, mut request: Request) -> Response {
     // The body counts against the limit for all uploads.
     request.body = bytes::Bytes::new();
     let client = request.client;
+    context.handle.dropped_fields.record(&unknown, format_args!("the {} call from {client}", call.r#type().as_str_name()));
     let source = stream_id.as_deref().map_or(Source::Client(client), |id| Source::Stream(id.into()));
     let resubscribes = call.framework_id.as_ref().filter(|_| subscribes && stream_id.is_none()).map(Into::into);
     let size = wire.len() + 2 * stream_id.as_ref().map_or(0, String::len);

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use daemon::DroppedFields;
 use libprocess::http::Response;
 use libprocess::{Caller, Node};
 use master_core::dispatch::{Source, Takeover};
@@ -143,6 +144,7 @@ pub struct Handle {
     /// What is built of the snapshots.
     pub bodies: Bodies,
     pub(crate) logins: Logins,
+    pub(crate) dropped_fields: DroppedFields,
 }
 
 impl Handle {
@@ -164,6 +166,7 @@ impl Handle {
                 delays,
                 bodies: Bodies::default(),
                 logins: Logins::default(),
+                dropped_fields: DroppedFields::default(),
             },
             receiver,
         )
