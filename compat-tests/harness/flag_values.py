@@ -281,7 +281,7 @@ AGENT: dict[str, Group] = {
         # With both directories, the agent would mount a directory in /var/run.
         "network_cni_plugins_dir": values("", "<case>/missing"),
         "network_cni_config_dir": EXISTING,
-        **each("network_cni_root_dir_persist network_cni_metrics check_agent_port_range_only enforce_container_ports "
+        **each("docker_cni network_cni_root_dir_persist network_cni_metrics check_agent_port_range_only enforce_container_ports "
                "egress_unique_flow_per_container network_enable_socket_statistics_summary network_enable_socket_statistics_details "
                "network_enable_snmp_statistics", SWITCH),
         **each("eth0_name lo_name egress_flow_classifier_parent", TEXT),

@@ -38,7 +38,18 @@ def on(mode, name):
     return container(network=mode, more={"network_infos": [{"name": name}]})
 
 
-def test_a_task_that_needs_cni_fails_by_name_and_does_not_start(site):
+@pytest.mark.parametrize("site", ["ours"], indirect=True)
+def test_by_default_a_task_runs_without_its_cni_network_and_with_a_warning(site):
+    warning = "runs without the CNI network 'overlay'"
+    output = site.run("ls /sys/class/net; cat $MESOS_SANDBOX/stderr", on("BRIDGE", "overlay"))
+    assert "eth0" in output and "eth1" not in output and warning in output
+    site.logs(warning)
+    site.restart(docker_cni="false")
+    assert warning not in site.run("cat $MESOS_SANDBOX/stderr", on("BRIDGE", "overlay"))
+
+
+@pytest.mark.parametrize("site", ["clusterd"], indirect=True)
+def test_under_clusterds_agent_a_task_that_needs_cni_fails_and_does_not_start(site):
     before = set(dockerd.docker("ps", "-aq").split())
     message = site.refusal(on("BRIDGE", "overlay"))
     assert "needs the CNI network 'overlay'" in message and "clusterd" in message and "ignoredByDockerTasks" in message

@@ -218,6 +218,21 @@ def test_images_and_volumes_are_of_use_to_new_tasks(containers):
     assert {end["state"] for end in ends.values()} == {"TASK_FINISHED"}, ends
 
 
+@pytest.mark.skipif(not pathlib.Path("/usr/lib/cni/bridge").exists(), reason="not installed: containernetworking-plugins")
+@pytest.mark.parametrize("format", formats_with("docker_cni"))
+@pytest.mark.parametrize("rebooted", [False, True])
+def test_the_cni_address_of_an_ended_docker_task_is_released(opened, format, rebooted):
+    machine, _ = opened(format, "docker_cni", rebooted=rebooted)
+
+    def left():
+        return [*machine.directory.glob("addresses/web/10.*"), *machine.directory.glob("agent/*/isolators/network/docker_cni*/*")]
+    assert len(left()) == 3
+    if rebooted:
+        shutil.rmtree(machine.directory / "agent/run")
+    machine.agent("agent", wait=False).until(lambda: not left(), 30, "has released the address")
+    machine.kill()
+
+
 def returned(machine, about, start_agent):
     """Starts the daemons of a sample, and waits until its framework has heard of the end of each task."""
     scheduler = V1Scheduler(machine.master().address, **about["framework"]).subscribe()

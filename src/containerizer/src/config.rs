@@ -44,6 +44,8 @@ pub struct NetworkSettings {
     pub config_dir: Option<String>,
     /// Whether what is known about networks outlives a restart of the machine.
     pub persist: bool,
+    /// `--docker_cni`
+    pub docker: Option<bool>,
     /// Whether traffic is counted.
     pub metrics: bool,
     /// Resolvers for networks that have none.

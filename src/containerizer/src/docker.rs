@@ -10,6 +10,7 @@
 //! Upstream: `src/slave/containerizer/docker.cpp`.
 
 pub(crate) mod cli;
+pub(crate) mod cni;
 pub(crate) mod end;
 pub(crate) mod executor;
 pub(crate) mod gpus;
@@ -112,6 +113,8 @@ pub(crate) struct Facts {
     pub added_parameters: OnceLock<Vec<Parameter>>,
     /// Variables that hooks give the task, as a JSON object.
     pub task_environment: OnceLock<String>,
+    /// The file that the executor waits for, if the task gets a CNI network.
+    cni_addresses: OnceLock<PathBuf>,
     /// The directory of the file that tells systemd of the container's limits.
     drop_in: OnceLock<PathBuf>,
     /// Read once, because the mount table grows with the number of containers.
@@ -123,7 +126,7 @@ pub(crate) struct Facts {
 impl Facts {
     /// Of a container that may not be there yet.
     pub fn new(name: String, command_task: bool) -> Facts {
-        Facts { name, command_task, orphaned_executor: None, added_parameters: OnceLock::new(), task_environment: OnceLock::new(), drop_in: OnceLock::new(), hierarchies: OnceLock::new(), pid: Mutex::new(None) }
+        Facts { name, command_task, orphaned_executor: None, added_parameters: OnceLock::new(), task_environment: OnceLock::new(), cni_addresses: OnceLock::new(), drop_in: OnceLock::new(), hierarchies: OnceLock::new(), pid: Mutex::new(None) }
     }
 
     pub fn pid(&self) -> Option<i32> {

@@ -243,6 +243,7 @@ pub fn check(config: &Config, machine: &Machine) -> Vec<ConfigError> {
             format!("Could not create DockerContainerizer: {error}"),
         )
     }));
+    errors.extend(crate::isolators::network_cni::docker::check(config, machine).err());
     errors.extend(
         config
             .images

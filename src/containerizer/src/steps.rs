@@ -1,7 +1,7 @@
 //! Carries out the steps of `container-core`. This file gives each step what it needs. A step knows neither the driver, nor the
 //! state of any container, nor which step comes next. Those of Docker containers are in `docker/{launch,end}.rs`.
 //!
-//! Each step runs within a [`Job`](crate::queues::Job), makes blocking calls through [`blocking`], and returns only when they have.
+//! Each step runs within a [`Job`], makes blocking calls through [`blocking`], and returns only when they have.
 //!
 //! Upstream: the continuations of `launch` and `destroy` in `MesosContainerizerProcess` and `DockerContainerizerProcess`.
 
@@ -24,8 +24,10 @@ use crate::container::{Container, Launch};
 use crate::docker::Target;
 use crate::fetcher::Fetcher;
 use crate::isolator::{Isolators, OwnedUpdate};
+use crate::isolators::network_cni::docker::DockerNetworks;
 use crate::launcher::Launcher;
 use crate::provisioner::Provisioner;
+use crate::queues::Job;
 use crate::release::Refusal;
 use crate::{Config, ContainerId, Error, docker, hooks, isolation, isolators, runtime_dir};
 
@@ -37,6 +39,7 @@ pub(crate) struct Steps {
     pub isolators: Isolators,
     pub provisioner: Arc<Provisioner>,
     pub fetcher: Fetcher,
+    pub docker_networks: Option<Arc<DockerNetworks>>,
     /// `containerizer/mesos/container_destroy_errors`
     pub destroy_errors: AtomicU64,
 }
@@ -81,6 +84,7 @@ impl Steps {
             isolators: isolation::create(&config, &provisioner).map_err(failed)?,
             provisioner,
             fetcher,
+            docker_networks: DockerNetworks::new(&config)?,
             config: Arc::new(config),
             destroy_errors: AtomicU64::new(0),
         })
@@ -140,6 +144,14 @@ impl Steps {
                 Box::pin(docker::launch::pull(config, &target, launch)).await
             }
             (Step::Prepare, Some(target)) => {
+                let (networks, request) = (self.docker_networks.clone(), &launch.request.config);
+                Box::pin(docker::cni::prepare(
+                    config,
+                    networks,
+                    target.clone(),
+                    request,
+                ))
+                .await?;
                 Box::pin(docker::launch::prepare(config, target, launch)).await
             }
             (Step::Fork, Some(target)) => {
@@ -152,11 +164,23 @@ impl Steps {
     }
 
     /// Returns when the first process has exited, or with the limit that the container has exceeded.
-    pub async fn watch(&self, container: &Container) -> Option<Termination> {
+    /// Meanwhile attaches a Docker task to its CNI network, because the executor starts that container only after the launch.
+    pub async fn watch(
+        &self,
+        container: &Container,
+        job: impl FnOnce() -> Job,
+    ) -> Option<Termination> {
         let process = container.process.as_ref()?;
         if container.docker.is_some() {
-            process.ended().await;
-            return None;
+            let failed = async {
+                let (networks, target) =
+                    (self.docker_networks.as_ref()?, self.in_docker(container)?);
+                Box::pin(job().run(docker::cni::attach(networks, target))).await
+            };
+            return tokio::select! {
+                Some(termination) = failed => Some(termination),
+                () = process.ended() => None,
+            };
         }
         watch::run(
             &self.isolators,
@@ -237,6 +261,9 @@ impl Steps {
         killed: Killed,
     ) -> Vec<Leftover> {
         if let Some(target) = self.in_docker(container) {
+            if let Some(networks) = &self.docker_networks {
+                networks.release(&container.id);
+            }
             let result =
                 docker::end::clean_up(&self.config, target, container.sandbox.clone(), cause).await;
             self.destroy_errors

@@ -1,42 +1,33 @@
-//! clusterd attaches Docker tasks to CNI networks, as a second interface. This build does not, so such a task must not start.
+//! Which CNI network a Docker task gets as a second interface, as in clusterd.
 
-use proto::mesos::ContainerInfo;
+use proto::mesos::{ContainerInfo, NetworkInfo};
 
 use crate::run::network;
 
-/// A task names a CNI network that Docker would not give it.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "The Docker task needs the CNI network '{network}'. Attaching Docker tasks to CNI networks is a feature of clusterd that this \
-     build lacks: use a Docker network (mode USER) or the Mesos containerizer, or remove the name from 'network_infos'. \
-     To run such tasks without it, as Apache Mesos does, add \"ignoredByDockerTasks\": true to the network's configuration"
-)]
-pub struct NeedsCni {
-    /// The name in the task's `network_infos`.
-    pub network: String,
+/// A CNI network that a Docker task names.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct CniNetwork<'a> {
+    /// Its entry in the task's `network_infos`.
+    pub info: &'a NetworkInfo,
+    /// The task is on a Docker network of the same name, so it probably lacks nothing without the CNI network.
+    pub is_also_dockers: bool,
 }
 
-/// Fails for a task that would start without a network that clusterd gives it. `is_cni` tells whether the agent has a CNI
-/// network of that name.
-///
-/// A task on a Docker network of the same name has its network, as in Apache Mesos. clusterd does not attach containers that
-/// have no address of their own.
-pub fn check_cni(container: &ContainerInfo, is_cni: impl Fn(&str) -> bool) -> Result<(), NeedsCni> {
-    let joined = container.docker.as_ref();
-    let Some(Ok(joined)) = joined.map(|docker| network::joined(container, docker)) else {
-        return Ok(());
-    };
+/// The first named network for which `is_cni` holds. A container without an address of its own gets none.
+pub fn cni_network(
+    container: &ContainerInfo,
+    is_cni: impl Fn(&str) -> bool,
+) -> Option<CniNetwork<'_>> {
+    let joined = network::joined(container, container.docker.as_ref()?).ok()?;
     if matches!(joined, "host" | "none") || joined.starts_with("container:") {
-        return Ok(());
+        return None;
     }
-    let infos = container.network_infos.iter();
-    let mut names = infos.filter_map(|info| info.name.as_deref());
-    match names.find(|name| *name != joined && is_cni(name)) {
-        Some(name) => Err(NeedsCni {
-            network: name.to_owned(),
-        }),
-        None => Ok(()),
-    }
+    let mut infos = container.network_infos.iter();
+    let info = infos.find(|info| info.name.as_deref().is_some_and(&is_cni))?;
+    Some(CniNetwork {
+        info,
+        is_also_dockers: info.name() == joined,
+    })
 }
 
 #[cfg(test)]
@@ -50,8 +41,8 @@ mod tests {
             parameter.unwrap_or_default()
         );
         let container = proto::json::from_str(text.as_bytes()).unwrap();
-        let checked = check_cni(&container, |name| name == "cni");
-        checked.err().map(|error| error.network)
+        let found = cni_network(&container, |name| name == "cni")?;
+        (!found.is_also_dockers).then(|| found.info.name().to_owned())
     }
 
     #[test]

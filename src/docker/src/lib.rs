@@ -17,7 +17,7 @@ mod secrets;
 mod session;
 
 pub use client::{Docker, Invocation, is_not_found, parse_devices, parse_processes};
-pub use cni::{NeedsCni, check_cni};
+pub use cni::{CniNetwork, cni_network};
 pub use container::{Container, container_id, container_name, stop_signal};
 pub use end::End;
 pub use limits::{Limits, Most};

@@ -15,6 +15,7 @@
 //! Upstream: `src/docker/executor.cpp`, `src/launcher/docker_executor.cpp`.
 
 mod client;
+mod cni;
 mod complaint;
 pub mod core;
 mod flags;

@@ -65,15 +65,13 @@ pub fn find(name: &str, directories: &str) -> Option<PathBuf> {
     paths.into_iter().find(|path| path.is_file() && access(path, AccessFlags::X_OK).is_ok())
 }
 
-/// Whether one of several directories, with colons between, has the configuration of a single plugin for the network `name`.
-/// clusterd attaches Docker tasks to these networks, and to no others. A configuration with `"ignoredByDockerTasks": true` does
-/// not count: its operator wants such tasks to run without the network, as in Apache Mesos.
-pub fn has_plain_network(name: &str, directories: &str) -> bool {
+/// Whether one of several directories, with colons between, configures the network `name` without `"ignoredByDockerTasks": true`.
+pub fn is_docker_network(name: &str, directories: &str) -> bool {
     let defines = |path: PathBuf| {
         let content = stout::text::decode(&std::fs::read(path).ok()?);
         let Value::Object(fields) = proto::json::parse_value(content.as_bytes()).ok()? else { return None };
         let ignored = matches!(fields.get("ignoredByDockerTasks"), Some(Value::Boolean(true)));
-        Some(text(&fields, "name") == Ok(Some(name)) && fields.contains_key("type") && !ignored)
+        Some(text(&fields, "name") == Ok(Some(name)) && !ignored)
     };
     let entries = directories.split(':').filter_map(|directory| std::fs::read_dir(directory).ok()).flatten().flatten();
     entries.map(|entry| entry.path()).filter(|path| path.is_file()).any(|path| defines(path) == Some(true))

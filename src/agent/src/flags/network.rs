@@ -17,6 +17,10 @@ stout::flags! {
         network_cni_root_dir_persist: bool = false, Implemented;
         /// Collect network statistics for containers on CNI networks.
         network_cni_metrics: bool = true, Implemented, since Apache(7);
+        /// Attach a Docker task to the CNI network that its `network_infos` name, as `eth1`,
+        /// and report that address. If false, the name is ignored, as in Apache Mesos. If
+        /// unset, it is ignored with a warning.
+        docker_cni: Option<bool>, Implemented, since Own(5);
         /// Default DNS settings of containers, as JSON or a JSON file (protobuf message
         /// `ContainerDNSInfo`). Example:
         ///   {"mesos": [{"network_mode": "CNI", "network_name": "net1",

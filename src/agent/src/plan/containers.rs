@@ -220,6 +220,7 @@ fn networks(flags: &NetworkFlags, host_ports: Ranges) -> NetworkSettings {
         config_dir: flags.network_cni_config_dir.clone(),
         persist: flags.network_cni_root_dir_persist,
         metrics: flags.network_cni_metrics,
+        docker: flags.docker_cni,
         dns: flags
             .default_container_dns
             .as_ref()

@@ -110,6 +110,7 @@ fn program_arguments(agent: &Config, settings: &Settings, config: &ContainerConf
     arguments.extend(unprivileged::user(settings, config)?.map(|user| format!("--container_user={user}")));
     arguments.extend((!Guard::DockerEnvironment.is_on()).then(|| "--hide_variables=false".to_owned()));
     arguments.extend(facts.added_parameters.get().map(|parameters| gpus::executor_argument(parameters)));
+    arguments.extend(facts.cni_addresses.get().map(|file| format!("--cni_addresses={}", file.display())));
     Ok(arguments)
 }
 
@@ -200,7 +201,7 @@ fn command_line(
     let program = program.map(|image| {
         let path = agent.launcher_dir.join(PROGRAM).display().to_string();
         let command = CommandInfo { shell: Some(false), value: Some(path), arguments, ..CommandInfo::default() };
-        (around_program(image, &settings.docker.socket, &directory), command)
+        (around_program(image, &settings.docker.socket, &directory, facts), command)
     });
     let (container, command) = match &program {
         Some((container, command)) => (container, command),
@@ -234,7 +235,7 @@ pub(super) fn executor_name(settings: &Settings, facts: &Facts) -> String {
 }
 
 /// `mesos-docker-executor` asks the docker of this machine, writes to the sandbox, and enters the task's namespaces to check it.
-fn around_program(image: &str, socket: &str, sandbox: &Path) -> ContainerInfo {
+fn around_program(image: &str, socket: &str, sandbox: &Path, facts: &Facts) -> ContainerInfo {
     let volume = |path: &str, mode: volume::Mode| Volume {
         host_path: Some(path.to_owned()),
         container_path: path.to_owned(),
@@ -243,16 +244,17 @@ fn around_program(image: &str, socket: &str, sandbox: &Path) -> ContainerInfo {
     };
     let parameter = |(key, value): (&str, &str)| Parameter { key: key.to_owned(), value: value.to_owned() };
     let parameters = [("pid", "host"), ("cap-add", "SYS_ADMIN"), ("cap-add", "SYS_PTRACE")].map(parameter).to_vec();
+    let cni = facts.cni_addresses.get().and_then(|file| Some(volume(file.parent()?.to_str()?, volume::Mode::Ro)));
     ContainerInfo {
         r#type: container_info::Type::Docker as i32,
-        volumes: vec![volume(socket, volume::Mode::Ro), volume(&sandbox.to_string_lossy(), volume::Mode::Rw)],
+        volumes: [volume(socket, volume::Mode::Ro), volume(&sandbox.to_string_lossy(), volume::Mode::Rw)].into_iter().chain(cni).collect(),
         docker: Some(DockerInfo { image: image.to_owned(), parameters, ..DockerInfo::default() }),
         ..ContainerInfo::default()
     }
 }
 
 /// Comes back when docker has started the container.
-async fn started(settings: &Settings, name: &str) -> Result<Inspected, String> {
+pub(super) async fn started(settings: &Settings, name: &str) -> Result<Inspected, String> {
     loop {
         // It may not know it yet, and a daemon that hangs may answer the next one.
         if let Ok(cli::Output { text, result: Ok(()), .. }) = cli::ask(settings, &settings.docker.inspect(name)).await {

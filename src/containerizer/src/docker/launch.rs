@@ -32,10 +32,6 @@ pub async fn provision(
         &mut request.environment,
     )
     .await?;
-    let (settings, config) = (Arc::clone(agent), Arc::clone(&request.config));
-    blocking::run(Dependency::Local, move || check_cni(&settings, &config))
-        .await?
-        .map_err(|error| error.to_string())?;
     secrets::resolve_for_docker(agent, &target.id, &request.config, &mut request.environment)
         .await?;
     agent
@@ -54,23 +50,6 @@ async fn is_restricted(target: &Target, config: &Arc<ContainerConfig>) -> Result
         })
         .await??
         .is_some())
-}
-
-/// Reads the small files of `--network_cni_config_dir`, but only for a task that names a network besides Docker's.
-fn check_cni(agent: &Config, config: &ContainerConfig) -> Result<(), docker::NeedsCni> {
-    let container = config
-        .container_info
-        .as_ref()
-        .filter(|_| config.task_info.is_some());
-    let networks = &agent.networks;
-    let (Some(container), Some(_), Some(directories)) =
-        (container, &networks.plugins_dir, &networks.config_dir)
-    else {
-        return Ok(());
-    };
-    docker::check_cni(container, |name| {
-        launch::cni::has_plain_network(name, directories)
-    })
 }
 
 /// Gets the image, and gives the sandbox to the image's user.

@@ -25,7 +25,7 @@ impl Driver {
                 let entry = entries.get_mut(&key.id)?;
                 let (driver, container) = (Arc::clone(self), Arc::clone(&entry.container));
                 self.in_background(entry, async move {
-                    match driver.steps.watch(&container).await {
+                    match driver.steps.watch(&container, || driver.job()).await {
                         Some(termination) => Event::Limited(key, Box::new(termination)),
                         None => Event::Exited(key),
                     }

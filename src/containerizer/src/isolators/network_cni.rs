@@ -7,6 +7,7 @@
 
 mod attachment;
 mod chain;
+pub mod docker;
 mod etc_mounts;
 mod host_dns;
 mod names;
@@ -139,16 +140,27 @@ pub fn usable_directories(settings: &NetworkSettings) -> Result<Option<(String, 
     Ok(Some((plugins, directory)))
 }
 
-fn attachable(config: &Config) -> Result<Option<Arc<Attachable>>, String> {
+fn attachable(config: &Config, root: &str, records: &str) -> Result<Option<Arc<Attachable>>, String> {
     let Some((plugins, directory)) = usable_directories(&config.networks)? else { return Ok(None) };
     let networks = Networks::new(plugins, directory.into()).map_err(|error| format!("Unable to load CNI config: {error}"))?;
-    let root = if config.networks.persist { &config.work_dir } else { &config.runtime_dir }.join(ROOT);
+    let root = if config.networks.persist { &config.work_dir } else { &config.runtime_dir }.join(root);
     let made = std::fs::create_dir_all(&root).and_then(|()| mounts::share(&root)).and_then(|()| root.canonicalize());
     let root = made.map_err(|error| {
         let root = root.display();
         format!("Failed to create CNI network information root directory at '{root}': {}", stout::strerror(&error))
     })?;
-    Ok(Some(Arc::new(Attachable { networks, root, records: config.work_dir.join(record::DIRECTORY), backlog: Default::default() })))
+    Ok(Some(Arc::new(Attachable { networks, root, records: config.work_dir.join(records), backlog: Default::default() })))
+}
+
+/// A mapping takes a port from whoever listens there, the agent included.
+fn check_ports(host_ports: &Ranges, network: &networks::Configuration, asked: &NetworkInfo) -> Result<(), Error> {
+    let offered = |port: u64| host_ports.iter().any(|range| (range.begin..=range.end).contains(&port));
+    match asked.port_mappings.iter().map(|mapping| mapping.host_port).find(|port| !offered(u64::from(*port))) {
+        Some(port) if Guard::HostPorts.is_on() && chain::plugins(network)?.iter().any(chain::maps_ports) => {
+            Err(Error::refused(Guard::HostPorts.refusal(format!("Host port {port} is not among the agent's ports"))))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Whether a container joins the networks of its parent.
@@ -169,7 +181,7 @@ impl NetworkCni {
     /// Fails if the operator named networks and something for them is missing.
     pub fn new(config: &Config) -> Result<NetworkCni, String> {
         Ok(NetworkCni {
-            attachable: attachable(config)?,
+            attachable: attachable(config, ROOT, record::DIRECTORY)?,
             dns: config.networks.dns.clone(),
             host_ports: config.networks.host_ports.clone(),
             metrics: config.networks.metrics,
@@ -188,17 +200,6 @@ impl NetworkCni {
         Ok(self.attachable.as_ref().ok_or_else(|| Error::system("There are no CNI networks"))?.attachment(id))
     }
 
-    /// A mapping takes a port from whoever listens there, the agent included.
-    fn check_ports(&self, network: &networks::Configuration, asked: &NetworkInfo) -> Result<(), Error> {
-        let offered = |port: u64| self.host_ports.iter().any(|range| (range.begin..=range.end).contains(&port));
-        match asked.port_mappings.iter().map(|mapping| mapping.host_port).find(|port| !offered(u64::from(*port))) {
-            Some(port) if Guard::HostPorts.is_on() && chain::plugins(network)?.iter().any(chain::maps_ports) => {
-                Err(Error::refused(Guard::HostPorts.refusal(format!("Host port {port} is not among the agent's ports"))))
-            }
-            _ => Ok(()),
-        }
-    }
-
     /// The networks that a container names.
     fn named(&self, info: &ContainerInfo) -> Result<Vec<Network>, Error> {
         if info.r#type() != container_info::Type::Mesos {
@@ -208,7 +209,7 @@ impl NetworkCni {
         for asked in &info.network_infos {
             let Some(name) = &asked.name else { continue };
             match self.attachable.as_deref() {
-                Some(Attachable { networks, .. }) => self.check_ports(&networks.configuration(name)?, asked)?,
+                Some(Attachable { networks, .. }) => check_ports(&self.host_ports, &networks.configuration(name)?, asked)?,
                 None => return Err(Error::refused(networks::unknown(name))),
             };
             if found.iter().any(|network| network.name == *name) {

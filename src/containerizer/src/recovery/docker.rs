@@ -50,6 +50,7 @@ pub(super) async fn recover(
     executors: Vec<Recoverable>,
     is_idle: bool,
 ) -> Option<Orphans> {
+    recover_networks(containerizer, &executors).await;
     let Some(settings) = &containerizer.config().docker else {
         for Recoverable { container, .. } in executors {
             tracing::warn!(target: "docker.cpp", "Container {container} is one of docker, which is not among --containerizers");
@@ -125,6 +126,24 @@ pub(super) async fn recover(
         listed,
         known,
     })
+}
+
+/// Before a container is watched or cleaned up, which continues or releases its attachment.
+async fn recover_networks(containerizer: &Containerizer, executors: &[Recoverable]) {
+    let Some(networks) = containerizer.driver.steps.docker_networks.clone() else {
+        return;
+    };
+    let this = containerizer.clone();
+    let taken_over = executors.iter().filter(|_| this.config().docker.is_some());
+    let known: BTreeSet<String> = taken_over.map(|one| one.container.clone()).collect();
+    let recover = move || {
+        let neighbours = Neighbours::new(this.config());
+        networks
+            .recover(|id| known.contains(id) || neighbours.ownership(id) == Ownership::Neighbour);
+    };
+    if let Err(error) = containerizer.on_thread(recover).await {
+        tracing::error!(target: "docker.cpp", "Failed to recover the CNI networks of Docker tasks: {error}");
+    }
 }
 
 fn take_over(containerizer: &Containerizer, findings: Findings) {

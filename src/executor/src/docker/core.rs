@@ -298,6 +298,11 @@ impl DockerExecutor {
         }
     }
 
+    /// Whether a kill or the task's end waits for [`Input::Inspected`].
+    pub(super) fn awaits_inspection(&self) -> bool {
+        self.inspect_by.is_some()
+    }
+
     /// The agent is gone, and may return.
     pub(super) fn disconnected(&mut self) {
         self.session.disconnected();

@@ -32,6 +32,9 @@ stout::flags! {
         hide_variables: bool = true, Implemented;
         /// Enforce the container's `cpus` as a hard limit, with a CFS quota.
         cgroups_enable_cfs: bool = false, Implemented;
+        /// File in which the agent reports the container's CNI addresses. The task is
+        /// TASK_STARTING until it exists.
+        cni_addresses: Option<String>, Implemented;
         /// Passed by agents of clusterd. With --network_cni_config_dir, a task that names
         /// a CNI network fails, because this executor cannot attach it.
         network_cni_plugins_dir: Option<String>, Implemented;

@@ -17,6 +17,7 @@ use proto::mesos::TaskInfo;
 use stout::Duration;
 
 use super::client::{self, command};
+use super::cni;
 use super::complaint::Complaints;
 use super::core::{DockerExecutor, Effect, Input, OutageEffect};
 use super::flags::{ContainerFlags, DockerExecutorFlags};
@@ -120,6 +121,7 @@ fn run(flags: &ContainerFlags, mut variables: BTreeMap<String, String>) -> Resul
         reconnection: None,
         stop_signal: libc::SIGTERM,
         inspection: None,
+        unattached: None,
         container: None,
         memory: None,
         stop: None,
@@ -153,6 +155,8 @@ struct Shell<'a> {
     /// What `docker stop` would send first.
     stop_signal: i32,
     inspection: Option<Inspection>,
+    /// The result of the inspection, while the container waits for its CNI network.
+    unattached: Option<(docker::Container, String)>,
     /// The container's first process, which is no child of this one.
     container: Option<Watch>,
     /// Where the container's memory is counted.
@@ -193,7 +197,8 @@ impl Shell<'_> {
             let others = [self.executor.next_timeout(), self.transport.deadline(), self.checks.deadline()];
             let reconnection = self.reconnection.as_ref().and_then(Reconnection::deadline);
             let ping = self.ping.as_ref().map(|(_, until)| *until);
-            let deadline = others.into_iter().chain([inspection, reconnection, poll, ping]).flatten().min();
+            let attachment = self.unattached.as_ref().map(|_| Instant::now() + cni::POLL_INTERVAL);
+            let deadline = others.into_iter().chain([inspection, reconnection, poll, ping, attachment]).flatten().min();
             let ready = net::wait(&interests, deadline.map(|at| at.saturating_duration_since(Instant::now())));
             let now = Instant::now();
             let exited = pidfd.is_some_and(|fd| ready.readable(fd)) || polled.is_some_and(Watch::has_exited);
@@ -210,6 +215,7 @@ impl Shell<'_> {
                     self.reaped(now, pid, status);
                 }
             }
+            self.check_attachment(now);
             if exited {
                 self.container = None;
                 self.decide(now, Input::ProcessEnded);
@@ -281,6 +287,10 @@ impl Shell<'_> {
                 self.decide(now, Input::Ended(status));
             }
             let found = found.map(|(container, output)| (container, self.settings.without_secrets(output)));
+            if self.flags.cni_addresses.is_some() && self.container_runs() {
+                self.unattached = found;
+                return;
+            }
             self.decide(now, Input::Inspected(found));
             if started && self.container.is_none() {
                 self.decide(now, Input::ProcessEnded);
@@ -302,6 +312,16 @@ impl Shell<'_> {
         } else {
             let reports = self.checks.reaped(now, pid, status);
             reports.into_iter().for_each(|report| self.decide(now, report.into()));
+        }
+    }
+
+    /// A task that is killed before it is attached never becomes TASK_RUNNING.
+    fn check_attachment(&mut self, now: Instant) {
+        let (Some(file), Some((container, _))) = (&self.flags.cni_addresses, &mut self.unattached) else { return };
+        let has_run = cni::take_addresses(file, container) || !self.container_runs();
+        if has_run || self.executor.awaits_inspection() {
+            let found = self.unattached.take().filter(|_| has_run);
+            self.decide(now, Input::Inspected(found));
         }
     }
 
@@ -414,9 +434,7 @@ impl Shell<'_> {
         let (Some(container), Some(command_info)) = (&task.container, &task.command) else {
             return Err(refused("the task has no container or no command".to_owned()));
         };
-        if let (Some(_), Some(directories)) = (&self.flags.network_cni_plugins_dir, &self.flags.network_cni_config_dir) {
-            docker::check_cni(container, |name| launch::cni::has_plain_network(name, directories)).map_err(|error| error.to_string())?;
-        }
+        cni::check_agent(self.flags, container)?;
         let invocation = self.settings.docker.run(&Run {
             container,
             command: command_info,

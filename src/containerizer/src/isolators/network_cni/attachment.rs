@@ -178,7 +178,7 @@ impl Attachment<'_> {
     }
 
     /// Undoes `attach`, with the configuration that it was done with. A container that was not attached is no error.
-    fn detach(&self, network: &Network) -> Result<(), Error> {
+    pub fn detach(&self, network: &Network) -> Result<(), Error> {
         let name = &network.name;
         let directory = self.directory.join(name);
         let path = directory.join(CONFIGURATION);

@@ -78,27 +78,42 @@ struct Orphan {
     networks: Vec<Network>,
 }
 
-impl Orphan {
-    async fn surviving_plugin(self: &Arc<Self>) -> Option<i32> {
-        let this = Arc::clone(self);
-        let find = move || {
-            this.attachable
-                .attachment(&this.id)
-                .surviving_plugin(&this.networks)
-        };
-        blocking::run(Dependency::Local, find).await.ok()?
-    }
-
-    async fn release(self: Arc<Self>) -> Result<(), Error> {
-        if let Some(pid) = self.surviving_plugin().await {
-            tracing::warn!(
-                "Container {} stays attached until CNI plugin process {pid} exits, which an earlier agent started",
-                self.id
-            );
-            while self.surviving_plugin().await.is_some() {
-                tokio::time::sleep(POLL).await;
-            }
+/// Returns when no plugin that an earlier agent started for the container runs any more.
+pub async fn wait_for_surviving_plugins(
+    attachable: &Arc<Attachable>,
+    id: &ContainerId,
+    networks: &[Network],
+) {
+    let find = || {
+        let (attachable, id, networks) = (Arc::clone(attachable), id.clone(), networks.to_vec());
+        blocking::run(Dependency::Local, move || {
+            attachable.attachment(&id).surviving_plugin(&networks)
+        })
+    };
+    if let Ok(Some(pid)) = find().await {
+        tracing::warn!(
+            "Container {id} stays attached until CNI plugin process {pid} exits, which an earlier agent started"
+        );
+        while matches!(find().await, Ok(Some(_))) {
+            tokio::time::sleep(POLL).await;
         }
+    }
+}
+
+/// The plugins of these networks.
+pub fn dependency(networks: &[Network]) -> Dependency {
+    let names = networks.iter().map(|network| network.name.as_str());
+    Service::named(NAME, "network", names).map_or(Dependency::Local, |plugins| {
+        Dependency::Isolator(Service {
+            starts_programs: true,
+            ..plugins
+        })
+    })
+}
+
+impl Orphan {
+    async fn release(self: Arc<Self>) -> Result<(), Error> {
+        wait_for_surviving_plugins(&self.attachable, &self.id, &self.networks).await;
         let dependency = self.cleanup.dependency.clone();
         let release = move || self.attachable.release(&self.id, &self.networks);
         blocking::run_as("orphan", dependency, release).await?
@@ -111,16 +126,8 @@ pub fn release(attachable: &Arc<Attachable>, orphans: Vec<(ContainerId, Vec<Netw
     for (id, networks) in orphans {
         let what = format!("detach container {id} from its CNI networks");
         let (job, attachable) = (job.clone(), Arc::clone(attachable));
-        let names = networks.iter().map(|network| network.name.as_str());
-        let dependency =
-            Service::named(NAME, "network", names).map_or(Dependency::Local, |plugins| {
-                Dependency::Isolator(Service {
-                    starts_programs: true,
-                    ..plugins
-                })
-            });
         let orphan = Arc::new(Orphan {
-            cleanup: job.unfinished().add(id.clone(), dependency),
+            cleanup: job.unfinished().add(id.clone(), dependency(&networks)),
             attachable,
             id,
             networks,
