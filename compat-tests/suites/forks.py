@@ -66,6 +66,14 @@ def test_preflight_names_the_features_of_a_running_clusterd(running, tmp_path):
         assert feature in found
 
 
+def test_preflight_demands_a_choice_where_clusterd_attaches_docker_tasks(running, tmp_path):
+    flags = {"cleanup_log_files": "0", "containerizers": "docker,mesos", "network_cni_config_dir": "/a", "network_cni_plugins_dir": "/b"}
+    arguments = ["agent", *AGENT, f"--port={running('v1.11.0-0.9.0', flags)}", f"--work_dir={tmp_path}"]
+    assert "MESOS_DOCKER_CNI" in preflight(*arguments, status=1)["PROBLEM"][0]
+    preflight(*arguments, "--docker_cni=false", status=0)
+    assert "--docker_cni needs" in preflight(*arguments, "--docker_cni=true", status=1)["PROBLEM"][0]
+
+
 def test_preflight_recognizes_dcos_by_its_paths_when_flags_need_authentication(running, tmp_path):
     arguments = ["--ip=127.0.0.1", f"--port={running('1.11.0', None)}", "--registry=in_memory", "--webui_dir=/opt/mesosphere/webui"]
     assert any("marathon_framework_id" in text for text in preflight("master", *arguments, status=0)["warning"])

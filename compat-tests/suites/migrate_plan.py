@@ -129,6 +129,17 @@ def test_a_forks_defaults_are_ignored_and_its_settings_and_features_are_named(si
     assert ["plain-000000", "tuned-000000"] in of_machines(plan, "warning").values()
 
 
+def test_a_choice_is_demanded_where_clusterd_attaches_docker_tasks(simulated, tmp_path):
+    master, fleet = simulated
+    flags = {"containerizers": "docker,mesos", "network_cni_config_dir": "/a", "network_cni_plugins_dir": "/b"}
+    join(fleet, "apache", 1, pages(flags))
+    join(fleet, "clusterd", 1, pages(flags | {"cleanup_log_files": "0"}))
+    migrate = Migrate(tmp_path, master.address)
+    ((message, names),) = of_machines(migrate.report("plan", status=FOUND), "problem").items()
+    assert "MESOS_DOCKER_CNI" in message and names == ["clusterd-000000"]
+    assert migrate.report("plan", "--docker-cni-chosen")["problems"] == 0
+
+
 def test_a_task_that_would_fail_at_its_next_launch_is_a_problem(daemons, tmp_path):
     master = daemons(clusters.OracleMaster(flags={"registry": "in_memory", "allocation_interval": "50ms"})).start()
     with contextlib.closing(SimAgent(master.address, task_reply="TASK_RUNNING").register()):

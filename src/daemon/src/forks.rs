@@ -40,6 +40,19 @@ impl fmt::Display for Fork {
     }
 }
 
+/// Why an agent that [attaches Docker tasks](attaches_docker_tasks) cannot be replaced without `--docker_cni`.
+pub const CHOOSE_DOCKER_CNI: &str = "clusterd attaches Docker tasks to CNI networks, and by default Mesos in Rust runs them \
+    without. Choose: set MESOS_DOCKER_CNI to true or false in /etc/default/mesos-agent";
+
+/// Whether an agent of `fork` with these flags attaches Docker tasks to CNI networks.
+pub fn attaches_docker_tasks(fork: Fork, flags: &BTreeMap<String, String>) -> bool {
+    let value = |name: &str| flags.get(name).map_or("", String::as_str);
+    fork == Fork::Clusterd
+        && value("containerizers").contains("docker")
+        && !value("network_cni_config_dir").is_empty()
+        && !value("network_cni_plugins_dir").is_empty()
+}
+
 /// The row of a flag that only a fork has.
 pub fn flag(name: &str) -> Option<&'static ForkFlag> {
     FLAGS.iter().find(|flag| flag.name == name)

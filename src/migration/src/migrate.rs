@@ -19,7 +19,7 @@ use cli::mesos::migrate::Command;
 /// Runs the program.
 pub fn main() -> ExitCode {
     cli::mesos::migrate::main(async |command, options| match command {
-        Command::Plan => plan::run(options).await,
+        Command::Plan { docker_cni_chosen } => plan::run(options, docker_cni_chosen).await,
         Command::Status => status::run(options).await,
         Command::Snapshot { file } => snapshot::run(options, &file).await,
         Command::Verify { file, wait, canary } => verify::run(options, &file, wait, &canary).await,

@@ -30,7 +30,11 @@ pub enum Command {
         after_help = "Example: mesos migrate plan --master=zk://zk1:2181/mesos\n\n\
         Exit status: 0 no problem (there may be warnings, and things that were not checked), 7 problems."
     )]
-    Plan,
+    Plan {
+        /// Confirm that MESOS_DOCKER_CNI is set on the machines of clusterd's agents
+        #[arg(long)]
+        docker_cni_chosen: bool,
+    },
     /// Show which build each machine runs, and the next safe step
     #[command(after_help = "Example: mesos migrate status -o json")]
     Status,

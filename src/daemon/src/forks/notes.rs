@@ -40,8 +40,8 @@ const NOTES: &[Note] = &[
         daemon: Daemon::Agent,
         needs: &["network_cni_config_dir", "network_cni_plugins_dir"],
         feature: "attaches Docker tasks to CNI networks",
-        remedy: "Running tasks keep their network, but new ones that need this fail as soon as the package is installed: \
-                 move them to a Docker network or to the Mesos containerizer first",
+        remedy: "So does this build, with --docker_cni=true. Running tasks keep their network, but new ones that need it fail \
+                 between the installation of the package and the agent's restart",
     },
     Note {
         fork: Fork::Clusterd,

@@ -25,7 +25,7 @@ use crate::preflight::upgrade;
 const ONLY_PREFLIGHT: &str = "Only mesos-preflight can check a machine's files, environment, kernel, checkpoints and service manager, \
                               and the misspelled ACL names that Apache Mesos ignores. Run it on each machine";
 
-pub async fn run(options: &Options) -> Result<u8, Failure> {
+pub async fn run(options: &Options, docker_cni_chosen: bool) -> Result<u8, Failure> {
     let cluster = fleet::connect(options).await?;
     let frameworks = cluster.master.frameworks().await?;
     let machines = fleet::examine(&cluster).await?;
@@ -34,7 +34,7 @@ pub async fn run(options: &Options) -> Result<u8, Failure> {
     let mut progress = Progress::new("Checking flags", machines.len());
     for (done, machine) in machines.iter().enumerate() {
         progress.show(done);
-        of_machine(machine, &mut checker)
+        of_machine(machine, &mut checker, docker_cni_chosen)
             .into_iter()
             .for_each(|finding| report.add_machine(finding, machine));
     }
@@ -50,7 +50,11 @@ pub async fn run(options: &Options) -> Result<u8, Failure> {
     }
 }
 
-fn of_machine(machine: &Machine, checker: &mut flags::Checker) -> Vec<Finding> {
+fn of_machine(
+    machine: &Machine,
+    checker: &mut flags::Checker,
+    docker_cni_chosen: bool,
+) -> Vec<Finding> {
     let mut findings = changes_since(machine);
     let given = match &machine.flags {
         Ok(given) => given,
@@ -66,6 +70,12 @@ fn of_machine(machine: &Machine, checker: &mut flags::Checker) -> Vec<Finding> {
     findings.extend(checker.check(machine.daemon(), given));
     findings.extend(modules::check(given, &machine.build));
     if let Build::Fork(fork, _) = machine.build {
+        if !docker_cni_chosen && forks::attaches_docker_tasks(fork, given) {
+            let choose = forks::CHOOSE_DOCKER_CNI;
+            findings.push(Finding::problem(format!(
+                "{choose}, then add --docker-cni-chosen to this command"
+            )));
+        }
         findings.extend(
             forks::notes(fork, machine.daemon(), given)
                 .iter()

@@ -61,7 +61,8 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
             "version {version} serves {address}: stop that agent before you start this one"
         ));
         let daemon = daemon::forks::Daemon::Agent;
-        forks::check_predecessor(answered, daemon, flags::given(&argv), report).await;
+        let docker_cni = flags.network.docker_cni;
+        forks::check_predecessor(answered, daemon, flags::given(&argv), docker_cni, report).await;
     }
     forks::check_rollback(&flags, report);
     let running = running.as_ref().map(|(address, _)| address.as_str());

@@ -9,11 +9,13 @@ use daemon::forks::{self, Daemon};
 use super::{Report, peers};
 
 /// Warns of the features that the daemon at `address` has as a fork. If its `/flags` need authentication, only `given` tells.
+/// `docker_cni` is the flag of the new agent.
 pub async fn check_predecessor(
     address: &str,
     daemon: Daemon,
     given: BTreeMap<String, String>,
-    report: &Report,
+    docker_cni: Option<bool>,
+    report: &mut Report,
 ) {
     let server = peers::server(daemon, address);
     let version = peers::ask(server.version()).await.unwrap_or_default();
@@ -28,6 +30,9 @@ pub async fn check_predecessor(
     report.fine(format!("{address} runs {fork}: see docs/forks.md"));
     for note in forks::notes(fork, daemon, &flags) {
         report.warn(note);
+    }
+    if docker_cni.is_none() && forks::attaches_docker_tasks(fork, &flags) {
+        report.problem(forks::CHOOSE_DOCKER_CNI);
     }
 }
 

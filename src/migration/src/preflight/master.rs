@@ -37,7 +37,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
             "version {version} serves {answered}: stop that master before you start this one"
         ));
         let daemon = daemon::forks::Daemon::Master;
-        forks::check_predecessor(&answered, daemon, flags::given(&argv), report).await;
+        forks::check_predecessor(&answered, daemon, flags::given(&argv), None, report).await;
         address = answered;
     }
     match flags.registry.storage(flags.election.zk.is_some()) {

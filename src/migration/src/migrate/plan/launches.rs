@@ -49,9 +49,7 @@ pub fn check(launch: &Launch<'_>) -> Vec<Finding> {
             launch.may_need_docker_cni(),
             may_fail,
             "docker_cni",
-            "clusterd attaches Docker tasks to CNI networks, and this build does not. If these tasks use a CNI network, move them to a Docker network \
-             or to the Mesos containerizer. To run them without it, as Apache Mesos does, add \"ignoredByDockerTasks\": true to the \
-             network's configuration",
+            "if they need a CNI network, start their agents with --docker_cni=true",
         ),
         (
             launch.gets_read_only_volume(),
@@ -200,12 +198,7 @@ impl Launch<'_> {
         let has_cni = ["network_cni_config_dir", "network_cni_plugins_dir"]
             .iter()
             .all(|name| self.flag(name).is_some());
-        // Apache Mesos ignores the name of such a task's network. This build cannot tell it from a task of clusterd.
-        let is_bridged = self.container["docker"]["network"] == "BRIDGE";
-        (is_clusterd || is_bridged)
-            && has_cni
-            && self.is_docker()
-            && self.named_networks().next().is_some()
+        is_clusterd && has_cni && self.is_docker() && self.named_networks().next().is_some()
     }
 
     fn gets_read_only_volume(&self) -> bool {
@@ -333,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_docker_task_may_need_cni_under_clusterd_or_on_the_bridge() {
+    fn a_docker_task_may_need_cni_only_under_clusterd() {
         let container = json!({ "type": "DOCKER", "network_infos": [{ "name": "n" }] });
         let flags = [
             ("network_cni_config_dir", "/c"),
@@ -349,7 +342,7 @@ mod tests {
         let mut bridged = container.clone();
         bridged["docker"] = json!({ "network": "BRIDGE" });
         let found = causes(&apache, "root", &bridged, &Value::Null);
-        assert_eq!(found, ["docker_cni"]);
+        assert_eq!(found, [""; 0]);
     }
 
     #[test]
