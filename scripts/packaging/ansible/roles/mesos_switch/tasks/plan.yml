@@ -1,7 +1,8 @@
 - ansible.builtin.import_tasks: workstation.yml
   vars:
     switch_title: Run mesos migrate plan
-    switch_argv: "{{ switch_command + ['plan'] }}"
+    # Preflight checks that choice on each machine.
+    switch_argv: "{{ switch_command + ['plan', '--docker-cni-chosen'] }}"
     switch_accepted: [0, 7]
 
 - name: Show the plan
