@@ -116,7 +116,7 @@ def kill_containers(root: str) -> None:
 
 
 @contextlib.contextmanager
-def gpu_agent(target: str, programs: pathlib.Path, **flags: object) -> Iterator[GpuAgent]:
+def gpu_agent(target: str, programs: pathlib.Path, **flags: Any) -> Iterator[GpuAgent]:
     # Executors take their interval for reconnecting from this timeout. A restarted agent gets a long one.
     usual: dict[str, Any] = {"isolation": ISOLATION, "resources": RESOURCES, "executor_reregistration_timeout": "200ms"}
     with linux_agent({"PATH": f"{programs}:{os.environ['PATH']}"}, target, **usual | flags) as started:

@@ -85,7 +85,7 @@ def linux_agent(environment: dict[str, str] | None = None, target: str = "ours",
         started.append(daemon)
         if isinstance(daemon, kind):
             daemon.flags.setdefault("fetcher_cache_dir", daemon.directory / "cache")
-            daemon.enter = (*daemon.enter, *prefix)
+            daemon.enter = [*daemon.enter, *prefix]
             daemon.directory.chmod(0o755)
 
     try:
