@@ -217,7 +217,7 @@ impl Launch<'_> {
 
 #[cfg(test)]
 mod tests {
-    use cli::mesos::model::{Agent, Amounts};
+    use client::model::{Agent, Amounts};
     use serde_json::json;
 
     use super::*;
