@@ -24,8 +24,9 @@ esac
 
 def make(machine: Machine) -> dict[str, Any]:
     ipam = {"type": "host-local", "subnet": SUBNET, "dataDir": str(HOME / "addresses")}
+    network = {"cniVersion": "1.0.0", "name": "web", "type": "bridge", "bridge": BRIDGE, "ipam": ipam}
     (machine.directory / "networks").mkdir()
-    (machine.directory / "networks/web").write_text(json.dumps({"cniVersion": "1.0.0", "name": "web", "type": "bridge", "bridge": BRIDGE, "ipam": ipam}))
+    (machine.directory / "networks/web").write_text(json.dumps(network))
     (machine.directory / "client").write_text(CLIENT)
     (machine.directory / "client").chmod(0o755)
     master = machine.master()

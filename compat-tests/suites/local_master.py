@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from harness import bindings, java
-from harness.cluster import BIN_DIR, plain_environment, scratch
+from harness.cluster import BIN_DIR, Cluster, plain_environment, scratch
 from harness.driver import Driver, LineProcess
 from harness.long import long
 from harness.ports import free_port
@@ -110,7 +110,13 @@ def test_the_cluster_ends_with_its_driver_although_the_scheduler_has_forked(star
 
 @ours_only
 def test_two_clusters_run_at_once_without_root(start, home):
-    schedulers = [start(**{} if os.geteuid() else {"USER_ID": "65534"}) for _ in range(2)]
+    # As in a package, where every user can reach them.
+    for directory, names in {"lib": ["libmesos.so"], "bin": ["mesos-local", *Cluster.HELPERS]}.items():
+        (home / directory).mkdir()
+        for name in names:
+            shutil.copy(BIN_DIR / name, home / directory)
+    user = {} if os.geteuid() else {"USER_ID": "65534"}
+    schedulers = [start(MESOS_NATIVE_LIBRARY=str(home / "lib/libmesos.so"), **user) for _ in range(2)]
     for scheduler in schedulers:
         scheduler.wait("TASK_RUNNING", seconds=60)
     for scheduler in schedulers:

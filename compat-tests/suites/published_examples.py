@@ -44,7 +44,8 @@ def test_the_mistakes_in_acls_neither_allow_nor_deny(start_cluster, target):
     ({"run_tasks": [{"principals": ANY, "users": {"type": "root"}}]}, None),
 ])
 def test_other_unknown_names_in_acls_are_fatal_and_no_wider_permission_is_suggested(acls, meant):
-    done = subprocess.run([BIN_DIR / "mesos-master", f"--acls={json.dumps(acls)}"], env=plain_environment(), capture_output=True, text=True, timeout=30)
+    command = [BIN_DIR / "mesos-master", f"--acls={json.dumps(acls)}"]
+    done = subprocess.run(command, env=plain_environment(), capture_output=True, text=True, timeout=30)
     advice = f"did you mean '{meant}'?" if meant else "see docs"
     assert done.returncode == 1 and f"in access control lists; {advice}" in done.stderr, done.stderr[:500]
 
