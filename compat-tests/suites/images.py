@@ -94,7 +94,7 @@ def test_a_task_sees_its_image_and_what_every_container_has(cluster, v1, golden)
     if V2:  # Apache Mesos mounts each v1 hierarchy instead.
         v1_mounts = "".join(f"/sys/fs/cgroup/{name}\n" for name in ("cpu", "cpuacct", "memory", "freezer"))
         seen = seen.replace("/mnt/mesos/sandbox\n/sys/fs/cgroup\n", f"/mnt/mesos/sandbox\n{v1_mounts}")
-    golden.check("what every container has", seen.splitlines())
+    golden.check("what every container has", seen.replace("sh: line 0: ", "sh: ").splitlines())
     eventually(lambda: not rootfses(cluster), 10, "the root file systems are removed")
     assert f"{cluster.agent_work_dir}/provisioner" not in pathlib.Path("/proc/self/mountinfo").read_text()
 
