@@ -23,7 +23,15 @@ def agent(tmp_path_factory):
     socket = directory / "socket"
     SCRATCH.mkdir(exist_ok=True)
     # crun refuses hybrid cgroups.
-    podman = ["env", "NETAVARK_FW=iptables", "podman", "--runtime=runc", f"--root={directory}/root", "--cgroup-manager=cgroupfs", "--events-backend=file"]
+    podman = [
+        "env",
+        "NETAVARK_FW=iptables",
+        "podman",
+        "--runtime=runc",
+        f"--root={directory}/root",
+        "--cgroup-manager=cgroupfs",
+        "--events-backend=file",
+    ]
     with own_network(), subprocess.Popen([*podman, "system", "service", "--time=0", f"unix://{socket}"]) as service:
         try:
             eventually(socket.exists, 30, "Podman listens")
@@ -57,5 +65,7 @@ def test_a_task_on_the_bridge_is_reachable_at_its_address_and_its_mapped_port(ag
     name = agent.launch("echo served >/tmp/index.html; httpd -f -h /tmp", CONTAINER | {"docker": docker}, resources=(ports,))
     address = agent.reaches(name, "TASK_RUNNING")["container_status"]["network_infos"][0]["ip_addresses"][0]["ip_address"]
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    eventually(lambda: all(direct.open(f"http://{one}/", timeout=5).read() == b"served\n" for one in (address, f"{GATEWAY}:31000")), 30, "the task responds")
+    eventually(
+        lambda: all(direct.open(f"http://{one}/", timeout=5).read() == b"served\n" for one in (address, f"{GATEWAY}:31000")), 30, "the task responds"
+    )
     agent.kill(name)

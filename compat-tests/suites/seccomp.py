@@ -14,7 +14,10 @@ from harness.long import current_system
 from harness.ports import free_port
 from harness.preflight import preflight
 
-pytestmark = [pytest.mark.ours_only("Apache Mesos reads only the format of 2018"), pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not()))]
+pytestmark = [
+    pytest.mark.ours_only("Apache Mesos reads only the format of 2018"),
+    pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not())),
+]
 PROFILES = pathlib.Path(__file__).parent.parent / "seccomp"
 CURRENT = json.loads((PROFILES / "default_deny.json").read_text())
 PYTHON = shutil.which("python3", path="/usr/bin") or sys.executable
@@ -52,8 +55,11 @@ def with_rule(action, **more):
 
 
 @needs_java
-@pytest.mark.parametrize("profile", [CURRENT, without("clone3"), without("clone3", "faccessat2", "close_range", "pidfd_open", "pidfd_send_signal")],
-                         ids=["current", "without clone3", "of Linux 5.0"])
+@pytest.mark.parametrize(
+    "profile",
+    [CURRENT, without("clone3"), without("clone3", "faccessat2", "close_range", "pidfd_open", "pidfd_send_signal")],
+    ids=["current", "without clone3", "of Linux 5.0"],
+)
 def test_programs_work_under_an_allow_list_and_other_calls_are_denied(agent, profile):
     assert agent.run(f"{PROGRAMS}; {PROBE}", under(agent, profile)).split() == ["bash", "thread", "java", "EPERM", "ok", "ENOSYS"]
 
@@ -62,7 +68,13 @@ def test_programs_work_under_an_allow_list_and_other_calls_are_denied(agent, pro
 def test_programs_work_under_the_profile_that_podman_installs(agent):
     profile = json.loads(pathlib.Path("/usr/share/containers/seccomp.json").read_text())
     for linux in ({}, {"bounding_capabilities": {"capabilities": ["CHOWN"]}}):
-        assert agent.run(f"{PROGRAMS}; grep Seccomp: /proc/self/status", under(agent, profile, **linux)).split() == ["bash", "thread", "java", "Seccomp:", "2"]
+        assert agent.run(f"{PROGRAMS}; grep Seccomp: /proc/self/status", under(agent, profile, **linux)).split() == [
+            "bash",
+            "thread",
+            "java",
+            "Seccomp:",
+            "2",
+        ]
 
 
 def test_a_command_task_with_an_image_needs_the_calls_that_change_its_root(agent):
@@ -71,27 +83,33 @@ def test_a_command_task_with_an_image_needs_the_calls_that_change_its_root(agent
     assert agent.run("grep Seccomp: /proc/self/status", container, user="nobody").split() == ["Seccomp:", "2"]
 
 
-@pytest.mark.parametrize(("profile", "result"), [
-    (CURRENT | {"defaultErrnoRet": 13}, "EACCES"),
-    (with_rule("ERRNO", errnoRet=38), "ENOSYS"),
-    (with_rule("ERRNO", errno="EROFS"), "EROFS"),
-    (with_rule("ERRNO", excludes={"minKernel": "3.10"}), "ok"),
-    (with_rule("LOG"), "ok"),
-    (with_rule("KILL_PROCESS"), "SYS"),
-])
+@pytest.mark.parametrize(
+    ("profile", "result"),
+    [
+        (CURRENT | {"defaultErrnoRet": 13}, "EACCES"),
+        (with_rule("ERRNO", errnoRet=38), "ENOSYS"),
+        (with_rule("ERRNO", errno="EROFS"), "EROFS"),
+        (with_rule("ERRNO", excludes={"minKernel": "3.10"}), "ok"),
+        (with_rule("LOG"), "ok"),
+        (with_rule("KILL_PROCESS"), "SYS"),
+    ],
+)
 def test_a_call_has_the_result_that_the_profile_names(agent, profile, result):
     assert agent.run(f"ulimit -c 0; {PROBE} || kill -l $?", under(agent, profile)).split()[0] == result
 
 
-@pytest.mark.parametrize(("profile", "message"), [
-    (with_rule("ALLOW", arg=[]), "Unknown 'arg' field"),
-    ({"defaultAction": "SCMP_ACT_ALLOW", "syscall": []}, "Unknown 'syscall'"),
-    (with_rule("ERRNO", names=["getprio"]), "Unrecognized syscall 'getprio'"),
-    (with_rule("ERRNO", includes={"arches": ["amd46"]}), "Unknown architecture: 'amd46'"),
-    (with_rule("ERRNO", includes={"minKernel": "new"}), "Invalid 'minKernel'"),
-    (with_rule("ERRNO", errnoRet=65536), "Unknown error number: '65536'"),
-    (with_rule("NOTIFY"), "Unknown syscall action"),
-])
+@pytest.mark.parametrize(
+    ("profile", "message"),
+    [
+        (with_rule("ALLOW", arg=[]), "Unknown 'arg' field"),
+        ({"defaultAction": "SCMP_ACT_ALLOW", "syscall": []}, "Unknown 'syscall'"),
+        (with_rule("ERRNO", names=["getprio"]), "Unrecognized syscall 'getprio'"),
+        (with_rule("ERRNO", includes={"arches": ["amd46"]}), "Unknown architecture: 'amd46'"),
+        (with_rule("ERRNO", includes={"minKernel": "new"}), "Invalid 'minKernel'"),
+        (with_rule("ERRNO", errnoRet=65536), "Unknown error number: '65536'"),
+        (with_rule("NOTIFY"), "Unknown syscall action"),
+    ],
+)
 def test_a_profile_that_cannot_be_enforced_as_written_is_refused(agent, profile, message):
     assert message in agent.refusal(under(agent, profile))
 
@@ -99,6 +117,15 @@ def test_a_profile_that_cannot_be_enforced_as_written_is_refused(agent, profile,
 @pytest.mark.needs("mesos-preflight")
 @pytest.mark.parametrize(("name", "status"), [("usual.json", 0), ("default_deny.json", 1)])
 def test_the_rollback_check_names_a_default_profile_in_the_current_format(tmp_path, name, status):
-    flags = [f"--master=127.0.0.1:{free_port()}", "--ip=127.0.0.1", f"--port={free_port()}", f"--work_dir={tmp_path}", f"--launcher_dir={BIN_DIR}",
-             "--launcher=posix", "--isolation=linux/seccomp", f"--seccomp_config_dir={PROFILES}", f"--seccomp_profile_name={name}"]
+    flags = [
+        f"--master=127.0.0.1:{free_port()}",
+        "--ip=127.0.0.1",
+        f"--port={free_port()}",
+        f"--work_dir={tmp_path}",
+        f"--launcher_dir={BIN_DIR}",
+        "--launcher=posix",
+        "--isolation=linux/seccomp",
+        f"--seccomp_config_dir={PROFILES}",
+        f"--seccomp_profile_name={name}",
+    ]
     assert str(preflight("--rollback-to=1.11", "agent", *flags, status=status)).count("restore the earlier profile") == status

@@ -39,11 +39,25 @@ def agent(host, tmp_path_factory):
     networks, directory = tmp_path_factory.mktemp("networks"), tmp_path_factory.mktemp("dns")
     dns = {"dns": {"nameservers": [EXPLICIT]}}
     for number, (name, more) in enumerate({"plain": {}, "with-dns": dns, "with-flag": {}}.items(), 1):
-        ipam = {"type": "host-local", "subnet": SUBNET, "rangeStart": f"10.77.0.{50 * number}", "routes": [{"dst": "0.0.0.0/0"}], "dataDir": str(directory)}
-        (networks / name).write_text(json.dumps({"cniVersion": "0.3.1", "name": name, "type": "bridge", "bridge": BRIDGE, "isGateway": True, "ipam": ipam} | more))
+        ipam = {
+            "type": "host-local",
+            "subnet": SUBNET,
+            "rangeStart": f"10.77.0.{50 * number}",
+            "routes": [{"dst": "0.0.0.0/0"}],
+            "dataDir": str(directory),
+        }
+        (networks / name).write_text(
+            json.dumps({"cniVersion": "0.3.1", "name": name, "type": "bridge", "bridge": BRIDGE, "isGateway": True, "ipam": ipam} | more)
+        )
     default = json.dumps({"mesos": [{"network_mode": "CNI", "network_name": "with-flag"} | dns]})
-    with linux_agent(prefix=[*host.enter, "sh", "-c", 'umask 077 && exec "$@"', "sh"], ip=GATEWAY, default_container_dns=default,
-                     network_cni_config_dir=networks, network_cni_plugins_dir=cni.PLUGINS, **plain_image.flags(directory)) as made:
+    with linux_agent(
+        prefix=[*host.enter, "sh", "-c", 'umask 077 && exec "$@"', "sh"],
+        ip=GATEWAY,
+        default_container_dns=default,
+        network_cni_config_dir=networks,
+        network_cni_plugins_dir=cni.PLUGINS,
+        **plain_image.flags(directory),
+    ) as made:
         yield made
 
 
@@ -91,8 +105,11 @@ def test_a_task_gets_its_files_back_after_the_host_replaces_them_in_etc(host, ag
     agent.kill(name)
 
 
-@pytest.mark.parametrize(("text", "warnings"), [(f"nameserver 127.0.0.53\nnameserver\t{EXPLICIT} # spare\n", 0), (f"#nameserver {EXPLICIT}\nnameserver ::1\n", 1)],
-                         ids=["reachable", "local"])
+@pytest.mark.parametrize(
+    ("text", "warnings"),
+    [(f"nameserver 127.0.0.53\nnameserver\t{EXPLICIT} # spare\n", 0), (f"#nameserver {EXPLICIT}\nnameserver ::1\n", 1)],
+    ids=["reachable", "local"],
+)
 def test_any_other_file_is_copied_with_a_warning_if_its_servers_are_unreachable(host, agent, text, warnings):
     host.stop_resolved()
     host.replace("stub-resolv.conf", text)

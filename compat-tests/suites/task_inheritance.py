@@ -17,7 +17,10 @@ from harness.plain_image import IN_IMAGE
 from harness.tasks import command_task
 from harness.waiting import eventually
 
-pytestmark = [pytest.mark.ours_only("Apache Mesos passes on more of its state"), pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not()))]
+pytestmark = [
+    pytest.mark.ours_only("Apache Mesos passes on more of its state"),
+    pytest.mark.skipif(bool(plain_image.why_not()), reason=str(plain_image.why_not())),
+]
 UNUSUAL = """import contextlib, os, pathlib, resource, signal, sys
 os.umask(0o027)
 os.setpriority(os.PRIO_PROCESS, 0, 1)
@@ -53,8 +56,12 @@ def run_in_group(agent, name, command, container):
     """Returns the sandbox of the finished task."""
 
     def operations(offer):
-        executor = {"type": "DEFAULT", "executor_id": {"value": name}, "framework_id": offer["framework_id"],
-                    "resources": messages.resources(0.1, 32, 32, role="dev")}
+        executor = {
+            "type": "DEFAULT",
+            "executor_id": {"value": name},
+            "framework_id": offer["framework_id"],
+            "resources": messages.resources(0.1, 32, 32, role="dev"),
+        }
         task = command_task(name, offer, {"value": command, "user": "nobody"}, container=container)
         return [{"type": "LAUNCH_GROUP", "launch_group": {"executor": executor, "task_group": {"tasks": [task]}}}]
 
@@ -79,7 +86,9 @@ def test_a_task_gets_the_agents_limits_but_not_its_signals_descriptors_groups_or
         "/bin/busybox readlink /proc/self/fd/0": "/dev/null",
         "/bin/busybox id -G": "65534",
         "/bin/busybox hostname": os.uname().nodename,
-        "cat /etc/hosts /etc/resolv.conf": " ".join(word for name in ("hosts", "resolv.conf") for word in pathlib.Path("/etc", name).read_text().split()),
+        "cat /etc/hosts /etc/resolv.conf": " ".join(
+            word for name in ("hosts", "resolv.conf") for word in pathlib.Path("/etc", name).read_text().split()
+        ),
         "echo " + "".join(f"${name}" for name in SYSTEMD): "",
     }
     command = "; ".join(f"echo $({one})" for one in expected)
@@ -101,7 +110,12 @@ def test_a_strict_umask_keeps_nothing_from_a_task_that_is_meant_for_it(agent, pu
 
 
 def test_a_strict_umask_keeps_all_files_from_other_users(agent, public):
-    name = agent.launch("echo >open; /bin/busybox chmod 644 open; echo done; sleep 600", IN_IMAGE, user="nobody", uris=[{"value": str(public / "data"), "cache": True}])
+    name = agent.launch(
+        "echo >open; /bin/busybox chmod 644 open; echo done; sleep 600",
+        IN_IMAGE,
+        user="nobody",
+        uris=[{"value": str(public / "data"), "cache": True}],
+    )
     eventually(lambda: agent.output(name), 30, "the task has written its file")
     tops = [public / "store", *(path for path in agent.agent.directory.iterdir() if path.is_dir())]
     paths = [path for top in tops for path in (top, *top.rglob("*")) if not path.is_socket()]
@@ -120,7 +134,9 @@ def test_directories_that_an_earlier_agent_closed_are_repaired(agent):
 
 
 def test_a_burstable_task_gets_an_oom_score_from_its_request(agent):
-    agent.batch.launch(["burstable"], "cat /proc/self/oom_score_adj >out", resources=messages.resources(0.1, 480, role="dev"), limits={"mem": {"value": 1024}})
+    agent.batch.launch(
+        ["burstable"], "cat /proc/self/oom_score_adj >out", resources=messages.resources(0.1, 480, role="dev"), limits={"mem": {"value": 1024}}
+    )
     agent.batch.finish(["burstable"])
     assert int(agent.output("burstable")) == 1000 - 1000 * (512 << 20) // (os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"))
 
@@ -133,7 +149,9 @@ def test_a_task_at_its_process_limit_affects_no_other_and_can_be_killed(agent):
     agent.kill(name)
 
 
-@pytest.mark.parametrize(("limit", "message"), [(0, "must be between 1 and"), (100, "requires the Mesos containerizer with the isolator 'cgroups/pids'")])
+@pytest.mark.parametrize(
+    ("limit", "message"), [(0, "must be between 1 and"), (100, "requires the Mesos containerizer with the isolator 'cgroups/pids'")]
+)
 def test_a_process_limit_that_cannot_apply_stops_the_agent(agent, tmp_path, limit, message):
     flags = [f"--master={agent.agent.master}", f"--work_dir={tmp_path}", "--launcher=posix", f"--cgroups_pids_limit={limit}"]
     done = subprocess.run([BIN_DIR / "mesos-agent", *flags], capture_output=True, text=True, timeout=30)
