@@ -187,7 +187,8 @@ def test_the_front_page_leads_to_an_unhealthy_task_and_its_cleared_finding_stays
     window.click("Mesos")
     window.click("Earlier findings", 60)
     window.see("This leader knows the findings since", 60)
-    assert [(name, ", after " in end) for end, finding, name in rows(window, "episodes", [1, 2, 3]) if finding == "services unhealthy"] == [("web-1", True)]
+    episodes = rows(window, "episodes", [1, 2, 3])
+    assert [(name, ", after " in end) for end, finding, name in episodes if finding == "services unhealthy"] == [("web-1", True)]
     assert window.run("return typeof harmed") == "undefined"
 
 
