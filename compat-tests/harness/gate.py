@@ -55,8 +55,8 @@ class Gate:
 class Migration(OwnCluster, Gate):
     """A master and an agent of the target, or of an older release."""
 
-    def __init__(self, daemons: Callable[[Any], Any], directory: pathlib.Path, kind: str, release: str | None = None, master_flags: Json | None = None,
-                 **agent_flags: Any) -> None:
+    def __init__(self, daemons: Callable[[Any], Any], directory: pathlib.Path, kind: str, release: str | None = None,
+                 master_flags: Json | None = None, **agent_flags: Any) -> None:
         master_flags = MASTER_FLAGS | {"registry": "replicated_log"} | (master_flags or {})
         more: Json = {"strict": "false", "launcher": "posix", "executor_reregistration_timeout": "10secs"} | agent_flags
         if release:

@@ -32,7 +32,7 @@ def restarted(daemons, tmp_path, target):
 
 
 def frameworks(site, which="frameworks"):
-    return http.get_json(site.master.address, "/state")[which]
+    return [one for one in http.get_json(site.master.address, "/state")[which] if one["name"] == "mesos-migrate-canary"]
 
 
 def test_it_runs_as_the_given_role_and_user_and_only_on_the_restarted_agent(restarted, daemons):

@@ -11,6 +11,7 @@ from harness.gate import FAILED, UNDECIDED, Gate, Migration, health_check
 from harness.long import long
 from harness.ordinary_work import replicated_masters
 from harness.ports import free_port
+from harness.v1_scheduler import V1Scheduler
 from harness.waiting import eventually
 from harness.zookeeper import ElectedMaster, GenuineMaster, missing
 
@@ -61,7 +62,10 @@ def test_an_unhealthy_service_and_an_absent_scheduler_stop_the_gate_unless_they_
     assert site.verify(0, "") == {}
 
 
-@pytest.mark.parametrize("acl, objects, cause", [("view_tasks", "users", "0 of 1 running tasks"), ("get_endpoints", "paths", "/metrics/snapshot")])
+@pytest.mark.parametrize("acl, objects, cause", [
+    ("view_tasks", "users", "0 of 1 running tasks"),
+    pytest.param("get_endpoints", "paths", "/metrics/snapshot", marks=pytest.mark.ours_only("PyPI's master does not authorize its metrics")),
+])
 def test_what_acls_hide_never_passes(start, acl, objects, cause):
     site = start(master_flags={"acls": json.dumps({acl: [{"principals": {"type": "ANY"}, objects: {"type": "NONE"}}]})})
     batch = site.framework("shop")
@@ -102,8 +106,22 @@ def test_a_migrated_master_that_cannot_vote_stops_the_gate(daemons, tmp_path, ta
 
     mute = replace(old, advertise_port=free_port())
     assert ("master", old.address) in gate.verify(UNDECIDED, "--wait=15s")["undecided"]
+    assert gate.mesos.json("migrate status --timeout=60s")["next_step"]["id"] == "wait_for_masters"
     replace(mute)
     assert gate.verify(0) == {} and not gate.report["not_tested"]
+
+
+def test_an_idle_scheduler_must_find_the_new_leader_if_it_has_a_failover_timeout(own_master, tmp_path):
+    master = own_master()
+    lasting = V1Scheduler(master.address, name="cron", failover_timeout=1000.0).subscribe()
+    V1Scheduler(master.address, name="one-off").subscribe()
+    gate = Gate(tmp_path, master.address)
+    gate.snapshot()
+    master.kill()
+    master.start()
+    assert gate.verify(UNDECIDED, "") == {"undecided": [("framework", lasting.framework_id)]}
+    lasting.subscribe()
+    assert gate.verify(0) == {} and "one-off" in gate.evidence("not_tested")
 
 
 def test_a_snapshot_of_release_0_4_is_verified_without_services_and_launches(start):

@@ -169,6 +169,7 @@ struct FrameworkInfo {
     name: String,
     user: String,
     checkpoint: bool,
+    failover_timeout: Value,
     role: Option<String>,
     roles: Vec<String>,
 }
@@ -181,6 +182,7 @@ impl From<ListedFramework> for Framework {
             name: info.name,
             user: info.user,
             checkpoint: info.checkpoint,
+            failover_timeout: info.failover_timeout,
             role: info.role,
             roles: info.roles,
             active: listed.active,

@@ -114,7 +114,7 @@ fn of_masters(machines: &[Machine]) -> Option<Step<'_>> {
     })
     .or_else(|| {
         step("wait_for_masters", masters().filter(is_recovering), |names| {
-            format!("wait until the master {names} has recovered its replica of the registry")
+            format!("wait until the master {names} has recovered its replica of the registry and can vote")
         })
     })
     .or_else(|| wait_for_agents(machines))

@@ -68,6 +68,7 @@ impl<'a> Row<'a> {
 pub async fn run(options: &Options) -> Result<u8, Failure> {
     let mut machines = fleet::examine(&fleet::connect(options).await?).await?;
     add_releases(&mut machines).await;
+    add_votes(&mut machines).await;
     let step = next_step::of(&machines);
     let rows: Vec<_> = machines.iter().map(Row::of).collect();
     if options.output == Format::Json {
@@ -104,6 +105,29 @@ pub async fn run(options: &Options) -> Result<u8, Failure> {
         ))?;
     }
     output::heading(&format!("Next: {}.", step.text)).map(|()| 0)
+}
+
+/// A follower that cannot hear a quorum has not joined, whatever its metrics say.
+async fn add_votes(machines: &mut [Machine]) {
+    let (mut servers, mut joined) = (Vec::new(), Vec::new());
+    for machine in machines {
+        if let (
+            Some(server),
+            Role::Master {
+                is_leader: false,
+                has_joined: Some(has_joined),
+            },
+        ) = (&machine.server, &mut machine.role)
+        {
+            servers.push(server.clone());
+            joined.push(has_joined);
+        }
+    }
+    let ask = |server: client::Server| async move { server.quorum().await };
+    let answers = survey::ask_all("Probing replicas", servers, ask).await;
+    for (has_joined, answer) in joined.into_iter().zip(answers) {
+        *has_joined &= !matches!(answer, Ok(Some(quorum)) if quorum.voting < quorum.size);
+    }
 }
 
 async fn add_releases(machines: &mut [Machine]) {

@@ -40,6 +40,8 @@ pub struct Snapshot {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Work {
     pub baseline: outcomes::Baseline,
+    /// The IDs of the frameworks with a failover timeout. The others may end at any disconnection.
+    pub lasting: BTreeSet<String>,
     /// Why tasks may be missing from the snapshot.
     pub unseen: Option<String>,
 }

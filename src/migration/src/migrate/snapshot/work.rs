@@ -18,7 +18,11 @@ impl Work {
         let unseen = assessment
             .blocking()
             .find(|check| check.question == Question::Visibility);
+        // An infinite timeout is not a JSON number.
+        let lasting = (observed.state.frameworks.iter())
+            .filter(|one| !one.failover_timeout.is_null() && one.failover_timeout != 0.0);
         Self {
+            lasting: lasting.map(|one| one.id.clone()).collect(),
             baseline: Baseline::of(&observation),
             unseen: unseen.map(|check| check.detail.clone()),
         }

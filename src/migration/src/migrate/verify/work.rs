@@ -99,9 +99,13 @@ impl Judge<'_> {
     fn of_framework(&self, id: &str) -> Verdict {
         let Evidence { before, now, .. } = self.evidence;
         let had_tasks = || before.tasks.iter().any(|task| task.key.framework_id == id);
+        let is_lasting = before
+            .work
+            .as_ref()
+            .is_some_and(|work| work.lasting.contains(id));
         // A new leader learns of a framework from any task that runs or has an unacknowledged status.
-        let has_ended =
-            !now.frameworks.contains_key(id) && (self.evidence.has_same_leader() || had_tasks());
+        let has_ended = !now.frameworks.contains_key(id)
+            && (self.evidence.has_same_leader() || !is_lasting || had_tasks());
         if has_ended || !before.frameworks.contains_key(id) {
             NotTested
         } else {
