@@ -71,8 +71,12 @@ def test_edited_files_are_checked_and_the_differences_are_named(agent):
     problems, warnings = agent.check()
     assert not problems and "would change --gc_delay" in warnings
 
-    (agent.etc / "default/mesos").write_text("MESOS_ATTRIBUTES=zone:a\r\n")
-    assert "carriage returns in '/etc/default/mesos'" in agent.check("--rollback-to=1.11")[0]
+    (agent.etc / "default/mesos").write_text("MESOS_ATTRIBUTES=zone:a\r\nIP=127.0.0.1\r\n")
+    (agent.etc / "mesos-agent").mkdir()
+    for name in "mesos-slave/gc_delay~", "mesos-slave/gc_delay.rpmnew", "mesos-agent/gc_delay":
+        (agent.etc / name).write_text("2days")
+    returns, backup, duplicate = agent.check("--rollback-to=1.11")[0].splitlines()
+    assert "carriage returns in '/etc/default/mesos'" in returns and "gc_delay~" in backup and "the variable IP" in duplicate
 
     (agent.etc / "default/mesos").write_text("")
     problems, warnings = agent.check()

@@ -46,7 +46,7 @@ enum Finding {
     Fine(String),
     Warning(String),
     Problem(String),
-    /// A file that only our wrapper can read.
+    /// A setting that only our wrapper tolerates.
     Extension(String),
 }
 
@@ -145,9 +145,8 @@ impl Settings {
             match kind {
                 "argument" => next.command.push(text.to_owned()),
                 "variable" => next.environment.extend(assignment(text)),
-                "unused" => findings.push(Finding::Warning(format!(
-                    "{text}. Remove it before a rollback"
-                ))),
+                "unused" => findings.push(Finding::Warning(text.to_owned())),
+                "obstacle" => findings.push(obstacle(text)),
                 _ => {
                     last_file = text;
                     findings
@@ -191,6 +190,15 @@ impl Settings {
     }
 }
 
+/// For a file or variable that our wrapper skips.
+fn obstacle(origin: &str) -> Finding {
+    // The wrapper of Mesosphere's packages skips these too, and Apache's does not.
+    if origin.ends_with(".dpkg-dist") || origin.ends_with(".rpmnew") {
+        return Finding::Warning(format!("way back: some packages of Apache Mesos do not skip {origin}; remove it"));
+    }
+    Finding::Extension(format!("does not skip {origin}; remove it"))
+}
+
 fn file_extension(path: &str) -> Option<Extension> {
     daemon::extensions::text_file(&FilePath(path.to_owned())).or_else(|| {
         // Other files become arguments, which are trimmed.
@@ -217,6 +225,9 @@ fn differences(
     let finding = |name: &String| {
         let change = match (running.get(name), next.get(name)) {
             (old, new) if old == new => return None,
+            (None, Some(new)) if new.starts_with("/var/cache/mesos/") => {
+                return Some(Finding::Fine(format!("the restart would set {name} to {new}, in the package's cache directory")));
+            }
             (None, _) => "add",
             (_, None) => "remove",
             _ => "change",
