@@ -1,11 +1,11 @@
 //! Findings about frameworks that do not get their part of the cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use master_core::dispatch::Source;
 use master_core::explain::{Cause, Explainer, Extract, Reason};
-use master_core::ids::FrameworkId;
+use master_core::ids::{AgentId, FrameworkId};
 use master_core::state::Framework;
 use master_core::{Instant, Resources, State};
 use resources::{Resource, Scalar};
@@ -14,6 +14,7 @@ use tokio::sync::oneshot;
 use super::Doctor;
 use super::blocked::{self, Blocked};
 use super::evidence::Object;
+use super::observation::last_update_time;
 use super::report::Report;
 use super::report::Severity::Warning;
 use super::scene::{Scene, counted, named};
@@ -109,14 +110,16 @@ fn starved(explainer: &Explainer, smallest_task: &Resources, limit: Duration) ->
                 .max(1),
         )
         .collect();
+    let in_use = std::cell::LazyCell::new(|| recently_full(explainer, smallest_task, limit / 3));
     let examine = |(framework, role, since): (&Framework, &str, Instant)| {
         let question = explainer.ask(framework, role, smallest_task)?;
         let mut counts = BTreeMap::new();
-        for rival in agents
-            .iter()
-            .filter_map(|agent| idle_rival(explainer, explainer.cause(&question, agent), limit))
-        {
-            *counts.entry(rival).or_insert(0) += 1;
+        for agent in &agents {
+            match idle_rival(explainer, explainer.cause(&question, agent), limit) {
+                Some((Conduct::Declines, _)) if in_use.contains(&agent.id) => {}
+                Some(rival) => *counts.entry(rival).or_insert(0) += 1,
+                None => {}
+            }
         }
         let mut rivals: Vec<_> = counts
             .into_iter()
@@ -131,6 +134,35 @@ fn starved(explainer: &Explainer, smallest_task: &Resources, limit: Duration) ->
         })
     };
     waits.into_iter().filter_map(examine).collect()
+}
+
+/// The agents that have room only because tasks ended within `period`. On a full cluster, idle frameworks decline that room first.
+fn recently_full<'a>(
+    explainer: &'a Explainer,
+    smallest_task: &Resources,
+    period: Duration,
+) -> BTreeSet<&'a AgentId> {
+    let state = &explainer.state;
+    let since = explainer.now.wall.as_secs_f64() - period.as_secs_f64();
+    let mut unused = BTreeMap::new();
+    for framework in state.frameworks.values() {
+        let unacknowledged = (framework.tasks.values()).filter(|task| task.state.is_terminal());
+        let completed = framework.completed_tasks.iter();
+        for task in unacknowledged.chain(completed.filter(|task| last_update_time(task) > since)) {
+            let Some(agent) = state.agents.get(&task.agent_id) else {
+                continue;
+            };
+            let room = unused.entry(&agent.id).or_insert_with(|| {
+                let mut room = agent.total_resources.scalar_quantities();
+                room -= &agent.total_used_resources().scalar_quantities();
+                room
+            });
+            *room -= &task.resources.scalar_quantities();
+        }
+    }
+    let needed = smallest_task.scalar_quantities();
+    unused.retain(|_, room| !room.contains(&needed));
+    unused.into_keys().collect()
 }
 
 /// The framework that is in the way, if it has declined a usable offer and used none within `period`, or has held this one for half of it.
