@@ -64,6 +64,13 @@ def test_a_full_agent_is_not_tested(restarted):
     assert not site.report["canary_passed"]
 
 
+def test_an_empty_agent_that_is_never_offered_is_undecided(restarted):
+    site = restarted()
+    site.operate("UPDATE_QUOTA", force=True, quota_configs=[{"role": "web", "limits": {"cpus": {"value": 0}}}])
+    assert site.verify(UNDECIDED, "--canary --canary-role=web --canary-timeout=1s") == {"undecided": CANARY}
+    assert "the agent has room" in site.evidence("undecided")
+
+
 def test_a_slow_canary_holds_no_offer_and_ends_with_the_command(restarted):
     site = restarted()
     with site.mesos.running(f"migrate verify {site.file} --canary", "--canary-command=sleep 1000"):

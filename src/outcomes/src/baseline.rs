@@ -81,6 +81,10 @@ impl Baseline {
             .contains(&(check.question, check.subject.clone()))
     }
 
+    pub(crate) fn had_failed_launches(&self, subject: Subject) -> bool {
+        self.failed.contains(&(Question::Launches, subject))
+    }
+
     pub(crate) fn service(&self, framework: &str, name: &str) -> Option<&Recorded> {
         self.services.get(framework)?.get(name)
     }

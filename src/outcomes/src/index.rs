@@ -9,6 +9,8 @@ pub(crate) type ServiceKey<'a> = (&'a str, String);
 
 pub(crate) struct Index<'a> {
     pub(crate) now: &'a Observation<'a>,
+    /// Tasks that ended before this time do not count.
+    pub(crate) horizon: f64,
     pub(crate) agents: HashMap<&'a str, &'a Agent<'a>>,
     pub(crate) frameworks: BTreeMap<&'a str, &'a Framework<'a>>,
     pub(crate) services: BTreeMap<ServiceKey<'a>, Vec<&'a Task<'a>>>,
@@ -25,6 +27,7 @@ impl<'a> Index<'a> {
         }
         Self {
             now,
+            horizon: now.time - WINDOW_SECONDS,
             agents: now.agents.iter().map(|one| (&*one.id, one)).collect(),
             frameworks: now.frameworks.iter().map(|one| (&*one.id, one)).collect(),
             services,
@@ -69,7 +72,7 @@ impl<'a> Index<'a> {
     }
 
     pub(crate) fn is_recent(&self, task: &Task<'_>) -> bool {
-        task.is_live() || self.now.time - task.updated <= WINDOW_SECONDS
+        task.is_live() || task.updated >= self.horizon
     }
 }
 

@@ -68,7 +68,9 @@ fn assess_index(index: &Index<'_>) -> Assessment {
 
 /// Whether all that worked at the time of `before` still works.
 pub fn compare(before: &Baseline, now: &Observation<'_>, change: &Change) -> Assessment {
-    let index = Index::new(now);
+    let mut index = Index::new(now);
+    // Waiting must not make a change's failures expire.
+    index.horizon = index.horizon.min(before.time);
     let mut checks = launches::assess(&index, Some(before));
     checks.extend(schedulers::assess(&index, Some(before)));
     for check in &mut checks {

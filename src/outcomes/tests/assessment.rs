@@ -160,6 +160,36 @@ fn an_agent_is_blamed_only_if_the_same_jobs_work_elsewhere() {
 }
 
 #[test]
+fn a_failed_or_pending_first_launch_is_unknown_until_one_succeeds() {
+    for state in [TaskFailed, TaskState::TaskStaging] {
+        let mut cluster = with("job", 30, TaskFinished);
+        let before = Baseline::of(&cluster);
+        cluster.agents[0].registered = cluster.time + 0.5;
+        let interrupted = launch(&mut cluster, "job", 0, TaskFailed);
+        (interrupted.has_run, interrupted.reason) = (false, Some(Reason::ExecutorTerminated));
+        assert!(verdict(&before, &cluster) < Verdict::Unknown);
+        launch(&mut cluster, "job", 0, state).has_run = false;
+        cluster.time += 3600.0;
+        assert_eq!(verdict(&before, &cluster), Verdict::Unknown);
+        launch(&mut cluster, "job", 0, TaskFinished);
+        assert_eq!(verdict(&before, &cluster), Verdict::Passed);
+    }
+}
+
+#[test]
+fn a_deployment_that_failed_before_a_restart_does_not_count_against_the_agent() {
+    let mut cluster = with("web", 3, TaskRunning);
+    let deploy = |cluster: &mut Cluster| {
+        (0..4).for_each(|_| launch(cluster, "web", 0, TaskFailed).has_run = false)
+    };
+    deploy(&mut cluster);
+    let before = Baseline::of(&cluster);
+    cluster.agents[0].registered = cluster.time + 0.5;
+    deploy(&mut cluster);
+    assert_eq!(verdict(&before, &cluster), Verdict::Passed);
+}
+
+#[test]
 fn a_restarted_agent_is_compared_with_its_own_past() {
     let mut cluster = with("job", 30, TaskFinished);
     let before = Baseline::of(&cluster);

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use proto::mesos::task_status::Reason;
+
 use super::{CHANCE, FEWEST};
 use crate::index::Index;
 use crate::streak::{Streak, Tally};
@@ -15,6 +17,8 @@ const SERVICES: usize = 3;
 const COMPARABLE_SECONDS: f64 = 60.0;
 /// A changed agent is a suspect already, and is examined only once.
 const CHANCE_AFTER_CHANGE: f64 = 0.005;
+/// For this long after it registers, a restarted agent may report the launches that its restart interrupted.
+const INTERRUPTED_SECONDS: f64 = 3.0;
 
 type ByAgent<'a> = BTreeMap<&'a str, Vec<&'a Task<'a>>>;
 
@@ -58,12 +62,46 @@ impl<'a> Inquiry<'a, '_> {
         recorded.map(|one| one.launches).unwrap_or_default()
     }
 
+    /// Whether a failure is due to the restart itself, or to a service that failed before the change.
+    fn is_excused(&self, agent: &Agent<'_>, task: &'a Task<'a>) -> bool {
+        let is_interrupted = !task.ran()
+            && task.reason == Some(Reason::ExecutorTerminated)
+            && task.started < agent.registered + INTERRUPTED_SECONDS;
+        let service = || self.index.subject(&task.framework_id, &task.service());
+        task.condition() == Condition::Crashed
+            && self
+                .before
+                .is_some_and(|before| is_interrupted || before.had_failed_launches(service()))
+    }
+
+    /// For each agent, a launch that has failed or is pending, of a service that used to work.
+    fn doubtful_launches(&self, launched: &ByAgent<'a>) -> HashMap<&'a str, &'a Task<'a>> {
+        // In a large batch, some agent's first launch is always pending.
+        let has_success = launched.iter().any(|(id, tasks)| {
+            self.is_changed(self.index.agents[id]) && tasks.iter().any(|task| task.ran())
+        });
+        let pending = (self.index.now.tasks.iter())
+            .filter(|task| !has_success && task.is_live() && !task.ran());
+        let failed = launched
+            .values()
+            .flatten()
+            .copied()
+            .filter(|task| task.failed_to_launch());
+        let doubtful = pending.chain(failed).filter(|task| {
+            let earlier = self.earlier(&task.framework_id, &task.service());
+            earlier.succeeded > 0 && (earlier.failed == 0 || task.is_live())
+        });
+        doubtful.map(|task| (&*task.agent_id, task)).collect()
+    }
+
     /// The recent tasks that active agents have started since they registered.
     fn by_agent(&self, tasks: impl Iterator<Item = &'a Task<'a>>) -> ByAgent<'a> {
         let mut agents = ByAgent::new();
         for task in tasks.filter(|task| self.index.is_recent(task)) {
             let agent = self.index.agents.get(&*task.agent_id);
-            if agent.is_some_and(|agent| agent.active && task.started > agent.registered) {
+            if agent.is_some_and(|agent| {
+                agent.active && task.started > agent.registered && !self.is_excused(agent, task)
+            }) {
                 agents.entry(&task.agent_id).or_default().push(task);
             }
         }
@@ -138,10 +176,7 @@ impl<'a> Inquiry<'a, '_> {
                 frameworks.entry(key.0).or_default(),
                 last_starts.entry(key).or_default(),
             );
-            for task in tasks
-                .iter()
-                .filter(|task| index.now.time - task.started <= crate::WINDOW_SECONDS)
-            {
+            for task in tasks.iter().filter(|task| task.started >= index.horizon) {
                 if task.ran() {
                     tally.succeeded += 1;
                     *latest = latest.max(task.started);
@@ -235,6 +270,7 @@ impl<'a> Inquiry<'a, '_> {
     fn other_changed_agents(&mut self) {
         let now = self.index.now;
         let launched = self.by_agent(now.tasks.iter());
+        let doubtful = self.doubtful_launches(&launched);
         for agent in &now.agents {
             if !self.is_changed(agent) {
                 continue;
@@ -243,12 +279,20 @@ impl<'a> Inquiry<'a, '_> {
                 .get(&*agent.id)
                 .map(|tasks| Tally::of(tasks))
                 .unwrap_or_default();
-            let (verdict, detail) = match (succeeded, failed) {
-                (0, 0) => (
+            let (verdict, detail) = match (succeeded, failed, doubtful.get(&*agent.id)) {
+                (0, _, Some(task)) => (
+                    Verdict::Unknown,
+                    format!(
+                        "no task has succeeded since it registered; task {} has {}",
+                        task.id,
+                        task.ending()
+                    ),
+                ),
+                (0, 0, _) => (
                     Verdict::NotTested,
                     "no task has started since it registered".to_owned(),
                 ),
-                (0, _) => (
+                (0, ..) => (
                     Verdict::NotTested,
                     format!(
                         "no task has succeeded since it registered, and {failed} failed, which the tasks may explain"

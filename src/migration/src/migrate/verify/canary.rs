@@ -73,14 +73,15 @@ impl<'a> Canary<'a> {
         agents.retain(|agent| changed.contains(&agent.id));
         let mut trial = Trial::new(self.options, &agents);
         if !trial.is_over() {
-            let mut session = self.subscribe(master, None).await?;
+            let mut session = self.subscribe(master.clone(), None).await?;
             let outcome = self.drive(&mut session, &mut trial).await;
             if session.tear_down().await.is_err() {
                 self.remove(&session.framework_id).await;
             }
             outcome?;
+            agents = master.admitted_agents(None).await?;
         }
-        Ok(trial.results())
+        Ok(trial.results(&agents))
     }
 
     async fn subscribe(&self, mut master: Server, id: Option<&Value>) -> Result<Session, Failure> {

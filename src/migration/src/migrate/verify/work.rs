@@ -39,8 +39,10 @@ pub fn check(
         }
     };
     let possible_jobs = now.tasks.iter().filter(|task| {
-        matches!(task.condition(), Condition::Crashed | Condition::Displaced)
-            && !task.has_health_check
+        matches!(
+            (task.condition(), task.has_run),
+            (Condition::Crashed, true) | (Condition::Displaced, _)
+        ) && !task.has_health_check
     });
     let judge = Judge {
         evidence,
@@ -75,6 +77,11 @@ impl Judge<'_> {
                 return None;
             }
             (outcomes::Verdict::NotTested, _) => NotTested,
+            (outcomes::Verdict::Unknown, Subject::Agent { id, .. })
+                if self.reconnected.contains(id) =>
+            {
+                NotTested
+            }
             _ if check.preexisting => Preexisting,
             _ if check.cause == Some(Cause::AgentFails) => Failing,
             (_, Subject::Service { framework_id, .. }) if check.question == Question::Replicas => {

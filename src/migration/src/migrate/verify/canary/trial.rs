@@ -20,6 +20,7 @@ type Call = (&'static str, Value);
 
 enum Stage {
     AwaitsOffer,
+    NotOffered,
     Launched(TaskState),
     Finished,
     Judged(Judgement),
@@ -88,7 +89,12 @@ impl<'a> Trial<'a> {
     }
 
     pub fn is_over(&self) -> bool {
-        (self.agents.values()).all(|(_, stage)| matches!(stage, Stage::Finished | Stage::Judged(_)))
+        (self.agents.values()).all(|(_, stage)| {
+            matches!(
+                stage,
+                Stage::NotOffered | Stage::Finished | Stage::Judged(_)
+            )
+        })
     }
 
     pub fn handle(&mut self, event: &Value) -> Vec<Call> {
@@ -161,12 +167,13 @@ impl<'a> Trial<'a> {
     pub fn stop_launching(&mut self) {
         for (_, stage) in self.agents.values_mut() {
             if matches!(stage, Stage::AwaitsOffer) {
-                *stage = Stage::Judged(not_offered(self.options));
+                *stage = Stage::NotOffered;
             }
         }
     }
 
-    pub fn results(self) -> Results {
+    /// `agents` is the leader's list after the trial.
+    pub fn results(self, agents: &[Agent]) -> Results {
         let mut results = Results::default();
         for (id, (hostname, stage)) in self.agents {
             let judgement = match stage {
@@ -174,7 +181,9 @@ impl<'a> Trial<'a> {
                     results.passed.insert(id);
                     continue;
                 }
-                Stage::AwaitsOffer => not_offered(self.options),
+                Stage::AwaitsOffer | Stage::NotOffered => {
+                    not_offered(self.options, agents.iter().find(|agent| agent.id == id))
+                }
                 Stage::Launched(state) => {
                     Undecided.because(format!("The task is still {state} after --canary-timeout"))
                 }
@@ -188,9 +197,20 @@ impl<'a> Trial<'a> {
     }
 }
 
-fn not_offered(options: &CanaryOptions) -> Judgement {
-    NotTested.because(format!(
-        "Too little was offered to role '{}'; check reservations, quotas and held offers",
-        options.canary_role
-    ))
+fn not_offered(options: &CanaryOptions, agent: Option<&Agent>) -> Judgement {
+    let is_taken = |agent: &Agent| {
+        is_full(agent)
+            || !agent.reserved_resources_full.is_empty()
+            || !agent.offered_resources.nonzero().0.is_empty()
+    };
+    let text = format!("Too little was offered to role '{}'", options.canary_role);
+    if agent.is_some_and(is_taken) {
+        NotTested.because(format!(
+            "{text}: resources are used, reserved or offered to others"
+        ))
+    } else {
+        Undecided.because(format!(
+            "{text} although the agent has room; check quotas and --whitelist"
+        ))
+    }
 }
