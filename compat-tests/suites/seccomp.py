@@ -81,6 +81,9 @@ def test_a_command_task_with_an_image_needs_the_calls_that_change_its_root(agent
     rule = {"action": "SCMP_ACT_ALLOW", "names": ["unshare", "mount", "umount2", "pivot_root", "chown", "fchownat"]}
     container = under(agent, CURRENT | {"syscalls": [*CURRENT["syscalls"], rule]}) | plain_image.IN_IMAGE
     assert agent.run("grep Seccomp: /proc/self/status", container, user="nobody").split() == ["Seccomp:", "2"]
+    rule["names"].remove("pivot_root")
+    container |= under(agent, CURRENT | {"syscalls": [*CURRENT["syscalls"], rule]})
+    assert "a seccomp profile must allow 'pivot_root'" in agent.refusal(container)
 
 
 @pytest.mark.parametrize(

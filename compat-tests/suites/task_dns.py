@@ -116,3 +116,25 @@ def test_any_other_file_is_copied_with_a_warning_if_its_servers_are_unreachable(
     logged = len(agent.agent.log())
     assert agent.run("cat /etc/resolv.conf", on("plain")) == text
     assert agent.agent.log()[logged:].count("cannot reach the host's name servers") == warnings
+
+
+def test_running_tasks_follow_the_hosts_servers_unless_they_have_their_own(host, agent):
+    host.stop_resolved()
+    file, own = host.root / "etc/resolv.conf", f"nameserver {EXPLICIT}\n"
+    file.write_text(own)
+    cases = [("", on("plain")), ("", on("plain") | plain_image.IN_IMAGE), ("", on("with-dns")), ("echo edited >/etc/resolv.conf;", on("plain"))]
+    names = [agent.launch(f"{edit} echo $$; exec sleep 600", container) for edit, container in cases]
+    eventually(lambda: all(map(agent.output, names)), 30, "the tasks run")
+    inside = [pathlib.Path("/proc", agent.output(name).strip(), "root/etc/resolv.conf") for name in names]
+
+    def follow():
+        return [path.read_text() for path in inside] == [file.read_text(), file.read_text(), own, "edited\n"]
+
+    file.write_text("nameserver 10.76.0.100\n")
+    eventually(follow, 10, "two tasks have the new server")
+    agent.agent.kill()
+    file.write_text(f"nameserver {UPLINK}\n")
+    agent.restart()
+    eventually(follow, 10, "the next agent updates them")
+    for name in names:
+        agent.kill(name)

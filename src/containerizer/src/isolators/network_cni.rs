@@ -248,7 +248,11 @@ impl NetworkCni {
         write("hosts", names::hosts(hostname, &container.networks)?.as_bytes())?;
         match names::resolvers(&container.networks, &self.dns) {
             Some(dns) => write("resolv.conf", names::resolv_conf(&dns).as_bytes())?,
-            None => write("resolv.conf", &host_dns::resolv_conf(id)?)?,
+            None => {
+                let text = host_dns::resolv_conf(id)?;
+                write("resolv.conf", &text)?;
+                write(host_dns::ORIGINAL, &text)?;
+            }
         }
         let name = format!("--hostname={hostname}");
         self.set_up(container, pid, &attachment.directory, &[&name, "--bind_host_files"])

@@ -78,7 +78,7 @@ fn try_execute(flags: &LaunchFlags) -> Result<std::convert::Infallible, Failure>
     }
     if let Some(directory) = &info.rootfs {
         eprintln!("Changing root to {directory}");
-        umask::with_usual(|| root::enter(directory))?;
+        umask::with_usual(|| root::enter(directory)).inspect_err(report)?;
     }
     if let Some(rlimits) = &info.rlimits {
         limits::install(rlimits)?;

@@ -33,7 +33,10 @@ pub fn enter(root: &str) -> Result<(), Failure> {
 fn change(root: &str) -> Result<(), (&'static str, Errno)> {
     let none: Option<&str> = None;
     chdir(root).map_err(|errno| ("Failed to chdir to new root", errno))?;
-    pivot_root(".", ".").map_err(|errno| ("Failed to pivot to new root", errno))?;
+    pivot_root(".", ".").map_err(|errno| match errno {
+        Errno::EPERM | Errno::ENOSYS => ("Failed to pivot to new root (a seccomp profile must allow 'pivot_root')", errno),
+        _ => ("Failed to pivot to new root", errno),
+    })?;
     // What is unmounted here must stay where it came from.
     mount(none, ".", none, MsFlags::MS_SLAVE | MsFlags::MS_REC, none)
         .map_err(|errno| ("Failed to mark the old root as rslave", errno))?;

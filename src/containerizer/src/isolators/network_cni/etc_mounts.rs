@@ -1,4 +1,4 @@
-//! Restores a container's own files in `/etc` after the host has replaced its files.
+//! Restores a container's own files in `/etc` after the host has replaced its files, and passes on the host's new name servers.
 //!
 //! Without an image, they are mounted on the host's. The kernel removes the mounts on a file in all namespaces when another
 //! file is renamed over it, as NetworkManager, DHCP clients and editors do.
@@ -14,6 +14,7 @@ use std::time::Duration;
 use linux::mounts;
 use nix::sched::{CloneFlags, setns, unshare};
 
+use super::host_dns;
 use crate::{ContainerId, periodic};
 
 const NAMES: [&str; 3] = ["hostname", "hosts", "resolv.conf"];
@@ -54,13 +55,19 @@ impl HostFile {
     }
 }
 
+#[derive(Debug, PartialEq, Eq)]
+struct Host {
+    files: [HostFile; 3],
+    dns: Option<Vec<u8>>,
+}
+
 #[derive(Debug, Clone)]
 struct Watched {
     pid: i32,
     /// Has the container's files and its network namespace.
     directory: PathBuf,
-    /// The host's files at the last check.
-    checked: Option<[HostFile; 3]>,
+    /// The host's state at the last check.
+    checked: Option<Arc<Host>>,
 }
 
 /// The containers on CNI networks.
@@ -97,15 +104,25 @@ impl EtcMounts {
     }
 
     fn check(&self) {
-        let host = NAMES.map(HostFile::read);
+        let files = NAMES.map(HostFile::read);
+        let host = Arc::new(Host {
+            files,
+            dns: host_dns::current(),
+        });
         let mut due = Vec::new();
         for (id, container) in self.watched().iter_mut() {
-            if container.checked.replace(host) != Some(host) {
+            if container.checked.replace(Arc::clone(&host)).as_ref() != Some(&host) {
                 due.push((id.clone(), container.clone()));
             }
         }
         for (id, container) in due {
-            let thread = std::thread::Builder::new().spawn(move || container.restore(host));
+            if let Some(dns) = &host.dns
+                && let Err(error) = host_dns::update(&container.directory, dns)
+                && error.kind() != io::ErrorKind::NotFound
+            {
+                tracing::warn!("Container {id} keeps the host's earlier name servers: {error}");
+            }
+            let thread = std::thread::Builder::new().spawn(move || container.restore(files));
             let restored = thread.and_then(|thread| thread.join().unwrap_or(Ok(())));
             if let Some(error) = restored
                 .err()
