@@ -233,6 +233,19 @@ def test_the_cni_address_of_an_ended_docker_task_is_released(opened, format, reb
     machine.kill()
 
 
+@pytest.mark.skipif(bool(boxes.why_not()), reason=str(boxes.why_not()))
+@pytest.mark.parametrize("format", formats_with("hosts"))
+def test_a_container_with_the_hosts_dns_and_a_current_seccomp_profile_is_cleaned_up(opened, format):
+    machine, _ = opened(format, "hosts")
+    patterns = "addresses/web/10.*", "agent/run/isolators/network/cni/*/resolv.conf.host", "agent/run/containers/*/launch_info"
+    files = [path for pattern in patterns for path in machine.directory.glob(pattern)]
+    assert len(files) == 3
+    root = boxes.ROOT + "-hosts"
+    machine.agent("agent", wait=False, cgroups_root=root).until(lambda: not any(path.exists() for path in files), 30, "has cleaned up")
+    machine.kill()
+    boxes.remove_groups(root)
+
+
 def returned(machine, about, start_agent):
     """Starts the daemons of a sample, and waits until its framework has heard of the end of each task."""
     scheduler = V1Scheduler(machine.master().address, **about["framework"]).subscribe()
