@@ -8,6 +8,9 @@ import pytest
 from harness.cli import Mesos
 from harness.long import long
 from harness.replicated_service import ReplicatedService
+from harness.tasks import command_task
+from harness.v1_scheduler import V1Scheduler
+from harness.waiting import eventually
 
 pytestmark = pytest.mark.needs("mesos")
 
@@ -76,6 +79,25 @@ def test_a_framework_that_ends_is_not_waited_for(start):
         web.close()
         sees("Not waiting for service web")
         assert process.wait(30) == 0
+
+
+@long
+def test_a_replica_that_has_become_the_last_one_is_not_drained(start, agents):
+    mesos, web, master = start("bc", spare=None)
+    slow = agents(of=master, hostname="a", task_reply="TASK_RUNNING")
+    other = V1Scheduler(master.address, agent_id=slow.slave_id, name="other").subscribe()
+    offers = other.offers()
+    other.launch(offers, [command_task("slow", offers[0], "true")])
+    other.update_to("slow", "TASK_RUNNING")
+    with mesos.running("agent drain a b --yes --wait-healthy") as (_, sees):
+        sees("is draining")
+        web.scheduler.kill("web.1")
+        eventually(lambda: web.healthy() == 1)
+        slow.status(other.framework_id, "slow", "TASK_KILLED")
+        other.update_to("slow", "TASK_KILLED")
+        other.call("TEARDOWN")
+        sees("service web of framework shop: the next drain would stop its last healthy replica")
+    assert states(mesos)[:2] == ["drained", "deactivated"]
 
 
 @long

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use proto::mesos::TaskState;
 use proto::mesos::task_status::Reason;
 
 use crate::index::Index;
@@ -9,6 +10,53 @@ use crate::{Baseline, Change, Condition, Observation, Subject, Task, WINDOW_SECO
 
 /// A replica that a drain stopped longer ago than this is no longer missed.
 const MEMORY_SECONDS: f64 = 86_400.0;
+
+/// How long a replacement without a health check must run.
+const PROBATION_SECONDS: f64 = 10.0;
+
+/// By agent ID. What stopped before that time was not stopped by the agent's present drain.
+fn latest_launches(now: &Observation<'_>) -> HashMap<String, f64> {
+    let mut since = HashMap::new();
+    for task in now.tasks.iter().filter(|task| task.ran()) {
+        let time = since
+            .entry(task.agent_id.to_string())
+            .or_insert(now.time - MEMORY_SECONDS);
+        *time = task.started.max(*time);
+    }
+    since
+}
+
+/// A drain does not wait for jobs, so it needs better evidence of one than any finished task.
+///
+/// A task counts as stopped instead if it finished long ago, if a drain may have ended it, or if it is Marathon's, which runs no jobs.
+pub fn discount_finishes(now: &mut Observation<'_>, is_drained: impl Fn(&str) -> bool) {
+    let since = latest_launches(now);
+    for task in now
+        .tasks
+        .iter_mut()
+        .filter(|task| task.state == TaskState::TaskFinished)
+    {
+        if now.time - task.updated > MEMORY_SECONDS
+            || is_drained(&task.agent_id) && task.updated >= since[&*task.agent_id]
+            || task.id.contains("._app.")
+        {
+            (task.state, task.has_run) = (TaskState::TaskKilled, true);
+        }
+    }
+}
+
+/// Counts new tasks without a health check as starting, so that one that exits at once replaces nothing.
+pub fn discount_new_tasks(now: &mut Observation<'_>) {
+    for task in now
+        .tasks
+        .iter_mut()
+        .filter(|task| task.state == TaskState::TaskRunning)
+    {
+        if !task.has_health_check && now.time - task.started < PROBATION_SECONDS {
+            task.state = TaskState::TaskStarting;
+        }
+    }
+}
 
 /// The baseline of the services that have a healthy replica on these agents.
 pub fn before(now: &Observation<'_>, change: &Change) -> Baseline {
@@ -19,14 +67,7 @@ pub fn before(now: &Observation<'_>, change: &Change) -> Baseline {
 ///
 /// Each replica that the drain stopped is expected, unless a later launch has replaced it.
 pub fn resumed(now: &Observation<'_>, change: &Change) -> Baseline {
-    // What stopped before an agent's latest launch belongs to an earlier drain.
-    let mut since = HashMap::new();
-    for task in now.tasks.iter().filter(|task| task.ran()) {
-        let time = since
-            .entry(&*task.agent_id)
-            .or_insert(now.time - MEMORY_SECONDS);
-        *time = task.started.max(*time);
-    }
+    let since = latest_launches(now);
     let is_displaced = |task: &Task<'_>| {
         task.reason == Some(Reason::SlaveDraining)
             && change.drained.contains(&*task.agent_id)
@@ -47,13 +88,17 @@ fn unreplaced<'a>(
     tasks: &[&'a Task<'a>],
     is_displaced: impl Fn(&Task<'_>) -> bool,
 ) -> Vec<&'a Task<'a>> {
-    let is_settled = !tasks
-        .iter()
-        .any(|task| task.condition() == Condition::Starting);
+    let is_retried = |stopped: &Task<'_>| {
+        tasks.iter().any(|task| match task.condition() {
+            Condition::Starting | Condition::Unhealthy => true,
+            Condition::Crashed => task.updated > stopped.updated,
+            _ => false,
+        })
+    };
     let replacements = tasks.iter().filter(|task| match task.condition() {
         Condition::Healthy => true,
         // The service was scaled down, unless the scheduler is trying again.
-        Condition::Stopped => is_settled,
+        Condition::Stopped => task.ran() && !is_retried(task),
         _ => is_displaced(task),
     });
     let mut launches: Vec<_> = replacements.map(|task| task.started).collect();

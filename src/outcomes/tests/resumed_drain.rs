@@ -45,7 +45,7 @@ fn drained(agent: &'static str, started: f64, updated: f64) -> Task<'static> {
 /// One replica was drained at the time 50, and another has been running all along.
 fn waits(later: &[Task<'static>]) -> bool {
     let tasks = [&[drained("a", 1.0, 50.0), healthy("z", 2.0)], later].concat();
-    let now = Observation {
+    let mut now = Observation {
         time: 100.0,
         tasks,
         ..Observation::default()
@@ -53,6 +53,8 @@ fn waits(later: &[Task<'static>]) -> bool {
     let change = Change {
         drained: ["a", "b"].map(String::from).into(),
     };
+    drain::discount_finishes(&mut now, |agent| change.drained.contains(agent));
+    drain::discount_new_tasks(&mut now);
     let assessment = outcomes::compare(&drain::resumed(&now, &change), &now, &change);
     assessment
         .blocking()
@@ -87,4 +89,42 @@ fn an_earlier_drain_of_the_agent_does_not_count() {
         ..healthy("a", 70.0)
     };
     assert!(!waits(&[job]));
+}
+
+#[test]
+fn a_launch_that_the_scheduler_gave_up_replaces_nothing() {
+    let killed = ended(TaskState::TaskKilled, 51.0);
+    assert!(waits(&[Task {
+        has_run: false,
+        ..killed.clone()
+    }]));
+    assert!(waits(&[killed, ended(TaskState::TaskFailed, 52.0)]));
+}
+
+#[test]
+fn a_replacement_without_a_health_check_must_run_for_a_while() {
+    let unchecked = |started| Task {
+        has_health_check: false,
+        ..starting(started)
+    };
+    assert!(waits(&[unchecked(98.0)]));
+    assert!(!waits(&[unchecked(80.0)]));
+}
+
+#[test]
+fn only_a_recent_finish_that_no_drain_caused_makes_a_job() {
+    let finished = |time| Task {
+        has_health_check: false,
+        ..ended(TaskState::TaskFinished, time)
+    };
+    assert!(!waits(&[finished(10.0)]));
+    assert!(waits(&[finished(-1e6)]));
+    assert!(waits(&[Task {
+        agent_id: "b".into(),
+        ..finished(10.0)
+    }]));
+    assert!(waits(&[Task {
+        id: "web.instance-0._app.1".into(),
+        ..finished(10.0)
+    }]));
 }

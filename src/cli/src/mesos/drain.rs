@@ -150,20 +150,27 @@ impl Drain {
         report(cluster, &agent, state.as_str())
     }
 
-    fn warnings(&self, snapshot: &Snapshot, agents: &[&Agent]) -> Vec<String> {
-        let groups = match self.wait_healthy {
+    /// The agents whose tasks may be down at the same time.
+    fn groups<'a>(&self, agents: &'a [&'a Agent]) -> Vec<&'a [&'a Agent]> {
+        match self.wait_healthy {
             Some(_) => rolling::split(agents)
                 .1
                 .chunks(self.max_parallel.get())
                 .collect(),
             None => vec![agents],
-        };
-        let mut warnings = health::outages(snapshot, &groups);
+        }
+    }
+
+    fn warnings(&self, snapshot: &Snapshot, agents: &[&Agent]) -> Vec<String> {
+        let mut warnings = health::outages(snapshot, &self.groups(agents));
         let selected = health::change(agents).drained;
         let is_spare =
             |agent: &Agent| agent.state == AgentState::Active && !selected.contains(&agent.id);
         if self.wait_healthy.is_some() && !snapshot.agents.iter().any(is_spare) {
             warnings.push("no active agent would be left for the replacements".to_owned());
+        }
+        if self.wait_healthy.is_some() {
+            warnings.extend(health::jobs(snapshot, &selected));
         }
         for name in &self.ignore {
             let has_name = |task: &Task| {

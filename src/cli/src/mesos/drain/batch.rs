@@ -7,7 +7,7 @@ use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::Instant;
 
-use super::health::Health;
+use super::health::{Health, interrupted};
 use super::selection::Selection;
 use super::{
     Drain, INTERVALS, STILL_DRAINING, Wait, part, reactivate_when_drained, rolling, state_of, wait,
@@ -207,6 +207,10 @@ pub async fn drain(cluster: &mut Cluster, command: &Drain) -> Result<(), Failure
         let health = Health {
             limit,
             ignored: &command.ignore,
+            interrupted: interrupted(&snapshot, &command.groups(&agents))
+                .into_iter()
+                .map(|service| service.subject)
+                .collect(),
         };
         rolling::drain(cluster, command, &health, &snapshot, &agents, &mut results).await
     };

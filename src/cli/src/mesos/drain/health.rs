@@ -1,10 +1,10 @@
 //! The waits of `--wait-healthy`, and the preview's warning. The rules are in `outcomes`.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
 
 use client::Observed;
-use outcomes::{Baseline, Cause, Change, Observation, Question, Subject, Verdict};
+use outcomes::{Baseline, Cause, Change, Observation, Question, Service, Subject, Verdict};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::INTERVALS;
@@ -12,7 +12,7 @@ use super::rolling::has_begun;
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::{Agent, AgentState, Task, TaskState, name_or};
 use crate::mesos::output::{escaped, note};
-use crate::mesos::{Failure, Kind};
+use crate::mesos::{Failure, Kind, time};
 
 /// A large cluster takes longer to list, and is asked less often.
 const PAUSE_PER_WORK: u32 = 3;
@@ -37,35 +37,80 @@ fn shortened(mut lines: Vec<String>) -> Vec<String> {
     lines
 }
 
-/// Names the services that have all their replicas in one group of agents.
-pub fn outages(snapshot: &Snapshot, groups: &[&[&Agent]]) -> Vec<String> {
-    let groups: Vec<_> = groups.iter().map(|agents| change(agents).drained).collect();
-    let mut lost = Vec::new();
-    for service in outcomes::services(&snapshot.observation()) {
-        let replicas = if service.healthy.is_empty() {
-            &service.live
-        } else {
-            &service.healthy
-        };
-        let has_all = |group: &BTreeSet<String>| replicas.keys().all(|id| group.contains(id));
-        if !service.is_job && groups.iter().any(has_all) {
-            lost.push((
-                replicas.values().sum::<usize>(),
-                replicas.len(),
-                service.subject,
-            ));
-        }
+/// `now` must be an observation of `state`.
+fn for_drain<'a>(state: &Snapshot, mut now: Observation<'a>) -> Observation<'a> {
+    let in_service = state
+        .agents
+        .iter()
+        .filter(|agent| !has_begun(agent) && agent.state != AgentState::Gone);
+    let in_service: HashSet<_> = in_service.map(|agent| agent.id.as_str()).collect();
+    outcomes::drain::discount_finishes(&mut now, |id| !in_service.contains(id));
+    now
+}
+
+fn services(snapshot: &Snapshot) -> Vec<Service> {
+    outcomes::services(&for_drain(
+        snapshot,
+        Observation {
+            time: time::now(),
+            ..snapshot.observation()
+        },
+    ))
+}
+
+/// By agent ID: the healthy replicas, if there are any.
+fn replicas(service: &Service) -> &BTreeMap<String, usize> {
+    if service.healthy.is_empty() {
+        &service.live
+    } else {
+        &service.healthy
     }
-    lost.sort_by_key(|(count, ..)| std::cmp::Reverse(*count));
-    let lines = lost.iter().map(|(count, agents, service)| {
-        let remedy = if *agents > 1 {
+}
+
+fn loses_all(service: &Service, change: &Change) -> bool {
+    !service.is_job
+        && replicas(service)
+            .keys()
+            .all(|id| change.drained.contains(id))
+}
+
+/// The services that have all their replicas in one group of agents.
+pub fn interrupted(snapshot: &Snapshot, groups: &[&[&Agent]]) -> Vec<Service> {
+    let groups: Vec<_> = groups.iter().map(|agents| change(agents)).collect();
+    let mut found = services(snapshot);
+    found.retain(|service| groups.iter().any(|group| loses_all(service, group)));
+    found
+}
+
+/// Warnings about the [`interrupted`] services, the largest first.
+pub fn outages(snapshot: &Snapshot, groups: &[&[&Agent]]) -> Vec<String> {
+    let count = |service: &Service| replicas(service).values().sum::<usize>();
+    let mut lost = interrupted(snapshot, groups);
+    lost.sort_by_key(|service| std::cmp::Reverse(count(service)));
+    let lines = lost.iter().map(|service| {
+        let remedy = if replicas(service).len() > 1 {
             ": drain one agent at a time with --wait-healthy"
         } else {
             ""
         };
-        format!("{service} would lose all its replicas ({count}){remedy}")
+        format!(
+            "{} would lose all its replicas ({}){remedy}",
+            service.subject,
+            count(service)
+        )
     });
     shortened(lines.collect())
+}
+
+/// Warnings about the jobs on these agents.
+pub fn jobs(snapshot: &Snapshot, agents: &BTreeSet<String>) -> Vec<String> {
+    let jobs = services(snapshot)
+        .into_iter()
+        .filter(|one| one.is_job && one.live.keys().any(|id| agents.contains(id)));
+    shortened(
+        jobs.map(|job| format!("{} counts as a job, and is not waited for", job.subject))
+            .collect(),
+    )
 }
 
 pub struct Health<'a> {
@@ -73,6 +118,8 @@ pub struct Health<'a> {
     pub limit: Duration,
     /// Services, and frameworks by name or ID.
     pub ignored: &'a [String],
+    /// The services whose outage the preview has announced.
+    pub interrupted: BTreeSet<Subject>,
 }
 
 impl Health<'_> {
@@ -99,6 +146,18 @@ impl Health<'_> {
                     .iter()
                     .map(|(service, id)| format!("{service}: task {id} is not healthy yet")),
             )?;
+            let endangered = outcomes::services(&now).into_iter().filter(|one| {
+                loses_all(one, change)
+                    && !one.healthy.is_empty()
+                    && !self.ignores(&one.subject)
+                    && !self.interrupted.contains(&one.subject)
+            });
+            without(endangered.map(|one| {
+                format!(
+                    "{}: the next drain would stop its last healthy replica",
+                    one.subject
+                )
+            }))?;
             Ok(outcomes::drain::before(&now, change))
         })
         .await
@@ -118,7 +177,8 @@ impl Health<'_> {
         }
         let change = &change;
         add_forgotten(cluster, &mut observed.state, change).await;
-        let mut now = observed.observation();
+        let mut now = for_drain(&observed.state, observed.observation());
+        outcomes::drain::discount_new_tasks(&mut now);
         for (task, listed) in now.tasks.iter_mut().zip(&observed.state.tasks) {
             // A scheduler may launch the replacement as soon as the old replica begins to stop.
             let killing = listed
@@ -142,7 +202,9 @@ impl Health<'_> {
     ) -> Result<(), Failure> {
         let skipped = self.until(cluster, |observed| {
             let (mut obstacles, mut skipped) = (Vec::new(), Vec::new());
-            let checks = outcomes::compare(before, &observed.observation(), change).checks;
+            let mut now = for_drain(&observed.state, observed.observation());
+            outcomes::drain::discount_new_tasks(&mut now);
+            let checks = outcomes::compare(before, &now, change).checks;
             for check in checks
                 .iter()
                 .filter(|check| check.question == Question::Replicas)
@@ -222,7 +284,7 @@ fn complete(observed: &Observed) -> Readiness<Observation<'_>> {
             agent.hostname
         )
     }))?;
-    let now = observed.observation();
+    let now = for_drain(&observed.state, observed.observation());
     let assessment = outcomes::assess(&now);
     let hidden = assessment
         .blocking()
