@@ -47,6 +47,7 @@ def test_an_outage_that_nobody_polled_is_logged_and_remembered_for_those_who_may
         acls.write_text(json.dumps({"view_tasks": [{"principals": {"type": "NONE"}, "users": {"values": [user]}}]}))
         master.signal(signal.SIGHUP)
         eventually(lambda shown=shown: remembered() == shown, 60)
+    assert "ACLs restrict your view" in run(mesos, "mesos doctor --since 12h").stdout
 
 
 def test_a_whitelist_with_cr_line_ends_works_and_entries_without_an_agent_are_named(own_master, agents, schedulers, tmp_path):
@@ -58,8 +59,8 @@ def test_a_whitelist_with_cr_line_ends_works_and_entries_without_an_agent_are_na
     machines = [{"hostname": name, "ip": "127.0.0.1"} for name in ("alder", "cedar")]
     window = {"machine_ids": machines, "unavailability": {"start": {"nanoseconds": 0}}}
     assert http.post_json(master.address, "/maintenance/schedule", {"windows": [window]}).status == 200
-    text = evidence(master, "hosts_unmatched")
-    assert [part in text for part in ('"birch # rack 2"', "birch is not on", '"cedar"', "alder")] == [True, True, True, False]
+    text = evidence(master, "hosts_unmatched") + evidence(master, "agents_unused")
+    assert [part in text for part in ('"birch # rack 2"', "is not on the", '"cedar"', "alder")] == [True, True, True, False]
 
 
 def test_a_removal_that_waits_for_the_rate_limit_is_not_promised(own_master, agents):
@@ -68,3 +69,17 @@ def test_a_removal_that_waits_for_the_rate_limit_is_not_promised(own_master, age
     text = eventually(lambda: agent.disconnect() or evidence(master, "dead_agents"), 60)
     assert "waits for --agent_removal_rate_limit=1/20mins" in text
     assert "in about" not in text
+
+
+def test_a_limit_below_the_size_of_a_task_is_named(own_master, agents, schedulers, tmp_path):
+    master = own_master()
+    agent, shop, mesos = agents(of=master), dev(schedulers, of=master).subscribe(), Mesos(tmp_path, master.address)
+    offers = shop.offers()
+    shop.launch(offers, [task("job", offers[0], mem=128)])
+    agent.wait("RunTaskMessage")
+    agent.status(shop.framework_id, "job", "TASK_FINISHED")
+    shop.update_to("job", "TASK_FINISHED")
+    mesos("quota set dev --limit mem:64 --force")
+    assert "role dev is limited to 64 mem" in eventually(lambda: evidence(master, "quota_too_low"), 60)
+    mesos("quota set dev --limit mem:128 --force")
+    assert evidence(master, "quota_too_low") == ""

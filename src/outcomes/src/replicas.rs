@@ -69,11 +69,25 @@ fn unreplaced<'a>(index: &Index<'_>, tasks: &[&'a Task<'a>]) -> Vec<&'a Task<'a>
         Condition::Crashed => task.has_health_check,
         _ => false,
     };
+    // An established service stays down until something runs, or its scheduler stops a replica and so shows that it wants fewer.
+    const DOWN_SECONDS: f64 = 86_400.0;
+    let is_down = !tasks.iter().any(|task| task.is_live());
+    let stopped = tasks
+        .iter()
+        .filter(|task| task.condition() == Condition::Stopped && task.ran());
+    let last_stop = stopped.map(|task| task.updated).fold(0.0, f64::max);
+    let is_missed = |task: &&Task<'_>| {
+        let was_established = task.updated - task.started > crate::WINDOW_SECONDS;
+        index.is_recent(task)
+            || is_down
+                && was_established
+                && task.updated > last_stop.max(index.now.time - DOWN_SECONDS)
+    };
     let mut lost: Vec<_> = tasks
         .iter()
         .copied()
         .filter(is_lost)
-        .filter(|task| index.is_recent(task))
+        .filter(is_missed)
         .collect();
     if lost.is_empty() || is_job(tasks) {
         return Vec::new();

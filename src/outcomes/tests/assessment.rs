@@ -226,14 +226,36 @@ fn jobs_that_fail_at_random_cause_an_alarm_in_at_most_two_percent_of_runs() {
 }
 
 #[test]
-fn a_job_hangs_unless_later_ones_finish_beside_it() {
+fn several_long_jobs_hang_unless_later_ones_finish_beside_them() {
     let mut cluster = with("job", 6, TaskFinished);
     launch(&mut cluster, "job", 0, TaskRunning);
     assert_eq!(causes(&cluster), []);
     cluster.time += 61.0;
+    assert_eq!(causes(&cluster), []);
+    launch(&mut cluster, "job", 0, TaskRunning);
+    cluster.time += 61.0;
     assert_eq!(causes(&cluster), [Cause::Stalled]);
     launch(&mut cluster, "job", 0, TaskFinished);
     assert_eq!(causes(&cluster), []);
+}
+
+#[test]
+fn a_service_that_was_lost_in_the_evening_is_still_down_in_the_morning() {
+    let mut cluster = with("web", 1, TaskRunning);
+    cluster.time += 3600.0;
+    kill(&mut cluster, 0, Some(Reason::SlaveDraining));
+    cluster.time += 12.0 * 3600.0;
+    assert_eq!(causes(&cluster), [Cause::NotRelaunched]);
+}
+
+#[test]
+fn two_launches_that_time_out_are_enough() {
+    let mut cluster = with("job", 1, TaskFinished);
+    for expected in [vec![], vec![Cause::Stalled]] {
+        cluster.time += 60.0;
+        launch(&mut cluster, "job", 0, TaskFailed).has_run = false;
+        assert_eq!(causes(&cluster), expected);
+    }
 }
 
 #[test]

@@ -18,6 +18,9 @@ pub(super) struct Object {
     agent_id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     service: Option<String>,
+    /// With its user. A scheduler that is run once for each job has a new ID each time.
+    #[serde(skip)]
+    framework_name: Option<String>,
     /// ACLs need these two when the object is gone.
     #[serde(skip)]
     framework_user: Option<String>,
@@ -40,6 +43,7 @@ impl Object {
             framework_id: None,
             agent_id: None,
             service: None,
+            framework_name: None,
             framework_user: None,
             task_user: None,
         }
@@ -56,6 +60,10 @@ impl Object {
     pub(super) fn task(framework: &Framework, task: &Task) -> Self {
         Self {
             service: Some(outcomes::service::of(task_name(task), task.id.as_str())),
+            framework_name: Some(format!(
+                "{:.100} {:.100}",
+                framework.info.user, framework.info.name
+            )),
             framework_user: Some(framework.info.user.clone()),
             task_user: Some(task.user().unwrap_or(&framework.info.user).to_owned()),
             framework_id: Some(task.framework_id.to_string()),
@@ -73,7 +81,7 @@ impl Object {
 
     /// What stays the same while a finding lasts. The tasks of a service take each other's place.
     pub(super) fn identity(&self) -> String {
-        match (&self.framework_id, &self.service) {
+        match (&self.framework_name, &self.service) {
             (Some(framework), Some(service)) => format!("{framework}/{service}"),
             _ if self.id.is_empty() => self.to_string(),
             _ => format!("{} {}", self.kind, self.id),

@@ -13,7 +13,9 @@ const MOST_OPEN: usize = 50;
 const LONGEST_TEXT: usize = 600;
 
 /// That an object has one of these findings says something about tasks, roles or settings that ACLs may hide.
-const REVEALING: [&str; 6] = [
+const REVEALING: [&str; 8] = [
+    "agents_unused",
+    "quota_too_low",
     "launches_failing",
     "maintenance_due",
     "reservations_unusable",
@@ -56,6 +58,8 @@ impl std::fmt::Display for Episode {
 pub(super) struct Excerpt {
     /// No episode that ended after this time is missing.
     known_since: f64,
+    /// Whether ACLs may have hidden episodes and evidence.
+    restricted: bool,
     /// Oldest first, including those that have not ended.
     episodes: Vec<Episode>,
 }
@@ -188,6 +192,7 @@ impl History {
         episodes.sort_by(|a, b| a.started.total_cmp(&b.started));
         Excerpt {
             known_since: self.known_since.max(elected),
+            restricted: !reader.sees_all,
             episodes,
         }
     }

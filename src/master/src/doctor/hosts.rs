@@ -1,4 +1,4 @@
-//! Entries of the whitelist and the maintenance schedule that match no agent.
+//! Entries of the whitelist and the maintenance schedule that match no agent, and agents that are left out of use.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -8,9 +8,12 @@ use proto::mesos::machine_info::Mode;
 
 use super::Doctor;
 use super::evidence::{Evidence, Object};
-use super::report::Report;
 use super::report::Severity::Warning;
+use super::report::{Report, span};
 use super::scene::Scene;
+
+/// An agent that is still drained after this long, without a maintenance window, may have been forgotten.
+const FORGOTTEN_SECONDS: f64 = 3600.0;
 
 /// The host names, in lower case, of agents that are known to be away.
 fn absent(doctor: &Doctor, state: &State) -> HashSet<String> {
@@ -47,25 +50,12 @@ fn of_whitelist(
     let unmatched = whitelist
         .iter()
         .filter(|entry| !hosts.contains(entry.as_str()) && !absent.contains(&entry.to_lowercase()));
-    let mut evidence: Vec<_> = unmatched
+    unmatched
         .map(|entry| {
             Object::new("agent", "", entry)
                 .with(format!("the --whitelist entry {entry:?} matches no agent"))
         })
-        .collect();
-    if !evidence.is_empty() {
-        let excluded = state
-            .agents
-            .values()
-            .filter(|agent| !whitelist.contains(agent.info.hostname()));
-        evidence.extend(excluded.map(|agent| {
-            Object::agent(agent).with(format!(
-                "{} is not on the whitelist, so it is not offered",
-                agent.info.hostname()
-            ))
-        }));
-    }
-    evidence
+        .collect()
 }
 
 fn of_schedule(state: &State, absent: &HashSet<String>) -> Vec<Evidence> {
@@ -108,5 +98,44 @@ pub(super) fn check(report: &mut Report, doctor: &Doctor, scene: &Scene<'_>) {
         listed.chain(of_schedule(state, &absent)),
         "Compare them with 'mesos agent list'. The whitelist needs one exact host name on each line, without comments. \
          A scheduled machine needs both the host name and the IP of its agent.",
+    );
+}
+
+pub(super) fn unused(report: &mut Report, scene: &Scene<'_>) {
+    let state = scene.state;
+    let agents = state
+        .agents
+        .values()
+        .filter(|agent| agent.connected && scene.reader.sees_all);
+    let evidence = agents.filter_map(|agent| {
+        let host = agent.info.hostname();
+        let cause = if state
+            .trouble
+            .whitelist
+            .as_ref()
+            .is_some_and(|hosts| !hosts.contains(host))
+        {
+            "is not on the --whitelist".to_owned()
+        } else {
+            agent.drain_info?;
+            let age = scene.time()
+                - agent
+                    .estimated_drain_start
+                    .unwrap_or(agent.registered_time)
+                    .as_secs_f64();
+            let is_planned = state
+                .machines
+                .contains_key(&MachineId::of_agent(host, &agent.pid));
+            (age >= FORGOTTEN_SECONDS && !is_planned)
+                .then(|| format!("was drained {} ago", span(age)))?
+        };
+        Some(Object::agent(agent).with(format!("{host} ({}) {cause}", agent.id)))
+    });
+    report.add(
+        "agents_unused",
+        Warning,
+        "Agents are connected, but offered to no framework.",
+        evidence,
+        "Add them to the whitelist, or run 'mesos agent undrain AGENT'. If this is intended, use --ignore agents_unused.",
     );
 }

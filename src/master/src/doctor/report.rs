@@ -173,6 +173,8 @@ impl Doctor {
             check_history(&mut report, self, &scene);
             workload::hoarded_offers(&mut report, &scene);
             hosts::check(&mut report, self, &scene);
+            hosts::unused(&mut report, &scene);
+            workload::limits(&mut report, &scene);
             starvation::check(&mut report, &scene, survey.offers.as_ref());
             if !self.adaptive_offers {
                 starvation::subroles(&mut report, &scene);

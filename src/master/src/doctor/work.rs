@@ -122,7 +122,7 @@ impl<'a> Work<'a> {
         report.add(
             "work_stalled",
             Warning,
-            "Jobs no longer finish, or tasks are given up before they run.",
+            "Jobs no longer finish, or tasks end before they run.",
             self.evidence(Cause::Stalled),
             "Run 'mesos task show TASK' and 'mesos task logs TASK' to see what the task waits for.",
         );

@@ -104,6 +104,7 @@ const episodeColumns = [
 export function earlierFindings() {
   const { history } = read('doctor', { since: Number.MAX_SAFE_INTEGER })
   return { title: 'Earlier findings', body: !history ? note('Only the leader remembers findings.') : [
-    note(`This leader knows the findings since ${moment(history.known_since)}.`),
+    note(`This leader knows the findings since ${moment(history.known_since)}.`,
+      history.restricted && ' ACLs restrict your view, so findings and their evidence may be missing.'),
     table('episodes', episodeColumns, history.episodes, { sort: '-Started', empty: 'No findings in that time' })] }
 }

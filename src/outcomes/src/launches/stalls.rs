@@ -9,6 +9,8 @@ const SAMPLE: usize = 5;
 /// A job hangs after this many times the longest of them, and at least [`SHORTEST_HANG_SECONDS`].
 const SLOWDOWN: f64 = 10.0;
 const SHORTEST_HANG_SECONDS: f64 = 60.0;
+/// Launches that fail this far apart take too long to add up to a crash loop.
+const SLOW_FAILURE_SECONDS: f64 = 45.0;
 
 pub(super) fn assess(index: &Index<'_>) -> Vec<Check> {
     let current = index
@@ -16,8 +18,9 @@ pub(super) fn assess(index: &Index<'_>) -> Vec<Check> {
         .iter()
         .filter(|((framework, _), _)| !index.is_completed(framework));
     let stalled = current.filter_map(|((framework, name), tasks)| {
-        let (task, detail) =
-            hanging_job(index, tasks).or_else(|| abandoned_launches(index, tasks))?;
+        let (task, detail) = hanging_job(index, tasks)
+            .or_else(|| abandoned_launches(index, tasks))
+            .or_else(|| slow_failures(index, tasks))?;
         Some(
             Check::failed(index.subject(framework, name), Cause::Stalled, detail)
                 .shown_by(task, task.started),
@@ -44,15 +47,20 @@ fn hanging_job<'a>(index: &Index<'a>, tasks: &[&'a Task<'a>]) -> Option<(&'a Tas
         .map(|task| task.updated)
         .fold(f64::INFINITY, f64::min);
     let due = index.now.time - SHORTEST_HANG_SECONDS.max(SLOWDOWN * longest);
-    let mut overdue = tasks.iter().filter(|task| {
+    let overdue = tasks.iter().filter(|task| {
         task.is_live() && !task.has_health_check && (first_end..due).contains(&task.started)
     });
-    let task = overdue.find(|task| {
+    let mut hanging = overdue.filter(|task| {
         !index.is_cut_off(task)
             && !finished.iter().any(|other| {
                 other.agent_id == task.agent_id && other.started > task.started + longest
             })
-    })?;
+    });
+    let task = hanging.next()?;
+    // One job may simply be larger than the others.
+    if hanging.next().is_none() && index.now.time - task.started < crate::WINDOW_SECONDS {
+        return None;
+    }
     let detail = format!(
         "task {} on {} is still {} after {:.0} s; the last {} that finished took at most {longest:.0} s",
         task.id,
@@ -92,4 +100,30 @@ fn abandoned_launches<'a>(
         task.ending()
     );
     Some((task, detail))
+}
+
+/// The last two launches failed slowly, as when a download times out.
+fn slow_failures<'a>(index: &Index<'a>, tasks: &[&'a Task<'a>]) -> Option<(&'a Task<'a>, String)> {
+    let mut decided: Vec<_> = tasks
+        .iter()
+        .copied()
+        .filter(|task| index.is_recent(task) && (task.ran() || task.failed_to_launch()))
+        .collect();
+    decided.sort_by(|a, b| a.started.total_cmp(&b.started));
+    let [.., earlier, last] = decided[..] else {
+        return None;
+    };
+    (!earlier.ran() && !last.ran() && last.updated - earlier.updated >= SLOW_FAILURE_SECONDS).then(
+        || {
+            (
+                last,
+                format!(
+                    "its last launches failed before they ran, most recently {} on {} with {}",
+                    last.id,
+                    index.hostname(last),
+                    last.ending()
+                ),
+            )
+        },
+    )
 }

@@ -19,6 +19,7 @@ struct Episode {
 #[derive(Deserialize, Serialize)]
 pub(super) struct History {
     known_since: f64,
+    restricted: bool,
     episodes: Vec<Episode>,
 }
 
@@ -32,7 +33,9 @@ impl History {
         output::heading(&format!(
             "History (this leader knows the last {age}, since {since}):"
         ))?;
-        if self.episodes.is_empty() {
+        if self.restricted {
+            say("  ACLs restrict your view, so findings and their evidence may be missing.")?;
+        } else if self.episodes.is_empty() {
             return say("  No findings in the requested time.");
         }
         for one in &self.episodes {
