@@ -12,7 +12,7 @@ from harness.v1_scheduler import V1Scheduler
 
 ANY, NONE = {"type": "ANY"}, {"type": "NONE"}
 MISTAKES = {
-    "get_weights": [{"principals": ANY, "roles": NONE}],
+    "get_weights": [{"principals": {"values": ["dave"]}, "roles": ANY}],
     "resize_volume": [{"principals": ANY, "roles": ANY}],
     "register_frameworks": [{"principals": who, "roles": {"values": ["web"]}} for who in ({"type": "carol"}, {"values": ["dave"]}, NONE)],
 }
@@ -35,6 +35,9 @@ def test_the_mistakes_in_acls_neither_allow_nor_deny(start_cluster, target):
 
 @pytest.mark.ours_only("1.11.0 ignores unknown names in ACLs")
 @pytest.mark.parametrize("acls, meant", [
+    ({"get_weights": [{"principals": ANY, "roles": NONE}]}, None),
+    ({"resize_volume": [{"principals": ANY, "roles": NONE}]}, "resize_volumes"),
+    ({"run_tasks": [{"principals": {"type": "nobody"}, "users": ANY}]}, None),
     ({"view_weights": []}, None),
     ({"get_log_level": []}, None),
     ({"create_volume": []}, "create_volumes"),

@@ -34,8 +34,10 @@ pub fn remove_published_mistakes(acls: &mut Value) -> Vec<String> {
     let Value::Object(lists) = acls else {
         return warnings;
     };
+    let is_permissive = !matches!(lists.get("permissive"), Some(Value::Boolean(false)));
     for (name, actual) in ONLY_IN_MANUAL {
-        if lists.remove(name).is_some() {
+        let fails_open = is_permissive && lists.get(name).is_some_and(denies);
+        if !fails_open && lists.remove(name).is_some() {
             warnings.push(format!("the list '{name}' neither allows nor denies anything, as in Apache Mesos; '{actual}' decides instead"));
         }
     }
@@ -48,29 +50,43 @@ pub fn remove_published_mistakes(acls: &mut Value) -> Vec<String> {
     warnings
 }
 
-/// Only from a rule that allows something: one that denies would fail open. A word in capitals may be a mistyped NONE.
-fn take_principal_from_type(rule: &mut Value) -> Option<String> {
-    let type_of = |entity: &Value| match entity {
+fn type_of(entity: &Value) -> Option<String> {
+    match entity {
         Value::Object(fields) => match fields.get("type")? {
             Value::String(name) => Some(name.clone()),
             _ => None,
         },
         _ => None,
-    };
+    }
+}
+
+/// Whether a rule, or one in a list, has the type NONE.
+fn denies(rules: &Value) -> bool {
+    match rules {
+        Value::Array(rules) => rules.iter().any(denies),
+        Value::Object(entities) => entities
+            .values()
+            .filter_map(type_of)
+            .any(|name| name.eq_ignore_ascii_case("NONE")),
+        _ => false,
+    }
+}
+
+/// Only from a rule that allows something: one that denies would fail open. A word in capitals may be a mistyped NONE.
+fn take_principal_from_type(rule: &mut Value) -> Option<String> {
+    if denies(rule) {
+        return None;
+    }
     let Value::Object(entities) = rule else {
         return None;
     };
     let name = type_of(entities.get("principals")?)?;
     let is_type = name == name.to_uppercase()
-        || ["ANY", "NONE", "SOME"]
+        || ["ANY", "NONE", "SOME", "NOBODY"]
             .iter()
             .any(|known| is_typo(&name, known));
-    let denies = entities
-        .values()
-        .filter_map(type_of)
-        .any(|name| name == "NONE");
     match entities.get_mut("principals")? {
-        Value::Object(fields) if !is_type && !denies => fields.remove("type").map(|_| name),
+        Value::Object(fields) if !is_type => fields.remove("type").map(|_| name),
         _ => None,
     }
 }
