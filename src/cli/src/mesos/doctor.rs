@@ -195,7 +195,7 @@ impl Report {
         self.findings.insert(0, finding);
     }
 
-    fn print(&self, format: Format) -> Result<(), Failure> {
+    fn print(&self, format: Format, since: Option<Duration>) -> Result<(), Failure> {
         if format == Format::Json {
             return output::json(self);
         }
@@ -228,11 +228,14 @@ impl Report {
                 .try_for_each(|line| say(&format!("  - {line}")))?;
             say(&format!("  Remedy: {}", finding.remedy))?;
         }
-        self.history.iter().try_for_each(history::History::print)?;
         output::heading(&format!("{}.", counted(self.findings.len(), "finding")))?;
         self.not_checked
             .iter()
-            .try_for_each(|text| say(&format!("Not checked: {text}")))
+            .try_for_each(|text| say(&format!("Not checked: {text}")))?;
+        self.history
+            .iter()
+            .zip(since)
+            .try_for_each(|(history, period)| history.print(period))
     }
 }
 
@@ -314,7 +317,7 @@ impl Doctor {
                 .push("History: it needs a working leader of release 0.5 or later.".to_owned()),
             None => {}
         }
-        match report.print(options.output) {
+        match report.print(options.output, self.since) {
             Err(failure) if failure.kind != Kind::OutputClosed => return Err(failure),
             _ => {}
         }

@@ -28,15 +28,16 @@ impl History {
         self.episodes.retain(|episode| !ids.contains(&episode.id));
     }
 
-    pub(super) fn print(&self) -> Result<(), Failure> {
+    pub(super) fn print(&self, period: std::time::Duration) -> Result<(), Failure> {
         let (since, age) = (time::shown(self.known_since), time::age(self.known_since));
+        let period = time::span(period.as_secs_f64());
         output::heading(&format!(
-            "History (this leader knows the last {age}, since {since}):"
+            "History of the last {period} (this leader knows the last {age}, since {since}):"
         ))?;
         if self.restricted {
             say("  ACLs restrict your view, so findings and their evidence may be missing.")?;
         } else if self.episodes.is_empty() {
-            return say("  No findings in the requested time.");
+            return say("  No findings in that time.");
         }
         for one in &self.episodes {
             let end = match one.ended {
