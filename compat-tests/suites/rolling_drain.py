@@ -50,6 +50,7 @@ def test_the_next_agent_waits_for_a_healthy_replacement_also_after_an_interrupti
         process.send_signal(signal.SIGINT)
         assert process.wait(30) == 1
         sees("Not started: b, c")
+    assert "2 of 3" in mesos("agent drain b --yes --wait-healthy=3s", status=6), "a's replica is missing, although a is not selected"
     with mesos.running("agent drain c b a --yes --wait-healthy") as (process, sees):
         sees("2 of 3 replicas are healthy; task web.3 on z")
         assert states(mesos) == ["drained", "deactivated", "deactivated", "active"], "replacements must not gather on b or c"
@@ -59,6 +60,8 @@ def test_the_next_agent_waits_for_a_healthy_replacement_also_after_an_interrupti
         assert process.wait(60) == 0
     assert web.fewest_healthy == 2
     assert [agent["result"] for agent in mesos.json("agent drain a b c --yes --wait-healthy")["agents"]] == ["drained"] * 3
+    assert "last healthy replica" in mesos("agent drain z --yes --wait-healthy=3s", status=6)
+    assert web.healthy() == 3
 
 
 @long

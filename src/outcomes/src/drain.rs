@@ -60,7 +60,7 @@ pub fn discount_new_tasks(now: &mut Observation<'_>) {
 
 /// The baseline of the services that have a healthy replica on these agents.
 pub fn before(now: &Observation<'_>, change: &Change) -> Baseline {
-    only_displaced(Baseline::of(now), change)
+    only_on(Baseline::of(now), change)
 }
 
 /// Reconstructs the baseline when the agents are already drained, so that a rolling drain can be resumed from any machine.
@@ -81,7 +81,7 @@ pub fn resumed(now: &Observation<'_>, change: &Change) -> Baseline {
         let expected = &mut services.entry(name.clone()).or_default().healthy;
         expected.extend(missing.map(|task| (task.id.to_string(), task.agent_id.to_string())));
     }
-    only_displaced(baseline, change)
+    only_on(baseline, change)
 }
 
 fn unreplaced<'a>(
@@ -114,7 +114,8 @@ fn unreplaced<'a>(
     displaced
 }
 
-fn only_displaced(mut baseline: Baseline, change: &Change) -> Baseline {
+/// Keeps the services that have a replica on these agents, or miss one from there.
+pub fn only_on(mut baseline: Baseline, change: &Change) -> Baseline {
     for services in baseline.services.values_mut() {
         services.retain(|_, one| {
             one.healthy

@@ -7,7 +7,7 @@ use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::Instant;
 
-use super::health::{Health, interrupted};
+use super::health::{Health, unreplicated};
 use super::selection::Selection;
 use super::{
     Drain, INTERVALS, STILL_DRAINING, Wait, part, reactivate_when_drained, rolling, state_of, wait,
@@ -207,10 +207,7 @@ pub async fn drain(cluster: &mut Cluster, command: &Drain) -> Result<(), Failure
         let health = Health {
             limit,
             ignored: &command.ignore,
-            interrupted: interrupted(&snapshot, &command.groups(&agents))
-                .into_iter()
-                .map(|service| service.subject)
-                .collect(),
+            unreplicated: unreplicated(&snapshot, &command.groups(&agents)),
         };
         rolling::drain(cluster, command, &health, &snapshot, &agents, &mut results).await
     };

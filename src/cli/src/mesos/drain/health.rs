@@ -75,16 +75,27 @@ fn loses_all(service: &Service, change: &Change) -> bool {
 }
 
 /// The services that have all their replicas in one group of agents.
-pub fn interrupted(snapshot: &Snapshot, groups: &[&[&Agent]]) -> Vec<Service> {
+fn interrupted(snapshot: &Snapshot, groups: &[&[&Agent]]) -> Vec<Service> {
     let groups: Vec<_> = groups.iter().map(|agents| change(agents)).collect();
     let mut found = services(snapshot);
     found.retain(|service| groups.iter().any(|group| loses_all(service, group)));
     found
 }
 
+fn count(service: &Service) -> usize {
+    replicas(service).values().sum()
+}
+
+/// The [`interrupted`] services that have one replica, so that no order of drains can keep them running.
+pub fn unreplicated(snapshot: &Snapshot, groups: &[&[&Agent]]) -> BTreeSet<Subject> {
+    let single = interrupted(snapshot, groups)
+        .into_iter()
+        .filter(|service| service.live.values().sum::<usize>() == 1);
+    single.map(|service| service.subject).collect()
+}
+
 /// Warnings about the [`interrupted`] services, the largest first.
 pub fn outages(snapshot: &Snapshot, groups: &[&[&Agent]]) -> Vec<String> {
-    let count = |service: &Service| replicas(service).values().sum::<usize>();
     let mut lost = interrupted(snapshot, groups);
     lost.sort_by_key(|service| std::cmp::Reverse(count(service)));
     let lines = lost.iter().map(|service| {
@@ -118,8 +129,8 @@ pub struct Health<'a> {
     pub limit: Duration,
     /// Services, and frameworks by name or ID.
     pub ignored: &'a [String],
-    /// The services whose outage the preview has announced.
-    pub interrupted: BTreeSet<Subject>,
+    /// The services with one replica, whose outage the preview has announced.
+    pub unreplicated: BTreeSet<Subject>,
 }
 
 impl Health<'_> {
@@ -150,11 +161,11 @@ impl Health<'_> {
                 loses_all(one, change)
                     && !one.healthy.is_empty()
                     && !self.ignores(&one.subject)
-                    && !self.interrupted.contains(&one.subject)
+                    && !self.unreplicated.contains(&one.subject)
             });
             without(endangered.map(|one| {
                 format!(
-                    "{}: the next drain would stop its last healthy replica",
+                    "{}: the next drain would stop its last healthy replica. Move one to another agent, or accept the outage with --ignore",
                     one.subject
                 )
             }))?;
@@ -163,19 +174,26 @@ impl Health<'_> {
         .await
     }
 
-    /// Waits for the replicas that an earlier command has displaced.
-    pub async fn resume(&self, cluster: &mut Cluster, mut change: Change) -> Result<(), Failure> {
+    /// Waits for the replicas that earlier drains of any agent have displaced, if their services use the `selected` agents.
+    pub async fn resume(
+        &self,
+        cluster: &mut Cluster,
+        gone: Change,
+        selected: &Change,
+    ) -> Result<(), Failure> {
         let whole = |observed: &Observed| complete(observed).map(|_| observed.clone());
         let mut observed = self.until(cluster, whole).await?;
-        for agent in observed
+        let begun = observed
             .state
             .agents
             .iter()
-            .filter(|agent| !has_begun(agent))
-        {
-            change.drained.remove(&agent.id);
-        }
-        let change = &change;
+            .filter(|agent| has_begun(agent));
+        let change = &Change {
+            drained: begun
+                .map(|agent| agent.id.clone())
+                .chain(gone.drained)
+                .collect(),
+        };
         add_forgotten(cluster, &mut observed.state, change).await;
         let mut now = for_drain(&observed.state, observed.observation());
         outcomes::drain::discount_new_tasks(&mut now);
@@ -189,8 +207,8 @@ impl Health<'_> {
                 .and_then(|status| status.timestamp.as_f64())
                 .unwrap_or(task.updated);
         }
-        self.restored(cluster, &outcomes::drain::resumed(&now, change), change)
-            .await
+        let before = outcomes::drain::only_on(outcomes::drain::resumed(&now, change), selected);
+        self.restored(cluster, &before, change).await
     }
 
     /// Waits until the displaced services are healthy elsewhere.

@@ -34,23 +34,17 @@ pub async fn drain(
     let limit = command.wait.wait.flatten().unwrap_or(health.limit);
     let (begun, rest) = split(agents);
     drain_group(cluster, command, limit, begun, 0, results).await?;
-    // Right after an election the leader does not show which agents are drained, and gone ones cannot be selected.
-    let recovering = rest
-        .iter()
-        .copied()
-        .filter(|agent| agent.state == AgentState::Recovering);
-    let gone = snapshot
+    // Right after an election the leader does not show which agents are drained.
+    let may_have_begun = |agent: &Agent| has_begun(agent) || agent.state == AgentState::Recovering;
+    let gone: Vec<_> = snapshot
         .agents
         .iter()
-        .filter(|agent| command.mark_gone && agent.state == AgentState::Gone);
-    let earlier: Vec<_> = begun
-        .iter()
-        .copied()
-        .chain(recovering)
-        .chain(gone)
+        .filter(|agent| command.mark_gone && agent.state == AgentState::Gone)
         .collect();
-    if !earlier.is_empty() {
-        health.resume(cluster, change(&earlier)).await?;
+    if !gone.is_empty() || snapshot.agents.iter().any(may_have_begun) {
+        health
+            .resume(cluster, change(&gone), &change(agents))
+            .await?;
     }
     let mut first = begun.len();
     for group in rest.chunks(command.max_parallel.get()) {
@@ -63,6 +57,10 @@ pub async fn drain(
         health.restored(cluster, &before, &change).await?;
         first += group.len();
     }
+    note(&format!(
+        "Drained {}; no replacement is outstanding",
+        counted(agents.len(), "agent")
+    ));
     Ok(())
 }
 
