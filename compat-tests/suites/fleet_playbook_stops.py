@@ -28,20 +28,21 @@ MESOS = """#!/bin/bash
 case "$1 $3" in
   agent*) cat agents-$time.json ;;
   *plan) echo "WARNING: from the plan"; exit "$PLAN" ;;
-  *snapshot) touch "${*: -1}"; cat $time.json ;;
+  *snapshot) touch "${*: -1}"; cat $time.json; exit $((AWAITED ? 8 : 0)) ;;
   *verify) echo "${*:6}" >>gates ;;
 esac
 """
 
 
-def play(directory, masters, agents, drop="", leaders=("m1", "m1"), fails=True, racks=None, leaving="", plan=0, replicas=1, **settings):
+def play(directory, masters, agents, drop="", leaders=("m1", "m1"), fails=True, racks=None, leaving="", plan=0, replicas=1, awaited=0,
+         **settings):
     """Runs migrate.yml. Returns its output, and the machines that it began to change. `racks` has the cluster's agents."""
     for name, text in {"ssh": SSH, "mesos": MESOS, "ours.deb": ""}.items():
         (directory / name).write_text(text.replace("\n", f"\ncd '{directory}'\n", 1))
         (directory / name).chmod(0o755)
     for name, leader in zip(("first.json", "later.json"), leaders, strict=True):
         states = {f"{host}:5050": {"leader": host == leader, "ready": True, "replicas": replicas} for host in masters}
-        (directory / name).write_text(json.dumps({"masters": states, "recovering_agents": 0, "tasks_without_checkpoint": []}))
+        (directory / name).write_text(json.dumps({"masters": states, "recovering_agents": awaited, "tasks_without_checkpoint": []}))
     for name, absent in (("agents-first.json", ""), ("agents-later.json", leaving)):
         listed = [{"id": host, "hostname": f"{host}.example.com", "pid": "slave(1)@10.0.0.1:5051", "attributes": {"rack": rack},
                    "state": "disconnected" if host == absent else "active"} for host, rack in (racks or dict.fromkeys(agents, "")).items()]
@@ -50,7 +51,8 @@ def play(directory, masters, agents, drop="", leaders=("m1", "m1"), fails=True, 
     variables = {"ansible_user": "root", "ansible_ssh_executable": f"{directory}/ssh", "ansible_ssh_transfer_method": "piped",
                  "ansible_remote_tmp": f"{directory}/tmp", "mesos_cli": f"{directory}/mesos", "mesos_package": f"{directory}/ours.deb"}
     (directory / "inventory.json").write_text(json.dumps({"all": {"children": groups, "vars": variables | settings}}))
-    environment = plain_environment() | {"HOME": str(directory), "LC_ALL": "C.UTF-8", "ANSIBLE_TIMEOUT": "120", "DROP": drop, "PLAN": str(plan)}
+    environment = plain_environment() | {"HOME": str(directory), "LC_ALL": "C.UTF-8", "ANSIBLE_TIMEOUT": "120", "DROP": drop}
+    environment |= {"PLAN": str(plan), "AWAITED": str(awaited)}
     command = [ANSIBLE / "bin/ansible-playbook", "-i", "inventory.json", REPOSITORY / "scripts/packaging/ansible/migrate.yml"]
     done = subprocess.run(command, cwd=directory, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=1200)
     (directory / "switched").touch()
@@ -90,7 +92,8 @@ def test_batches_begin_with_one_agent_and_stay_within_a_rack(tmp_path):
 
 
 @pytest.mark.parametrize("facts, cause", [({"plan": 7}, "The plan has problems"), ({"replicas": 3}, "List all masters"),
-                                            ({"racks": {"other": ""}}, "not registered with this cluster: a1")])
+                                          ({"awaited": 1}, "still waits for agents"),
+                                          ({"racks": {"other": ""}}, "not registered with this cluster: a1")])
 def test_nothing_is_changed_if_the_plan_has_problems_or_the_inventory_is_not_the_cluster(tmp_path, facts, cause):
     output, switched = play(tmp_path, ["m1"], ["a1"], **facts)
     assert not switched and cause in output

@@ -124,6 +124,14 @@ def test_an_idle_scheduler_must_find_the_new_leader_if_it_has_a_failover_timeout
     assert gate.verify(0) == {} and "one-off" in gate.evidence("not_tested")
 
 
+def test_a_snapshot_is_incomplete_while_the_leader_waits_for_agents(start):
+    site = start()
+    site.master.kill()
+    site.agent.kill()
+    site.master.start()
+    assert "still waits for 1 agent" in site.mesos(f"migrate snapshot {site.file} --timeout=60s", status=UNDECIDED)
+
+
 def test_a_snapshot_of_release_0_4_is_verified_without_services_and_launches(start):
     site = start()
     site.framework("shop").start("web", "sleep 1000")

@@ -51,7 +51,11 @@ pub async fn run(options: &Options, path: &Path) -> Result<u8, Failure> {
     file::write(path, &snapshot)?;
     print(&snapshot, path, options)?;
     let Some(why) = snapshot.unseen() else {
-        return Ok(0);
+        return Ok(if recovering(&snapshot) > 0 {
+            UNDECIDED
+        } else {
+            0
+        });
     };
     note(&format!(
         "The snapshot is incomplete, so 'verify' cannot pass: {why}"
@@ -59,11 +63,15 @@ pub async fn run(options: &Options, path: &Path) -> Result<u8, Failure> {
     Ok(UNDECIDED)
 }
 
-fn print(snapshot: &Snapshot, path: &Path, options: &Options) -> Result<(), Failure> {
+fn recovering(snapshot: &Snapshot) -> usize {
     let agents = snapshot.agents.values();
-    let recovering = agents
+    agents
         .filter(|agent| agent.state == AgentState::Recovering)
-        .count();
+        .count()
+}
+
+fn print(snapshot: &Snapshot, path: &Path, options: &Options) -> Result<(), Failure> {
+    let recovering = recovering(snapshot);
     if recovering > 0 {
         note(&format!(
             "Warning: the leader still waits for {}, whose tasks and reservations are not in the snapshot",

@@ -77,7 +77,8 @@ async fn settle(
     loop {
         let outcome = async { inquiry.round(&find_leader().await?).await }.await;
         let awaited = match &outcome {
-            Err(failure) if failure.kind == Kind::Unreachable => {
+            // A master that is starting has no routes yet.
+            Err(failure) if matches!(failure.kind, Kind::Unreachable | Kind::NotFound) => {
                 Some("a leading master".to_owned())
             }
             Err(_) => None,

@@ -3,7 +3,7 @@
 - vars:
     switch_hosts: "{{ ansible_play_batch }}"
     switch_registered: >-
-      {{ [] if switch_done.rc != 0 else switch_matches.racks | list if switch_daemon == 'agent'
+      {{ [] if switch_done.rc not in [0, 8] else switch_matches.racks | list if switch_daemon == 'agent'
          else [inventory_hostname] * (switch_done.stdout | from_json).masters[switch_addresses[inventory_hostname]].ready }}
   run_once: true
   block:

@@ -153,7 +153,10 @@ impl<'a> Trial<'a> {
                     Undecided.because(format!("The master rejected the task with {ending}")),
                 ),
                 state if state.is_active() => Stage::Launched(state),
-                _ => Stage::Judged(Failing.because(ending)),
+                _ => Stage::Judged(Failing.because(format!(
+                    "{ending}. See 'mesos task logs {} --stderr'",
+                    text(&status["task_id"]["value"])
+                ))),
             };
         }
         let uuid = status.get("uuid")?;
