@@ -83,3 +83,22 @@ def test_a_limit_below_the_size_of_a_task_is_named(own_master, agents, scheduler
     assert "role dev is limited to 64 mem" in eventually(lambda: evidence(master, "quota_too_low"), 60)
     mesos("quota set dev --limit mem:128 --force")
     assert evidence(master, "quota_too_low") == ""
+
+
+def test_a_framework_that_has_stopped_launching_is_named_without_an_alarm(own_master, agents, schedulers):
+    master = own_master(**QUICK_ROUNDS)
+    agent, shop = agents(of=master), dev(schedulers, of=master, name="shop").subscribe()
+    offers = shop.offers()
+    shop.launch(offers, [task("invoice-1", offers[0])], filters={"refuse_seconds": 3600})
+    agent.wait("RunTaskMessage")
+    agent.status(shop.framework_id, "invoice-1", "TASK_FINISHED")
+    shop.update_to("invoice-1", "TASK_FINISHED")
+    shop.decline(shop.offers(), refuse_seconds=3600)
+
+    def is_named():
+        return any("shop" in line and "idle or stuck" in line for line in http.get_json(master.address, "/doctor")["not_checked"])
+
+    eventually(is_named, 60)
+    assert "shop" not in json.dumps(http.get_json(master.address, "/doctor")["findings"])
+    shop.call("SUPPRESS")
+    eventually(lambda: not is_named(), 60)

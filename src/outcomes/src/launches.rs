@@ -69,7 +69,11 @@ pub(crate) fn assess(index: &Index<'_>, before: Option<&Baseline>) -> Vec<Check>
 fn has_turned(tasks: &[&Task<'_>], streak: &Streak<'_>) -> bool {
     let mut earlier = Tally::of(tasks);
     earlier.failed -= streak.failures.len();
-    streak.length() >= SERVICE_STREAK && earlier.chance_of(streak.length()) < CHANCE
+    // Unlike a job's exit status, such ends are rare by chance, however few launches there are to compare with.
+    let is_new_fault =
+        earlier.failed == 0 && streak.failures.iter().all(|task| task.was_ended_by_mesos());
+    streak.length() >= SERVICE_STREAK
+        && (is_new_fault || earlier.chance_of(streak.length()) < CHANCE)
 }
 
 fn crash_loop<'a>(

@@ -87,6 +87,21 @@ impl Task<'_> {
         self.condition() == Condition::Crashed && !self.ran() && !by_executor
     }
 
+    /// Whether it failed to launch, exceeded a limit, lost its executor or was killed as unhealthy.
+    pub(crate) fn was_ended_by_mesos(&self) -> bool {
+        let is_limited = matches!(
+            self.reason,
+            Some(
+                Reason::ContainerLimitation
+                    | Reason::ContainerLimitationDisk
+                    | Reason::ContainerLimitationMemory
+            )
+        );
+        let is_imposed =
+            is_limited || self.state == TaskState::TaskKilled || self.source == Some(Source::Slave);
+        self.failed_to_launch() || self.condition() == Condition::Crashed && is_imposed
+    }
+
     /// Its reason, or else its state, and its message.
     pub(crate) fn ending(&self) -> String {
         let reason = match self.reason {

@@ -259,6 +259,28 @@ fn two_launches_that_time_out_are_enough() {
 }
 
 #[test]
+fn a_job_that_mesos_ends_five_times_in_a_row_needs_no_long_history() {
+    let after = |end: fn(&mut Task<'_>)| {
+        let mut cluster = with("job", 1, TaskFinished);
+        for _ in 0..5 {
+            end(launch(&mut cluster, "job", 0, TaskFailed));
+            launch(&mut cluster, "other", 0, TaskFinished);
+        }
+        causes(&cluster)
+    };
+    assert_eq!(after(|_| ()), []);
+    assert_eq!(after(|task| task.has_run = false), [Cause::CrashLoop]);
+    assert_eq!(
+        after(|task| task.reason = Some(Reason::ContainerLimitationDisk)),
+        [Cause::CrashLoop]
+    );
+    assert_eq!(
+        after(|task| (task.state, task.healthy) = (TaskKilled, Some(false))),
+        [Cause::CrashLoop]
+    );
+}
+
+#[test]
 fn a_shortened_message_keeps_its_cause() {
     let text = brief(&format!(
         "Failed to open\n'{}/x' {}: No such file",

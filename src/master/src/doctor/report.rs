@@ -9,8 +9,8 @@ use super::history::Excerpt;
 use super::scene::Scene;
 use super::work::Work;
 use super::{
-    Doctor, Survey, contact, countdowns, hosts, machines, masters, overdue, schedulers, starvation,
-    workload,
+    Doctor, Survey, contact, countdowns, hosts, machines, masters, overdue, quiet, schedulers,
+    starvation, workload,
 };
 use crate::views::viewer::Viewer;
 
@@ -172,6 +172,7 @@ impl Doctor {
         if state.is_leading() {
             check_history(&mut report, self, &scene);
             workload::hoarded_offers(&mut report, &scene);
+            quiet::check(&mut report, &scene);
             hosts::check(&mut report, self, &scene);
             hosts::unused(&mut report, &scene);
             workload::limits(&mut report, &scene);
