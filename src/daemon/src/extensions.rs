@@ -5,7 +5,9 @@ use std::path::Path;
 use proto::mesos::Modules;
 use stout::flags::{Extension, FilePath};
 
-use crate::modules::{FILE_SECRETS, FIXED, LOAD, LOGROTATE, Named, URI_PROFILES, VAULT_SECRETS, manifest};
+use crate::modules::{
+    FILE_SECRETS, FIXED, LOAD, LOGROTATE, Named, URI_PROFILES, VAULT_SECRETS, manifest,
+};
 
 /// The paths of a directory's entries.
 pub fn files(directory: &str) -> impl Iterator<Item = String> {
@@ -41,18 +43,28 @@ pub fn modules(manifest: &Modules) -> Vec<Extension> {
     let programs = Named::read(Some(manifest), None).programs;
     let of_module = |file: &str, name: &str| -> Option<Extension> {
         if programs.contains_key(name) || [FILE_SECRETS, VAULT_SECRETS].contains(&name) {
-            return Some(format!("cannot load '{name}', which is not a C++ library; remove that module").into());
+            return Some(
+                format!("cannot load '{name}', which is not a C++ library; remove that module")
+                    .into(),
+            );
         }
         // Apache's package restores its own libraries.
-        let is_missing = ![LOGROTATE, FIXED, LOAD, URI_PROFILES].contains(&name) && !Path::new(file).is_file();
+        let is_missing =
+            ![LOGROTATE, FIXED, LOAD, URI_PROFILES].contains(&name) && !Path::new(file).is_file();
         is_missing.then(|| Extension {
             text: format!("needs the library of '{name}', which was not found; install it, or remove that module"),
             // The loader may still find one that has only a name.
             prevents_rollback: file.contains('/'),
         })
     };
-    let all = manifest.libraries.iter().flat_map(|library| library.modules.iter().map(|module| (library.file(), module.name())));
-    all.filter_map(|(file, name)| of_module(file, name)).collect()
+    let all = manifest.libraries.iter().flat_map(|library| {
+        library
+            .modules
+            .iter()
+            .map(|module| (library.file(), module.name()))
+    });
+    all.filter_map(|(file, name)| of_module(file, name))
+        .collect()
 }
 
 /// For `--modules_dir`.

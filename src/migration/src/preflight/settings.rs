@@ -194,7 +194,9 @@ impl Settings {
 fn obstacle(origin: &str) -> Finding {
     // The wrapper of Mesosphere's packages skips these too, and Apache's does not.
     if origin.ends_with(".dpkg-dist") || origin.ends_with(".rpmnew") {
-        return Finding::Warning(format!("way back: some packages of Apache Mesos do not skip {origin}; remove it"));
+        return Finding::Warning(format!(
+            "way back: some packages of Apache Mesos do not skip {origin}; remove it"
+        ));
     }
     Finding::Extension(format!("does not skip {origin}; remove it"))
 }
@@ -226,7 +228,9 @@ fn differences(
         let change = match (running.get(name), next.get(name)) {
             (old, new) if old == new => return None,
             (None, Some(new)) if new.starts_with("/var/cache/mesos/") => {
-                return Some(Finding::Fine(format!("the restart would set {name} to {new}, in the package's cache directory")));
+                return Some(Finding::Fine(format!(
+                    "the restart would set {name} to {new}, in the package's cache directory"
+                )));
             }
             (None, _) => "add",
             (_, None) => "remove",
