@@ -89,11 +89,12 @@ def test_a_framework_that_has_stopped_launching_is_named_without_an_alarm(own_ma
     master = own_master(**QUICK_ROUNDS)
     agent, shop = agents(of=master), dev(schedulers, of=master, name="shop").subscribe()
     offers = shop.offers()
+    since = len(shop.events)
     shop.launch(offers, [task("invoice-1", offers[0])], filters={"refuse_seconds": 3600})
     agent.wait("RunTaskMessage")
     agent.status(shop.framework_id, "invoice-1", "TASK_FINISHED")
     shop.update_to("invoice-1", "TASK_FINISHED")
-    shop.decline(shop.offers(), refuse_seconds=3600)
+    shop.decline(shop.offers(since), refuse_seconds=3600)
 
     def is_named():
         return any("shop" in line and "idle or stuck" in line for line in http.get_json(master.address, "/doctor")["not_checked"])
