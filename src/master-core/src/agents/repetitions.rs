@@ -121,6 +121,12 @@ impl Master {
         };
         if self.may_register(from, &agent.info.to_proto(), &agent.version, principal) {
             self.answer_again(&agent);
+            let id = agent.id.clone();
+            // A second reference would force a copy. `agent_mut` would discard the applied report.
+            drop(agent);
+            if let Some(agent) = self.state.agents.get_mut(&id) {
+                Arc::make_mut(agent).reregistered_time = Some(self.now.wall);
+            }
         }
         true
     }
