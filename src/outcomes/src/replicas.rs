@@ -4,6 +4,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use proto::mesos::TaskState;
+
 use crate::baseline::Recorded;
 use crate::index::Index;
 use crate::{
@@ -65,7 +67,8 @@ pub(crate) fn assess(index: &Index<'_>) -> Vec<Check> {
 fn unreplaced<'a>(index: &Index<'_>, tasks: &[&'a Task<'a>]) -> Vec<&'a Task<'a>> {
     // A crashed task without a health check may have been a job.
     let is_lost = |task: &&Task<'_>| match task.condition() {
-        Condition::Displaced => task.ran(),
+        // Most schedulers replace a task only after its grace period.
+        Condition::Displaced => task.ran() && task.state != TaskState::TaskKilling,
         Condition::Crashed => task.has_health_check,
         _ => false,
     };

@@ -249,6 +249,14 @@ fn a_service_that_was_lost_in_the_evening_is_still_down_in_the_morning() {
 }
 
 #[test]
+fn a_drained_replica_is_not_missed_during_its_grace_period() {
+    let mut cluster = with("web", 2, TaskRunning);
+    kill(&mut cluster, 0, Some(Reason::SlaveDraining));
+    cluster.tasks[0].state = TaskState::TaskKilling;
+    assert_eq!(causes(&cluster), []);
+}
+
+#[test]
 fn two_launches_that_time_out_are_enough() {
     let mut cluster = with("job", 1, TaskFinished);
     for expected in [vec![], vec![Cause::Stalled]] {
