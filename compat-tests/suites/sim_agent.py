@@ -172,6 +172,14 @@ def test_a_disconnected_agent_is_pinged_with_connected_false_until_it_comes_back
     assert shown_slave(master, agent)["active"] and "reregistered_time" in shown_slave(master, agent)
 
 
+def test_every_reregistration_sets_its_time(master, agents):
+    agent, times = agents(), set()
+    for _ in range(3):
+        agent.reregister()
+        times.add(shown_slave(master, agent)["reregistered_time"])
+    assert len(times) == 3
+
+
 def test_an_agent_that_answers_pings_stays(master, agents):
     agent = agents()
     never(lambda: shown_slave(master, agent) is None, 6.5, "removal")
