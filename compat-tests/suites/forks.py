@@ -50,7 +50,7 @@ def running():
             self.wfile.write(body)
 
     def start(tag, flags):
-        bodies.update({"/version": {"version": "1.11.0", "git_tag": tag}, "/slave(1)/flags": flags and {"flags": flags}})
+        bodies.update({"/version": {"version": "1.11.0", "git_tag": tag}, "/flags": flags and {"flags": flags}})
         return server.server_port
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:

@@ -22,11 +22,20 @@ impl Server {
     }
 
     pub async fn flags(&self) -> Result<Flags, Failure> {
+        self.flags_at(&format!("/{}/flags", self.process)).await
+    }
+
+    /// The flags of whichever daemon has this port.
+    pub async fn daemon_flags(&self) -> Result<Flags, Failure> {
+        self.flags_at("/flags").await
+    }
+
+    async fn flags_at(&self, path: &str) -> Result<Flags, Failure> {
         #[derive(Deserialize)]
         struct Listed {
             flags: Flags,
         }
-        let listed: Listed = self.get(&format!("/{}/flags", self.process)).await?;
+        let listed: Listed = self.get(path).await?;
         Ok(listed.flags)
     }
 

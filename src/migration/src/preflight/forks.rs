@@ -19,7 +19,7 @@ pub async fn check_predecessor(
 ) {
     let server = peers::server(daemon, address);
     let version = peers::ask(server.version()).await.unwrap_or_default();
-    let mut flags = peers::ask(server.flags()).await.unwrap_or(given);
+    let mut flags = peers::ask(server.daemon_flags()).await.unwrap_or(given);
     // This build has the flag too. Its tag is that of Apache Mesos, and clusterd's is not.
     if version.git_tag.as_deref() == Some(stout::MESOS_VERSION) {
         flags.remove("cleanup_log_files");
