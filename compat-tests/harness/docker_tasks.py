@@ -23,8 +23,7 @@ REASON = why_not() or dockerd.why_not()
 IMAGES = {"isolation": "filesystem/linux,docker/runtime,disk/du", "image_providers": "docker"}
 
 
-@pytest.fixture(scope="module", autouse=True)
-def daemon() -> Iterator[dockerd.Dockerd]:
+def running_daemon() -> Iterator[dockerd.Dockerd]:
     """Starts before the agents, which ask it for containers and share its network."""
     with own_network():
         try:
@@ -33,6 +32,12 @@ def daemon() -> Iterator[dockerd.Dockerd]:
             pytest.skip(str(why))
         yield started
         started.stop()
+
+
+#: For all cases of the suite that imports it.
+daemon = pytest.fixture(running_daemon, name="daemon", scope="module", autouse=True)
+#: For a single case.
+docker_daemon = pytest.fixture(running_daemon, name="docker_daemon")
 
 
 def container(volumes: Any = (), more: Any = None, **info: Any) -> Json:

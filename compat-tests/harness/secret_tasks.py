@@ -61,3 +61,7 @@ def leaks(site: LinuxAgent, value: str) -> list[str]:
             with contextlib.suppress(OSError):
                 places[str(path)] = path.read_bytes() if path.is_file() and not path.is_symlink() else b""
     return [place for place, content in places.items() if value.encode() in content or base64.b64encode(value.encode()) in content]
+
+
+def file_resolver(directory: pathlib.Path, **more: Any) -> dict[str, str]:
+    return built_in("secret_resolver", "mesos_FileSecretResolver", directory=directory, **more)

@@ -11,6 +11,8 @@ from .v1_tasks import NO_FILTER
 from .waiting import eventually
 
 TYPE, PLUGIN = "org.apache.mesos.rp.local.storage", pathlib.Path(__file__).resolve().parents[1] / "csi/plugin.py"
+#: Below the agent's work directory.
+PLUGIN_STATE = "csi/org.apache.mesos.compat/plugin"
 MB = 1 << 20
 LINUX = dict(launcher="linux", isolation="filesystem/linux,cgroups/cpu,cgroups/mem", cgroups_root=ROOT)
 
@@ -61,3 +63,7 @@ def perform(node: Any, kind: str, operations: Any, answer: str) -> Json:
         status = node.scheduler.wait(answer, since=since, seconds=30)[answer.lower()]["status"]
         if "no longer valid" not in status.get("message", ""):
             return status
+
+
+def using(name: str = "a", **secrets: Any) -> Json:
+    return {"type": "MESOS", "volumes": [volume(name, **secrets)]}

@@ -17,21 +17,6 @@ RERUNS = {
     "python_driver_calls": {"v0_driver"},
     "python_driver_tasks": {"v0_driver_releases", "v0_driver_tasks"},
 }
-#: Imports of helpers that are older than the rule. Add none.
-OLD_IMPORTS = {
-    "agent_resource_providers": {"executor_tokens"},
-    "docker_modules": {"container_loggers", "plugin_loggers", "secret_resolvers"},
-    "first_framework": {"mesos_local"},
-    "fork_cgroups": {"cgroup_limits"},
-    "fork_packages": {"package_bindings"},
-    "isolators": {"namespaces"},
-    "operator_guides": {"manual_procedures"},
-    "recovery": {"manual_procedures"},
-    "secret_resolvers": {"csi_plugins"},
-    "spark": {"master_failover"},
-    "takeover": {"nested_containers"},
-    "task_force": {"task_kill"},
-}
 
 
 def suites() -> dict[str, ast.Module]:
@@ -63,7 +48,7 @@ def imported_suites(suite: ast.Module) -> set[str]:
 def problems() -> Iterator[str]:
     found = suites()
     for name, suite in found.items():
-        for other in sorted(imported_suites(suite) - (RERUNS | OLD_IMPORTS).get(name, set())):
+        for other in sorted(imported_suites(suite) - RERUNS.get(name, set())):
             yield f"suites/{name}.py: imports the suite {other}; move what both need to the harness"
         if not ast.get_docstring(suite):
             yield f"suites/{name}.py: has no docstring"

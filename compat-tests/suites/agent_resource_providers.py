@@ -9,9 +9,9 @@ from harness import http
 from harness.golden import steady
 from harness.resource_provider import PATH, ResourceProvider, ask, create_disk, disks, offered, subscribed, uuid_of
 from harness.tasks import command_task
+from harness.tokens import token
 from harness.v1_tasks import NO_FILTER, dev
 from harness.waiting import eventually
-from suites.executor_tokens import token
 
 KEY = b"the key of the providers"
 MOUNT = dict(type="MOUNT", id="volume", profile="fast", mount={"root": "m"})

@@ -11,17 +11,12 @@ import pytest
 from harness import cgroups, guarded, http, messages
 from harness.cgroups import V2, disposable, v2_only
 from harness.cluster import BIN_DIR, CACHE, REPOSITORY
+from harness.limited_tasks import FLAGS, USE_UP_MEMORY, add_to_pod
 from harness.linux_agent import linux_agent
 from harness.long import long
-from harness.tasks import command_task
 from harness.waiting import eventually
 
 pytestmark = pytest.mark.skipif(bool(cgroups.why_not()), reason=str(cgroups.why_not()))
-FLAGS = {
-    "isolation": "filesystem/linux,cgroups/cpu,cgroups/mem",
-    "cgroups_enable_cfs": "true",
-    "cgroups_cpu_enable_pids_and_tids_count": "true",
-}
 OWN = {"type": "MESOS", "linux_info": {"share_cgroups": False}}
 # The executor, the container, and whether the executor's 0.1 CPUs and 32 MB are part of the limit.
 KINDS = {
@@ -39,7 +34,6 @@ while IFS=: read -r _ name path; do case ,$name, in
   ,memory,) cd /sys/fs/cgroup/memory; cd .$path 2>/dev/null; cat memory.limit_in_bytes ;;
   *,cpu,*) cd /sys/fs/cgroup/cpu; cd .$path 2>/dev/null; cat cpu.cfs_quota_us cpu.cfs_period_us ;;
 esac; done </proc/self/cgroup; true"""
-USE_UP_MEMORY = "dd if=/dev/zero of=/dev/null bs=200M count=1"
 RELEASED = pathlib.Path(os.environ.get("COMPAT_RELEASED", "/nowhere"))
 
 
@@ -177,20 +171,6 @@ def test_an_image_runs_where_cgroup_namespaces_are_refused(site):
     finally:
         setting.write_text(before)
     assert "Running without a cgroup namespace" in site.read(name, "stderr")
-
-
-def add_to_pod(node, name, command, container):
-    """Returns the pod's cgroup for CPU."""
-
-    def operations(offer):
-        executor = {"type": "DEFAULT", "executor_id": {"value": "pod"}, "framework_id": {"value": node.batch.scheduler.framework_id}}
-        executor["resources"] = messages.resources(0.1, 32, 1, role="dev")
-        tasks = [command_task(name, offer, command, 0.9, 64, container=container)]
-        return [{"type": "LAUNCH_GROUP", "launch_group": {"executor": executor, "task_group": {"tasks": tasks}}}]
-
-    node.batch.accept(operations)
-    status = node.reaches(name, "TASK_RUNNING")
-    return cgroups.hierarchy("cpu") / node.agent.flags["cgroups_root"] / status["container_status"]["container_id"]["parent"]["value"]
 
 
 def launch_standalone(node):

@@ -5,19 +5,20 @@ import json
 import os
 import shutil
 import signal
-import socket
 import subprocess
 
 import pytest
 
 from harness import journald as journalds
 from harness.cgroups import why_not
+from harness.fluent_bit import FluentBit
 from harness.guarded import variables
 from harness.linux_agent import linux_agent, secret
+from harness.logger_modules import external, journald_logger
 from harness.loggers import GATE, sandbox_of, start, write_while_the_agent_is_down
 from harness.long import long
 from harness.ports import free_port
-from harness.secret_tasks import built_in, environment, launch_group
+from harness.secret_tasks import environment, launch_group
 from harness.waiting import eventually
 
 pytestmark = [
@@ -26,46 +27,6 @@ pytestmark = [
     pytest.mark.ours_only("these modules are not part of Apache Mesos"),
 ]
 needs_journald = pytest.mark.skipif(not journalds.PROGRAM.exists(), reason="not installed: systemd")
-
-
-def external(directory, first_line="#!/bin/sh", **more):
-    """A logger that writes each stream, and its environment, to files in `directory`."""
-    script = directory / "logger.sh"
-    script.write_text(f"{first_line}\ncat /proc/$$/environ > {directory}/$MESOS_LOG_STREAM.env\nexec cat >> {directory}/$MESOS_LOG_STREAM\n")
-    script.chmod(0o755)
-    return built_in("container_logger", "org_apache_mesos_ExternalContainerLogger", external_logger_script=script, **more)
-
-
-def journald_logger(**parameters):
-    return built_in("container_logger", "com_mesosphere_mesos_JournaldLogger", companion_dir="/opt/mesosphere/bin", **parameters)
-
-
-class FluentBit:
-    """Collects JSON objects as Fluent Bit's TCP input does."""
-
-    def __init__(self, port):
-        self.listener, self.received = socket.create_server(("127.0.0.1", port)), {}
-        self.listener.setblocking(False)
-
-    def records(self, **fields):
-        with contextlib.suppress(BlockingIOError):
-            while True:
-                self.received[self.listener.accept()[0]] = b""
-        found = []
-        for connection in self.received:
-            with contextlib.suppress(BlockingIOError):
-                while data := connection.recv(1 << 20, socket.MSG_DONTWAIT):
-                    self.received[connection] += data
-            text, at = self.received[connection].decode(errors="replace"), 0
-            with contextlib.suppress(json.JSONDecodeError):
-                while True:
-                    record, at = json.JSONDecoder().raw_decode(text, at)
-                    found.append(record)
-        return [record for record in found if fields.items() <= record.items()]
-
-    def close(self):
-        for connection in (self.listener, *self.received):
-            connection.close()
 
 
 def test_an_external_program_gets_both_streams_and_survives_the_agent(tmp_path):

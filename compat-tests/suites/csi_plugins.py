@@ -15,12 +15,11 @@ from harness.cluster import mounts_below
 from harness.linux_agent import LinuxAgent, linux_agent, secret
 from harness.long import long
 from harness.reboot import powered_off
-from harness.storage import config, volume
+from harness.storage import PLUGIN_STATE, config, using
 from harness.waiting import eventually
 
 pytestmark = [pytest.mark.skipif(bool(why_not()), reason=str(why_not())), pytest.mark.ours_only("deliberate differences: see docs/differences.md")]
 ODD = "vol(1)~x"
-PLUGIN = "csi/org.apache.mesos.compat/plugin"
 
 
 @pytest.fixture(scope="module")
@@ -43,11 +42,7 @@ def site(shared: LinuxAgent) -> Iterator[LinuxAgent]:
     """After each test no volume is mounted."""
     yield shared
     shared.until_idle()
-    assert not mounts_below(shared.agent.work_dir / PLUGIN / "mounts")
-
-
-def using(name: str = "a", **secrets: Json) -> Json:
-    return {"type": "MESOS", "volumes": [volume(name, **secrets)]}
+    assert not mounts_below(shared.agent.work_dir / PLUGIN_STATE / "mounts")
 
 
 def holder(site: LinuxAgent, container: Json) -> str:
@@ -78,7 +73,7 @@ def test_a_call_that_is_aborted_is_repeated(site: LinuxAgent, plugin: pathlib.Pa
 
 @pytest.mark.parametrize("spelling", ["vol(1)%7Ex", "vol%281%29~x"], ids=["as 1.11.0", "as earlier builds"])
 def test_a_mounted_volume_with_an_odd_id_is_taken_over(site: LinuxAgent, spelling: str) -> None:
-    task, directory = holder(site, using(ODD)), site.agent.work_dir / PLUGIN
+    task, directory = holder(site, using(ODD)), site.agent.work_dir / PLUGIN_STATE
     site.agent.kill()
     for parent in (directory / "volumes", directory / "mounts"):
         (parent / "vol(1)%7Ex").rename(parent / spelling)
@@ -90,7 +85,7 @@ def test_a_mounted_volume_with_an_odd_id_is_taken_over(site: LinuxAgent, spellin
 
 def test_the_content_of_a_deleted_volume_that_is_still_mounted_is_kept(site: LinuxAgent, tmp_path: pathlib.Path) -> None:
     (tmp_path / "precious").touch()
-    target = site.agent.work_dir / PLUGIN / "mounts/deleted/target"
+    target = site.agent.work_dir / PLUGIN_STATE / "mounts/deleted/target"
     target.mkdir(parents=True)
     subprocess.run(["mount", "--bind", tmp_path, target], check=True)
     try:
@@ -129,7 +124,7 @@ def test_names_of_unknown_plugins_are_not_kept(site: LinuxAgent) -> None:
 
 
 def test_damaged_checkpoints_are_named_and_no_link_to_an_endpoint_is_followed(site: LinuxAgent, tmp_path: pathlib.Path) -> None:
-    tasks, directory = [holder(site, using()) for _ in range(2)], site.agent.work_dir / PLUGIN
+    tasks, directory = [holder(site, using()) for _ in range(2)], site.agent.work_dir / PLUGIN_STATE
     site.agent.kill()
     (container,) = directory.glob("containers/*")
     first = site.batch.statuses[tasks[0]][-1]["container_status"]["container_id"]["value"]
@@ -149,7 +144,7 @@ def test_damaged_checkpoints_are_named_and_no_link_to_an_endpoint_is_followed(si
 
 
 def test_on_a_full_disk_a_launch_fails_and_a_volume_is_still_unmounted(site: LinuxAgent) -> None:
-    task, directory = holder(site, using()), site.agent.work_dir / PLUGIN
+    task, directory = holder(site, using()), site.agent.work_dir / PLUGIN_STATE
     with full(directory / "volumes"):
         assert "volume.state': No space left on device" in site.refusal(using(ODD))
         site.kill(task)
@@ -159,7 +154,7 @@ def test_on_a_full_disk_a_launch_fails_and_a_volume_is_still_unmounted(site: Lin
 
 
 def test_an_unreadable_checkpoint_affects_only_its_volume(site: LinuxAgent) -> None:
-    state = site.agent.work_dir / PLUGIN / "volumes/a/volume.state"
+    state = site.agent.work_dir / PLUGIN_STATE / "volumes/a/volume.state"
     state.mkdir(parents=True)
     site.restart()
     site.run("true", using(ODD))
@@ -181,7 +176,7 @@ def test_after_a_reboot_the_volume_of_a_lost_task_is_not_mounted_and_stops_no_ot
         site.run("touch data/file", using("other"))
         assert (tmp_path / "volumes/other/data/file").exists()
         (tmp_path / "moved.hangs").unlink(missing_ok=True)
-        eventually(lambda: not list(site.agent.work_dir.glob(f"{PLUGIN}/volumes/*")), 30, "both volumes are forgotten")
+        eventually(lambda: not list(site.agent.work_dir.glob(f"{PLUGIN_STATE}/volumes/*")), 30, "both volumes are forgotten")
         calls = (tmp_path / "calls").read_text()
         assert (calls.count("NodeStageVolume"), calls.count("NodeUnstageVolume")) == (1, 2)
 

@@ -6,16 +6,15 @@ import pytest
 
 from harness import dockerd
 from harness.docker_tasks import REASON, container, daemon  # noqa: F401
+from harness.fluent_bit import FluentBit
 from harness.linux_agent import linux_agent, secret
+from harness.logger_modules import agent_with_plugin, external, journald_logger
 from harness.loggers import GATE, start, write_while_the_agent_is_down
 from harness.long import long
 from harness.ports import free_port
-from harness.secret_tasks import environment, leaks, reference
+from harness.secret_tasks import environment, file_resolver, leaks, reference
 from harness.tasks import command_task
 from harness.waiting import eventually
-from suites import plugin_loggers
-from suites.container_loggers import FluentBit, external, journald_logger
-from suites.secret_resolvers import files
 
 pytestmark = [long, pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("Apache Mesos has none of these modules")]
 DOCKER = {"containerizers": "docker", "docker_socket": dockerd.SOCKET, "docker": dockerd.COMMAND}
@@ -24,7 +23,7 @@ DOCKER = {"containerizers": "docker", "docker_socket": dockerd.SOCKET, "docker":
 def test_a_task_gets_its_secret_variables_and_no_status_or_argument_shows_them(tmp_path):
     (tmp_path / "word").write_text("hunter2")
     (tmp_path / "lines").write_text("hunter2\nagain")
-    with linux_agent(None, **DOCKER, **files(tmp_path)) as site:
+    with linux_agent(None, **DOCKER, **file_resolver(tmp_path)) as site:
         variables = environment(A=reference("word"), TLS_KEY=reference("lines"), B=secret("given"))
         task = site.launch('echo "$A,$TLS_KEY,$B,$MESOS_TASK_SECRETS"; sleep 1000', container(), environment=variables)
         assert site.reaches(task, "TASK_RUNNING")["data"]
@@ -37,7 +36,7 @@ def test_a_task_gets_its_secret_variables_and_no_status_or_argument_shows_them(t
 
 def test_a_custom_executor_gets_its_secret_variables(tmp_path):
     (tmp_path / "word").write_text("hunter2")
-    with linux_agent(None, **DOCKER, **files(tmp_path)) as site:
+    with linux_agent(None, **DOCKER, **file_resolver(tmp_path)) as site:
         command = {"value": 'echo "$A" > $MESOS_SANDBOX/out; sleep 1000', "environment": environment(A=reference("word"))}
         executor = {"executor_id": {"value": "custom"}, "command": command, "container": container()}
 
@@ -70,5 +69,5 @@ def test_the_journald_logger_survives_the_agent():
 
 
 def test_the_command_of_a_plugin_survives_the_agent(tmp_path):
-    with plugin_loggers.started(tmp_path, DOCKER) as (site, plugin):
+    with agent_with_plugin(tmp_path, DOCKER) as (site, plugin):
         survives_the_agent(site, lambda task: "printed\n" in (plugin.directory / task).read_text())

@@ -1,7 +1,5 @@
 """Executors that have to prove who they are: the agent gives each one a signed token, and takes calls with it alone."""
 import base64
-import hashlib
-import hmac
 import json
 import re
 
@@ -11,11 +9,11 @@ from harness import cluster as clusters
 from harness import http, messages
 from harness.golden import steady
 from harness.tasks import command_task
+from harness.tokens import KEY, token
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, task
 from harness.waiting import eventually
 
-KEY = b"the key of the executors"
 # Nobody may do anything to containers within executors' containers; executors need no permission.
 NOBODY = {name: [{"principals": {"type": "ANY"}, "users": {"type": "NONE"}}] for name in (
     "launch_nested_containers_as_user", "launch_nested_containers_under_parent_with_user", "kill_nested_containers",
@@ -44,15 +42,6 @@ def guarded(request, target, tmp_path_factory):
     for daemon in daemons:
         from conftest import keep_log_on_failure
         keep_log_on_failure(request, daemon, before)
-
-
-def encode(data):
-    return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
-
-
-def token(claims, key=KEY, algorithm="HS256"):
-    message = encode(json.dumps({"alg": algorithm, "typ": "JWT"}).encode()) + "." + encode(json.dumps(claims).encode())
-    return "Bearer " + message + "." + encode(hmac.new(key, message.encode(), hashlib.sha256).digest())
 
 
 @pytest.mark.needs("mesos-executor", "mesos-containerizer")

@@ -10,8 +10,8 @@ import pytest
 from harness import bindings
 from harness.cli import Mesos
 from harness.cluster import BIN_DIR, REPOSITORY
+from harness.local_cluster import local, temporary  # noqa: F401
 from harness.long import long
-from suites.mesos_local import local, temporary  # noqa: F401
 
 pytestmark = [*bindings.installed, pytest.mark.needs("mesos", "mesos-local"), pytest.mark.ours_only("the manual is ours")]
 

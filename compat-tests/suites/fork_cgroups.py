@@ -11,10 +11,10 @@ import pytest
 from harness import cgroups, http
 from harness.gpu_machine import gpu_machine
 from harness.gpu_tasks import RESOURCES, gpu_agent
+from harness.limited_tasks import FLAGS, USE_UP_MEMORY, add_to_pod
 from harness.linux_agent import linux_agent
 from harness.preflight import preflight
 from harness.waiting import eventually
-from suites.cgroup_limits import FLAGS, USE_UP_MEMORY, add_to_pod
 
 pytestmark = [cgroups.v2_only, pytest.mark.ours_only("Apache Mesos 1.11.0 does not support cgroups v2")]
 

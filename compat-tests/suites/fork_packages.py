@@ -5,8 +5,9 @@ import shlex
 import pytest
 
 from harness.long import long
-from suites.package_bindings import packages, pytestmark, run  # noqa: F401
+from harness.package_managers import REQUIREMENTS, packages, run  # noqa: F401
 
+pytestmark = [pytest.mark.ours_only("the package is ours"), *REQUIREMENTS]
 #: Builds and installs the package, configures it with variables, and starts its agent.
 CLUSTERD = r"""
 for file in bin/mesos-{master,agent,execute,resolve,local,log,init-wrapper} libexec/mesos/mesos-{usage,fetcher,containerizer,tcp-connect} \

@@ -10,61 +10,31 @@ import sys
 import pytest
 
 from formats.machine import own_network
-from harness import cluster as clusters
 from harness import http
 from harness.batch import Batch
 from harness.cgroups import why_not
 from harness.cli import Mesos
-from harness.cluster import REPOSITORY
 from harness.ensemble import run
 from harness.hosts import ADDRESSES, NAMES, Host
 from harness.long import long
 from harness.ports import free_port
+from harness.procedures import agent, blocks, follow, master  # noqa: F401
 from harness.waiting import eventually
 from harness.zookeeper import missing
 
 pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs("mesos", "mesos-execute", "mesos-master", "mesos-agent")]
 
 
-def blocks(page, language):
-    found = re.findall(rf"^```{language}\n(.*?)^```", (REPOSITORY / "docs" / page).read_text(), re.M | re.S)
-    assert found, (page, language)
-    return found
-
-
 @pytest.fixture
-def master(daemons):
-    return daemons(clusters.OurMaster(flags={"registry": "in_memory", "allocation_interval": "50ms"})).start()
-
-
-@pytest.fixture
-def agent(daemons, master):
-    return daemons(clusters.OurAgent(master.address, {"hostname": "agent1", "registration_backoff_factor": "50ms"})).start()
-
-
-@pytest.fixture
-def mesos(master, tmp_path):
+def mesos(master, tmp_path):  # noqa: F811
     return Mesos(tmp_path, master.address)
-
-
-def follow(mesos, agent, label):
-    """Runs a block of agents.md line by line. The test stands in for systemd."""
-    (block,) = blocks("operate/agents.md", f"sh {label}")
-    for line in block.splitlines():
-        if line.startswith("systemctl stop"):
-            agent.stop()
-        elif line.startswith("systemctl start"):
-            agent.start()
-        else:
-            done = run(mesos, line.replace("/var/lib/mesos", str(agent.work_dir)))
-            assert done.returncode == 0, (line, done.stderr)
 
 
 def wait_states(mesos, expected):
     eventually(lambda: {one["id"]: one["state"] for one in mesos.json("agent list --all")} == expected, 60, str(expected), interval=0.1)
 
 
-def test_a_drained_agent_keeps_its_id_across_a_reboot_and_runs_tasks_again(master, agent, mesos):
+def test_a_drained_agent_keeps_its_id_across_a_reboot_and_runs_tasks_again(master, agent, mesos):  # noqa: F811
     first = agent.registered_with_master()
     follow(mesos, agent, "drain")
     agent.stop()
@@ -80,7 +50,7 @@ def test_a_drained_agent_keeps_its_id_across_a_reboot_and_runs_tasks_again(maste
     batch.finish(["after"])
 
 
-def test_an_agent_with_fewer_resources_is_added_again_with_a_new_id(agent, mesos):
+def test_an_agent_with_fewer_resources_is_added_again_with_a_new_id(agent, mesos):  # noqa: F811
     first = agent.registered_with_master()
     follow(mesos, agent, "drain")
     agent.flags["resources"] = "cpus:1;mem:512"
@@ -90,7 +60,7 @@ def test_an_agent_with_fewer_resources_is_added_again_with_a_new_id(agent, mesos
     assert mesos.json("agent show agent1")["id"] == second
 
 
-def test_the_loop_replaces_a_service_that_was_killed(master, agent, mesos, tmp_path):
+def test_the_loop_replaces_a_service_that_was_killed(master, agent, mesos, tmp_path):  # noqa: F811
     port, pids = free_port(), tmp_path / "pids"
     (block,) = blocks("frameworks/services.md", "sh loop")
     script = block.replace("master1:5050", master.address).replace("8000", f"--bind 127.0.0.1 {port}")
@@ -110,7 +80,7 @@ def test_the_loop_replaces_a_service_that_was_killed(master, agent, mesos, tmp_p
     eventually(lambda: not agent.state()["frameworks"], 60, "the task is killed with its framework", interval=0.1)
 
 
-def test_the_commands_for_troubleshooting_run(master, agent, mesos):
+def test_the_commands_for_troubleshooting_run(master, agent, mesos):  # noqa: F811
     batch = Batch(master.address, "web")
     batch.launch(["web.1"], "echo out of luck; exit 7")
     batch.wait(["web.1"])

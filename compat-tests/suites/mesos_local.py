@@ -2,52 +2,23 @@
 
 import json
 import os
-import pathlib
-import pwd
 import shutil
 import signal
 import socket
 import subprocess
-import tempfile
 
 import pytest
 
 from harness import http
-from harness.cluster import BIN_DIR, Cluster, Daemon, agent_active, plain_environment
-from harness.ports import free_port
+from harness.cluster import BIN_DIR, Cluster, agent_active, plain_environment
+from harness.local_cluster import as_user, local, temporary  # noqa: F401
 
 pytestmark = [pytest.mark.ours_only("the oracle has no such program"), pytest.mark.needs("mesos-local", "mesos-execute")]
 WEIGHTS = [{"role": "a", "weight": 2.0}]
 
 
-def as_user(user):
-    return {"user": user, "group": pwd.getpwnam(user).pw_gid, "cwd": "/"} if user else {}
-
-
 @pytest.fixture
-def temporary():
-    """Stands for /tmp. An executor that outlives its cluster may still write here."""
-    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
-        os.chmod(name, 0o1777)
-        yield pathlib.Path(name)
-
-
-@pytest.fixture
-def local(temporary, daemons):
-    def start(wait=True, user=None, programs=BIN_DIR, **flags):
-        cluster = daemons(Daemon("mesos-local", free_port()))
-        environment = plain_environment() | {"TMPDIR": str(temporary), "MESOS_LAUNCHER": "posix", "MESOS_REGISTRATION_BACKOFF_FACTOR": "10ms"}
-        environment |= {f"MESOS_{name.upper()}": value for name, value in flags.items()}
-        cluster.spawn([programs / "mesos-local", "--ip=127.0.0.1", f"--port={cluster.port}", "--quiet"], environment, **as_user(user))
-        if wait:
-            cluster.until(lambda: "Web UI" in cluster.log(), 90, "is ready")
-        return cluster
-
-    return start
-
-
-@pytest.fixture
-def earlier(local):
+def earlier(local):  # noqa: F811
     """The agent of a run that set a weight and was killed."""
     cluster = local()
     assert http.post_json(cluster.address, "/api/v1", {"type": "UPDATE_WEIGHTS", "update_weights": {"weight_infos": WEIGHTS}}).status == 200
@@ -63,14 +34,14 @@ def run_task(cluster, programs=BIN_DIR, user=None):
     assert "TASK_FINISHED" in done.stdout, done
 
 
-def test_a_second_start_resumes_the_cluster(local, earlier):
+def test_a_second_start_resumes_the_cluster(local, earlier):  # noqa: F811
     cluster = local()
     run_task(cluster)
     assert agent_active(cluster.address)["id"] == earlier["id"]
     assert http.get_json(cluster.address, "/weights") == WEIGHTS
 
 
-def test_an_agent_whose_port_is_taken_starts_with_a_new_id(local, earlier):
+def test_an_agent_whose_port_is_taken_starts_with_a_new_id(local, earlier):  # noqa: F811
     with socket.create_server(("127.0.0.1", earlier["port"])):
         cluster = local()
     run_task(cluster)
@@ -78,11 +49,11 @@ def test_an_agent_whose_port_is_taken_starts_with_a_new_id(local, earlier):
     assert http.get_json(cluster.address, "/weights") == WEIGHTS
 
 
-def test_changed_resources_take_effect(local, earlier):
+def test_changed_resources_take_effect(local, earlier):  # noqa: F811
     assert agent_active(local(resources="cpus:0.5;mem:64").address)["resources"]["cpus"] == 0.5
 
 
-def test_an_agent_that_was_marked_gone_is_replaced(local, earlier):
+def test_an_agent_that_was_marked_gone_is_replaced(local, earlier):  # noqa: F811
     cluster = local()
     call = {"type": "MARK_AGENT_GONE", "mark_agent_gone": {"agent_id": {"value": earlier["id"]}}}
     with http.Connection(cluster.address) as connection:
@@ -92,7 +63,7 @@ def test_an_agent_that_was_marked_gone_is_replaced(local, earlier):
     run_task(local())
 
 
-def test_a_damaged_registry_is_moved_aside(local, earlier, temporary):
+def test_a_damaged_registry_is_moved_aside(local, earlier, temporary):  # noqa: F811
     (temporary / "mesos/work/master/replicated_log/CURRENT").write_text("damaged")
     cluster = local()
     run_task(cluster)
@@ -101,7 +72,7 @@ def test_a_damaged_registry_is_moved_aside(local, earlier, temporary):
     assert (aside / "master/replicated_log/CURRENT").read_text() == "damaged"
 
 
-def test_a_setting_that_fails_every_start_leaves_the_registry_in_place(local, earlier, temporary):
+def test_a_setting_that_fails_every_start_leaves_the_registry_in_place(local, earlier, temporary):  # noqa: F811
     (temporary / "credentials").write_text('{"credentials": [{"principal": "a", "secret": "b"}]}')
     (temporary / "wrong").write_text('{"principal": "a", "secret": "c"}')
     failed = local(wait=False, credentials=f"{temporary}/credentials", credential=f"{temporary}/wrong")
@@ -110,7 +81,7 @@ def test_a_setting_that_fails_every_start_leaves_the_registry_in_place(local, ea
     assert http.get_json(local().address, "/weights") == WEIGHTS
 
 
-def test_a_second_cluster_in_the_same_directory_is_refused(local):
+def test_a_second_cluster_in_the_same_directory_is_refused(local):  # noqa: F811
     first, second = local(), local(wait=False)
     assert second.process.wait(60) == 1
     assert "Another mesos-local is running" in second.log()
@@ -119,7 +90,7 @@ def test_a_second_cluster_in_the_same_directory_is_refused(local):
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="other users need root")
 @pytest.mark.parametrize("users", [("root", "nobody"), ("nobody", "root")], ids="-".join)
-def test_two_users_take_turns(local, temporary, users):
+def test_two_users_take_turns(local, temporary, users):  # noqa: F811
     for name in ["mesos-local", "mesos-execute", *Cluster.HELPERS]:
         shutil.copy(BIN_DIR / name, temporary)
     for user in users * 2:

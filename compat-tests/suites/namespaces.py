@@ -7,16 +7,15 @@ import pytest
 
 from harness import http
 from harness.cgroups import V2, forgotten, hierarchy, matching, read, why_not
+from harness.container_commands import MULTI, host_path, run
 from harness.task_groups import launch, task  # noqa: F401
 from harness.tasks import command_task
-from harness.v1_scheduler import capabilities
 from harness.v1_tasks import dev
 from harness.waiting import eventually
 from suites.task_groups import test_a_command_checks_a_task_from_within_its_container  # noqa: F401
 
 ROOT = f"compat-{os.getpid()}"
 AGENT_FLAGS = dict(launcher="linux", isolation="filesystem/linux,namespaces/pid,cgroups/cpu,cgroups/mem", cgroups_root=ROOT)
-MULTI = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT")
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
 
 
@@ -31,23 +30,6 @@ def nothing_stays_mounted(cluster):
 
 def mounts():
     return pathlib.Path("/proc/self/mountinfo").read_text()
-
-
-def run(v1, cluster, command, volumes=(), state="TASK_FINISHED", user="root", **more):
-    """What a task wrote to the file `out`, and its last status."""
-    scheduler = v1(name="namespaces", roles=["compat"], capabilities=MULTI).subscribe()
-    offers = scheduler.offers()
-    scheduler.call("SUPPRESS")  # or it would hold the offers that the next framework waits for
-    container = {"type": "MESOS", "volumes": list(volumes), **more}
-    command = {"value": f"({command}) > out 2>&1", "user": user}
-    scheduler.launch(offers, [command_task("t", offers[0], command, container=container)])
-    status = scheduler.update_to("t", ["TASK_FINISHED", "TASK_FAILED"])
-    assert status["state"] == state, status
-    return cluster.read(scheduler.framework_id, "t", "out") if state == "TASK_FINISHED" else status
-
-
-def host_path(path, at, mode="RW"):
-    return {"container_path": at, "mode": mode, "source": {"type": "HOST_PATH", "host_path": {"path": str(path)}}}
 
 
 def test_a_container_sees_its_own_processes_alone(cluster, v1):

@@ -10,13 +10,13 @@ import pytest
 
 from harness import cluster as clusters
 from harness import http
+from harness.attach import PATH, STREAM, TERMINAL, attach_input, post, send_record, stdin, talk
 from harness.golden import steady
 from harness.tasks import command_task
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import dev
 from harness.waiting import eventually
 
-PATH = "/slave(1)/api/v1"
 AGENT_FLAGS = dict(gc_non_executor_container_sandboxes="true", gc_delay="3secs")
 
 
@@ -154,28 +154,6 @@ def test_a_container_by_itself_runs_without_any_framework(cluster, ask):
     eventually(lambda: ask("WAIT_CONTAINER", expect=None, container_id=container).status == 404, 20, "nobody knows it any more")
 
 
-def post(cluster, call, headers, chunked=False):
-    """A connection on which a call was sent that is answered by a stream."""
-    connection = http.Connection(cluster.agent_address)
-    body = json.dumps(call).encode()
-    if chunked:
-        connection.send("POST", PATH, headers + [("Transfer-Encoding", "chunked")])
-        send_record(connection, call)
-    else:
-        connection.send("POST", PATH, headers, body)
-    return connection
-
-
-def send_record(connection, call):
-    record = json.dumps(call).encode()
-    data = b"%d\n%s" % (len(record), record)
-    connection.send_raw(b"%x\r\n%s\r\n" % (len(data), data))
-
-
-JSON, RECORDS = "application/json", "application/recordio"
-STREAM = [("Content-Type", JSON), ("Accept", RECORDS), ("Message-Accept", JSON)]
-
-
 def output(connection):
     """What the container wrote, by stream, once the answer has ended."""
     written, stream = {}, http.RecordStream(connection)
@@ -211,16 +189,6 @@ def test_a_session_ends_with_its_connection(cluster, parent, ask):
     assert wait(ask, container) == {"exit_status": 9}
 
 
-def attach_input(cluster, container):
-    call = {"type": "ATTACH_CONTAINER_INPUT", "attach_container_input": {"type": "CONTAINER_ID", "container_id": container}}
-    return post(cluster, call, [("Content-Type", RECORDS), ("Message-Content-Type", JSON), ("Accept", JSON)], chunked=True)
-
-
-def stdin(data):
-    io = {"type": "DATA", "data": {"type": "STDIN", "data": base64.b64encode(data).decode()}}
-    return {"type": "ATTACH_CONTAINER_INPUT", "attach_container_input": {"type": "PROCESS_IO", "process_io": io}}
-
-
 @pytest.mark.parametrize("tty", [False, True], ids=["a pipe", "a terminal"])
 def test_what_a_client_writes_is_what_the_command_reads(cluster, parent, ask, tty):
     # upstream: AgentAPIStreamingTest.AttachInputToNestedContainerSession, AgentAPITest.LaunchNestedContainerSessionWithTTY
@@ -252,25 +220,6 @@ def converse(cluster, container, tty, gate=None):
         assert lines[0] == "hello" and lines[1].startswith("/dev/pts/") and lines[2:4] == ["11 22", "got hello"]
     else:
         assert written == {"STDOUT": b"hello\nend\n"}
-
-
-TERMINAL = {"type": "MESOS", "tty_info": {}}
-
-
-def talk(cluster, container, word):
-    """Attaches to a container that answers each line with `got LINE`, and says a word."""
-    reader = post(cluster, {"type": "ATTACH_CONTAINER_OUTPUT", "attach_container_output": {"container_id": container}}, STREAM)
-    assert reader.head().status == 200
-    writer = attach_input(cluster, container)
-    send_record(writer, stdin(word + b"\n"))
-    stream, seen = http.RecordStream(reader), b""
-    while b"got " + word not in seen:
-        io = json.loads(stream.next())
-        seen += base64.b64decode(io.get("data", {}).get("data", ""))
-    writer.send_raw(b"0\r\n\r\n")
-    assert writer.receive().status == 200
-    writer.close()
-    reader.close()
 
 
 def test_a_container_with_a_terminal_can_be_attached_to_again_and_again(cluster, parent, ask):

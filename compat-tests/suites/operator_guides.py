@@ -11,9 +11,9 @@ from harness.batch import Batch
 from harness.cli import Mesos
 from harness.cluster import OurAgent
 from harness.ensemble import run
+from harness.procedures import agent, blocks, master  # noqa: F401
 from harness.v1_tasks import MULTI
 from harness.waiting import eventually
-from suites.manual_procedures import agent, blocks, master  # noqa: F401
 
 pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs("mesos", "mesos-master", "mesos-agent")]
 

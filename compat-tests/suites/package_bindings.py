@@ -1,17 +1,15 @@
 """What the Debian package and the RPM give to frameworks on a new machine, and what they keep of Apache's on an upgraded one."""
 
 import os
-import shutil
 import subprocess
 
 import pytest
-from harness.cluster import BIN_DIR, REPOSITORY
-from harness.long import long
-from harness.packages import PROGRAMS, can_copy, make, start
 
-pytestmark = [pytest.mark.ours_only("the package is ours"), pytest.mark.needs(*PROGRAMS),
-              pytest.mark.skipif(not can_copy(), reason="needs root, overlayfs and dpkg"),
-              pytest.mark.skipif(not shutil.which("rpmbuild"), reason="not installed: rpm")]
+from harness.cluster import REPOSITORY
+from harness.long import long
+from harness.package_managers import REQUIREMENTS, TOOLS, packages, run  # noqa: F401
+
+pytestmark = [pytest.mark.ours_only("the package is ours"), *REQUIREMENTS]
 SITE = "/usr/lib/python2.7/site-packages"
 #: Builds apache.deb and apache.rpm with the layout of Mesosphere's packages.
 APACHE = f"""
@@ -30,35 +28,11 @@ printf '%s\\n' 'Name: mesos' 'Version: 1.11.0' 'Release: 2' 'Summary: none' 'Lic
   "cp -a $PWD/tree/usr %{{buildroot}}" %files $(cd tree; find usr ! -type d -printf '/%p ') >apache.spec
 rpmbuild --quiet -bb -D "_rpmdir $PWD" -D '_rpmfilename apache.rpm' -D '__os_install_post %{{nil}}' apache.spec
 """
-TOOLS = {
-    "deb": "add() { dpkg --force-depends --force-confold --force-unsafe-io --no-triggers -i $1.deb; }; remove() { dpkg --no-triggers -r mesos; }",
-    "rpm": "add() { rpm -U --nodeps --oldpackage --replacepkgs $1.rpm; }; remove() { rpm -e mesos; }",
-}
 both_formats = pytest.mark.parametrize("kind", TOOLS)
 
 
-@pytest.fixture(scope="module")
-def packages(tmp_path_factory):
-    """Only paths matter here, so a small program replaces all but those that write the man pages and bring the OpenSSL dependency."""
-    directory = tmp_path_factory.mktemp("packages")
-    for name in PROGRAMS:
-        os.symlink(BIN_DIR / (name if name in ("mesos", "mesos-tls-relay") else "mesos-tcp-connect"), directory / name)
-    make(directory, directory, "deb,rpm")
-    return directory
-
-
-@pytest.fixture
-def run(packages, tmp_path):
-    def on_a_copy_of_this_machine(kind, script):
-        process = start(tmp_path, f"set -x; cd $(mktemp -d); ln -s {packages}/*.{kind} ours.{kind}\n{TOOLS[kind]}\n{script}")
-        output = process.communicate(timeout=300)[0]
-        assert process.returncode == 0, output[-3000:]
-
-    return on_a_copy_of_this_machine
-
-
 @both_formats
-def test_a_new_machine_gets_modules_headers_and_the_schema(run, kind):
+def test_a_new_machine_gets_modules_headers_and_the_schema(run, kind):  # noqa: F811
     sites = [SITE, "/usr/lib/python3.9/site-packages"] if kind == "rpm" else [f"/usr/lib/python{version}/dist-packages" for version in ("2.7", "3")]
     run(kind, f"""
 mkdir -p /usr/lib/python3.9/site-packages
@@ -77,7 +51,7 @@ test -z "$(find /usr/lib /usr/lib64 /usr/local/lib /usr/share /usr/include -maxd
 
 
 @both_formats
-def test_an_upgrade_and_a_rollback_keep_apaches_files_and_library_paths(run, kind):
+def test_an_upgrade_and_a_rollback_keep_apaches_files_and_library_paths(run, kind):  # noqa: F811
     run(kind, f"""{APACHE}
 for package in apache ours ours apache; do
   add $package
@@ -90,7 +64,7 @@ grep -qx '# apache' /usr/include/mesos/scheduler.hpp
 
 
 @long
-def test_autoremove_leaves_the_java_runtime_that_apaches_package_brought(run):
+def test_autoremove_leaves_the_java_runtime_that_apaches_package_brought(run):  # noqa: F811
     run("deb", f"""{APACHE}
 mkdir -p java/DEBIAN
 control 'Package: some-jre' 'Provides: java-runtime-headless' >java/DEBIAN/control
@@ -105,7 +79,7 @@ test -z "$(grep some-jre plan)"
 
 
 @pytest.fixture(scope="module")
-def packages_of_0_2(packages, tmp_path_factory):
+def packages_of_0_2(packages, tmp_path_factory):  # noqa: F811
     """Made by that release's own scripts. Its version is 1.11.0+rustYYYYMMDD, with today's date."""
     directory = tmp_path_factory.mktemp("released")
     files = ["scripts", "docs", "include", "src/libmesos", "README.md", "CHANGELOG.md", "LICENSE"]
@@ -117,7 +91,7 @@ def packages_of_0_2(packages, tmp_path_factory):
 
 
 @both_formats
-def test_the_package_is_an_upgrade_of_the_previous_release_and_keeps_apaches_library(run, packages_of_0_2, kind):
+def test_the_package_is_an_upgrade_of_the_previous_release_and_keeps_apaches_library(run, packages_of_0_2, kind):  # noqa: F811
     upgrade = {"deb": "dpkg --refuse-downgrade --force-depends --force-confold --force-unsafe-io --no-triggers -i", "rpm": "rpm -U --nodeps"}
     version = {"deb": "dpkg-query --show --showformat='${Version}' mesos", "rpm": "rpm -q --queryformat='%{VERSION}' mesos"}
     run(kind, f"""{APACHE}

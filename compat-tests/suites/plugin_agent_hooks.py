@@ -3,9 +3,9 @@ import base64
 
 import pytest
 
-from formats.machine import own_network
 from harness import dockerd, http
 from harness.cluster import OurAgent
+from harness.docker_tasks import docker_daemon  # noqa: F401
 from harness.long import long
 from harness.module_agent import container_of, labels, library, with_variables
 from harness.plugins import Plugin, modules
@@ -239,20 +239,9 @@ def test_hooks_and_isolators_never_see_the_values_of_secret_references(node_with
     assert_sees_only_references(plugin, [LABELS, ENVIRONMENT, "RemoveExecutor", "Prepare", "Recover"])
 
 
-@pytest.fixture
-def docker_daemon():
-    with own_network():
-        try:
-            started = dockerd.Dockerd().start()
-        except dockerd.Unavailable as why:
-            pytest.skip(str(why))
-        yield started
-        started.stop()
-
-
 @long
 @pytest.mark.skipif(bool(dockerd.why_not()), reason=str(dockerd.why_not()))
-def test_docker_tasks_get_variables_and_fail_if_their_hook_does(docker_daemon, node_with, hook, tmp_path):
+def test_docker_tasks_get_variables_and_fail_if_their_hook_does(docker_daemon, node_with, hook, tmp_path):  # noqa: F811
     # upstream: HookTest.ROOT_DOCKER_VerifySlavePreLaunchDockerTaskExecutorDecorator, HookTest.ROOT_DOCKER_VerifySlavePreLaunchDockerValidator
     # upstream: HookTest.ROOT_DOCKER_VerifySlavePostFetchHook
     remover = "com_mesosphere_dcos_RemoverHook"
@@ -274,7 +263,7 @@ def test_docker_tasks_get_variables_and_fail_if_their_hook_does(docker_daemon, n
 
 @long
 @pytest.mark.skipif(bool(dockerd.why_not()), reason=str(dockerd.why_not()))
-def test_hooks_never_see_the_values_of_a_docker_task_s_secret_references(docker_daemon, node_with, hook, tmp_path):
+def test_hooks_never_see_the_values_of_a_docker_task_s_secret_references(docker_daemon, node_with, hook, tmp_path):  # noqa: F811
     node = node_with([hook.library(), resolver(tmp_path)], hooks=hook.name, secret_resolver=RESOLVER, containerizers="docker",
                      docker=dockerd.COMMAND, docker_socket=dockerd.SOCKET)
     command = {"value": f'test "${{#S}}" = {len(SECRET)}', "environment": environment(S=reference("db"))}

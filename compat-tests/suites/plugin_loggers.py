@@ -1,34 +1,21 @@
 """A container logger plug-in that works, hangs, crashes, answers nonsense and is replaced, and commands that fail. No task's output breaks."""
 
-import contextlib
 import os
 import signal
 
 import pytest
 
 from harness.cgroups import why_not
-from harness.linux_agent import linux_agent, secret
+from harness.linux_agent import secret
+from harness.logger_modules import PLUGIN_SOURCE, agent_with_plugin
 from harness.loggers import GATE, start, write_while_the_agent_is_down
 from harness.long import long
-from harness.plugins import Plugin, is_running, modules
+from harness.plugins import is_running
 from harness.secret_tasks import environment
 from harness.waiting import eventually
 
 pytestmark = [pytest.mark.skipif(bool(why_not()), reason=str(why_not())), pytest.mark.ours_only("Apache Mesos has no plug-ins")]
 METHOD = "PrepareLogs"
-SOURCE = """
-    def PrepareLogs(request, context):
-        log = str(DIRECTORY / request.executor.executor_id.value)
-        return dict(stdout=dict(command=["/bin/sh", "-c", 'echo $$ > $LOG.pid; exec cat >> $LOG'], environment={"LOG": log}))
-"""
-
-
-@contextlib.contextmanager
-def started(directory, flags=None, **more):
-    plugin = Plugin(directory, "org_example_logger", ["CONTAINER_LOGGER"], SOURCE, **more)
-    with linux_agent(None, modules=modules(plugin), container_logger=plugin.name, **(flags or {})) as site:
-        plugin.wait_ready(site.agent)
-        yield site, plugin
 
 
 def has_line(file, line):
@@ -44,7 +31,7 @@ def falls_back_to_the_sandbox(site, cause):
 
 
 def test_output_goes_on_while_the_plugin_answers_nonsense_and_crashes_and_the_agent_is_down(tmp_path):
-    with started(tmp_path) as (site, plugin):
+    with agent_with_plugin(tmp_path) as (site, plugin):
         task, sandbox = start(site, f"echo first; {GATE}; echo second; echo complaint >&2", environment=environment(S=secret("hunter2")))
         has_line(plugin.directory / task, "first")
         (asked,) = plugin.calls(METHOD)
@@ -61,22 +48,22 @@ def test_output_goes_on_while_the_plugin_answers_nonsense_and_crashes_and_the_ag
 
 @long
 def test_a_plugin_that_hangs_delays_a_launch_only_until_its_deadline(tmp_path):
-    with started(tmp_path, deadline="500ms") as (site, plugin):
+    with agent_with_plugin(tmp_path, deadline="500ms") as (site, plugin):
         plugin.behave(METHOD, "hang")
         falls_back_to_the_sandbox(site, "did not answer PrepareLogs within 500ms")
 
 
 @long
 def test_a_replacement_decides_for_new_containers_only(tmp_path):
-    with started(tmp_path) as (site, plugin):
+    with agent_with_plugin(tmp_path) as (site, plugin):
         old, old_sandbox = start(site, f"{GATE}; echo old")
-        plugin.replace(SOURCE.replace("command=", "sandbox_file=False, command=").replace("exec cat", "exec sed -u s/^/new:/"), site.agent)
+        plugin.replace(PLUGIN_SOURCE.replace("command=", "sandbox_file=False, command=").replace("exec cat", "exec sed -u s/^/new:/"), site.agent)
         new, new_sandbox = start(site, "echo text; sleep 1000")
         has_line(plugin.directory / new, "new:text")
         assert (new_sandbox / "stdout").read_text() == ""
-        plugin.replace(SOURCE.replace("/bin/sh", "sh"), site.agent)
+        plugin.replace(PLUGIN_SOURCE.replace("/bin/sh", "sh"), site.agent)
         falls_back_to_the_sandbox(site, "not the absolute path of a program")
-        plugin.replace(SOURCE.replace("command=", "max_file_bytes=8192, logrotate_options='rotate 1', command="), site.agent)
+        plugin.replace(PLUGIN_SOURCE.replace("command=", "max_file_bytes=8192, logrotate_options='rotate 1', command="), site.agent)
         _, rotated = start(site, "seq 9000; sleep 1000")
         eventually((rotated / "stdout.1").exists, 60, "the file is rotated")
         (old_sandbox / "go").touch()
@@ -85,7 +72,7 @@ def test_a_replacement_decides_for_new_containers_only(tmp_path):
 
 @long
 def test_a_command_that_dies_is_restarted_and_one_that_hangs_blocks_nothing(tmp_path):
-    with started(tmp_path) as (site, plugin):
+    with agent_with_plugin(tmp_path) as (site, plugin):
         task, sandbox = start(site, f"echo first; {GATE}; rm go; echo second; {GATE}; seq 1000000; : > written; sleep 1000")
         log, pid_file = plugin.directory / task, plugin.directory / f"{task}.pid"
         has_line(log, "first")
@@ -108,8 +95,8 @@ def test_a_command_that_dies_is_restarted_and_one_that_hangs_blocks_nothing(tmp_
 
 @long
 def test_a_command_that_ignores_the_end_of_its_input_is_killed(tmp_path):
-    with started(tmp_path) as (site, plugin):
-        plugin.replace(SOURCE.replace("exec cat", "cat").replace(">> $LOG'", ">> $LOG; exec sleep 1000'"), site.agent)
+    with agent_with_plugin(tmp_path) as (site, plugin):
+        plugin.replace(PLUGIN_SOURCE.replace("exec cat", "cat").replace(">> $LOG'", ">> $LOG; exec sleep 1000'"), site.agent)
         task, _ = start(site, "echo text; sleep 1000")
         has_line(plugin.directory / task, "text")
         command = int((plugin.directory / f"{task}.pid").read_text())

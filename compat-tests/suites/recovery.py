@@ -15,8 +15,8 @@ from harness.cluster import OurAgent, OurMaster
 from harness.election import path, zookeeper  # noqa: F401
 from harness.ensemble import Ensemble, manual_blocks, run, wait_finding
 from harness.long import long
+from harness.procedures import follow
 from harness.waiting import eventually, never
-from suites.manual_procedures import follow
 
 pytestmark = [pytest.mark.ours_only("the manual is ours"), pytest.mark.needs("mesos", "mesos-master", "mesos-agent")]
 

@@ -16,17 +16,12 @@ from harness.images import AUTH
 from harness.linux_agent import linux_agent, secret
 from harness.long import long
 from harness.scripted_registry import Registry, container
-from harness.secret_tasks import built_in, environment, failure, launch_group, leaks, read, reference
-from harness.storage import config
+from harness.secret_tasks import built_in, environment, failure, file_resolver, launch_group, leaks, read, reference
+from harness.storage import PLUGIN_STATE, config, using
 from harness.tasks import command_task
 from harness.waiting import eventually
-from suites.csi_plugins import PLUGIN, using
 
 pytestmark = [pytest.mark.skipif(bool(REASON), reason=str(REASON)), pytest.mark.ours_only("Apache Mesos has no secret resolver module")]
-
-
-def files(directory, **more):
-    return built_in("secret_resolver", "mesos_FileSecretResolver", directory=directory, **more)
 
 
 def from_vault(address, token_file, **more):
@@ -45,7 +40,7 @@ def store(tmp_path_factory):
 @pytest.fixture(scope="module")
 def site(store, tmp_path_factory):
     flags = IMAGES | {"isolation": IMAGES["isolation"] + ",volume/secret", "docker_store_dir": tmp_path_factory.mktemp("images")}
-    with linux_agent(None, **flags, **files(store)) as made:
+    with linux_agent(None, **flags, **file_resolver(store)) as made:
         yield made
 
 
@@ -126,7 +121,7 @@ def test_a_role_reads_only_its_own_secrets(tmp_path):
         (tmp_path / role).mkdir()
         (tmp_path / role / "password").write_text(f"of-{role}")
     (tmp_path / "dev/link").symlink_to("../prod/password")
-    with linux_agent(None, **files(tmp_path, per_role="true")) as site:
+    with linux_agent(None, **file_resolver(tmp_path, per_role="true")) as site:
         assert read(site, "password") == "of-dev"
         site.reaches(launch_group(site, {"value": 'test "$S" = of-dev', "environment": environment(S=reference("password"))}), "TASK_FINISHED")
         assert "no such secret" in failure(site, "prod/password")
@@ -140,7 +135,7 @@ def test_a_csi_volume_stays_mounted_without_its_resolver(tmp_path):
         (tmp_path / name).mkdir()
     (tmp_path / "configs/a.json").write_text(json.dumps(config(tmp_path, volumes=[("a", 1)])["storage"]["plugin"]))
     (tmp_path / "store/disk").write_text("hunter2")
-    flags = dict(isolation="filesystem/linux,volume/csi", csi_plugin_config_dir=tmp_path / "configs", **files(tmp_path / "store"))
+    flags = dict(isolation="filesystem/linux,volume/csi", csi_plugin_config_dir=tmp_path / "configs", **file_resolver(tmp_path / "store"))
     volume = using(node_publish_secrets={"password": reference("disk")})
     with linux_agent({"TMPDIR": str(tmp_path)}, **flags) as site:
         task = site.launch("sleep 1000", volume)
@@ -154,7 +149,7 @@ def test_a_csi_volume_stays_mounted_without_its_resolver(tmp_path):
         assert "csi_secrets" in site.refusal(using(node_publish_secrets={"password": secret("guess")}))
         site.kill(task)
         site.until_idle()
-        assert not mounts_below(site.agent.work_dir / PLUGIN / "mounts")
+        assert not mounts_below(site.agent.work_dir / PLUGIN_STATE / "mounts")
 
 
 @pytest.fixture(scope="module")

@@ -8,10 +8,10 @@ import pytest
 
 from harness import http, java, spark
 from harness.cluster import BIN_DIR, REPOSITORY, scratch
+from harness.failover import World
 from harness.ports import free_port
 from harness.spark import SUM
 from harness.waiting import eventually
-from suites.master_failover import World
 
 pytestmark = java.installed
 #: The others take minutes.

@@ -10,12 +10,12 @@ import pytest
 
 from harness import cluster as clusters
 from harness import http, messages
+from harness.attach import TERMINAL, talk
 from harness.cgroups import matching
 from harness.resource_provider import ResourceProvider
 from harness.takeover import ORDERS, POSIX, ROOT, Node, node  # noqa: F401
 from harness.tasks import command_task, custom_task
 from harness.waiting import eventually
-from suites.nested_containers import TERMINAL, talk
 
 pytestmark = [pytest.mark.ours_only("both builds take part"), pytest.mark.needs("mesos-agent", "mesos-master", "mesos-preflight", *clusters.Cluster.HELPERS)]
 

@@ -12,10 +12,10 @@ from harness.cli import Mesos, Terminal
 from harness.cluster import OracleAgent, OurAgent, OurMaster, agent_active
 from harness.hung import freeze, is_gone, pid_in
 from harness.long import long
+from harness.operator_kills import kills, post, running
 from harness.tasks import custom_task
 from harness.v1_tasks import dev, executor, group, task
 from harness.waiting import eventually
-from suites.task_kill import kills, post, running
 
 pytestmark = [pytest.mark.needs("mesos", "mesos-agent"), pytest.mark.ours_only("Apache Mesos waits for a silent executor forever")]
 MASTER_FLAGS = {"allocation_interval": "20ms"}

@@ -11,6 +11,7 @@ from harness.batch import Batch
 from harness.cli import Mesos
 from harness.cluster import OracleAgent, OurAgent, OurMaster, agent_active
 from harness.long import long
+from harness.operator_kills import kills, post, running
 from harness.scripted_registry import Registry
 from harness.v1_tasks import dev, group, task
 from harness.waiting import eventually
@@ -25,25 +26,6 @@ ODD = 'a b&c+%41"<é>'
 @pytest.fixture
 def mesos(master, tmp_path):
     return Mesos(tmp_path, master.address)
-
-
-def post(master, headers=(), **form):
-    headers = [("Content-Type", "application/x-www-form-urlencoded"), *headers]
-    return http.request(master.address, "POST", "/master/kill-task", headers, urllib.parse.urlencode(form).encode())
-
-
-def running(scheduler, agent, *names, **more):
-    """Launches tasks on a simulated agent, and returns them as the agent would report them."""
-    offers = scheduler.offers()
-    scheduler.call("SUPPRESS")
-    scheduler.launch(offers, [task(name, offers[0], **more) | {"task_id": {"value": name}} for name in names])
-    for name in names:
-        scheduler.update_to(name, "TASK_RUNNING")
-    return [agent.task(scheduler.framework_id, name, cpus=0.5, mem=64, role="dev") for name in names]
-
-
-def kills(agent, since=0):
-    return [message.task_id.value for message in agent.received("KillTaskMessage", since)]
 
 
 @ours
