@@ -11,27 +11,26 @@ import os
 import resource
 import sys
 import time
-import uuid
 from collections.abc import Callable
-from typing import Any
 
 from .. import messages
 from . import PATIENCE, payloads
+from .bulk_agent import BulkAgent
 from .endpoint import Endpoint
 from .payloads import Json
 from .stalls import Stalls
 
 
-class Agent(Endpoint):
-    """One agent. It finishes each task as soon as it is launched."""
+class Agent(BulkAgent, Endpoint):
+    """An agent with its own port. It records delays and harm, and serves the pages of its group."""
 
     def __init__(self, agents: "Agents", group: str, number: int, template: bytes) -> None:
-        self.agents, self.group, self.id = agents, group, payloads.agent_id(group, number)
-        super().__init__(f"slave({self.id})", agents.master_port)
-        self.registration = template.replace(payloads.NUMBER.encode(), self.id.rpartition("-")[2].encode())
+        self.agents, self.group, agent_id = agents, group, payloads.agent_id(group, number)
+        BulkAgent.__init__(self, agent_id, template.replace(payloads.NUMBER.encode(), agent_id.rpartition("-")[2].encode()))
+        Endpoint.__init__(self, f"slave({agent_id})", agents.master_port)
         self.ping_due: float | None = None
         self.asked = self.waited = 0.0
-        self.registered = self.framework_shut_down = self.leaving = self.disconnected = False
+        self.framework_shut_down = self.leaving = self.disconnected = False
 
     def connection_lost(self, error: Exception | None) -> None:
         self.disconnected = True
@@ -41,30 +40,25 @@ class Agent(Endpoint):
         if not self.leaving:
             self.agents.harm[what] += 1
 
-    def send(self, name: str, body: bytes, to: str = "master") -> None:
+    def write(self, sender: str, to: str, name: str, body: bytes) -> None:
         if not self.disconnected:
-            self.link.write(payloads.message(self.pid, to, f"mesos.internal.{name}", body))
+            self.link.write(payloads.message(sender, to, name, body))
 
     def register(self, name: str) -> None:
-        self.registered, self.asked = False, time.monotonic()
-        self.send(name, self.registration)
+        self.asked = time.monotonic()
+        super().register(name)
 
     def receive(self, name: bytes, head: bytes, body: bytes) -> None:
+        super().receive(name, head, body)
         if name == b"ShutdownFrameworkMessage":
             self.framework_shut_down |= self.group.encode() in body
             self.agents.shut_down.add(body)
         elif name == b"PingSlaveMessage":
-            self.send("PongSlaveMessage", b"", head.partition(b"Libprocess-From: ")[2].partition(b"@")[0].decode())
             self.measure_ping()
             self.agents.pings += 1
             self.ping_due = time.monotonic() + self.agents.ping_seconds
-        elif name == b"SlaveReregisteredMessage":
-            self.registered = True
         elif name == b"SlaveRegisteredMessage":
-            self.id = messages.decode("mesos.internal.SlaveRegisteredMessage", body).slave_id.value
-            self.registered, self.waited = True, self.agents.stalls.waited_since(self.asked)
-        elif name == b"RunTaskMessage":
-            self.run_task(messages.decode("mesos.internal.RunTaskMessage", body))
+            self.waited = self.agents.stalls.waited_since(self.asked)
         elif name in (b"ShutdownMessage", b"KillTaskMessage", b"ShutdownExecutorMessage"):
             self.note_harm(name.decode())
 
@@ -82,15 +76,6 @@ class Agent(Endpoint):
     def measure_ping(self) -> None:
         if self.ping_due is not None and not self.leaving:
             self.agents.ping_lateness = max(self.agents.ping_lateness, self.agents.stalls.waited_since(self.ping_due))
-
-    def run_task(self, run: Any) -> None:
-        self.send_update(run, "TASK_FINISHED")
-
-    def send_update(self, run: Any, state: str) -> None:
-        common = dict(slave_id={"value": self.id}, timestamp=time.time(), uuid=uuid.uuid4().bytes)
-        status = dict(common, task_id=run.task.task_id, state=state, source="SOURCE_EXECUTOR")
-        update = messages.internal("StatusUpdateMessage", pid=self.pid, update=dict(common, framework_id=run.framework.id, status=status))
-        self.send("StatusUpdateMessage", messages.encode(update))
 
 
 class Agents:

@@ -44,14 +44,14 @@ class TimedAgent(Agent):
         super().__init__(agents, "agent", number, payloads.registration("agent", resources=resources))
         self.tasks = tasks
 
-    def run_task(self, run: Any) -> None:
+    def run_task(self, framework_id: str, task_id: str) -> None:
         def finish() -> None:
             task.ended = time.monotonic()
-            self.send_update(run, "TASK_FINISHED")
+            self.send_update(framework_id, task_id, "TASK_FINISHED")
 
-        task = self.tasks[run.task.task_id.value]
+        task = self.tasks[task_id]
         task.started, task.agent = time.monotonic(), self.id
-        self.send_update(run, "TASK_RUNNING")
+        self.send_update(framework_id, task_id, "TASK_RUNNING")
         if task.seconds < math.inf:
             asyncio.get_running_loop().call_later(task.seconds, finish)
 

@@ -8,7 +8,6 @@ from typing import Any, NamedTuple
 
 RESPONSE = "response"  # the kind under which the master's 202 responses are counted
 CONTENT_LENGTH = re.compile(rb"(?i)content-length: (\d+)")
-SENDER = re.compile(rb"Libprocess-From: ([^@]+)")
 
 
 class Message(NamedTuple):
@@ -16,10 +15,6 @@ class Message(NamedTuple):
     name: str
     head: bytes
     body: bytes
-
-    @property
-    def sender(self) -> str:
-        return SENDER.findall(self.head)[0].decode()
 
 
 class Traffic:

@@ -68,7 +68,7 @@ class Day:
             for number, agent in enumerate(self.agents):
                 if self.workload.secure:
                     await self._wait_for_registrations(number - AUTHENTICATING_AGENTS, settle=0)
-                agent.register()
+                agent.register("ReregisterSlaveMessage")
             await self._wait_for_registrations(self.workload.agents)
 
     async def _subscribe(self) -> None:

@@ -78,8 +78,11 @@ def new_task(rng: random.Random, role: str) -> Json:
     return service(rng, 31950, role) | {"command": dict(value="serve", environment={"variables": variables})}
 
 
+def container_status() -> Json:
+    return dict(container_id={"value": str(uuid.uuid4())}, network_infos=[{"ip_addresses": [{"ip_address": "192.0.2.7"}]}])
+
+
 def status(task_id: Json, agent_id: Json, state: str) -> Json:
     """A TaskStatus as an executor sends it."""
-    container = dict(container_id={"value": str(uuid.uuid4())}, network_infos=[{"ip_addresses": [{"ip_address": "192.0.2.7"}]}])
     return dict(task_id=task_id, slave_id=agent_id, state=state, source="SOURCE_EXECUTOR", timestamp=time.time(), uuid=uuid.uuid4().bytes,
-                container_status=container)
+                container_status=container_status())
