@@ -98,3 +98,11 @@ def test_a_curlrc_of_the_task_applies(batch: Batch, server: Any, tmp_path: pathl
     (tmp_path / ".curlrc").write_text('header = "X-Token: 1"\n')
     assert check(batch, server, "length", **guarded.variables(HOME=str(tmp_path))) == 200
     assert "X-Token: 1" in server.requests[0]
+
+
+@pytest.mark.parametrize("path", ["no-content", "redirect"], ids=["built-in", "curl"])
+def test_a_check_ignores_the_http_proxy_of_its_task(batch: Batch, server: Any, path: str) -> None:
+    """The server is also the proxy, which would be asked for whole URLs."""
+    proxy = guarded.variables(http_proxy=f"http://127.0.0.1:{server.server_address[1]}", no_proxy="", NO_PROXY="")
+    assert check(batch, server, path, **proxy) == 204
+    assert not [head for head in server.requests if head.startswith("GET http://")]

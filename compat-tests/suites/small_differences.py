@@ -18,6 +18,8 @@ from harness.linux_agent import linux_agent
 from harness.long import long
 from harness.plugins import is_running
 from harness.sim_agent import SimAgent
+from harness.task_groups import launch
+from harness.tasks import custom_task
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, dev, task
 from harness.waiting import eventually
@@ -168,6 +170,54 @@ def test_agent_features_reach_the_master(target, master, daemons):
     agent_id = daemons(kind(master.address, {"agent_features": features})).start().registered_with_master()
     (listed,) = http.get_json(master.address, f"/slaves?slave_id={agent_id}")["slaves"]
     assert sorted(listed["capabilities"]) == sorted(names)
+
+
+@pytest.mark.parametrize("kind", ["ANY", "NONE"])
+def test_a_role_acl_with_both_a_type_and_values(target, own_master, kind):
+    rule = {"principals": {"type": "ANY"}, "roles": {"type": kind, "values": ["a/%"]}}
+    opposite = {"principals": {"type": "ANY"}, "roles": {"type": "NONE" if kind == "ANY" else "ANY"}}
+    master = own_master(acls=json.dumps({"update_weights": [rule, opposite]}))
+
+    def status(role):
+        return http.request(master.address, "PUT", "/weights", {}, json.dumps([{"role": role, "weight": 2}]).encode()).status
+
+    expected = {"upstream": {"ANY": (200, 403), "NONE": (200, 200)}, "ours": {"ANY": (200, 200), "NONE": (403, 403)}}
+    assert (status("a/b"), status("other")) == expected[target][kind]
+
+
+def test_the_message_of_a_task_whose_user_the_agent_denies(target, start_cluster, schedulers):
+    rule = {"principals": {"type": "ANY"}, "users": {"type": "NONE"}}
+    cluster = start_cluster(target, acls=json.dumps({"run_tasks": [rule]}))
+    scheduler = dev(schedulers, of=cluster.master).subscribe()
+    offers = scheduler.offers()
+    scheduler.launch(offers, [task("t", offers[0], command={"value": "echo private"})])
+    status = scheduler.update("t")
+    assert (status["state"], status["source"], status["reason"]) == ("TASK_ERROR", "SOURCE_AGENT", "REASON_TASK_UNAUTHORIZED")
+    start = f"Framework {scheduler.framework_id} is not authorized to launch task "
+    if target == "upstream":
+        assert start in status["message"] and "echo private" in status["message"]
+    else:
+        assert status["message"] == f"{start}'t'"
+
+
+def test_a_task_group_for_a_v0_executor(target, start_cluster, schedulers):
+    cluster = start_cluster(target)
+    scheduler = dev(schedulers, of=cluster.master).subscribe()
+    offers = scheduler.offers()
+    executor = custom_task("t", offers[0], scheduler.framework_id, "v0_executor.py")["executor"]
+    launch(scheduler, lambda offer: task("t", offer), offers=offers, type="CUSTOM", command=executor["command"])
+    (running,) = eventually(
+        lambda: [one for framework in cluster.agent.state()["frameworks"] for one in framework["executors"] if one["tasks"]],
+        60, "the task has left the agent's queue")
+
+    # This message follows whatever the agent has sent for the group.
+    scheduler.call("MESSAGE", message={"agent_id": offers[0]["agent_id"], "executor_id": {"value": running["id"]}, "data": "aGk="})
+    scheduler.wait("MESSAGE")
+    with open(f"{running['directory']}/events") as events:
+        received = [json.loads(line)["type"] for line in events]
+    assert received == ["ExecutorRegisteredMessage", *(["Event"] if target == "upstream" else []), "FrameworkToExecutorMessage"]
+    assert ("speaks the v0 API, which has no task groups" in cluster.agent.log()) == (target == "ours")
+    assert [one["state"] for one in running["tasks"]] == ["TASK_STAGING"]
 
 
 @long
