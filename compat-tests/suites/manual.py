@@ -17,6 +17,7 @@ from harness import http
 from harness.batch import Batch
 from harness.cluster import BIN_DIR, REPOSITORY
 from harness.hosts import NAMES, Host
+from harness.package_notices import assert_has_notices
 from harness.waiting import eventually
 from harness.zookeeper import ZooKeeper
 from harness.cgroups import why_not
@@ -63,7 +64,7 @@ def packages(tmp_path_factory):
     if os.geteuid() or not (shutil.which("rpmbuild") and shutil.which("debootstrap")):
         pytest.skip("not installed: rpm, debootstrap; or not root")
     directory = tmp_path_factory.mktemp("packages")
-    make(directory, BIN_DIR, "deb,rpm,image")
+    make(directory, BIN_DIR, "deb,rpm,tar,image")
     yield {path.suffix: path for path in directory.iterdir()}
     shutil.rmtree(directory)
 
@@ -132,6 +133,12 @@ def share_and_maintain(host):
     for label, state in (("announce", "active"), ("prepare", "deactivated"), ("drain", "drained"), ("finish", "active")):
         host.run(maintenance[label].replace("node", "agent"))
         assert states() == [state] * 2
+
+
+@long
+@pytest.mark.parametrize("suffix", [".rpm", ".gz", ".tar"], ids=["rpm", "tarball", "image"])
+def test_each_package_has_the_notice_and_the_third_party_licenses(packages, suffix):
+    assert_has_notices(packages[suffix])
 
 
 @long

@@ -10,6 +10,7 @@ import pytest
 
 from harness import http
 from harness.cluster import BIN_DIR, REPOSITORY, plain_environment
+from harness.package_notices import assert_has_notices
 from harness.packages import PROGRAMS, can_copy, make, start
 from harness.ports import free_port
 from harness.waiting import eventually
@@ -282,10 +283,5 @@ def test_a_master_in_the_background_keeps_its_hard_limit_of_descriptors(tmp_path
     assert int((tmp_path / "told").read_text()) >= int(subprocess.getoutput("ulimit -Hn"))
 
 
-def test_it_has_the_notice_and_the_licenses_of_the_linked_libraries(package, tmp_path):
-    subprocess.run(["sh", "-c", 'dpkg-deb --fsys-tarfile "$0" | tar -x ./usr/share/doc', package], cwd=tmp_path, check=True)
-    assert "Apache Software Foundation" in (tmp_path / "usr/share/doc/mesos/NOTICE").read_text()
-    licenses = (tmp_path / "usr/share/doc/mesos/THIRD-PARTY-LICENSES").read_text()
-    for part in ("\ntokio 1.", "Tokio Contributors", "Mozilla Public License", ": zstd/LICENSE", "Microsoft Corporation"):
-        assert part in licenses
-    assert "\nprost-build " not in licenses
+def test_it_has_the_notice_and_the_licenses_of_the_linked_libraries(package):
+    assert_has_notices(package)

@@ -17,6 +17,7 @@ from harness import http
 from harness.batch import Batch
 from harness.cluster import CACHE, REPOSITORY, plain_environment
 from harness.long import long
+from harness.package_notices import assert_has_notices
 
 TOOLCHAIN = CACHE / "portable-toolchain"
 pytestmark = [long, pytest.mark.ours_only("the package is ours"), pytest.mark.skipif(os.geteuid() != 0, reason="mounts and namespaces need root"),
@@ -64,6 +65,12 @@ def test_the_packages_need_only_what_centos_7_and_ubuntu_16_04_have(packages, ma
     assert max(int(minor) for minor in re.findall(r"GLIBC_2\.(\d+)", requires)) == 17
     # CentOS 7 has the libgcc of GCC 4.8.
     assert max(re.findall(r"\(GCC_(\d+\.\d+)", requires), key=float) <= "4.8"
+
+
+@pytest.mark.parametrize("machine", ["x86_64", "aarch64"])
+def test_the_packages_have_the_notice_and_the_third_party_licenses(packages, machine):
+    for suffix in (".deb", ".rpm", ".gz"):
+        assert_has_notices(packages(machine)[suffix], static_openssl=True)
 
 
 @pytest.fixture
