@@ -213,7 +213,7 @@ def test_a_stale_candidate_leads_until_its_session_is_over(zookeeper, elect, pat
     ("info_", None, 4321),
     ("", b"master@127.0.0.1:4322", 4322),
 ])
-def test_candidates_in_the_older_forms_are_understood(zookeeper, path, enter, kazoo, name, data, port):
+def test_candidates_in_the_older_forms_are_understood(zookeeper, path, enter, kazoo, target, name, data, port):
     if data is None:
         from harness.messages import make
         data = make("mesos.MasterInfo", id="old", ip=16777343, port=port, hostname="localhost", pid=f"master@127.0.0.1:{port}").SerializeToString()
@@ -221,6 +221,8 @@ def test_candidates_in_the_older_forms_are_understood(zookeeper, path, enter, ka
     master = enter(zookeeper.url(path))
     where = eventually(master.points_to, what="the old one is the leader")
     assert where.endswith(f":{port}")
+    if not name:  # The node has only a PID.
+        assert (where == f"//127.0.0.1:{port}") == (target == "ours")
 
 
 @pytest.mark.parametrize("name,data,text", [

@@ -17,6 +17,11 @@ LOST = ("Lost candidacy as a leader... committing suicide!", "Lost leadership af
         "Conceded leadership to another master... committing suicide!")
 
 
+def test_the_number_of_sessions_of_a_master(server, path, enter, target):
+    enter(server.start().url(path), registry="replicated_log", quorum=1, zk_session_timeout="10secs").wait_leads()
+    eventually(lambda: server.word("cons").count("sid=") == (4 if target == "upstream" else 2), what="the number of sessions")
+
+
 def test_a_leader_whose_node_is_removed_exits(elect, kazoo, path):
     first, second = elect(2, zk_session_timeout="10secs")
     kazoo.delete(f"{path}/{nodes(kazoo, path)[0][0]}")
@@ -118,6 +123,18 @@ def test_a_leader_stays_while_its_session_is_confirmed_and_nothing_else_is_answe
         never(lambda: not leader.alive(), 3, "the leader gives up")  # The session's timeout is 2 s.
         proxy.stuck = False
         never(lambda: not leader.leads(), 3, "the leader gives up")
+    finally:
+        proxy.close()
+
+
+@pytest.mark.ours_only("a 1.11.0 leader stays")
+def test_a_leader_exits_if_only_its_session_is_confirmed_for_too_long(zookeeper, path, enter):
+    proxy = Proxy(zookeeper.port)
+    try:
+        leader = enter(proxy.url(path)).wait_leads()
+        leader.until(lambda: "has entered the contest for leadership" in leader.log(), 20, "is a candidate")
+        proxy.stuck = True
+        assert leader.wait_ended() == 1 and any(text in leader.log() for text in LOST)
     finally:
         proxy.close()
 

@@ -104,6 +104,22 @@ def test_a_new_schedule_asks_anew(master, agents, schedulers):
     assert scheduler.wait("RESCIND_INVERSE_OFFER", since=since)["rescind_inverse_offer"]["inverse_offer_id"] == third["id"]
 
 
+def test_which_offers_a_new_schedule_rescinds(target, master, agents, schedulers):
+    old, new, unrelated = (agents(hostname=next(hosts)) for _ in range(3))
+    schedule(master, old)
+    scheduler = dev(schedulers).subscribe()
+
+    def offered():
+        return {o["id"]["value"]: o["agent_id"]["value"] for e in scheduler.of_type("OFFERS") for o in e["offers"]["offers"]}
+    eventually(lambda: len(offered()) == 3, what="all agents are offered")
+    schedule(master, new)
+    # The reply follows every RESCIND in the event stream.
+    scheduler.call("RECONCILE", reconcile={"tasks": [{"task_id": {"value": "unknown"}}]})
+    scheduler.update("unknown")
+    rescinded = {offered()[e["rescind"]["offer_id"]["value"]] for e in scheduler.of_type("RESCIND")}
+    assert rescinded == {agent.slave_id for agent in ([old, new, unrelated] if target == "upstream" else [old, new])}
+
+
 def test_only_frameworks_with_something_there_are_asked(master, agents, schedulers):
     agent, scheduler, inverse, since = leaving(master, agents, schedulers)
     other = schedulers(name="other", roles=["dev"], capabilities=MULTI).subscribe()

@@ -140,6 +140,29 @@ def test_a_java_scheduler_of_the_v1_api_runs_kills_and_reconciles(cluster, libra
         scheduler.close()
 
 
+def test_v0mesos_updates_the_framework_and_suppresses_and_revives_single_roles(cluster):
+    info = dict(user="root", name="roles", roles=["a", "b"], capabilities=[{"type": "MULTI_ROLE"}])
+    scheduler = java.JavaV1Scheduler("V0Mesos", cluster.master.address, **info)
+
+    def suppressed():
+        metrics = http.get_json(cluster.master.address, "/metrics/snapshot")
+        return [role for role in "abc" if metrics.get(f"master/frameworks/roles/{scheduler.framework_id}/roles/{role}/suppressed")]
+    try:
+        # A jar before 1.9 passes this call on as unknown fields.
+        info.update(id={"value": scheduler.framework_id}, roles=["a", "b", "c"])
+        scheduler.call("UPDATE_FRAMEWORK", update_framework={"framework_info": info, "suppressed_roles": ["c"]})
+        eventually(lambda: suppressed() == ["c"], what="the new role is suppressed")
+        scheduler.call("SUPPRESS", suppress={"roles": ["a"]})
+        eventually(lambda: suppressed() == ["a", "c"], what="a is suppressed too")
+        scheduler.call("REVIVE", revive={"roles": ["c"]})
+        eventually(lambda: suppressed() == ["a"], what="only c is revived")
+        scheduler.call("TEARDOWN")
+        eventually(lambda: not framework(cluster, scheduler)["active"], what="torn down")
+        assert not java.complaints(scheduler)
+    finally:
+        scheduler.close()
+
+
 def test_drivers_that_come_and_go_leave_nothing_behind(cluster):
     cycles = int(os.environ.get("COMPAT_CYCLES", "50"))
     process = java.Program("DriverCycles", cluster.master.address, java.bare("FrameworkInfo", {"user": "root", "name": "cycles"}), cycles)

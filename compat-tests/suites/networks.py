@@ -120,6 +120,19 @@ def test_a_task_can_have_a_name_and_several_networks(cluster, v1, golden):
     golden.check("resolvers of two networks", sorted(seen.splitlines()))
 
 
+def test_the_order_of_networks_for_etc_hosts_and_the_dns_domain(cluster, v1, target):
+    subnets = {"red": "198.51.100", "blue": "203.0.113"}
+    for name, subnet in subnets.items():
+        configure(network(name, "ptp", f"{subnet}.0/24", routes=[], dns={"nameservers": ["192.0.2.54"], "domain": f"{name}.test"}))
+    for first, last in (("red", "blue"), ("blue", "red")):
+        scheduler = dev(v1).subscribe()
+        seen, _ = run(cluster, v1, "grep web /etc/hosts; grep domain /etc/resolv.conf", first, "plain", last, hostname="web", scheduler=scheduler)
+        scheduler.call("TEARDOWN")
+        if target == "upstream":  # The hash order of these names is the reverse.
+            first, last = last, first
+        assert seen.startswith(f"{subnets[first]}.") and seen.endswith(f" web\ndomain {last}.test\n"), seen
+
+
 def test_a_task_without_a_network_is_in_that_of_its_agent(cluster, v1):
     seen, status = run(cluster, v1, f"ip -o link show {BRIDGE}; hostname", {"labels": {"labels": [{"key": "k"}]}}, hostname="ignored")
     assert BRIDGE in seen and seen.endswith(f"\n{os.uname().nodename}\n") and addresses(status) == [[HOST]], (seen, status)

@@ -5,6 +5,7 @@ import time
 import pytest
 
 from harness import http
+from harness.long import long
 from harness.pid_scheduler import PidScheduler
 from harness.waiting import eventually, never
 
@@ -56,6 +57,23 @@ def test_messages_wait_for_their_turn_and_what_exceeds_the_capacity_ends_the_fra
     suppress(slow, 1)
     golden.check("capacity", slow.error())
     eventually(lambda: counts(master, "slow") == [4, 1], 5, "what exceeds the capacity counts as received")
+
+
+@long
+def test_more_than_100000_queued_messages_without_a_capacity(limited, pids, target):
+    master = limited({"limits": [{"principal": "slow", "qps": SLOW}]})
+    slow = pids(master, principal="slow")
+    suppress(slow, 1)
+    eventually(lambda: counts(master, "slow") == [1, 1], 5, "the first is processed")
+    suppress(slow, 100_000)
+    eventually(lambda: counts(master, "slow") == [100_001, 1], 120, "100,000 are queued")
+    assert not slow.received("FrameworkErrorMessage")
+    suppress(slow, 1)
+    eventually(lambda: counts(master, "slow") == [100_002, 1], 5, "one more has arrived")
+    if target == "upstream":
+        never(lambda: slow.received("FrameworkErrorMessage"), 1.0, "an error")
+    else:
+        assert "capacity(100000) exceeded" in slow.error()
 
 
 def test_frameworks_without_a_limit_of_their_own_share_one(limited, pids, target):

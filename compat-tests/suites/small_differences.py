@@ -13,7 +13,7 @@ import pytest
 from harness import cluster as clusters
 from harness import http, messages
 from harness.breakages import FAKETIME
-from harness.cgroups import why_not
+from harness.cgroups import V2, hierarchy, why_not
 from harness.linux_agent import linux_agent
 from harness.long import long
 from harness.plugins import is_running
@@ -96,6 +96,27 @@ def test_required_fields_in_two_occurrences_of_a_submessage(target, master):
     assert status(field(3, level) + field(3, duration)) == (200 if target == "upstream" else 400)
 
 
+def test_the_body_of_a_head_response(target, master):
+    body = http.get(master.address, "/version").body
+    with http.Connection(master.address) as connection:
+        connection.send("HEAD", "/version")
+        assert connection.head().header("Content-Length") == str(len(body))
+        if target == "upstream":
+            assert connection.exactly(len(body)) == body
+        connection.send("GET", "/health")
+        assert connection.line() == b"HTTP/1.1 200 OK"
+
+
+def test_a_request_that_expects_100_continue(target, master):
+    body = b'{"type": "GET_HEALTH"}'
+    with http.Connection(master.address) as connection:
+        connection.send("POST", "/api/v1", {"Content-Type": "application/json", "Content-Length": len(body), "Expect": "100-continue"})
+        if target == "ours":
+            assert connection.head().status == 100
+        connection.send_raw(body)
+        assert connection.receive().status == 200
+
+
 def test_help_for_a_browser(target, master):
     page = http.get(master.address, "/help/master/state", {"User-Agent": "Mozilla/5.0"}).body
     assert b"<html" in page and (b"<script" in page) == (target == "upstream")
@@ -160,6 +181,46 @@ def test_the_default_launcher_is_posix_where_cgroups_are_read_only(master, daemo
     script = 'for path in $(findmnt -rno TARGET -t cgroup,cgroup2); do mount -o remount,bind,ro $path; done; exec "$@"'
     agent.enter = ["unshare", "--mount", "sh", "-ec", script, "enter"]
     assert http.get_json(agent.start().address, "/flags")["flags"]["launcher"] == "posix"
+
+
+@pytest.fixture
+def loop_device(tmp_path):
+    (tmp_path / "disk").write_bytes(bytes(1 << 20))
+    attached = subprocess.run(["losetup", "--find", "--show", tmp_path / "disk"], capture_output=True, text=True, check=False)
+    if attached.returncode:
+        pytest.skip("no loop devices")
+    yield attached.stdout.strip()
+    subprocess.run(["losetup", "--detach", attached.stdout.strip()], check=True)
+
+
+@pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
+def test_blkio_throttling_statistics(target, loop_device):
+    number = os.stat(loop_device).st_rdev
+    major, minor = os.major(number), os.minor(number)
+    with linux_agent(target=target, isolation="cgroups/blkio,cgroups/mem") as node:
+        root = hierarchy("blkio") / node.agent.flags["cgroups_root"]
+        if not V2:  # Recent kernels count a device's I/O only after some cgroup has limited it.
+            (root / "blkio.throttle.write_bps_device").write_text(f"{major}:{minor} {1 << 30}")
+        name = node.launch(f"dd if=/dev/zero of={loop_device} bs=4096 count=3 oflag=direct && echo written; sleep 1000")
+        node.reaches(name, "TASK_RUNNING")
+        eventually(lambda: node.output(name), 60, "the task has written")
+        (container,) = http.get_json(node.agent.address, "/slave(1)/containers")
+        has_cfq = (root / "blkio.time").exists()  # Linux 5.0 removed this I/O scheduler.
+    statistics = container["statistics"]
+    if target == "upstream" and not has_cfq:
+        assert "mem_rss_bytes" in statistics and "blkio_statistics" not in statistics
+    else:
+        device = {"major_number": major, "minor_number": minor}
+        (counted,) = (one for one in statistics["blkio_statistics"]["throttling"] if one.get("device") == device)
+        assert {"op": "WRITE", "value": 3} in counted["io_serviced"]
+        assert {"op": "WRITE", "value": 3 * 4096} in counted["io_service_bytes"]
+
+
+@pytest.mark.ours_only("the oracle has no mesos-log")
+@pytest.mark.needs("mesos-log")
+def test_mesos_log_has_no_benchmark():
+    done = subprocess.run([clusters.BIN_DIR / "mesos-log", "benchmark"], capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and "Cannot find command 'benchmark'" in done.stderr
 
 
 def test_agent_features_reach_the_master(target, master, daemons):

@@ -22,10 +22,11 @@ PROFILES = {"profile_matrix": {"fast": {
     "volume_capabilities": {"mount": {"fs_type": "xfs"}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}}}}
 
 
-def profiles(file):
+def profiles(file, **more):
     """The flags of an agent that knows the disk profiles in a file."""
     name = "org_apache_mesos_UriDiskProfileAdaptor"
     parameters = [{"key": "uri", "value": str(file)}, {"key": "poll_interval", "value": "100ms"}]
+    parameters += [{"key": key, "value": value} for key, value in more.items()]
     return dict(modules=json.dumps({"libraries": [{"file": "uri.so", "modules": [{"name": name, "parameters": parameters}]}]}), disk_profile_adaptor=name)
 
 
@@ -89,6 +90,18 @@ def test_a_disk_is_made_filled_and_kept_whoever_is_the_agent(node, tmp_path):
     assert perform(node, "MOUNT", destroy, "UPDATE_OPERATION_STATUS")["state"] == "OPERATION_FINISHED"
     assert not file.exists()
     eventually(lambda: sizes(node) == [200], 10, "there is as much room as before")
+
+
+def test_a_new_profile_applies_at_once_despite_max_random_wait(node, tmp_path):
+    def known():
+        return {disk["disk"]["source"].get("profile") for provider in subscribed(node) for disk in provider.get("total_resources", [])}
+
+    node.replace("ours", **profiles(tmp_path / "profiles", max_random_wait="52weeks"))
+    eventually(lambda: known() == {"fast"}, 20, "the first profile applies")
+    fast = PROFILES["profile_matrix"]["fast"]
+    (tmp_path / "new").write_text(json.dumps({"profile_matrix": {"fast": fast, "added": fast}}))
+    (tmp_path / "new").rename(tmp_path / "profiles")
+    eventually(lambda: known() == {"fast", "added"}, 20, "the new profile applies")
 
 
 def test_a_disk_that_is_being_made_when_the_agent_dies_is_made_once(node, tmp_path):
