@@ -58,8 +58,15 @@ const NAMES: &[(&str, &str)] = &[
 
 /// The name that lines from this file show. Without a row it is the file's own.
 pub fn source_name(file: &str) -> &str {
-    let row = file
-        .strip_prefix("src/")
+    name_beside(file!(), file)
+}
+
+/// The compiler's paths are relative in the workspace, but absolute under `cargo install` and in a dependent project.
+/// `own`, the path of this file, shows where the crates are.
+fn name_beside<'a>(own: &str, file: &'a str) -> &'a str {
+    let row = own
+        .strip_suffix("record/src/source.rs")
+        .and_then(|crates| file.strip_prefix(crates))
         .and_then(|path| NAMES.iter().find(|row| path.starts_with(row.0)));
     row.map_or_else(|| file.rsplit('/').next().unwrap_or(file), |row| row.1)
 }
@@ -77,6 +84,19 @@ mod tests {
                 "{start}"
             );
             assert_eq!(source_name(&format!("src/{start}")), *name);
+        }
+    }
+
+    #[test]
+    fn a_build_outside_the_workspace_has_the_same_names() {
+        let own = "/checkout/src/record/src/source.rs";
+        for (file, name) in [
+            ("/checkout/src/master-core/src/lib.rs", "master.cpp"),
+            ("/checkout/src/daemon/src/requests.rs", "http.cpp"),
+            // A file of the dependent project.
+            ("src/scheduler/offers.rs", "offers.rs"),
+        ] {
+            assert_eq!(name_beside(own, file), name);
         }
     }
 
