@@ -126,6 +126,11 @@ class Node(OwnCluster):
         files = f"meta/slaves/latest/frameworks/*/executors/*/runs/latest/tasks/{status['task_id']['value']}/task.updates"
         eventually(lambda: any(record in content(file) for file in self.agent.work_dir.glob(files)), 20, "the acknowledgement is stored")
 
+    def wait_info_stored(self, text: str) -> None:
+        """Until the agent's checkpointed description contains this text. Reregistration does not wait for that write."""
+        file = self.agent.work_dir / "meta/slaves/latest/slave.info"
+        eventually(lambda: text.encode() in content(file), 20, f"slave.info contains {text!r}")
+
     def wait_noted(self) -> None:
         """Until the agent has written down that an executor ended."""
         eventually(lambda: list(self.agent.work_dir.glob("meta/**/executor.sentinel")), 20, "the executor's end is noted")

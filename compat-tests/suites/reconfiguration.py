@@ -155,7 +155,8 @@ def test_preflight_names_the_policy_as_an_obstacle_to_rollback(master, tmp_path)
 def test_apache_mesos_takes_over_an_agent_that_has_shrunk(daemons):
     node = Node(daemons, "ours", attributes="rack:a", **POSIX)
     node.run("sleep 1000")
-    node.replace("ours", reconfiguration_policy="safe", resources="cpus:1;mem:64;disk:1;ports:[1-2]", attributes="rack:b")
+    node.replace("ours", reconfiguration_policy="safe", resources="cpus:1;mem:64;disk:1;ports:[1-2]", attributes="rack:moved")
+    node.wait_info_stored("moved")
     node.replace("upstream", reconfiguration_policy="equal")
     assert node.registered() == node.id
     assert [task["state"] for task in http.get_json(node.master.address, "/tasks")["tasks"]] == ["TASK_RUNNING"]

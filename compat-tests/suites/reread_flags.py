@@ -26,6 +26,7 @@ def test_an_attribute_that_was_a_number_becomes_text_while_a_task_runs(node):
     for kind in ("ours", "upstream"):
         node.replace(kind, attributes="pci:0x10de")
         assert (node.registered(), runs(node), known(node)["attributes"]) == (node.id, ["t"], {"pci": "0x10de"})
+        node.wait_info_stored("0x10de")
 
 
 def test_a_host_name_from_a_file_with_a_line_end_stays_what_the_master_knows(node, tmp_path):
