@@ -1,4 +1,4 @@
-"""The agent's half of the agent protocol against a simulated sim. Which fields a genuine agent sets comes from recordings
+"""The agent's half of the agent protocol against a simulated master. Which fields a genuine agent sets comes from recordings
 (MESOS_SHARED/captures, target upstream with --record)."""
 import os
 import pathlib

@@ -9,8 +9,8 @@ use stout::strings;
 stout::flags! {
     /// How containers are made.
     pub struct ContainerizerFlags(host: Host) {
-        /// Comma-separated list of containerizers, in the order in which they are tried:
-        /// `mesos`, `docker`.
+        /// Comma-separated list of containerizers: `mesos`, `docker`. The type of a
+        /// container selects one, so their order has no effect.
         containerizers: String = "mesos", Implemented, extension super::extensions::containerizers;
         /// Comma-separated list of isolators for the Mesos containerizer, such as
         /// `cgroups/cpu,cgroups/mem`. Available: `posix/cpu`, `posix/mem`,

@@ -9,8 +9,8 @@ stout::flags! {
     pub struct LinuxFlags {
         /// Let executors outlive the agent's systemd unit. Has no effect without systemd.
         systemd_enable_support: bool = true, Implemented;
-        /// Runtime directory of systemd. The agent uses it only to detect systemd, and
-        /// writes nothing there.
+        /// Runtime directory of systemd. The agent uses it to detect systemd, and
+        /// writes drop-in files with the limits of Docker containers there.
         systemd_runtime_directory: String = "/run/systemd/system", Implemented;
         /// Linux capabilities that tasks get unless their framework specifies others, as
         /// JSON or a JSON file. Requires the isolator `linux/capabilities`. By default,
