@@ -44,7 +44,7 @@ def stdin(data: bytes) -> Json:
 def talk(cluster: Any, container: Json, word: bytes) -> None:
     """Attaches to a container that answers each line with `got LINE`, and says a word."""
     reader = post(cluster, {"type": "ATTACH_CONTAINER_OUTPUT", "attach_container_output": {"container_id": container}}, STREAM)
-    assert reader.head().status == 200
+    assert (response := reader.head()).status == 200, response
     writer = attach_input(cluster, container)
     send_record(writer, stdin(word + b"\n"))
     stream, seen = http.RecordStream(reader), b""
@@ -52,6 +52,6 @@ def talk(cluster: Any, container: Json, word: bytes) -> None:
         io = json.loads(stream.next())
         seen += base64.b64decode(io.get("data", {}).get("data", ""))
     writer.send_raw(b"0\r\n\r\n")
-    assert writer.receive().status == 200
+    assert (response := writer.receive()).status == 200, response
     writer.close()
     reader.close()

@@ -14,7 +14,7 @@ MULTI = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT")
 
 def run(v1: Callable[..., V1Scheduler], cluster: Cluster, command: str, volumes: Iterable[Json] = (), state: str = "TASK_FINISHED",
         user: str = "root", **more: Any) -> Any:
-    """What a task wrote to the file `out`, and its last status."""
+    """Returns the task's output, or its last status if it is expected to fail."""
     scheduler = v1(name="namespaces", roles=["compat"], capabilities=MULTI).subscribe()
     offers = scheduler.offers()
     scheduler.call("SUPPRESS")  # or it would hold the offers that the next framework waits for

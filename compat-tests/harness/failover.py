@@ -11,7 +11,7 @@ from . import http
 from .waiting import eventually
 from .zookeeper import AGENTS, MASTERS, SESSION, ZooKeeper, delete_nodes, wait_nodes
 
-#: Such a run measures failovers, so its sessions are short and really expire.
+#: A run with COMPAT_FAILOVERS measures failovers, so its sessions are short and really expire.
 MEASURES = "COMPAT_FAILOVERS" in os.environ
 PROGRAMS: dict[str, Any] = {"master": MASTERS, "agent": AGENTS}
 
@@ -39,7 +39,7 @@ class World:
         return self.daemons(PROGRAMS[program][kind](self.url, self.flags[program], **place)).start(wait=False)
 
     def begin_again(self, program: str, dead: Any) -> Any:
-        """Who died is back; in a migration it is of the other kind now."""
+        """Restarts a killed daemon; in a migration, as the other implementation."""
         if not self.migrates:
             return dead.start(wait=False)
         kind = "ours" if dead.kind == "upstream" else "upstream"

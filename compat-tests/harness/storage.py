@@ -65,5 +65,5 @@ def perform(node: Any, kind: str, operations: Any, answer: str) -> Json:
             return status
 
 
-def using(name: str = "a", **secrets: Any) -> Json:
+def container_with_volume(name: str = "a", **secrets: Any) -> Json:
     return {"type": "MESOS", "volumes": [volume(name, **secrets)]}

@@ -15,7 +15,7 @@ from harness.cluster import mounts_below
 from harness.linux_agent import LinuxAgent, linux_agent, secret
 from harness.long import long
 from harness.reboot import powered_off
-from harness.storage import PLUGIN_STATE, config, using
+from harness.storage import PLUGIN_STATE, config, container_with_volume
 from harness.waiting import eventually
 
 pytestmark = [pytest.mark.skipif(bool(why_not()), reason=str(why_not())), pytest.mark.ours_only("deliberate differences: see docs/differences.md")]
@@ -66,19 +66,19 @@ def full(directory: pathlib.Path) -> Iterator[None]:
 def test_a_call_that_is_aborted_is_repeated(site: LinuxAgent, plugin: pathlib.Path) -> None:
     for method in ("NodeStageVolume", "NodePublishVolume", "NodeUnpublishVolume", "NodeUnstageVolume"):
         (plugin / f"{method}.once").write_text("ABORTED")
-    site.run("touch data/file", using())
+    site.run("touch data/file", container_with_volume())
     site.until_idle()
     assert not list(plugin.glob("*.once"))
 
 
 @pytest.mark.parametrize("spelling", ["vol(1)%7Ex", "vol%281%29~x"], ids=["as 1.11.0", "as earlier builds"])
 def test_a_mounted_volume_with_an_odd_id_is_taken_over(site: LinuxAgent, spelling: str) -> None:
-    task, directory = holder(site, using(ODD)), site.agent.work_dir / PLUGIN_STATE
+    task, directory = holder(site, container_with_volume(ODD)), site.agent.work_dir / PLUGIN_STATE
     site.agent.kill()
     for parent in (directory / "volumes", directory / "mounts"):
         (parent / "vol(1)%7Ex").rename(parent / spelling)
     site.restart()
-    site.run("touch data/file", using(ODD))
+    site.run("touch data/file", container_with_volume(ODD))
     assert set(mounts_below(directory / "mounts")) == {f"{directory}/mounts/{spelling}/{end}" for end in ("staging", "target")}
     site.kill(task)
 
@@ -97,9 +97,9 @@ def test_the_content_of_a_deleted_volume_that_is_still_mounted_is_kept(site: Lin
 
 
 def test_a_mounted_volume_needs_its_secrets_and_is_closed_to_users_of_the_host(site: LinuxAgent) -> None:
-    right, wrong = (using(node_stage_secrets={"password": secret(word)}) for word in ("right", "wrong"))
+    right, wrong = (container_with_volume(node_stage_secrets={"password": secret(word)}) for word in ("right", "wrong"))
     task = holder(site, right)
-    for container in (wrong, using()):
+    for container in (wrong, container_with_volume()):
         assert "--disabled_guards=csi_secrets" in site.refusal(container)
     look = f"test -d data && cd {site.agent.work_dir} && for name in slaves csi volumes; do test ! -x $name || echo $name; done"
     assert site.run(look, right, user="nobody") == "slaves\n"
@@ -108,15 +108,15 @@ def test_a_mounted_volume_needs_its_secrets_and_is_closed_to_users_of_the_host(s
 
 def test_a_volume_takes_a_new_secret_after_a_failed_mount_and_after_its_last_user(site: LinuxAgent, plugin: pathlib.Path) -> None:
     (plugin / "NodePublishVolume.once").write_text("PERMISSION_DENIED")
-    assert "PERMISSION_DENIED" in site.refusal(using(node_publish_secrets={"password": secret("mistyped")}))
+    assert "PERMISSION_DENIED" in site.refusal(container_with_volume(node_publish_secrets={"password": secret("mistyped")}))
     for word in ("old", "new"):
-        site.run("true", using(node_publish_secrets={"password": secret(word)}))
+        site.run("true", container_with_volume(node_publish_secrets={"password": secret(word)}))
         assert (plugin / "secrets").read_text() == word
         site.until_idle()
 
 
 def test_names_of_unknown_plugins_are_not_kept(site: LinuxAgent) -> None:
-    container = using()
+    container = container_with_volume()
     container["volumes"][0]["source"]["csi_volume"]["plugin_name"] = "made-up"
     assert "No valid CSI plugin configurations" in site.refusal(container)
     assert "made-up" not in http.get(site.agent.address, "/metrics/snapshot").text
@@ -124,7 +124,7 @@ def test_names_of_unknown_plugins_are_not_kept(site: LinuxAgent) -> None:
 
 
 def test_damaged_checkpoints_are_named_and_no_link_to_an_endpoint_is_followed(site: LinuxAgent, tmp_path: pathlib.Path) -> None:
-    tasks, directory = [holder(site, using()) for _ in range(2)], site.agent.work_dir / PLUGIN_STATE
+    tasks, directory = [holder(site, container_with_volume()) for _ in range(2)], site.agent.work_dir / PLUGIN_STATE
     site.agent.kill()
     (container,) = directory.glob("containers/*")
     first = site.batch.statuses[tasks[0]][-1]["container_status"]["container_id"]["value"]
@@ -144,23 +144,23 @@ def test_damaged_checkpoints_are_named_and_no_link_to_an_endpoint_is_followed(si
 
 
 def test_on_a_full_disk_a_launch_fails_and_a_volume_is_still_unmounted(site: LinuxAgent) -> None:
-    task, directory = holder(site, using()), site.agent.work_dir / PLUGIN_STATE
+    task, directory = holder(site, container_with_volume()), site.agent.work_dir / PLUGIN_STATE
     with full(directory / "volumes"):
-        assert "volume.state': No space left on device" in site.refusal(using(ODD))
+        assert "volume.state': No space left on device" in site.refusal(container_with_volume(ODD))
         site.kill(task)
         site.until_idle()
         assert not mounts_below(directory / "mounts")
-    site.run("true", using(ODD))
+    site.run("true", container_with_volume(ODD))
 
 
 def test_an_unreadable_checkpoint_affects_only_its_volume(site: LinuxAgent) -> None:
     state = site.agent.work_dir / PLUGIN_STATE / "volumes/a/volume.state"
     state.mkdir(parents=True)
     site.restart()
-    site.run("true", using(ODD))
-    assert "Failed to read volume state" in site.refusal(using())
+    site.run("true", container_with_volume(ODD))
+    assert "Failed to read volume state" in site.refusal(container_with_volume())
     state.rmdir()
-    site.run("true", using())
+    site.run("true", container_with_volume())
 
 
 @pytest.mark.parametrize("answer", [pytest.param("succeeds", marks=long), "fails", "hangs"])
@@ -168,12 +168,12 @@ def test_after_a_reboot_the_volume_of_a_lost_task_is_not_mounted_and_stops_no_ot
     (tmp_path / "configs").mkdir()
     (tmp_path / "configs/a.json").write_text(json.dumps(config(tmp_path, volumes=[("moved", 1), ("other", 1)])["storage"]["plugin"]))
     with linux_agent({"TMPDIR": str(tmp_path)}, isolation="filesystem/linux,volume/csi", csi_plugin_config_dir=tmp_path / "configs") as site:
-        holder(site, using("moved"))
+        holder(site, container_with_volume("moved"))
         with powered_off(site.agent):
             (tmp_path / f"moved.{answer}").touch()
             (tmp_path / "calls").write_text("")
         eventually(lambda: "NodeUnpublishVolume" in (tmp_path / "calls").read_text(), 30, "the plugin is told")
-        site.run("touch data/file", using("other"))
+        site.run("touch data/file", container_with_volume("other"))
         assert (tmp_path / "volumes/other/data/file").exists()
         (tmp_path / "moved.hangs").unlink(missing_ok=True)
         eventually(lambda: not list(site.agent.work_dir.glob(f"{PLUGIN_STATE}/volumes/*")), 30, "both volumes are forgotten")

@@ -131,10 +131,10 @@ def test_a_leader_stays_while_its_session_is_confirmed_and_nothing_else_is_answe
 def test_a_leader_exits_if_only_its_session_is_confirmed_for_too_long(zookeeper, path, enter):
     proxy = Proxy(zookeeper.port)
     try:
-        leader = enter(proxy.url(path)).wait_leads()
+        leader = enter(proxy.url(path), zk_session_timeout="6secs").wait_leads()
         leader.until(lambda: "has entered the contest for leadership" in leader.log(), 20, "is a candidate")
         proxy.stuck = True
-        assert leader.wait_ended() == 1 and any(text in leader.log() for text in LOST)
+        assert leader.wait_ended(60) == 1 and any(text in leader.log() for text in LOST)
     finally:
         proxy.close()
 

@@ -128,7 +128,7 @@ def test_the_order_of_networks_for_etc_hosts_and_the_dns_domain(cluster, v1, tar
         scheduler = dev(v1).subscribe()
         seen, _ = run(cluster, v1, "grep web /etc/hosts; grep domain /etc/resolv.conf", first, "plain", last, hostname="web", scheduler=scheduler)
         scheduler.call("TEARDOWN")
-        if target == "upstream":  # The hash order of these names is the reverse.
+        if target == "upstream":  # For these names, its hash map reverses the task's order.
             first, last = last, first
         assert seen.startswith(f"{subnets[first]}.") and seen.endswith(f" web\ndomain {last}.test\n"), seen
 

@@ -17,7 +17,7 @@ from harness.linux_agent import linux_agent, secret
 from harness.long import long
 from harness.scripted_registry import Registry, container
 from harness.secret_tasks import built_in, environment, failure, file_resolver, launch_group, leaks, read, reference
-from harness.storage import PLUGIN_STATE, config, using
+from harness.storage import PLUGIN_STATE, config, container_with_volume
 from harness.tasks import command_task
 from harness.waiting import eventually
 
@@ -136,7 +136,7 @@ def test_a_csi_volume_stays_mounted_without_its_resolver(tmp_path):
     (tmp_path / "configs/a.json").write_text(json.dumps(config(tmp_path, volumes=[("a", 1)])["storage"]["plugin"]))
     (tmp_path / "store/disk").write_text("hunter2")
     flags = dict(isolation="filesystem/linux,volume/csi", csi_plugin_config_dir=tmp_path / "configs", **file_resolver(tmp_path / "store"))
-    volume = using(node_publish_secrets={"password": reference("disk")})
+    volume = container_with_volume(node_publish_secrets={"password": reference("disk")})
     with linux_agent({"TMPDIR": str(tmp_path)}, **flags) as site:
         task = site.launch("sleep 1000", volume)
         site.reaches(task, "TASK_RUNNING")
@@ -146,7 +146,7 @@ def test_a_csi_volume_stays_mounted_without_its_resolver(tmp_path):
         assert "cannot open" in site.refusal(volume)
         (tmp_path / "away").rename(tmp_path / "store")
         site.run("test -d data", volume)
-        assert "csi_secrets" in site.refusal(using(node_publish_secrets={"password": secret("guess")}))
+        assert "csi_secrets" in site.refusal(container_with_volume(node_publish_secrets={"password": secret("guess")}))
         site.kill(task)
         site.until_idle()
         assert not mounts_below(site.agent.work_dir / PLUGIN_STATE / "mounts")
