@@ -114,14 +114,19 @@ impl World {
                 format!("{} from {}", message.name, message.from),
             );
         };
-        self.record_arrival(&decoded);
+        let (from, core) = (Pid::new(&message.from), self.agents[agent].core.as_ref());
+        // The guard `message_senders`.
+        if core.is_some_and(|core| core.impersonated(&from, &decoded).is_some()) {
+            return;
+        }
+        self.record_arrival(&message.from, &decoded);
         if let IncomingMessage::Shutdown(shutdown) = &decoded {
             self.agents[agent].retired |= shutdown.message().contains("gone");
         }
         self.agent_event(
             agent,
             Event::Message {
-                from: Pid::new(&message.from),
+                from,
                 message: decoded,
             },
         );

@@ -211,6 +211,9 @@ impl World {
                     }
                     Input::Event(Event::SchedulerCall { .. } | Event::OperatorCall { .. })
                         if core.state().leadership == Leadership::Follower => {}
+                    // The guard `message_senders`.
+                    Input::Event(Event::Message { from, message, .. })
+                        if core.impersonated(&from, &message).is_some() => {}
                     Input::Event(event) => {
                         routine &= matches!(event, Event::PingRound { .. });
                         if let Err(broken) = host.hooks.take(core, now, event, &mut self.counts) {

@@ -25,6 +25,8 @@ pub struct Launch {
     group: String,
     executor: ExecutorKey,
     agent_id: SlaveId,
+    /// It starts with the ID of the master.
+    offer_id: String,
     /// The offer was made to another framework ID than the scheduler has.
     foreign_offer: bool,
     checkpoint: bool,
@@ -35,6 +37,8 @@ pub struct Launch {
     new_executor: Option<bool>,
     /// When it reached the agent.
     arrived_at: Option<u64>,
+    /// It arrived after its master had lost leadership and was elected again.
+    from_earlier_term: bool,
     started_at: Option<u64>,
     /// Its process was killed for a cause. A hung step can delay the rest of its end.
     killed: bool,
@@ -87,11 +91,13 @@ impl World {
                 group: group.to_owned(),
                 executor: executor.clone(),
                 agent_id: offer.slave_id.clone(),
+                offer_id: offer.id.value.clone(),
                 foreign_offer: offer.framework_id.value != executor.framework,
                 accepted_at: self.now,
                 id_was_free,
                 new_executor: None,
                 arrived_at: None,
+                from_earlier_term: false,
                 started_at: None,
                 killed: false,
                 ended: false,
@@ -100,7 +106,7 @@ impl World {
     }
 
     /// Called for every message to an agent.
-    pub fn record_arrival(&mut self, message: &IncomingMessage) {
+    pub fn record_arrival(&mut self, from: &str, message: &IncomingMessage) {
         let (tasks, new_executor) = match message {
             IncomingMessage::RunTask(run) => (std::slice::from_ref(&run.task), run.launch_executor),
             IncomingMessage::RunTaskGroup(run) => (&run.task_group.tasks[..], run.launch_executor),
@@ -109,6 +115,11 @@ impl World {
         for task in tasks {
             let launch = &mut self.launches[launch_of(&task.name)];
             (launch.new_executor, launch.arrived_at) = (new_executor, Some(self.now));
+            launch.from_earlier_term = self.masters.iter().any(|host| {
+                host.info.pid() == from
+                    && host.term.is_some()
+                    && !launch.offer_id.starts_with(&host.info.id)
+            });
         }
     }
 
@@ -228,6 +239,7 @@ impl World {
         decided
             || launch.killed
             || self.arrived_after_loss(launch, at)
+            || (launch.from_earlier_term && self.agent_is_returning(launch, at))
             || self.has_second_copy(launch, at)
             || self.group_is_incomplete(launch, at)
             || self.has_cause(at, at, |cause| match cause.subject {

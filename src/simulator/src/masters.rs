@@ -151,7 +151,7 @@ impl World {
             }
             Step::Lost(reason) => {
                 self.count("demotion");
-                self.check_demotion(node, &reason);
+                self.check_demotion(master, &reason);
                 self.note(Tracing::Summary, node, || format!("steps down: {reason}"));
                 if !self.cluster.has("recontend") || self.masters[master].replica.failed {
                     return self.stop(node, SECOND, false);

@@ -4,17 +4,20 @@ use master_core::registry::RegistryOperation;
 
 use crate::causes::{Cause, NEWS, Subject};
 use crate::network::agent_number;
-use crate::world::{Node, SECOND, World};
+use crate::world::{SECOND, World};
 
 /// ZooKeeper's session timeout, the registry's recovery, and `--agent_reregister_timeout`.
 const PROMPT_FAILOVER: u64 = 26 * SECOND;
 
 impl World {
     /// Called when a master steps down.
-    pub fn check_demotion(&mut self, master: Node, reason: &str) {
+    pub fn check_demotion(&mut self, master: usize, reason: &str) {
         let on_masters = |cause: &Cause| cause.subject == Subject::Masters;
-        if !self.has_cause(self.now, self.now, on_masters) {
-            let detail = format!("{master} steps down: {reason}");
+        let term = self.masters[master].term.as_ref();
+        let lost_log =
+            term.is_some_and(|term| term.contested) && reason.ends_with("version mismatch");
+        if !lost_log && !self.has_cause(self.now, self.now, on_masters) {
+            let detail = format!("m{master} steps down: {reason}");
             self.violate("the leader stays unless a master has a fault", detail);
         }
     }

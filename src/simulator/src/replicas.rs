@@ -25,6 +25,8 @@ pub struct Term {
     /// The number of the registrar's request that may still be answered.
     request: Option<u64>,
     writer: Writer,
+    /// A deposed master has claimed the log during this term, so the next write can fail.
+    pub contested: bool,
 }
 
 #[derive(Default)]
@@ -184,6 +186,7 @@ impl World {
             deadline: None,
             request: None,
             writer,
+            contested: false,
         });
         self.registrar_event(master, registrar::Event::Recover(Box::new(info)));
     }
@@ -306,6 +309,11 @@ impl World {
             && replica.waiting.take() == wanted
         {
             replica.running = wanted;
+            if let Some(leader) = self.zookeeper.leader().filter(|leader| *leader != master)
+                && let Some(term) = &mut self.masters[leader].term
+            {
+                term.contested = true;
+            }
             self.log_event(master, Event::Demote);
             self.log_event(master, Event::Elect);
         }
