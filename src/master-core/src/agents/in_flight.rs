@@ -171,15 +171,16 @@ impl Master {
 
     /// The first update of a task on an executor that the agent did not report shows whether that executor was launched.
     /// A task that the agent did report belongs to an earlier run of the executor, and shows nothing. Nor does one that
-    /// was killed during its launch, while another launch follows.
+    /// has ended already, or one that was killed during its launch while another launch follows.
     pub(super) fn settle_unconfirmed_executor(
         &mut self,
         agent: &AgentId,
         task: &Task,
         update: &m::StatusUpdate,
     ) {
-        if update.status.reason() == Reason::TaskKilledDuringLaunch
-            && self.awaits_other_launch(agent, task)
+        if is_terminal(task.state)
+            || (update.status.reason() == Reason::TaskKilledDuringLaunch
+                && self.awaits_other_launch(agent, task))
         {
             return;
         }
