@@ -16,11 +16,10 @@ use crate::master::Master;
 use crate::state::{Agent, Framework, Task, is_final, is_terminal};
 use crate::tasks::MasterUpdate;
 
-/// Whether launches may still arrive, and operations will: neither the link nor the process has changed.
-pub(super) fn is_uninterrupted(agent: &Agent, told: &NewAgent) -> bool {
-    agent.connected
-        && told.resource_version.is_some()
-        && agent.resource_version == told.resource_version
+/// Whether the agent would still accept launches and operations that were sent before its report. They can arrive even
+/// after a broken link, because the master uses a new connection before it handles the break.
+pub(super) fn has_same_version(agent: &Agent, told: &NewAgent) -> bool {
+    told.resource_version.is_some() && agent.resource_version == told.resource_version
 }
 
 /// Whether the agent has yet to confirm a change of its own resources.

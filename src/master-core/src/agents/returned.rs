@@ -226,7 +226,8 @@ impl Master {
         };
         let was_connected = agent.connected;
         let provides = agent.capabilities.has(AgentCapability::ResourceProvider);
-        let uninterrupted = in_flight::is_uninterrupted(&agent, &told);
+        let same_version = in_flight::has_same_version(&agent, &told);
+        let uninterrupted = was_connected && same_version;
         let provides = provides && !(uninterrupted && in_flight::awaits_conversion(&agent));
         let recorded = agent.checkpointed_resources();
         let checkpointed = if provides { told.checkpointed } else { recorded.clone() };
@@ -261,7 +262,7 @@ impl Master {
         }
         self.allocator.update_agent(&id, told.options, Some(total));
         self.pending.earlier_tasks.remember_reported(&agent, &back.tasks);
-        self.reconcile_known_agent(&id, &back.tasks, &back.executors, uninterrupted);
+        self.reconcile_known_agent(&id, &back.tasks, &back.executors, same_version);
         self.reconnect_agent(&id);
         self.note_registration(&id, &from.address);
         let Some(agent) = self.agent(&id).cloned() else { return };
