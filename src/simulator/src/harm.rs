@@ -296,7 +296,20 @@ impl World {
             && self.agent_is_returning(launch, at)
     }
 
-    /// If an unreachable agent returns with a task whose ID was used again, either copy may be killed.
+    /// The task was reported as lost when its agent disconnected, and the leader changed before it was killed.
+    fn loss_was_forgotten(&self, launch: &Launch, at: u64) -> bool {
+        let fault = Subject::Agent(launch.executor.agent);
+        !launch.checkpoint
+            && launch.ended
+            && !launch.killed
+            && self.has_cause(launch.accepted_at, at, |cause| cause.subject == fault)
+            && self
+                .zookeeper
+                .leader()
+                .is_none_or(|leader| !launch.offer_id.starts_with(&self.masters[leader].info.id))
+    }
+
+    /// If an agent returns with a lost task whose ID was used again, either copy may be killed.
     fn has_second_copy(&self, launch: &Launch, at: u64) -> bool {
         let mut others = self
             .namesakes(launch)
@@ -308,7 +321,8 @@ impl World {
                 (launch, other)
             };
             second.accepted_at <= at
-                && self.was_unreachable(first, second.accepted_at)
+                && (self.was_unreachable(first, second.accepted_at)
+                    || self.loss_was_forgotten(first, at))
                 && self.agent_is_returning(first, at)
         })
     }
