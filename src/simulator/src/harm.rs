@@ -40,6 +40,8 @@ pub struct Launch {
     /// It arrived after its master had lost leadership and was elected again.
     from_earlier_term: bool,
     started_at: Option<u64>,
+    /// When a master reported it as lost because its agent disconnected.
+    disconnected_at: Option<u64>,
     /// Its process was killed for a cause. A hung step can delay the rest of its end.
     killed: bool,
     ended: bool,
@@ -99,6 +101,7 @@ impl World {
                 arrived_at: None,
                 from_earlier_term: false,
                 started_at: None,
+                disconnected_at: None,
                 killed: false,
                 ended: false,
             });
@@ -167,6 +170,9 @@ impl World {
             return;
         };
         self.launches[index].ended |= is_terminal(state);
+        if status.reason() == Reason::SlaveDisconnected {
+            self.launches[index].disconnected_at = Some(at);
+        }
         let launch = &self.launches[index];
         // An executor reports what happened to a process, which `check_kill` has seen.
         let justified = (source == Source::Executor && launch.started())
@@ -239,7 +245,7 @@ impl World {
         decided
             || launch.killed
             || self.arrived_after_loss(launch, at)
-            || (launch.from_earlier_term && self.agent_is_returning(launch, at))
+            || self.outlived_term(launch, at)
             || self.has_second_copy(launch, at)
             || self.group_is_incomplete(launch, at)
             || self.has_cause(at, at, |cause| match cause.subject {
@@ -296,17 +302,22 @@ impl World {
             && self.agent_is_returning(launch, at)
     }
 
-    /// The task was reported as lost when its agent disconnected, and the leader changed before it was killed.
-    fn loss_was_forgotten(&self, launch: &Launch, at: u64) -> bool {
-        let fault = Subject::Agent(launch.executor.agent);
-        !launch.checkpoint
-            && launch.ended
-            && !launch.killed
-            && self.has_cause(launch.accepted_at, at, |cause| cause.subject == fault)
-            && self
-                .zookeeper
-                .leader()
-                .is_none_or(|leader| !launch.offer_id.starts_with(&self.masters[leader].info.id))
+    /// The launch is from an earlier term of its master, and the fault that delayed it still has consequences.
+    fn outlived_term(&self, launch: &Launch, at: u64) -> bool {
+        let faults = [Subject::Agent(launch.executor.agent), Subject::Masters];
+        launch.from_earlier_term
+            && self.has_cause(at, at, |cause| {
+                faults.contains(&cause.subject) && Some(cause.from) <= launch.arrived_at
+            })
+    }
+
+    /// An earlier leader reported the task as lost when its agent disconnected, and did not get to kill it.
+    fn loss_was_forgotten(&self, launch: &Launch) -> bool {
+        let mut terms = self.masters.iter().filter_map(|host| host.term.as_ref());
+        !launch.killed
+            && launch
+                .disconnected_at
+                .is_some_and(|at| terms.any(|term| term.began > at))
     }
 
     /// If an agent returns with a lost task whose ID was used again, either copy may be killed.
@@ -322,7 +333,7 @@ impl World {
             };
             second.accepted_at <= at
                 && (self.was_unreachable(first, second.accepted_at)
-                    || self.loss_was_forgotten(first, at))
+                    || self.loss_was_forgotten(first))
                 && self.agent_is_returning(first, at)
         })
     }

@@ -20,12 +20,13 @@ use crate::world::{MASTERS, Node, SECOND, World};
 
 /// One term of one leader.
 pub struct Term {
+    pub began: u64,
     pub registrar: Registrar,
     pub deadline: Option<u64>,
     /// The number of the registrar's request that may still be answered.
     request: Option<u64>,
     writer: Writer,
-    /// A deposed master has claimed the log during this term, so the next write can fail.
+    /// A deposed master has tried to claim the log during this term, so a write can fail.
     pub contested: bool,
 }
 
@@ -182,6 +183,7 @@ impl World {
         let info = self.masters[master].info.clone();
         let writer = self.history.writer(&info.id);
         self.masters[master].term = Some(Term {
+            began: self.now,
             registrar: Registrar::new(Some(options)),
             deadline: None,
             request: None,

@@ -16,7 +16,7 @@ use crate::state::{Agent, Task, is_terminal};
 impl Master {
     /// Asks the agent about tasks that it did not report, drops executors that it did not, and repeats
     /// kills and shutdowns that it may have missed.
-    pub(super) fn reconcile_known_agent(&mut self, id: &AgentId, tasks: &[Arc<Task>], executors: &[ExecutorInfo], same_version: bool) {
+    pub(super) fn reconcile_known_agent(&mut self, id: &AgentId, tasks: &[Arc<Task>], executors: &[ExecutorInfo], launches_may_arrive: bool) {
         let Some(agent) = self.agent(id).cloned() else { return };
         let mut reported: BTreeMap<FrameworkId, BTreeSet<TaskId>> = BTreeMap::new();
         for task in tasks {
@@ -28,7 +28,7 @@ impl Master {
             connection: Some(self.agent_connection()),
         };
         self.send(&agent.pid, reregistered);
-        self.drop_unreported_executors(&agent, executors, same_version.then_some(&reported));
+        self.drop_unreported_executors(&agent, executors, launches_may_arrive.then_some(&reported));
         for task in tasks.iter().filter(|task| !is_terminal(task.state)) {
             let killed = agent.killed_tasks.get(&task.framework_id).is_some_and(|tasks| tasks.contains(&task.id));
             if killed {

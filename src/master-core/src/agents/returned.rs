@@ -262,7 +262,7 @@ impl Master {
         }
         self.allocator.update_agent(&id, told.options, Some(total));
         self.pending.earlier_tasks.remember_reported(&agent, &back.tasks);
-        self.reconcile_known_agent(&id, &back.tasks, &back.executors, same_version);
+        self.reconcile_known_agent(&id, &back.tasks, &back.executors, same_version && agent.pid == from);
         self.reconnect_agent(&id);
         self.note_registration(&id, &from.address);
         let Some(agent) = self.agent(&id).cloned() else { return };
