@@ -15,9 +15,9 @@ from .v1_scheduler import V1Scheduler
 class BusyFramework:
     """`leader` returns the leading master's address, if there is one."""
 
-    def __init__(self, leader: Callable[[], str | None], name: str = "busy") -> None:
+    def __init__(self, leader: Callable[[], str | None], name: str = "busy", **framework: object) -> None:
         self.leader, self.stopping = leader, threading.Event()
-        self.framework: Json = {"name": name, "user": "root", "checkpoint": True, "failover_timeout": 86400.0}
+        self.framework: Json = {"name": name, "user": "root", "checkpoint": True, "failover_timeout": 86400.0, **framework}
         #: By task ID.
         self.statuses: dict[str, list[Json]] = collections.defaultdict(list)
         self.served: set[str] = set()
@@ -47,11 +47,14 @@ class BusyFramework:
                     if "uuid" in status:
                         scheduler.acknowledge(status)
                 for offer in event.get("offers", {}).get("offers", []):
-                    scheduler.launch([offer], self.tasks(offer), filters={"refuse_seconds": 2.0})
+                    scheduler.accept([offer], self.operations(offer), filters={"refuse_seconds": 2.0})
             self.tick(scheduler)
 
     def tick(self, scheduler: V1Scheduler) -> None:
         """For subclasses: runs ten times a second while the framework is subscribed."""
+
+    def operations(self, offer: Json) -> list[Json]:
+        return [{"type": "LAUNCH", "launch": {"task_infos": self.tasks(offer)}}]
 
     def tasks(self, offer: Json) -> list[Json]:
         host = offer["hostname"]
