@@ -120,14 +120,8 @@ pub fn detach_at(base: &Held, path: &Path) -> io::Result<()> {
 /// Takes away the mounts at the places that are `wanted`.
 pub fn detach(wanted: impl Fn(&Path) -> bool) -> io::Result<()> {
     let root = Held::trusted("/")?;
-    let table = linux::mounts::table()?;
-    let each = table.iter().rev().filter(|mount| wanted(&mount.target)).map(|mount| {
-        // The table has no links, but a directory above a mount may have been exchanged for one since.
-        detach_at(&root, mount.target.strip_prefix("/").unwrap_or(&mount.target))
-    });
-    // One that stays does not keep the others.
-    let results: Vec<io::Result<()>> = each.collect();
-    results.into_iter().collect()
+    // The table has no links, but a directory above a mount may have been exchanged for one since.
+    linux::mounts::detach_each(wanted, |target| detach_at(&root, target.strip_prefix("/").unwrap_or(target)))
 }
 
 /// Makes a directory that only its owner and the owner's group can look into, and gives it to `user`. The error is

@@ -4,6 +4,7 @@
 
 mod cover;
 mod search;
+mod setup;
 mod table;
 
 use std::io;
@@ -12,11 +13,11 @@ use std::path::Path;
 use nix::fcntl::{OFlag, open};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::stat::Mode;
-use nix::sys::statvfs::{FsFlags, statvfs};
 
 pub use self::cover::{cover, locate};
 pub use self::search::detach_by_search;
-pub use self::table::{Mount, around, parse, table};
+pub use self::setup::{allow_devices, share};
+pub use self::table::{Mount, around, is_mount_point, parse, table};
 
 /// Makes a directory appear at another place, too.
 pub fn bind(source: &Path, target: &Path, read_only: bool) -> io::Result<()> {
@@ -63,40 +64,23 @@ pub fn detach_below(directory: &Path, itself: bool) -> io::Result<()> {
     if open(parent, OFlag::O_PATH | OFlag::O_CLOEXEC, Mode::empty()).is_ok_and(|parent| detach_by_search(parent, name)) {
         return Ok(());
     }
-    let below = |mount: &&Mount| mount.target.starts_with(&directory) && (itself || mount.target != directory);
-    table()?.iter().rev().filter(below).try_for_each(|mount| detach(&mount.target))
+    detach_each(|target| target.starts_with(&directory) && (itself || target != directory), detach)
 }
 
-/// Makes a directory a mount of its own whose changes reach all containers: what is mounted below it after a container
-/// began appears there, and what is unmounted is not held by it.
-pub fn share(directory: &Path) -> io::Result<()> {
-    let directory = directory.canonicalize()?;
-    let known = table()?.into_iter().rev().find(|mount| mount.target == directory);
-    if known.as_ref().is_some_and(|mount| mount.shared) {
-        return Ok(());
+/// Calls `unmount` for each mount point that is `wanted`, the newest first. Fails only if one stays reachable: a single unmount
+/// can propagate to several entries of the table, and no path leads to a hidden mount.
+pub fn detach_each(wanted: impl Fn(&Path) -> bool, unmount: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
+    let mut failures = Vec::new();
+    for mount in table()?.into_iter().rev().filter(|mount| wanted(&mount.target)) {
+        if let Err(error) = unmount(&mount.target) {
+            failures.push(error);
+        }
     }
-    if known.is_none() {
-        bind(&directory, &directory, false)?;
-    }
-    let none: Option<&str> = None;
-    mount(none, &directory, none, MsFlags::MS_PRIVATE, none)?;
-    Ok(mount(none, &directory, none, MsFlags::MS_SHARED, none)?)
-}
-
-/// Lets devices work in a directory, if its file system was mounted without them: then it becomes a mount of its own.
-pub fn allow_devices(directory: &Path) -> io::Result<()> {
-    let directory = directory.canonicalize()?;
-    let flags = statvfs(&directory)?.flags();
-    if !flags.contains(FsFlags::ST_NODEV) {
-        return Ok(());
-    }
-    if !table()?.iter().any(|mount| mount.target == directory) {
-        bind(&directory, &directory, false)?;
-    }
-    let kept = [(FsFlags::ST_NOSUID, MsFlags::MS_NOSUID), (FsFlags::ST_NOEXEC, MsFlags::MS_NOEXEC), (FsFlags::ST_RDONLY, MsFlags::MS_RDONLY)];
-    let kept = kept.into_iter().filter(|(flag, _)| flags.contains(*flag)).fold(MsFlags::empty(), |all, (_, flag)| all | flag);
-    let none: Option<&str> = None;
-    Ok(mount(none, &directory, none, MsFlags::MS_BIND | MsFlags::MS_REMOUNT | kept, none)?)
+    let Some(error) = failures.into_iter().next() else { return Ok(()) };
+    // The whole table is checked again, because a task may have renamed a directory above a mount.
+    let left = table()?;
+    let is_reachable = left.iter().any(|mount| wanted(&mount.target) && is_mount_point(&left, &mount.target));
+    if is_reachable { Err(error) } else { Ok(()) }
 }
 
 #[cfg(test)]

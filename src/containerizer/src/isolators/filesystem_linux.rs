@@ -1,5 +1,5 @@
 //! `filesystem/linux`: each container has a mount namespace of its own. Persistent volumes are mounted in the sandbox;
-//! the work directory is a shared mount, so that they come and go in the container as outside. Volumes of the host and
+//! the work directory is in a shared mount, so that they come and go in the container as outside. Volumes of the host and
 //! of the sandbox (`volume/host_path`, `volume/sandbox_path`) are mounted in the container alone.
 //!
 //! A container with an image gets what every root file system has. DEBUG containers see what their parent sees.
@@ -40,7 +40,7 @@ pub struct FilesystemLinux {
 }
 
 impl FilesystemLinux {
-    /// Makes the work directory a shared mount, as which it stays, and lets the runtime directory have devices.
+    /// Makes sure that the work directory is in a shared mount, and lets the runtime directory have devices.
     pub fn new(config: &Config) -> Result<FilesystemLinux, String> {
         let work_dir = &config.work_dir;
         mounts::share(work_dir).map_err(|error| {

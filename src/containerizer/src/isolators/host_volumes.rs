@@ -118,7 +118,7 @@ fn shared(path: &Path) -> Result<ContainerMountInfo, Error> {
     let real = path.canonicalize().map_err(|error| {
         Error::io(format!("Cannot find the mount containing host path '{shown}'"), &error)
     })?;
-    let around = mounts::around(&table, &real).filter(|around| around.shared).ok_or_else(|| {
+    let around = mounts::around(&table, &real).filter(|around| around.is_shared()).ok_or_else(|| {
         Error::refused(format!(
             "Cannot setup bidirectional mount propagation for host path '{shown}' because it is not under a shared mount"
         ))

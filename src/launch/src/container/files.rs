@@ -121,7 +121,7 @@ fn stay_inside(one: &ContainerMountInfo) -> Result<(), Failure> {
     let target = Path::new(&one.target);
     let real = target.ancestors().find_map(|path| path.canonicalize().ok()).unwrap_or_else(|| target.to_owned());
     let table = table()?;
-    let Some(around) = mounts::around(&table, &real).filter(|around| around.shared) else { return Ok(()) };
+    let Some(around) = mounts::around(&table, &real).filter(|around| around.is_shared()) else { return Ok(()) };
     let around = around.target.display();
     let shown = proto::json::to_string(one);
     Err(Failure(format!("Cannot perform mount '{shown}' because the target is under a shared mount '{around}'")))

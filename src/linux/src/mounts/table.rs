@@ -18,12 +18,19 @@ pub struct Mount {
     pub root: PathBuf,
     /// The mount point.
     pub target: PathBuf,
-    /// Whether mounts below it propagate to other namespaces.
-    pub shared: bool,
+    /// The number of its peer group, if it is shared.
+    pub peer_group: Option<u64>,
     /// The type of the file system, such as `cgroup2`.
     pub filesystem: String,
     /// The options of the file system. For cgroups v1 they name the controllers.
     pub options: Vec<String>,
+}
+
+impl Mount {
+    /// Whether mounts below it propagate to other namespaces.
+    pub fn is_shared(&self) -> bool {
+        self.peer_group.is_some()
+    }
 }
 
 /// The kernel writes separators and backslashes as a backslash and three octal digits.
@@ -59,7 +66,10 @@ fn parse_line(line: &[u8]) -> Option<Mount> {
     let (id, parent) = (number()?, number()?);
     let (root, target) = (path(fields.nth(1)?), path(fields.next()?));
     let tags = fields.by_ref().skip(1).take_while(|field| *field != b"-");
-    let shared = tags.filter(|tag| tag.starts_with(b"shared:")).count() > 0;
+    let mut peer_group = None;
+    for group in tags.filter_map(|tag| tag.strip_prefix(b"shared:")) {
+        peer_group = text(group).parse().ok();
+    }
     let filesystem = text(fields.next()?);
     let options = fields
         .nth(1)?
@@ -71,7 +81,7 @@ fn parse_line(line: &[u8]) -> Option<Mount> {
         parent,
         root,
         target,
-        shared,
+        peer_group,
         filesystem,
         options,
     })
@@ -111,6 +121,11 @@ pub fn around<'a>(table: &'a [Mount], path: &Path) -> Option<&'a Mount> {
         .last()
 }
 
+/// Whether `path`, which must have no symbolic links, leads to the root of a mount.
+pub fn is_mount_point(table: &[Mount], path: &Path) -> bool {
+    around(table, path).is_some_and(|mount| mount.target == path)
+}
+
 #[cfg(test)]
 mod tests {
     use std::os::unix::ffi::OsStrExt;
@@ -127,7 +142,7 @@ mod tests {
             parent: 35,
             root: "/a b".into(),
             target: "/c\\".into(),
-            shared: true,
+            peer_group: Some(7),
             filesystem: "cgroup".to_owned(),
             options: ["rw", "cpu", "name=x,y"].map(str::to_owned).to_vec(),
         };
@@ -145,7 +160,7 @@ mod tests {
         for source in ["", "-", "shared:1"] {
             let table = parse(format!("2 1 0:1 / /a rw - tmpfs {source} ro\n"));
             assert_eq!(
-                (table[0].shared, table[0].options.join(",")),
+                (table[0].is_shared(), table[0].options.join(",")),
                 (false, "ro".to_owned())
             );
         }

@@ -176,6 +176,6 @@ impl Watched {
 fn propagates(process: &Path) -> io::Result<bool> {
     let table = mounts::parse(fs::read(process.join("mountinfo"))?);
     Ok(NAMES.iter().any(|name| {
-        mounts::around(&table, &Path::new("/etc").join(name)).is_none_or(|mount| mount.shared)
+        mounts::around(&table, &Path::new("/etc").join(name)).is_none_or(|mount| mount.is_shared())
     }))
 }
