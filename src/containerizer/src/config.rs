@@ -1,5 +1,10 @@
 //! What a containerizer is told at its start.
 
+pub(crate) mod config_error;
+pub(crate) mod id_range;
+pub(crate) mod module_parameters;
+pub(crate) mod modules;
+
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -8,9 +13,9 @@ use proto::mesos::internal::ContainerDnsInfo;
 use resources::Ranges;
 use stout::{Bytes, Duration};
 
-use crate::cgroups::Settings;
+use crate::host::cgroups::Settings;
 use crate::isolators::volume_csi::PluginVolumes;
-use crate::logger::Logger;
+use crate::io::logger::Logger;
 use crate::{docker, provisioner};
 
 /// How containers' processes are started.
@@ -99,7 +104,7 @@ pub struct Config {
     /// What containers may do that ordinary users may not.
     pub privileges: Privileges,
     /// With `gpu/nvidia`, for both containerizers.
-    pub gpus: Option<Arc<crate::gpu::Gpus>>,
+    pub gpus: Option<Arc<crate::host::gpu::Gpus>>,
     /// For `network/cni`.
     pub networks: NetworkSettings,
     /// For `network/ports`.

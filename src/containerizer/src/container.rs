@@ -1,5 +1,10 @@
 //! The data that steps have about one container. Its state is in `container-core`.
 
+pub(crate) mod id;
+pub(crate) mod notice;
+pub(crate) mod statistics;
+pub(crate) mod timeline;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -7,11 +12,11 @@ use std::sync::Arc;
 use container_core::{Owner, Runtime};
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 
-use crate::gpu::image::ImageConfig;
-use crate::logger::Logging;
-use crate::process::Handle;
-use crate::release::{Refusal, Release, Setup};
-use crate::switchboard::Switchboard;
+use crate::host::gpu::image::ImageConfig;
+use crate::host::process::Handle;
+use crate::io::logger::Logging;
+use crate::io::switchboard::Switchboard;
+use crate::steps::release::{Refusal, Release, Setup};
 use crate::{ContainerId, docker};
 
 /// What to launch.

@@ -2,6 +2,11 @@
 //!
 //! Upstream: `MesosContainerizer` in `src/slave/containerizer/mesos/containerizer.hpp`.
 
+pub(crate) mod docker_session;
+pub(crate) mod inspection;
+pub(crate) mod nested;
+pub(crate) mod progress;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -11,11 +16,12 @@ use proto::mesos::{ContainerInfo, Image, Resource, container_info, value};
 use tokio::sync::mpsc;
 
 use crate::container::LaunchRequest;
-use crate::docker_session::Sessions;
+use crate::containerizer::docker_session::Sessions;
 use crate::driver::{Allocation, Driver};
-use crate::notice::Notice;
+use crate::container::notice::Notice;
 use crate::steps::Steps;
-use crate::{Config, checkpoint, docker, paths};
+use crate::files::{checkpoint, paths};
+use crate::{Config, docker};
 
 /// Handle on all containers; clones are the same.
 #[derive(Clone, Debug)]
@@ -121,6 +127,6 @@ impl Containerizer {
 
     /// Runs a call that blocks only on the agent's own files.
     pub(crate) async fn on_thread<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, crate::Error> {
-        self.driver.job().run(crate::blocking::run(crate::blocking::Dependency::Local, work)).await
+        self.driver.job().run(crate::concurrency::blocking::run(crate::concurrency::blocking::Dependency::Local, work)).await
     }
 }

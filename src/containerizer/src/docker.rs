@@ -59,7 +59,7 @@ pub struct Settings {
     /// Who resolves names for containers.
     pub default_dns: Option<ContainerDnsInfo>,
     /// The bound on concurrent `docker` commands.
-    pub calls: crate::program::Limiter,
+    pub calls: crate::host::program::Limiter,
     /// Who wants to know how long it took to get an image.
     pub pulls: broadcast::Sender<std::time::Duration>,
 }
@@ -80,7 +80,7 @@ impl Settings {
             let command = words.join(" ");
             format!("Failed to create docker: Failed to get docker version: Failed to execute '{command}': {why}")
         };
-        let output = crate::program::Call::from(cli::command(&words)).run().map_err(|error| failed(error.to_string()))?;
+        let output = crate::host::program::Call::from(cli::command(&words)).run().map_err(|error| failed(error.to_string()))?;
         if !output.status.success() {
             return Err(failed(output.ending()));
         }

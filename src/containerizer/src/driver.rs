@@ -19,12 +19,14 @@ use proto::mesos::{Resource, value};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::AbortHandle;
 
+use crate::concurrency::queues::{Job, Queues};
+use crate::container::notice::Notice;
+use crate::container::timeline::History;
 use crate::container::{Container, Launch, LaunchRequest};
-use crate::notice::Notice;
-use crate::queues::{Job, Queues};
+use crate::files::paths;
 use crate::steps::Steps;
-use crate::timeline::History;
-use crate::{ContainerId, docker, paths, release};
+use crate::steps::release;
+use crate::{ContainerId, docker};
 
 /// What a container may use.
 #[derive(Debug)]

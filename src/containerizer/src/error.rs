@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use linux::cgroups::{CgroupError, DestroyError};
 
-use crate::{checkpoint, program};
+use crate::files::checkpoint;
+use crate::host::program;
 
 const PAUSE: Duration = Duration::from_millis(100);
 /// Ten minutes.

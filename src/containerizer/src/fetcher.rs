@@ -19,10 +19,12 @@ use proto::mesos::fetcher::FetcherInfo;
 use proto::mesos::fetcher::fetcher_info::{Item, item::Action};
 use proto::mesos::slave::ContainerConfig;
 
-use crate::blocking::{self, Dependency};
-use crate::process::Handle;
-use crate::spawn::{Command, spawn};
-use crate::{Config, process, sandbox, store_dir};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::host::process::Handle;
+use crate::host::spawn::{Command, spawn};
+use crate::files::{sandbox, store_dir};
+use crate::host::process;
+use crate::Config;
 use cache::{Cache, Claim};
 pub use steps::Fetcher;
 

@@ -25,11 +25,12 @@ use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerLimitat
 use proto::mesos::{ContainerInfo, ContainerStatus, Resource, ResourceStatistics, value};
 
 use self::sequence::{Busy, Request};
-pub use crate::dependency::{Dependency, Service};
+pub use crate::concurrency::dependency::{Dependency, Service};
 use crate::error::Error;
-use crate::process::{self, Stat};
-pub use crate::runtime_dir::launched_with;
-use crate::{ContainerId, paths};
+use crate::host::process::{self, Stat};
+pub use crate::files::runtime_dir::launched_with;
+use crate::files::paths;
+use crate::ContainerId;
 
 /// Completes when a container has gone beyond a limit.
 pub type Limited = Pin<Box<dyn Future<Output = ContainerLimitation> + Send>>;

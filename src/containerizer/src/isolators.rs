@@ -1,8 +1,11 @@
-//! The table of isolators. A new one takes a file and a row; [`row`] describes the columns, [`crate::isolation`] applies
+//! The table of isolators. A new one takes a file and a row; [`row`] describes the columns, [`crate::isolators::isolation`] applies
 //! them, and [`crate::isolator`] has the trait.
 //!
 //! Upstream: `MesosContainerizer::create` in `src/slave/containerizer/mesos/containerizer.cpp`, and each isolator's `create`.
 
+pub mod extensions;
+pub(crate) mod host_paths;
+pub(crate) mod isolation;
 pub mod cgroups;
 pub mod disk_du;
 pub mod disk_xfs;
@@ -44,7 +47,6 @@ use self::row::Controllers::{self, Available, These};
 use self::row::KernelFeature::{self, AmbientCapabilities, Namespace, SeccompFilters};
 use self::row::Requirement::{self, AnyOf, LinuxLauncher, Root};
 use self::row::{Group, Row, Unnamed, created};
-use crate::extensions;
 
 const FILESYSTEM_LINUX: Requirement = AnyOf(&["filesystem/linux"]);
 const MOUNT_NAMESPACES: KernelFeature = Namespace { name: "mnt", option: "CONFIG_NAMESPACES" };
@@ -206,7 +208,7 @@ pub(crate) const TABLE: &[Row] = &[
             ),
             (FILESYSTEM_LINUX, "The 'filesystem/linux' isolator must be enabled in order to use the 'gpu/nvidia' isolator"),
         ],
-        ..Row::new(crate::gpu::ISOLATOR, |c| created(gpu_nvidia::GpuNvidia::new(c.config)?))
+        ..Row::new(crate::host::gpu::ISOLATOR, |c| created(gpu_nvidia::GpuNvidia::new(c.config)?))
     },
     Row {
         group: Some(Group::Network),

@@ -26,10 +26,11 @@ use proto::docker::spec::v1::ImageManifest;
 use proto::mesos::slave::ContainerLayers;
 use proto::mesos::{Image, image};
 
-use crate::blocking::{self, Dependency};
-use crate::keyed_lock::KeyedLock;
-use crate::queues::Job;
-use crate::{ContainerId, checkpoint, paths, store_dir};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::concurrency::keyed_lock::KeyedLock;
+use crate::concurrency::queues::Job;
+use crate::files::{checkpoint, paths, store_dir};
+use crate::ContainerId;
 use backend::Backend;
 
 /// A failure within this time after provisioning may be caused by a damaged image.
@@ -131,7 +132,7 @@ impl Provisioner {
     /// Gets an image and makes a root file system of it. Dropping this gives up; what was made by then is removed with
     /// [`Provisioner::destroy`].
     pub async fn provision(&self, id: &ContainerId, image: &Image) -> Result<Provisioned, String> {
-        let _span = crate::timeline::during(crate::Phase::Pull);
+        let _span = crate::container::timeline::during(crate::Phase::Pull);
         let store = self.docker.as_ref().filter(|_| image.r#type() == image::Type::Docker);
         let remedy = if image.r#type() == image::Type::Appc { "; the appc format is discontinued, use a Docker image" } else { "" };
         let store = store.ok_or_else(|| format!("Unsupported container image type: {}{remedy}", image.r#type().as_str_name()))?;

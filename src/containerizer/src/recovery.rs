@@ -20,7 +20,7 @@ use self::survey::Survey;
 use crate::container::Container;
 use crate::driver::{Allocation, Entry};
 use crate::isolator::Recovered;
-use crate::runtime_dir::launched_with;
+use crate::files::runtime_dir::launched_with;
 use crate::{ContainerId, Containerizer, Notice};
 
 impl Containerizer {

@@ -20,7 +20,8 @@ use proto::mesos::slave::ContainerConfig;
 use proto::mesos::{Image, Secret};
 use resources::Resources;
 
-use crate::{Config, ContainerId, queues};
+use crate::concurrency::queues;
+use crate::{Config, ContainerId};
 pub use files::FileResolver;
 pub use vault::VaultResolver;
 
@@ -156,7 +157,7 @@ fn secrets_of(config: &mut ContainerConfig, docker: bool) -> Vec<(&mut Secret, U
 /// The role that the master allocated the executor's resources to. What a caller of the agent API claims does not count.
 fn role(agent: &Config, id: &ContainerId, config: &ContainerConfig) -> Option<String> {
     let root = match id.parent {
-        Some(_) => &crate::runtime_dir::launched_with(&agent.runtime_dir, id.root())?,
+        Some(_) => &crate::files::runtime_dir::launched_with(&agent.runtime_dir, id.root())?,
         None => config,
     };
     root.executor_info.as_ref()?;

@@ -6,10 +6,14 @@
 //! Upstream: the continuations of `launch` and `destroy` in `MesosContainerizerProcess` and `DockerContainerizerProcess`.
 
 mod cleanup;
+pub(crate) mod confinement;
 mod fork;
+pub(crate) mod guard_notes;
 mod kill;
+pub(crate) mod launch_info;
 mod prepare;
 mod provision;
+pub(crate) mod release;
 mod update;
 mod watch;
 
@@ -19,17 +23,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use container_core::{Cause, Step, Termination};
 
 pub(crate) use self::cleanup::Leftover;
-use crate::blocking::{self, Dependency};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::concurrency::queues::Job;
 use crate::container::{Container, Launch};
 use crate::docker::Target;
 use crate::fetcher::Fetcher;
+use crate::files::runtime_dir;
+use crate::host::launcher::Launcher;
 use crate::isolator::{Isolators, OwnedUpdate};
+use crate::isolators::isolation;
 use crate::isolators::network_cni::docker::DockerNetworks;
-use crate::launcher::Launcher;
 use crate::provisioner::Provisioner;
-use crate::queues::Job;
-use crate::release::Refusal;
-use crate::{Config, ContainerId, Error, docker, hooks, isolation, isolators, runtime_dir};
+use crate::steps::release::Refusal;
+use crate::{Config, ContainerId, Error, docker, hooks, isolators};
 
 /// The parts that the steps of all containers use.
 #[derive(Debug)]
@@ -61,17 +67,17 @@ impl Steps {
                 .map_err(|error| format!("Could not create DockerContainerizer: {error}"))?;
         }
         let failed = |error| format!("Could not create MesosContainerizer: {error}");
-        crate::private::close_directories(&config);
+        crate::files::private::close_directories(&config);
         isolators::gpu_nvidia::set_up(&config)?;
-        config.fetcher_cache_dir = crate::store_dir::choose(
+        config.fetcher_cache_dir = crate::files::store_dir::choose(
             "fetcher_cache_dir",
             &config.fetcher_cache_dir,
             &config.work_dir,
             "fetch",
         );
         let fetcher = Fetcher::new(&config);
-        crate::umask::warn_if_closed("work_dir", &config.work_dir);
-        crate::umask::warn_if_closed("fetcher_cache_dir", &config.fetcher_cache_dir);
+        crate::files::umask::warn_if_closed("work_dir", &config.work_dir);
+        crate::files::umask::warn_if_closed("fetcher_cache_dir", &config.fetcher_cache_dir);
         let provisioner = Provisioner::new(&config.work_dir, &config.images);
         let provisioner = Arc::new(
             provisioner

@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 use stout::Duration;
 
 use super::Settings;
-use crate::process::{self, Handle};
-use crate::program::{self, Call};
+use crate::host::process::{self, Handle};
+use crate::host::program::{self, Call};
 
 /// How long docker may take for what it does at once.
 const PATIENCE: Duration = Duration::from_secs(5);

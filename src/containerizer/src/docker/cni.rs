@@ -10,9 +10,10 @@ use proto::mesos::slave::ContainerConfig;
 use proto::mesos::task_status::Reason;
 
 use super::{Target, executor};
-use crate::blocking::{self, Dependency};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::files::sandbox;
 use crate::isolators::network_cni::docker::DockerNetworks;
-use crate::{Config, Error, sandbox};
+use crate::{Config, Error};
 
 /// Requests the task's network, or warns that it runs without.
 pub async fn prepare(

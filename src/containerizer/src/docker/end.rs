@@ -13,9 +13,9 @@ use nix::sys::signal::Signal;
 
 use super::stop::stop;
 use super::{Target, cli, executor, scope};
-use crate::blocking::{self, Dependency};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::host::process::{self, Handle};
 use crate::isolators::filesystem_linux::unmount_volumes;
-use crate::process::{self, Handle};
 use crate::{Config, Error};
 
 /// How long an executor may take to exit after a signal.

@@ -16,12 +16,15 @@ use proto::mesos::{CommandInfo, ContainerInfo, Parameter, Volume, volume};
 use stout::Duration;
 
 use super::{Facts, Settings, Target, cli, gpus, resources, unprivileged};
-use crate::blocking::{self, Dependency};
+use crate::concurrency::blocking::{self, Dependency};
 use crate::container::LaunchRequest;
-use crate::logger::Logging;
-use crate::process::Handle;
-use crate::spawn::Command;
-use crate::{Config, checkpoint, detect, process, queues};
+use crate::io::logger::Logging;
+use crate::host::process::Handle;
+use crate::host::spawn::Command;
+use crate::concurrency::queues;
+use crate::files::checkpoint;
+use crate::host::{detect, process};
+use crate::Config;
 
 const PROGRAM: &str = "mesos-docker-executor";
 /// What the name of the container with the executor of a task ends in.
@@ -60,8 +63,8 @@ pub(super) fn link(agent: &Config, id: &str, directory: &str) -> Option<PathBuf>
 }
 
 /// The logger may block for so long that the launch is cancelled meanwhile.
-fn open_logs(Start { agent, target, request, logging }: &Start) -> Result<crate::sandbox::Output, String> {
-    crate::guard_notes::write(agent, &request.config);
+fn open_logs(Start { agent, target, request, logging }: &Start) -> Result<crate::files::sandbox::Output, String> {
+    crate::steps::guard_notes::write(agent, &request.config);
     let output = agent.logger.open(agent, &request.config, &target.id, logging)?;
     if queues::is_cancelled() {
         return Err("Container destroyed while starting its logger".to_owned());
@@ -79,7 +82,7 @@ pub fn start_program(start: &Start) -> Result<Handle, String> {
     let output = open_logs(start)?;
     let failed = |error: std::io::Error| format!("Failed to fork executor: {}", stout::strerror(&error));
     let null = std::fs::File::open("/dev/null").map_err(failed)?;
-    let pid = crate::systemd::spawn_detached(agent, &Command {
+    let pid = crate::host::systemd::spawn_detached(agent, &Command {
         path: &agent.launcher_dir.join(PROGRAM),
         arguments: &arguments,
         environment: &environment(request),
@@ -147,9 +150,9 @@ fn start_client(start: &Start) -> Result<cli::Running, String> {
     let input = launch::program::reopenable_input(&input).map_err(|error| format!("Failed to create subprocess: {}", stout::strerror(&error)))?;
     command.envs(environment).stdin(input).stdout(output.stdout).stderr(output.stderr);
     // The client passes signals on to the container.
-    crate::systemd::detach_before_exec(agent, &mut command);
+    crate::host::systemd::detach_before_exec(agent, &mut command);
     let run = cli::Running::start(&mut command, &words)?;
-    crate::systemd::detach(agent, run.pid());
+    crate::host::systemd::detach(agent, run.pid());
     Ok(run)
 }
 

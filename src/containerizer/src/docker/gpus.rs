@@ -13,10 +13,10 @@ use stout::Duration;
 use super::{Facts, Settings, Target, cli, image};
 use crate::ContainerId;
 use crate::error::Error;
-use crate::gpu::allocator::Minors;
-use crate::gpu::image::{COMPATIBILITY_LINK, ImageConfig};
-use crate::gpu::volume::MOUNT_POINT;
-use crate::gpu::{self, Gpus, nodes};
+use crate::host::gpu::allocator::Minors;
+use crate::host::gpu::image::{COMPATIBILITY_LINK, ImageConfig};
+use crate::host::gpu::volume::MOUNT_POINT;
+use crate::host::gpu::{self, Gpus, nodes};
 
 /// The flag of `mesos-docker-executor` that carries the parameters.
 const FLAG: &str = "--container_parameters=";

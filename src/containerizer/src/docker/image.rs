@@ -11,8 +11,8 @@ use proto::mesos::slave::ContainerConfig;
 use super::home::{self, Home};
 use super::user::Image;
 use super::{Settings, cli};
-use crate::blocking::{self, Dependency};
-use crate::queues::{self, Queue};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::concurrency::queues::{self, Queue};
 
 /// The pauses before the retries of `docker inspect`.
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(1500)];
@@ -25,7 +25,7 @@ pub fn docker_info(config: &ContainerConfig) -> Option<&DockerInfo> {
 
 /// Comes back when the image is on this machine, with what docker says about it.
 pub async fn pull(settings: &Settings, work_dir: &Path, config: &ContainerConfig) -> Result<Option<Image>, String> {
-    let _span = crate::timeline::during(crate::Phase::Pull);
+    let _span = crate::container::timeline::during(crate::Phase::Pull);
     let Some(info) = docker_info(config) else { return Err("No docker info found in container info".to_owned()) };
     if !info.force_pull_image()
         && let Some(image) = find(settings, &info.image).await
@@ -40,7 +40,7 @@ pub async fn pull(settings: &Settings, work_dir: &Path, config: &ContainerConfig
     let mut command = cli::command(&words);
     home.give_to(&mut command);
     // Its progress report is not needed, and may be of any length.
-    let call = crate::program::Call::from(command).stdout(std::process::Stdio::null());
+    let call = crate::host::program::Call::from(command).stdout(std::process::Stdio::null());
     cli::run_in(settings, call, &words).await?.result.map_err(|error| home.explain(error))?;
     Ok(find(settings, &info.image).await)
 }

@@ -11,11 +11,12 @@ use proto::mesos::slave::ContainerConfig;
 
 use super::executor::Start;
 use super::{Target, gpus, image, stop, unprivileged, user};
-use crate::blocking::{self, Dependency};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::concurrency::queues;
 use crate::container::Launch;
 use crate::isolator::{Isolator, Operation};
 use crate::isolators::filesystem_linux::FilesystemLinux;
-use crate::{Config, hooks, queues, secrets};
+use crate::{Config, hooks, secrets};
 
 /// Checks the configuration, and consults hooks, the secret resolver and the logger.
 pub async fn provision(
@@ -100,7 +101,7 @@ pub async fn prepare(
             .gpus
             .iter()
             .try_for_each(|gpus| gpus::allocate(gpus, &target, &config, &image))?;
-        crate::host_paths::Creatable::new(&agent).mark_writable(&config);
+        crate::isolators::host_paths::Creatable::new(&agent).mark_writable(&config);
         mount_volumes(&volumes, &config)
     };
     blocking::run_as("prepare", dependency, acquire).await?

@@ -11,9 +11,10 @@ use resources::{Resources, Scalar};
 
 use super::{Facts, Settings, cli, scope};
 use crate::error::Error;
-use crate::cgroups::Settings as Cgroups;
+use crate::host::cgroups::Settings as Cgroups;
 use crate::isolators::cgroups::cpu;
-use crate::{Config, statistics};
+use crate::container::statistics;
+use crate::Config;
 
 /// What a docker executor has for itself, which is not the container's.
 const EXECUTOR: [(&str, Scalar); 2] =

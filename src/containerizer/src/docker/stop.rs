@@ -7,7 +7,7 @@ use nix::unistd::Pid;
 use stout::Duration;
 
 use super::{Settings, cli};
-use crate::blocking::{self, Dependency};
+use crate::concurrency::blocking::{self, Dependency};
 
 /// How long after `--docker_stop_timeout` the processes are killed directly.
 const MARGIN: Duration = Duration::from_secs(10);
@@ -26,9 +26,10 @@ pub async fn stop(settings: &Arc<Settings>, name: &str) {
     })
     .await;
     // A daemon that returns may start the container after all, or restart it.
-    crate::retries::in_background(format!("stop Docker container {name}"), move || {
-        docker_stop(Arc::clone(&settings), name.clone())
-    });
+    crate::concurrency::retries::in_background(
+        format!("stop Docker container {name}"),
+        move || docker_stop(Arc::clone(&settings), name.clone()),
+    );
 }
 
 async fn docker_stop(settings: Arc<Settings>, name: String) -> Result<(), String> {

@@ -9,8 +9,8 @@ use proto::json::{self, Value};
 use proto::mesos::container_info::DockerInfo;
 
 use super::{Settings, cli};
-use crate::blocking::{self, Dependency};
-use crate::gpu::image::{ImageConfig, LABEL};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::host::gpu::image::{ImageConfig, LABEL};
 
 /// What an image says about its user and about GPUs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use container_core::{Effect, Event, GRACE_PERIOD, Key, LaunchFailure, Owner, Reply, Ticket};
 
 use super::{Driver, Entry, Table};
-use crate::notice::Notice;
+use crate::container::notice::Notice;
 
 impl Table {
     /// The caller may have gone.

@@ -7,12 +7,13 @@ use std::task::Poll;
 use container_core::{Event, Key, Owner, Step};
 
 use super::{Driver, Entry, Table};
+use crate::ContainerId;
+use crate::concurrency::queues::Job;
+use crate::concurrency::retries;
 use crate::container::Container;
+use crate::container::notice::Notice;
 use crate::isolator::OwnedUpdate;
-use crate::notice::Notice;
-use crate::queues::Job;
 use crate::steps::{Killed, Leftover};
-use crate::{ContainerId, retries};
 
 impl Driver {
     pub(super) fn run(self: &Arc<Self>, table: &mut Table, key: Key, step: Step) -> Option<()> {

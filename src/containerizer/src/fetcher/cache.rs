@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::watch;
 
-use crate::queues::Job;
+use crate::concurrency::queues::Job;
 
 use super::uri;
 

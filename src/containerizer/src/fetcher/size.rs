@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::program;
+use crate::host::program;
 
 /// Of a file on this host. Blocks.
 pub fn local(path: &Path) -> Result<u64, String> {

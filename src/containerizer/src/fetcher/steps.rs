@@ -9,9 +9,9 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::cache::{Cache, Claim};
 use super::{Sizes, interrupted, size, uri};
-use crate::blocking::{self, Dependency};
-use crate::queues::{self, Job, Queue};
-use crate::timeline::{self, Phase};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::concurrency::queues::{self, Job, Queue};
+use crate::container::timeline::{self, Phase};
 use crate::{Config, Error, ErrorKind};
 
 /// The fetcher of one agent.

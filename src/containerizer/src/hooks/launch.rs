@@ -11,8 +11,9 @@ use proto::mesos::slave::{ContainerClass, ContainerConfig};
 use super::{
     DockerLaunch, Hook, HookError, MandatoryFailure, Undeliverable, or_fail_launch, reveal_secrets,
 };
+use crate::ContainerId;
+use crate::concurrency::queues;
 use crate::docker::Target;
-use crate::{ContainerId, queues};
 
 async fn unless_destroyed(calls: impl Future<Output = Result<(), String>>) -> Result<(), String> {
     tokio::select! {

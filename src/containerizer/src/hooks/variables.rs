@@ -3,7 +3,7 @@
 use proto::mesos::Environment;
 use proto::mesos::environment::{Variable, variable};
 
-use crate::launch_info;
+use crate::steps::launch_info;
 
 /// The names of the variables that were removed.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]

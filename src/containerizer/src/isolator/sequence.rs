@@ -7,7 +7,7 @@ use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 
 use super::{Isolator, Operation, OwnedUpdate};
 use crate::ContainerId;
-use crate::blocking::{self, Dependency};
+use crate::concurrency::blocking::{self, Dependency};
 use crate::error::Error;
 
 /// The isolator that is preparing, isolating or cleaning up each container.

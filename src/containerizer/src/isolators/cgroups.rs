@@ -31,9 +31,10 @@ use resources::Resources;
 
 use self::subsystem::Subsystem;
 use crate::error::Error;
-use crate::cgroups::{self, Settings};
+use crate::host::cgroups::{self, Settings};
 use crate::isolator::{Dependency, Isolator, Limited, Operation, Processes, Recovered, Service, Update};
-use crate::{Config, ContainerId, Isolation, checkpoint, paths, sandbox};
+use crate::files::{checkpoint, paths, sandbox};
+use crate::{Config, ContainerId, Isolation};
 
 /// One hierarchy and the controllers in it that are used.
 #[derive(Debug)]

@@ -139,7 +139,7 @@ fn measure(shared: &Shared, id: &ContainerId, path: &Path, enforce: bool) {
 
 /// Blocks that are used below `path`, which may be a link to a directory, and below `more`.
 fn disk_usage(path: &Path, more: &[PathBuf], excluded: &[PathBuf]) -> Result<Bytes, Error> {
-    let mut call = crate::program::Call::from(launch::program::binary("du")).args(["-k", "-s", "-0"]);
+    let mut call = crate::host::program::Call::from(launch::program::binary("du")).args(["-k", "-s", "-0"]);
     for path in excluded {
         call = call.args(["--exclude"]).args([path]);
     }

@@ -20,9 +20,10 @@ use proto::mesos::{Resource, ResourceStatistics};
 use tokio::sync::watch;
 
 use super::filesystem_posix::{one_at_a_time, volume_path};
+use crate::ContainerId;
+use crate::concurrency::periodic;
 use crate::error::Error;
 use crate::isolator::{Dependency, Isolator, Limited, Operation, Processes, Recovered, Update};
-use crate::{ContainerId, periodic};
 use projects::{Project, Projects};
 use quota::{Quotas, Volume};
 pub use settings::{XfsEnforcement, XfsSettings};

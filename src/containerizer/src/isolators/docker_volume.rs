@@ -12,7 +12,7 @@ use proto::mesos::volume::source::{self, Type};
 use super::driver_volumes::{Driver, DriverVolumes, Key};
 use super::mount_lock::{self, MountLock};
 use crate::error::Error;
-use crate::program;
+use crate::host::program;
 use crate::{Config, ContainerId};
 
 /// `dvdcli`

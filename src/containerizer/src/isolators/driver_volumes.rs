@@ -16,8 +16,9 @@ use super::mount_lock::{self, MountLock};
 use super::volume_secret;
 use crate::error::Error;
 use crate::isolator::{Dependency, Isolator, Operation, Recovered, Service};
-use crate::keyed_lock::KeyedLock;
-use crate::{ContainerId, checkpoint, sandbox};
+use crate::concurrency::keyed_lock::KeyedLock;
+use crate::files::{checkpoint, sandbox};
+use crate::ContainerId;
 
 /// A driver and the name of its volume.
 pub type Key = (String, String);

@@ -13,8 +13,10 @@ use super::docker_volume::{self, Volumes};
 use super::driver_volumes::Key;
 use super::host_volumes;
 use crate::error::Error;
+use crate::files::runtime_dir;
 use crate::isolator::{Dependency, Isolator, Operation, Recovered};
-use crate::{Config, ContainerId, LauncherKind, confinement, runtime_dir};
+use crate::steps::confinement;
+use crate::{Config, ContainerId, LauncherKind};
 
 const PREFIX: &str = "DVDI_VOLUME_";
 const SETTINGS: [&str; 6] = [

@@ -19,8 +19,10 @@ use proto::mesos::volume::Mode;
 use super::filesystem_posix::{one_at_a_time, own, persistence_id, volume_path, volumes};
 use super::{host_volumes, rootfs, volume_groups};
 use crate::error::Error;
-use crate::{Config, ContainerId, checkpoint, confinement, paths, sandbox};
-use crate::host_paths::Creatable;
+use crate::files::{checkpoint, paths, sandbox};
+use crate::steps::confinement;
+use crate::{Config, ContainerId};
+use crate::isolators::host_paths::Creatable;
 use crate::isolator::{Dependency, Isolator, Operation, Update};
 
 /// `filesystem/linux`.

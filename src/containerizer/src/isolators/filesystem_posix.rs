@@ -12,9 +12,10 @@ use proto::mesos::Resource;
 
 use super::volume_groups;
 use crate::error::Error;
-use crate::{Config, ContainerId, checkpoint, paths, sandbox};
+use crate::files::{checkpoint, paths, sandbox};
+use crate::{Config, ContainerId};
 use crate::isolator::{Dependency, Isolator, Operation, Update};
-use crate::keyed_lock::{KeyGuard, KeyedLock};
+use crate::concurrency::keyed_lock::{KeyGuard, KeyedLock};
 
 /// `filesystem/posix`.
 #[derive(Debug)]
@@ -147,7 +148,7 @@ pub fn volume_path(work_dir: &Path, volume: &Resource) -> Option<PathBuf> {
 
 /// Where a plugin of the Container Storage Interface publishes a volume, `mounts` being the place for all of its volumes.
 pub fn csi_target(mounts: &Path, volume: &str) -> PathBuf {
-    crate::paths::csi_directory(mounts, volume).join("target")
+    crate::files::paths::csi_directory(mounts, volume).join("target")
 }
 
 /// Held from the question whether a shared volume is in use until it is.

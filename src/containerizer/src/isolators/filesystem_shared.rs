@@ -13,9 +13,10 @@ use proto::mesos::volume::Mode;
 
 use super::filesystem_posix::FilesystemPosix;
 use super::rootfs;
+use crate::ContainerId;
 use crate::error::Error;
+use crate::files::sandbox;
 use crate::isolator::{Dependency, Isolator, Operation, Update};
-use crate::{ContainerId, sandbox};
 
 /// `filesystem/shared`, around the isolator that links persistent volumes.
 #[derive(Debug)]

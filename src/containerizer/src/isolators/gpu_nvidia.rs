@@ -16,10 +16,11 @@ use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo};
 use self::access::DeviceAccess;
 use super::cgroups::shares_cgroups;
 use crate::error::Error;
-use crate::gpu::allocator::{Allocator, Minors};
-use crate::gpu::{self, Gpus, ISOLATOR};
+use crate::files::paths;
+use crate::host::gpu::allocator::{Allocator, Minors};
+use crate::host::gpu::{self, Gpus, ISOLATOR};
 use crate::isolator::{Isolator, Recovered, Update};
-use crate::{Config, ContainerId, paths};
+use crate::{Config, ContainerId};
 
 /// `gpu/nvidia`.
 #[derive(Debug)]

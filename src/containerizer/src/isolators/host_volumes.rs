@@ -15,8 +15,9 @@ use proto::mesos::volume::source::{Type, sandbox_path};
 
 use super::{docker_volume, rootfs, volume_csi, volume_secret};
 use crate::error::Error;
-use crate::host_paths::Creatable;
-use crate::{ContainerId, sandbox};
+use crate::isolators::host_paths::Creatable;
+use crate::files::sandbox;
+use crate::ContainerId;
 
 /// Where a volume comes from.
 enum Source {
@@ -70,7 +71,7 @@ fn inside(path: &Path) -> Result<&Path, Error> {
 /// Makes a mount point below `base`, which is a sandbox or a root file system.
 fn create(base: &Path, path: &Path, directory: bool) -> Result<Held, Error> {
     let inside = path.strip_prefix(base).unwrap_or(path);
-    let _umask = crate::umask::Scope::usual();
+    let _umask = crate::files::umask::Scope::usual();
     let made = sandbox::hold(base).and_then(|held| held.make_mount_point(held.resolve(inside, &[])?, directory));
     made.map_err(|error| Error::io(format!("Failed to create the mount point at '{}'", path.display()), &error))
 }

@@ -13,7 +13,8 @@ use proto::mesos::{DeviceAccess};
 use super::rootfs;
 use crate::error::Error;
 use crate::isolator::Isolator;
-use crate::{ContainerId, paths};
+use crate::files::paths;
+use crate::ContainerId;
 
 /// `linux/devices`.
 #[derive(Debug)]

@@ -20,7 +20,8 @@ use stout::Bytes;
 use super::rootfs;
 use crate::error::Error;
 use crate::isolator::Isolator;
-use crate::{Config, ContainerId, checkpoint, paths};
+use crate::files::{checkpoint, paths};
+use crate::{Config, ContainerId};
 
 const AGENT_SHARED_MEMORY: &str = "/dev/shm";
 

@@ -9,7 +9,8 @@ use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo, 
 
 use crate::error::Error;
 use crate::isolator::Isolator;
-use crate::{ContainerId, paths};
+use crate::files::paths;
+use crate::ContainerId;
 
 /// `namespaces/pid`.
 #[derive(Debug)]

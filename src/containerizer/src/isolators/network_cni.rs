@@ -33,10 +33,11 @@ use proto::mesos::{ContainerInfo, ContainerStatus, Environment, NetworkInfo, Res
 use resources::Ranges;
 
 use crate::error::Error;
-use crate::{ContainerId, checkpoint, paths, runtime_dir};
+use crate::files::{checkpoint, paths, runtime_dir};
+use crate::ContainerId;
 use crate::config::{Config, NetworkSettings};
 use crate::isolator::{Dependency, Isolator, Operation, Processes, Recovered, Service, launched_with};
-use crate::program::Call;
+use crate::host::program::Call;
 use attachment::Attachment;
 use etc_mounts::EtcMounts;
 use networks::Networks;
@@ -239,7 +240,7 @@ impl NetworkCni {
         self.containers().insert(id.clone(), container.clone());
         let hostname = container.hostname.as_ref().unwrap_or(&id.value);
         let write = |name: &str, text: &[u8]| {
-            let _umask = crate::umask::Scope::usual();
+            let _umask = crate::files::umask::Scope::usual();
             let path = attachment.directory.join(name);
             let failed = |error| Error::io(format!("Failed to write the '{name}' file at '{}'", path.display()), &error);
             std::fs::write(&path, text).map_err(failed)

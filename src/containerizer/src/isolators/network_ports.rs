@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 use crate::error::Error;
 use crate::ContainerId;
-use crate::cgroups;
+use crate::host::cgroups;
 use crate::config::{Config, PortSettings};
 use crate::isolator::{Isolator, Limited, Recovered, Update};
 

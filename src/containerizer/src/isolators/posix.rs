@@ -7,7 +7,7 @@ use proto::mesos::ResourceStatistics;
 use crate::error::Error;
 use crate::ContainerId;
 use crate::isolator::{Isolator, Processes};
-use crate::process;
+use crate::host::process;
 
 /// `posix/cpu`.
 #[derive(Debug)]

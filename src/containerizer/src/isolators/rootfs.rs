@@ -46,7 +46,7 @@ pub fn furnish(places: &Places<'_>, shared_memory: bool, privileged: bool) -> Re
     }
     let sandbox = within(rootfs, places.sandbox_directory)?;
     let inside = sandbox.strip_prefix(rootfs).unwrap_or(&sandbox);
-    let _umask = crate::umask::Scope::usual();
+    let _umask = crate::files::umask::Scope::usual();
     Held::trusted(rootfs).and_then(|image| image.make_directories(inside)).map_err(|error| {
         Error::io(format!("Failed to create sandbox mount point at '{}'", sandbox.display()), &error)
     })?;

@@ -15,7 +15,8 @@ use proto::mesos::volume::source::csi_volume::volume_capability::access_mode::Mo
 
 use super::driver_volumes::{Driver, DriverVolumes, Key};
 use crate::error::Error;
-use crate::{Config, ContainerId, checkpoint};
+use crate::files::checkpoint;
+use crate::{Config, ContainerId};
 
 /// Who knows the plugins. Its methods may block.
 pub trait PluginVolumes: Debug + Send + Sync {

@@ -23,10 +23,12 @@ use proto::mesos::volume::source::{self, sandbox_path};
 
 use super::filesystem_linux::container_of;
 use super::filesystem_posix::{volume_path, volumes};
+use crate::ContainerId;
+use crate::concurrency::periodic;
+use crate::config::id_range::IdRange;
 use crate::error::Error;
-use crate::id_range::IdRange;
+use crate::files::{file_tree, paths, sandbox};
 use crate::isolator::{Dependency, Isolator, Operation, Recovered, Update};
-use crate::{ContainerId, file_tree, paths, periodic, sandbox};
 use allocations::Allocations;
 
 /// The setgid bit, and write permission for the group.

@@ -7,8 +7,8 @@ use proto::mesos::volume::source::sandbox_path;
 use proto::mesos::{Resource, Volume};
 
 use super::filesystem_posix::volume_path;
-use crate::confinement;
 use crate::isolator::{Dependency, Operation};
+use crate::steps::confinement;
 
 /// The directories of the persistent volumes on PATH and MOUNT disks.
 pub(super) fn on_disks<'a>(

@@ -14,7 +14,8 @@ use proto::mesos::volume::source::{self, SandboxPath, sandbox_path};
 
 use super::filesystem_posix::{volume_path, volumes};
 use crate::error::Error;
-use crate::{ContainerId, sandbox};
+use crate::files::sandbox;
+use crate::ContainerId;
 use crate::isolator::{Dependency, Isolator, Operation, Update};
 
 /// `volume/sandbox_path`.

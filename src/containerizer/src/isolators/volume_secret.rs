@@ -18,7 +18,8 @@ use proto::mesos::volume::{Mode, source::Type};
 use super::{environment_secret, host_volumes};
 use crate::error::Error;
 use crate::isolator::{self, Dependency, Isolator};
-use crate::{Config, ContainerId, paths, sandbox};
+use crate::files::{paths, sandbox};
+use crate::{Config, ContainerId};
 
 /// `volume/secret`.
 #[derive(Debug)]
@@ -94,7 +95,7 @@ impl VolumeSecret {
         let written = self.of(id).join(uuid::Uuid::new_v4().to_string());
         let mut options = std::fs::OpenOptions::new();
         // Whoever the container's user is may read it there.
-        let _umask = crate::umask::Scope::usual();
+        let _umask = crate::files::umask::Scope::usual();
         let file = options.write(true).create_new(true).mode(0o644).open(&written);
         file.and_then(|mut file| std::io::Write::write_all(&mut file, secret)).map_err(failed("Error writing secret to", &written))?;
         let kept = memory.join(written.file_name().unwrap_or_default());

@@ -78,10 +78,10 @@ impl Backend {
     pub fn create(self, layers: &[PathBuf], rootfs: &Path, directory: &Path) -> Result<Vec<PathBuf>, String> {
         let failed = |what: &str, error: std::io::Error| format!("{what} '{}': {}", rootfs.display(), stout::strerror(&error));
         {
-            let _umask = crate::umask::Scope::private();
+            let _umask = crate::files::umask::Scope::private();
             std::fs::create_dir_all(directory).map_err(|error| failed("Failed to create container rootfs at", error))?;
         }
-        let _umask = crate::umask::Scope::usual();
+        let _umask = crate::files::umask::Scope::usual();
         std::fs::create_dir_all(rootfs).map_err(|error| failed("Failed to create container rootfs at", error))?;
         match (self, layers) {
             (_, []) => Err("No filesystem layer provided".to_owned()),

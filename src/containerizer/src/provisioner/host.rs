@@ -9,9 +9,10 @@ use images::host::{Access, BoxFuture, Host, Job, Queue};
 use proto::mesos::internal::slave::docker::Images;
 use tokio::sync::OwnedSemaphorePermit;
 
-use crate::blocking::{self, Dependency};
-use crate::program::{self, Call, Error, Output};
-use crate::{checkpoint, queues, store_dir};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::concurrency::queues;
+use crate::files::{checkpoint, store_dir};
+use crate::host::program::{self, Call, Error, Output};
 
 pub struct Agent {
     pub work_dir: PathBuf,

@@ -2,7 +2,7 @@
 
 use std::process::Stdio;
 
-use crate::program::{self, Call};
+use crate::host::program::{self, Call};
 
 /// How much memory one of them may use, in KiB: what it reads comes from strangers.
 const MEMORY: u32 = 4 << 20;

@@ -11,10 +11,11 @@ use stout::Duration;
 use super::findings::{Findings, Kind, Recoverable};
 use super::neighbours::{Neighbours, Ownership};
 use crate::container::Container;
+use crate::containerizer::docker_session;
 use crate::docker::executor::EXECUTOR;
 use crate::docker::{Facts, Settings, cli, gpus, home};
 use crate::driver::Entry;
-use crate::{Containerizer, Notice, docker_session};
+use crate::{Containerizer, Notice};
 
 /// A daemon that is starting may be slow.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);

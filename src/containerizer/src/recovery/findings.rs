@@ -7,7 +7,7 @@ use std::sync::Arc;
 use container_core::recovery::{Claim, Found, Process};
 
 use crate::container::Container;
-use crate::process::{Handle, Leader};
+use crate::host::process::{Handle, Leader};
 
 /// Who runs a container, and what its first process is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

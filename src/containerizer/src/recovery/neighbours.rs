@@ -11,8 +11,10 @@ use std::path::{Path, PathBuf};
 
 use proto::mesos::slave::ContainerConfig;
 
-use crate::origin::{ENDPOINT, Origin};
-use crate::{Config, checkpoint, paths, process};
+use crate::Config;
+use crate::files::origin::{ENDPOINT, Origin};
+use crate::files::{checkpoint, paths};
+use crate::host::process;
 
 /// What the first process of a container is started with, by Apache Mesos too.
 const RUNTIME_VARIABLE: &str = "MESOS_CONTAINERIZER_RUNTIME_DIRECTORY";

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerTermination};
 
-use crate::checkpoint::{self, read_sound, report_damage};
-use crate::paths;
+use crate::files::checkpoint::{self, read_sound, report_damage};
+use crate::files::paths;
 
 /// Names what is damaged. `alive` is the first process as the agent's own checkpoints have it.
 pub(super) fn examine(runtime_dir: &Path, id: &str, alive: Option<i32>) {

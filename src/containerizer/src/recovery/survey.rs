@@ -9,10 +9,11 @@ use super::findings::{Findings, Recoverable};
 use super::neighbours::{Neighbours, Ownership};
 use super::runtime::examine;
 use crate::container::Container;
-use crate::launcher::Launcher;
+use crate::files::{paths, runtime_dir};
+use crate::host::launcher::Launcher;
+use crate::io::switchboard::Switchboard;
 use crate::provisioner::Provisioner;
-use crate::switchboard::Switchboard;
-use crate::{Config, ContainerId, paths, runtime_dir};
+use crate::{Config, ContainerId};
 
 #[derive(Default)]
 pub(super) struct Survey {

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use proto::mesos::secret::Reference;
 
 use super::{Error, MAX_SIZE, Requester, components};
-use crate::blocking::{self, Dependency};
-use crate::module_parameters::{load, required};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::config::module_parameters::{load, required};
 
 /// For a network file system that hangs.
 const DEADLINE: Duration = Duration::from_secs(10);

@@ -69,7 +69,7 @@ impl ResolvedVariables {
             let value = values
                 .get(&one.name)
                 .ok_or_else(|| failed(format!("'{}' is missing", one.name)))?;
-            *one = crate::launch_info::variable(&one.name, value);
+            *one = crate::steps::launch_info::variable(&one.name, value);
         }
         self.0.extend(inherited);
         Ok(())
@@ -98,7 +98,7 @@ impl ResolvedVariables {
             info.environment
                 .get_or_insert_default()
                 .variables
-                .push(crate::launch_info::variable(TASK_SECRETS, &values));
+                .push(crate::steps::launch_info::variable(TASK_SECRETS, &values));
         }
     }
 

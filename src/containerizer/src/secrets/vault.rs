@@ -12,9 +12,9 @@ use stout::Duration;
 use stout::flags::FilePath;
 
 use super::{Error, MAX_SIZE, Requester, components};
-use crate::blocking::{self, Dependency};
-use crate::module_parameters::{load, required};
-use crate::program::{self, Limiter, Output};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::config::module_parameters::{load, required};
+use crate::host::program::{self, Limiter, Output};
 use crate::provisioner::program::confined;
 
 /// Characters of an error text that go into a status.

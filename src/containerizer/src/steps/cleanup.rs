@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use container_core::{Cause, Termination};
 
-use crate::blocking::{self, Dependency, Service};
+use crate::ContainerId;
+use crate::concurrency::blocking::{self, Dependency, Service};
 use crate::container::Container;
+use crate::files::runtime_dir;
+use crate::io::switchboard::Switchboard;
 use crate::isolator::{Isolator, Isolators};
 use crate::provisioner::{self, Provisioner};
-use crate::switchboard::Switchboard;
-use crate::{ContainerId, runtime_dir};
 
 /// A part of a cleanup that failed, and may succeed later.
 #[derive(Debug, Clone)]

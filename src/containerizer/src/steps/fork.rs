@@ -8,17 +8,18 @@ use std::sync::Arc;
 use proto::json::{Json, Sorted};
 use proto::mesos::slave::{ContainerClass, ContainerConfig, ContainerLaunchInfo};
 
+use crate::concurrency::blocking;
 use crate::container::{Container, Launch, LaunchRequest};
-use crate::launch_info::Around;
-use crate::launcher::Launcher;
-use crate::process::{self, Handle};
-use crate::release::Release;
+use crate::files::{checkpoint, paths, runtime_dir};
+use crate::host::launcher::Launcher;
+use crate::host::process::{self, Handle};
+use crate::host::spawn::Command;
+use crate::io::switchboard::{self, ContainerIo, Switchboard};
 use crate::secrets::launch_record::ResolvedVariables;
-use crate::spawn::Command;
-use crate::switchboard::{self, ContainerIo, Switchboard};
-use crate::{
-    Config, LauncherKind, blocking, checkpoint, confinement, launch_info, paths, runtime_dir,
-};
+use crate::steps::launch_info::Around;
+use crate::steps::release::Release;
+use crate::steps::{confinement, launch_info};
+use crate::{Config, LauncherKind};
 
 /// After an error too, the container has what was started for it.
 pub async fn run(
@@ -143,7 +144,7 @@ impl Fork {
 
     fn open_io(&mut self) -> Result<ContainerIo, String> {
         let (agent, config) = (&self.agent, &self.request.config);
-        crate::guard_notes::write(agent, config);
+        crate::steps::guard_notes::write(agent, config);
         let output =
             agent
                 .logger
@@ -192,7 +193,7 @@ impl Fork {
         environment.extend(launch_info::orphan_flags(config, id.parent.is_some()));
         let in_image = config.rootfs.is_some() || enters_mounts;
         let helper = in_image
-            .then(|| crate::helper::Program::at(&program))
+            .then(|| crate::host::helper::Program::at(&program))
             .transpose()
             .map_err(failed)?;
         let sealed = helper
@@ -223,7 +224,7 @@ impl Fork {
     fn adopt(&mut self, pid: i32) -> Result<(), String> {
         let id = &self.container.id;
         if self.agent.launcher == LauncherKind::Posix {
-            crate::systemd::detach(&self.agent, pid);
+            crate::host::systemd::detach(&self.agent, pid);
         }
         tracing::info!(target: "launcher.cpp", container = %id, "Forked child with pid '{pid}' for container '{id}'");
         let handle = Handle::open(pid).map_err(|error| {

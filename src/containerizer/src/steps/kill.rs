@@ -7,12 +7,13 @@ use std::time::Duration;
 use container_core::Cause;
 use launch::container::NOTHING_LEFT;
 
-use crate::blocking::{self, Dependency};
+use crate::ContainerId;
+use crate::concurrency::blocking::{self, Dependency};
 use crate::container::Container;
 use crate::error::{Error, with_async_retries};
-use crate::launcher::Launcher;
-use crate::process::{Handle, has_leftovers};
-use crate::{ContainerId, runtime_dir};
+use crate::files::runtime_dir;
+use crate::host::launcher::Launcher;
+use crate::host::process::{Handle, has_leftovers};
 
 /// Processes that take longer to exit are awaited in another queue, so that they do not delay other kills.
 const QUICK: Duration = Duration::from_secs(1);

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use container_core::Owner;
 use proto::mesos::slave::{ContainerClass, ContainerConfig};
 
-use crate::blocking::{self, Dependency};
+use crate::Config;
+use crate::concurrency::blocking::{self, Dependency};
 use crate::container::Launch;
+use crate::files::origin::Origin;
+use crate::files::{checkpoint, paths, runtime_dir};
 use crate::isolator::Isolators;
-use crate::origin::Origin;
-use crate::{Config, checkpoint, paths, runtime_dir};
 
 pub async fn run(agent: &Config, isolators: &Isolators, launch: &mut Launch) -> Result<(), String> {
     let (id, config) = (&launch.container.id, Arc::clone(&launch.request.config));
@@ -38,7 +39,7 @@ fn record(
     is_standalone: bool,
     origin: Option<Origin>,
 ) -> Result<(), String> {
-    let _umask = crate::umask::Scope::private();
+    let _umask = crate::files::umask::Scope::private();
     std::fs::create_dir_all(directory).map_err(|error| {
         format!(
             "Failed to make the containerizer runtime directory '{}': {}",

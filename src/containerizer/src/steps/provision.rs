@@ -7,11 +7,13 @@ use container_core::Owner;
 use proto::mesos::slave::ContainerConfig;
 use proto::mesos::slave::container_config::Docker;
 
-use crate::blocking::{self, Dependency};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::concurrency::queues;
 use crate::container::Launch;
+use crate::files::runtime_dir::{self, launched_with};
+use crate::files::sandbox;
 use crate::provisioner::Provisioner;
-use crate::runtime_dir::{self, launched_with};
-use crate::{Config, hooks, queues, sandbox, secrets};
+use crate::{Config, hooks, secrets};
 
 /// Adds what a nested container inherits to its configuration, and creates its sandbox.
 pub async fn nested_sandbox(runtime: &Path, launch: &mut Launch) -> Result<(), String> {

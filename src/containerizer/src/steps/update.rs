@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::blocking::{self, Dependency};
+use crate::concurrency::blocking::{self, Dependency};
 use crate::docker::{self, Target};
 use crate::error::{Error, with_async_retries};
 use crate::isolator::{Isolators, OwnedUpdate};

@@ -5,9 +5,9 @@ use proto::mesos::TaskState;
 use proto::mesos::slave::ContainerLimitation;
 
 use crate::ContainerId;
+use crate::host::process::Handle;
+use crate::io::switchboard::Switchboard;
 use crate::isolator::Isolators;
-use crate::process::Handle;
-use crate::switchboard::Switchboard;
 
 /// `None` for an ordinary exit.
 pub async fn run(

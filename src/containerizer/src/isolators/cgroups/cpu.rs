@@ -11,7 +11,7 @@ use resources::Resources;
 use super::subsystem::{Limits, Subsystem};
 use crate::error::Error;
 use crate::ContainerId;
-use crate::cgroups::Settings;
+use crate::host::cgroups::Settings;
 
 const SHARES_PER_CPU: f64 = 1024.0;
 const SHARES_PER_REVOCABLE_CPU: f64 = 10.0;

@@ -11,7 +11,7 @@ use proto::mesos::DeviceAccess;
 use super::subsystem::Subsystem;
 use crate::error::Error;
 use crate::ContainerId;
-use crate::cgroups::Settings;
+use crate::host::cgroups::Settings;
 
 /// What every container may use. Numbers: `Documentation/admin-guide/devices.txt` of the kernel.
 const USUAL: [&str; 14] = [

@@ -23,8 +23,8 @@ use super::sharing;
 use super::subsystem::{Limits, Subsystem};
 use crate::error::Error;
 use crate::ContainerId;
-use crate::cgroups::Settings;
-use crate::detect;
+use crate::host::cgroups::Settings;
+use crate::host::detect;
 use crate::isolator::Limited;
 
 /// Less would not hold an executor.

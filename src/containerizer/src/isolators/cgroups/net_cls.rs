@@ -13,7 +13,7 @@ use proto::mesos::{CgroupInfo, ContainerStatus, cgroup_info};
 use super::subsystem::Subsystem;
 use crate::error::Error;
 use crate::ContainerId;
-use crate::cgroups::Settings;
+use crate::host::cgroups::Settings;
 
 /// The handles that may be given out.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -16,7 +16,7 @@ use proto::mesos::{PerfStatistics, ResourceStatistics};
 use super::subsystem::Subsystem;
 use crate::error::Error;
 use crate::ContainerId;
-use crate::cgroups::{PerfSampling, Settings, path};
+use crate::host::cgroups::{PerfSampling, Settings, path};
 
 /// The controller.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ fn now() -> f64 {
 
 /// Runs `perf` with these arguments and gives its output.
 fn perf(arguments: &[String]) -> Result<String, String> {
-    let output = crate::program::call("perf").args(arguments).run();
+    let output = crate::host::program::call("perf").args(arguments).run();
     let output = output.map_err(|error| format!("Failed to launch perf process: {error}"))?;
     if !output.status.success() {
         return Err(format!("Failed to execute perf: {}: {}", output.status, output.stderr.lines().next().unwrap_or_default()));
@@ -133,7 +133,7 @@ fn keep_sampling(shared: &Weak<Shared>, sampling: &PerfSampling) {
 }
 
 /// A sample must end before the next one begins.
-pub fn check_times(sampling: &crate::cgroups::PerfSampling) -> Result<(), String> {
+pub fn check_times(sampling: &crate::host::cgroups::PerfSampling) -> Result<(), String> {
     let (duration, interval) = (sampling.duration, sampling.interval);
     if duration > interval {
         return Err(format!("Sampling perf for duration ({duration:?}) > interval ({interval:?}) is not supported."));

@@ -2,7 +2,7 @@
 
 use linux::cgroups::{self, Cgroup, Hierarchy, Version};
 
-use crate::cgroups::Settings;
+use crate::host::cgroups::Settings;
 
 /// A cgroup that has all files of a controller, one of which is `file`. The root of cgroups v2 has none of them.
 fn sample(hierarchy: &Hierarchy, file: &str) -> Option<Cgroup> {

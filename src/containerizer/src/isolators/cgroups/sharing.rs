@@ -13,7 +13,7 @@
 use linux::cgroups::{Cgroup, CgroupError, Version};
 
 use crate::ContainerId;
-use crate::cgroups::SEPARATOR;
+use crate::host::cgroups::SEPARATOR;
 
 /// The files that runtimes read.
 const LIMITS: [&str; 4] = ["cpu.max", "memory.max", "memory.swap.max", "memory.low"];

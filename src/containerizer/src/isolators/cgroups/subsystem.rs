@@ -13,7 +13,7 @@ use resources::Resources;
 use super::{blkio, cpu, cpuacct, devices, memory, net_cls, perf_event, pids};
 use crate::error::Error;
 use crate::ContainerId;
-use crate::cgroups::Settings;
+use crate::host::cgroups::Settings;
 use crate::isolator::Limited;
 
 /// Hard limits by resource.

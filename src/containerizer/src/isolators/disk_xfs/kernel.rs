@@ -17,7 +17,7 @@ use linux::mounts;
 use nix::errno::Errno;
 use stout::Bytes;
 
-use crate::file_tree;
+use crate::files::file_tree;
 
 const FS_IOC_FSGETXATTR: u32 = 0x801c_581f;
 const FS_IOC_FSSETXATTR: u32 = 0x401c_5820;

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::kernel::{self, Filesystem};
+use crate::config::id_range::IdRange;
 use crate::error::Error;
-use crate::id_range::IdRange;
 
 /// A sandbox or volume with its project ID. It is not reclaimed while a container holds it.
 #[derive(Debug)]

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::kernel::Filesystem;
-use crate::id_range::IdRange;
+use crate::config::id_range::IdRange;
 
 /// What happens when a container reaches its disk quota.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -13,9 +13,9 @@ use linux::cgroups::{Cgroup, CgroupError, Devices, Hierarchies, Hierarchy, Kind,
 
 use super::device_state;
 use crate::ContainerId;
-use crate::cgroups::{self, Settings};
-use crate::gpu::allocator::Minors;
-use crate::gpu::nodes::{self, MAJOR, MINORS, rule};
+use crate::host::cgroups::{self, Settings};
+use crate::host::gpu::allocator::Minors;
+use crate::host::gpu::nodes::{self, MAJOR, MINORS, rule};
 use crate::isolators::cgroups::devices;
 
 /// Has one bit for each minor number.

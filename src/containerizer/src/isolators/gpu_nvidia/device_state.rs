@@ -9,7 +9,7 @@ use std::path::Path;
 use linux::cgroups::Rule;
 use prost::Message;
 
-use crate::checkpoint;
+use crate::files::checkpoint;
 
 /// Relative to the work directory.
 pub const FILE: &str = "meta/device_manager/device.state";

@@ -10,11 +10,11 @@ use proto::mesos::Environment;
 use proto::mesos::slave::{ContainerConfig, ContainerLaunchInfo, ContainerMountInfo};
 
 use crate::error::Error;
-use crate::gpu::image::{COMPATIBILITY_LINK, ImageConfig, LABEL};
-use crate::gpu::nodes;
-use crate::gpu::volume::{DriverVolume, MOUNT_POINT};
+use crate::host::gpu::image::{COMPATIBILITY_LINK, ImageConfig, LABEL};
+use crate::host::gpu::nodes;
+use crate::host::gpu::volume::{DriverVolume, MOUNT_POINT};
 use crate::isolators::rootfs::{bind, make_devices_directory, within};
-use crate::launch_info::variable;
+use crate::steps::launch_info::variable;
 
 /// The mounts and variables for a container. `devices` is the directory of its device nodes on the host.
 pub fn launch_info(

@@ -23,7 +23,9 @@ use proto::mesos::internal::slave::cni::spec;
 use super::networks::{self, Configuration, Networks};
 use super::{Network, chain, survivors, version};
 use crate::error::Error;
-use crate::{ContainerId, checkpoint, program};
+use crate::files::checkpoint;
+use crate::host::program;
+use crate::ContainerId;
 
 const CONFIGURATION: &str = "network.conf";
 const LIST: &str = "network.conflist";
@@ -51,7 +53,7 @@ impl Attachment<'_> {
     /// Keeps the network namespace of a process, so that it is there when the container is detached.
     pub fn hold_namespace(&self, pid: i32) -> Result<(), Error> {
         let directory = self.directory.display();
-        let _umask = crate::umask::Scope::private();
+        let _umask = crate::files::umask::Scope::private();
         std::fs::create_dir_all(&self.directory).map_err(with(format!("Failed to create the container directory at '{directory}'")))?;
         let (source, target) = (PathBuf::from(format!("/proc/{pid}/ns/net")), self.namespace());
         std::fs::File::create(&target).map_err(with("Failed to create the bind mount point".to_owned()))?;

@@ -18,9 +18,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use proto::mesos::NetworkInfo;
 
 use super::{Attachable, Network, attachment, orphans};
-use crate::blocking::{self, Dependency};
-use crate::queues::Job;
-use crate::{Config, ConfigError, ConfigErrorKind, ContainerId, Error, Machine, checkpoint};
+use crate::concurrency::blocking::{self, Dependency};
+use crate::concurrency::queues::Job;
+use crate::files::checkpoint;
+use crate::{Config, ConfigError, ConfigErrorKind, ContainerId, Error, Machine};
 
 const ROOT: &str = "isolators/network/docker_cni";
 const RECORDS: &str = "isolators/network/docker_cni_records";

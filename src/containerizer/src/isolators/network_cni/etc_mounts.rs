@@ -15,7 +15,8 @@ use linux::mounts;
 use nix::sched::{CloneFlags, setns, unshare};
 
 use super::host_dns;
-use crate::{ContainerId, periodic};
+use crate::ContainerId;
+use crate::concurrency::periodic;
 
 const NAMES: [&str; 3] = ["hostname", "hosts", "resolv.conf"];
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -5,11 +5,12 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::{Attachable, NAME, Network};
-use crate::blocking::{self, Dependency, Service};
+use crate::ContainerId;
+use crate::concurrency::blocking::{self, Dependency, Service};
+use crate::concurrency::queues::Job;
+use crate::concurrency::retries;
+use crate::concurrency::unfinished::Cleanup;
 use crate::error::Error;
-use crate::queues::Job;
-use crate::unfinished::Cleanup;
-use crate::{ContainerId, retries};
 
 /// How long launches wait for the pending DELs of one network, from the first launch that does.
 const GRACE_PERIOD: Duration = Duration::from_secs(5);

@@ -19,8 +19,8 @@ use proto::json::Value;
 use super::attachment::{self, Attachment};
 use super::chain;
 use super::networks::Configuration;
-use crate::checkpoint::{self, ReadError};
 use crate::error::Error;
+use crate::files::checkpoint::{self, ReadError};
 
 /// Below the work directory. It has one file for each container.
 pub const DIRECTORY: &str = "isolators/network/cni_records";

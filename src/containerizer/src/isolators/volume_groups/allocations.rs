@@ -9,9 +9,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use proto::mesos::internal::slave::volume_gid_info::Type;
 use proto::mesos::internal::slave::{VolumeGidInfo, VolumeGidInfos};
 
-use crate::checkpoint::{self, ReadError};
+use crate::config::id_range::IdRange;
 use crate::error::Error;
-use crate::id_range::IdRange;
+use crate::files::checkpoint::{self, ReadError};
 
 const CHECKPOINT: &str = "meta/volume_gid_manager/volume_gids";
 

@@ -7,7 +7,7 @@ use guards::Held;
 use images::whiteout::{self, Whiteout};
 
 use super::super::program;
-use crate::queues::{self, Queue};
+use crate::concurrency::queues::{self, Queue};
 
 /// Copies `layers`, the lowest first, into an empty directory.
 pub async fn copy(layers: &[PathBuf], rootfs: &Path) -> Result<(), String> {

@@ -1,0 +1,12 @@
+//! The machine: its resources, processes, cgroups and GPUs, systemd, and the launchers that use them.
+
+pub mod cgroups;
+pub mod detect;
+pub mod gpu;
+pub(crate) mod helper;
+pub mod launcher;
+pub(crate) mod machine;
+pub mod process;
+pub mod program;
+pub mod spawn;
+pub(crate) mod systemd;
