@@ -12,6 +12,25 @@
 //! The crate `container-core` decides on their life cycle. `driver` runs that core, and `steps` and [`docker`] carry out its
 //! steps. Only the modules that implement [`Containerizer`] know the driver; `scripts/tidy` checks this.
 //!
+//! # Code map
+//!
+//! | Module | Job |
+//! |---|---|
+//! | `containerizer` | What the agent calls: launches, nested containers, sessions, statistics, progress |
+//! | `driver` | Runs `container-core` |
+//! | `steps` | Dispatches every step. Those of a Mesos container are `provision`, `prepare`, `fork`, `release`, `watch`, `update`, `kill`, `cleanup` |
+//! | [`docker`] | The steps of a Docker container |
+//! | `fetcher` | The fetch step, and the cache of downloads |
+//! | [`provisioner`] | Root file systems from images |
+//! | `recovery` | Finds containers after a restart |
+//! | [`isolator`], `isolators` | The contract and the isolate step; the table of isolators, and one file for each |
+//! | [`hooks`], `secrets` | Hooks and secret resolvers |
+//! | `io` | Loggers, I/O switchboards, attaching |
+//! | `files` | Checkpoints, the runtime directory, sandboxes, permissions |
+//! | `host` | Launchers, processes, cgroups, GPUs, systemd, outside programs |
+//! | `concurrency` | Blocking calls, queues, locks, retries |
+//! | `config`, `container`, `error` | Settings; a container's ID and data; errors |
+//!
 //! Upstream: `src/slave/containerizer/{composing,docker,fetcher}.cpp`,
 //! `src/slave/containerizer/mesos/{containerizer,launcher}.cpp`.
 
