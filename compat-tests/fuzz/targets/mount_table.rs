@@ -35,7 +35,7 @@ fuzz_target!(|data: &[u8]| {
     for mount in table {
         assert_eq!(mount.root.as_os_str().as_bytes(), path);
         assert_eq!(mount.target.as_os_str().as_bytes(), path);
-        assert_eq!((mount.shared, &*mount.filesystem), (false, "tmpfs"));
+        assert_eq!((mount.is_shared(), &*mount.filesystem), (false, "tmpfs"));
         assert_eq!(mount.options, ["rw", "cpu"]);
     }
 });
