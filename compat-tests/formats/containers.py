@@ -13,7 +13,7 @@ from harness.cni import PLUGINS, why_not  # noqa: F401
 from harness.resource_provider import subscribed
 from harness.tasks import command_task
 from harness.waiting import eventually
-from suites import storage_profiles
+from suites.agent import storage_profiles
 
 from .cluster import WAITS, pending, scheduler
 from .machine import BRIDGE, BUSYBOX, GATEWAY, HOME, PYTHON, RECORDED_PIDS, SUBNET, TESTS, TOOLS, Machine

@@ -84,4 +84,4 @@ def gathered(folder: pathlib.Path, scratch: pathlib.Path) -> pathlib.Path:
 
 
 def guest_suites() -> list[str]:
-    return sorted(path.stem for path in SUITES.glob("*.py") if "pytest.mark.guest" in path.read_text())
+    return sorted(path.stem for path in SUITES.glob("*/*.py") if "pytest.mark.guest" in path.read_text())

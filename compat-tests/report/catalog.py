@@ -20,7 +20,7 @@ RERUNS = {
 
 
 def suites() -> dict[str, ast.Module]:
-    return {path.stem: ast.parse(path.read_text()) for path in sorted(TESTS.glob("suites/*.py"))}
+    return {path.stem: ast.parse(path.read_text()) for path in sorted(TESTS.glob("suites/*/*.py"), key=lambda path: path.name)}
 
 
 def row(name: str, suite: ast.Module) -> str:
@@ -41,8 +41,8 @@ def imported_suites(suite: ast.Module) -> set[str]:
         if isinstance(node, ast.Import):
             names += [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom):
-            names += [".".join(filter(None, ["suites" if node.level else None, node.module, alias.name])) for alias in node.names]
-    return {name.split(".")[1] for name in names if name.startswith("suites.")}
+            names += [".".join(filter(None, ["suites.folder" if node.level else None, node.module, alias.name])) for alias in node.names]
+    return {name.split(".")[2] for name in names if name.startswith("suites.")} - {"support"}
 
 
 def problems() -> Iterator[str]:

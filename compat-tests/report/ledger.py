@@ -42,7 +42,7 @@ def read():
 
 def tests():
     """Every test in suites/: its function, by `suite::test_name`, and its source."""
-    for path in sorted((HERE / "suites").glob("*.py")):
+    for path in sorted((HERE / "suites").glob("*/*.py")):
         text = path.read_text()
         lines = text.split("\n")
         for node in ast.parse(text).body:

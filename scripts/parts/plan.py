@@ -49,7 +49,7 @@ class Part:
 
 def sources() -> dict[str, str]:
     """The text of each suite."""
-    return {path.stem: path.read_text() for path in sorted((TESTS / "suites").glob("*.py"))}
+    return {path.stem: path.read_text() for path in sorted((TESTS / "suites").glob("*/*.py"))}
 
 
 def expand(patterns: list[str], suites: list[str]) -> list[str]:

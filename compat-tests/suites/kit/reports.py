@@ -1,0 +1,83 @@
+"""The test runner's own verdicts: which failures are retried, how the reports show a retry or a hang, and which programs are out of date."""
+
+import ast
+import json
+import os
+import xml.etree.ElementTree as xml
+
+import pytest
+
+from harness import deadline
+from harness.waiting import Timeout
+from report import age, catalog, ledger, retries, writers
+from report.outcomes import Case
+
+pytestmark = pytest.mark.ours_only("tests the runner, not a target")
+
+
+def failure(number=0, died=False):
+    return Case(f"suites/example.py::test_{number}", "failed", 1.0, "no offers\n\ntraceback", died=died)
+
+
+def passes(case):
+    return [Case(case.node, "passed", 1.0, "")]
+
+
+@pytest.mark.parametrize("name", ["ours", "master.example:5050"])
+def test_a_failure_is_final_unless_the_target_is_apache_mesos(name):
+    cases = [failure()]
+    retries.retry(cases, name, passes)
+    assert cases == [failure()]
+
+
+def test_crashes_and_many_failures_are_final_on_apache_mesos():
+    for cases in ([failure(died=True)], [failure(number) for number in range(retries.MAX_RETRIED + 1)]):
+        retries.retry(cases, "upstream", passes)
+        assert {case.outcome for case in cases} == {"failed"}
+
+
+def test_every_report_shows_a_retry_and_the_first_failure():
+    cases, about = [failure()], {"target": "upstream"}
+    retries.retry(cases, "upstream", passes)
+    assert "UNSTEADY example::test_0 passed only when retried: no offers" in writers.text(about, cases, {})
+    assert json.loads(writers.as_json(about, cases, {}))["suites"]["example"]["cases"][0]["unsteady"]
+    flaky = xml.fromstring(writers.junit(about, cases)).find("testsuite/testcase/flakyFailure")
+    assert flaky.get("message") == "no offers"
+    assert "traceback" in flaky.findtext("stackTrace")
+
+
+def test_a_list_of_sources_is_ignored_until_cargo_has_written_all_of_it(tmp_path):
+    (tmp_path / "program").touch()
+    whole = "/checkout/target/debug/program: /checkout/src/removed.rs\n"
+    for length in range(len(whole)):
+        (tmp_path / "program.d").write_text(whole[:length])
+        assert age.older_than_source(tmp_path) == {}
+    (tmp_path / "program.d").write_text(whole)
+    assert age.older_than_source(tmp_path) == {"program": "src/removed.rs"}
+
+
+def test_a_program_that_misses_its_deadline_is_described():
+    with pytest.raises(Timeout, match=r"(?s)state T, wchan .* CPU ticks, .*stdout: b'begun"):
+        deadline.run(["sh", "-c", "echo begun; kill -STOP $$"], 3)
+
+
+def test_a_missed_deadline_is_not_blamed_on_a_program_that_has_exited():
+    reader, writer = os.pipe()
+    with open(reader), open(writer, "w"), pytest.raises(Timeout, match="exited with 4, but another process keeps its output open"):
+        deadline.run(["sh", "-c", "exec 3<&0; cat <&3 & exit 4"], 3, stdin=reader)
+
+
+def test_the_summary_counts_only_the_interface_that_ran_and_ends_with_the_verdict():
+    cases = [failure(), Case("suites/example.py::test_1", "skipped", 0.0, "ours_only: an internal reason")]
+    areas = {"calls": {"A": {"outcome": "failed"}, "B": {"outcome": "skipped"}}, ledger.CITED: {"Suite.Case": {"outcome": "passed"}}}
+    lines = writers.summary({"target": "master.example:5050"}, cases, areas).splitlines()
+    assert lines[:2] == ["SKIPPED 1: not applicable to this target", "FAILED example::test_0: no offers"]
+    assert lines[2].startswith("This run tested 1 of the 2 calls")
+    assert lines[-1] == "0 passed, 1 failed, 1 skipped"
+    assert ledger.CITED not in writers.text({}, cases, areas)
+
+
+def test_an_import_of_a_suite_is_found_in_every_form():
+    source = "import suites.ha.a; from suites.ha import b; from suites.ha.c import x; from .d import x; from harness import x"
+    source += "\ndef f(): from . import e"
+    assert catalog.imported_suites(ast.parse(source)) == set("abcde")

@@ -1,0 +1,117 @@
+"""`mesos migrate verify --canary` runs a task on each restarted agent, and leaves nothing behind."""
+
+import json
+import pathlib
+import shutil
+import tarfile
+
+import pytest
+
+from harness import http, images
+from harness.cgroups import ROOT, no_cgroup_is_left, why_not  # noqa: F401
+from harness.cluster import Cluster, OurAgent
+from harness.long import long
+from harness.messages import resources
+from harness.waiting import eventually
+from suites.migration.support.gate import FAILED, UNDECIDED, Migration
+
+pytestmark = pytest.mark.needs("mesos", "mesos-migrate", *Cluster.HELPERS)
+CANARY = [("canary", "mesos-migrate-canary")]
+
+
+@pytest.fixture
+def restarted(daemons, tmp_path, target):
+    def start(prepare=lambda _: None, **flags):
+        site = Migration(daemons, tmp_path, target, **flags)
+        prepare(site)
+        site.snapshot()
+        site.restart_agent()
+        return site
+
+    return start
+
+
+def frameworks(site, which="frameworks"):
+    return [one for one in http.get_json(site.master.address, "/state")[which] if one["name"] == "mesos-migrate-canary"]
+
+
+def test_it_runs_as_the_given_role_and_user_and_only_on_the_restarted_agent(restarted, daemons):
+    def add_agent(site):
+        daemons(OurAgent(site.master.address, {"resources": Cluster.RESOURCES, "launcher": "posix"})).start()
+
+    site = restarted(add_agent, resources="cpus(web):1;mem(web):256")
+    assert site.verify(0, "--canary --canary-role=web --canary-user=daemon --canary-command='test $(id -un) = daemon'") == {}
+    assert site.report["canary_passed"] == [site.agent_id] and not site.report["not_tested"]
+    (ended,) = frameworks(site, "completed_frameworks")
+    assert [(task["slave_id"], task["role"]) for task in ended["completed_tasks"]] == [(site.agent_id, "web")]
+    assert site.verify(0, "--canary --canary-timeout=1s") == {} and "offered to role '*'" in site.evidence("not_tested")
+    assert not frameworks(site)
+
+
+def test_a_failure_names_the_agent_and_the_cause_and_does_not_outlast_its_run(restarted):
+    site = restarted()
+    for options, cause in [("--canary-command='exit 42'", "status 42"), ("--canary-user=nobody-at-all", "nobody-at-all"),
+                           ("--canary-image=box --canary-docker", "TASK_FAILED")]:
+        assert site.verify(FAILED, f"--canary {options}") == {"failing": CANARY}
+        assert site.report["failing"][0]["agent_id"] == site.agent_id and cause in site.evidence("failing")
+    assert site.verify(0, "--canary") == {} and not site.report["preexisting"]
+
+
+def test_a_full_agent_is_not_tested(restarted):
+    site = restarted(resources="cpus:1;mem:256")
+    site.framework("big").start("big", "sleep 1000", resources=resources(0.95, 32, role="dev"))
+    assert site.verify(0, "--canary") == {} and "The agent is full" in site.evidence("not_tested")
+    assert not site.report["canary_passed"]
+
+
+def test_an_empty_agent_that_is_never_offered_is_undecided(restarted):
+    site = restarted()
+    site.operate("UPDATE_QUOTA", force=True, quota_configs=[{"role": "web", "limits": {"cpus": {"value": 0}}}])
+    assert site.verify(UNDECIDED, "--canary --canary-role=web --canary-timeout=1s") == {"undecided": CANARY}
+    assert "the agent has room" in site.evidence("undecided")
+
+
+def test_a_slow_canary_holds_no_offer_and_ends_with_the_command(restarted):
+    site = restarted()
+    with site.mesos.running(f"migrate verify {site.file} --canary", "--canary-command=sleep 1000"):
+        eventually(lambda: [task for one in frameworks(site) for task in one["tasks"] if task["state"] == "TASK_RUNNING"], 60, "the canary runs")
+        other = site.framework("other")
+        other.start("other", "sleep 1000")
+        site.tear_down(other)
+    eventually(lambda: not frameworks(site) and not site.agent.state()["frameworks"], 60, "the canary is gone")
+    assert site.verify(UNDECIDED, "--wait --canary --canary-command='sleep 1000' --canary-timeout=3s") == {"undecided": CANARY}
+    assert not frameworks(site)
+
+
+def test_it_can_have_credentials_of_its_own_and_a_refusal_is_undecided(restarted, tmp_path):
+    (tmp_path / "credentials").write_text(json.dumps({"credentials": [{"principal": "bird", "secret": "seed"}]}))
+    (tmp_path / "secret").write_text("seed\r\n")
+    acls = {"run_tasks": [{"principals": {"type": "NONE"}, "users": {"values": ["root"]}}]}
+    site = restarted(master_flags={"authenticate_http_frameworks": "true", "http_framework_authenticators": "basic",
+                                   "credentials": tmp_path / "credentials", "acls": json.dumps(acls)})
+    assert site.verify(UNDECIDED, "--canary") == {"undecided": CANARY} and "--canary-principal" in site.evidence("undecided")
+    options = f"--canary --canary-principal=bird --canary-secret-file={tmp_path}/secret"
+    assert site.verify(UNDECIDED, f"{options} --canary-user=root") == {"undecided": CANARY} and "UNAUTHORIZED" in site.evidence("undecided")
+    assert site.verify(0, options) == {} and site.report["canary_passed"]
+
+
+@long
+def test_it_is_removed_from_a_new_leader(restarted):
+    site = restarted(master_flags={"agent_ping_timeout": "3secs"})
+    with site.mesos.running(f"migrate verify {site.file} --canary", "--canary-command=sleep 1000") as (process, _):
+        eventually(lambda: site.agent.state()["frameworks"], 60, "the agent has the canary")
+        site.master.kill()
+        site.master.start()
+        assert process.wait(120) == UNDECIDED
+    eventually(lambda: not site.agent.state()["frameworks"] and not frameworks(site), 120, "the canary is gone")
+
+
+@pytest.mark.skipif(bool(why_not()) or not shutil.which("busybox"), reason="needs root, cgroups and busybox")
+def test_it_runs_in_the_given_image(restarted, tmp_path):
+    busybox = pathlib.Path(shutil.which("busybox")).read_bytes()
+    images.forge(tmp_path, "box", ("bin", tarfile.DIRTYPE, None), ("bin/sh", tarfile.REGTYPE, busybox))
+    site = restarted(launcher="linux", cgroups_root=ROOT, isolation="filesystem/linux,docker/runtime", image_providers="docker",
+                     image_provisioner_backend="copy", docker_registry=tmp_path, docker_store_dir=tmp_path / "store")
+    assert site.verify(0, "--canary --canary-image=box --canary-command='test ! -e /usr'") == {} and site.report["canary_passed"]
+    assert site.verify(FAILED, "--wait --canary --canary-image=absent") == {"failing": CANARY} and "absent" in site.evidence("failing")
+    eventually(lambda: not site.agent.state()["frameworks"], 60, "the containers are gone")

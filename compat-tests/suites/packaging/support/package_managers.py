@@ -1,0 +1,39 @@
+"""Fixtures for scripts that add and remove our packages with dpkg or rpm."""
+
+import os
+import pathlib
+import shutil
+from collections.abc import Callable
+
+import pytest
+
+from harness.cluster import BIN_DIR
+from harness.packages import PROGRAMS, can_copy, make, start
+
+REQUIREMENTS = [pytest.mark.needs(*PROGRAMS),
+                pytest.mark.skipif(not can_copy(), reason="needs root, overlayfs and dpkg"),
+                pytest.mark.skipif(not shutil.which("rpmbuild"), reason="not installed: rpm")]
+TOOLS = {
+    "deb": "add() { dpkg --force-depends --force-confold --force-unsafe-io --no-triggers -i $1.deb; }; remove() { dpkg --no-triggers -r mesos; }",
+    "rpm": "add() { rpm -U --nodeps --oldpackage --replacepkgs $1.rpm; }; remove() { rpm -e mesos; }",
+}
+
+
+@pytest.fixture(scope="module")
+def packages(tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
+    """Only paths matter here, so a small program replaces all but those that write the man pages and bring the OpenSSL dependency."""
+    directory = tmp_path_factory.mktemp("packages")
+    for name in PROGRAMS:
+        os.symlink(BIN_DIR / (name if name in ("mesos", "mesos-tls-relay") else "mesos-tcp-connect"), directory / name)
+    make(directory, directory, "deb,rpm")
+    return directory
+
+
+@pytest.fixture
+def run(packages: pathlib.Path, tmp_path: pathlib.Path) -> Callable[[str, str], None]:
+    def on_a_copy_of_this_machine(kind: str, script: str) -> None:
+        process = start(tmp_path, f"set -x; cd $(mktemp -d); ln -s {packages}/*.{kind} ours.{kind}\n{TOOLS[kind]}\n{script}")
+        output = process.communicate(timeout=300)[0]
+        assert process.returncode == 0, output[-3000:]
+
+    return on_a_copy_of_this_machine
