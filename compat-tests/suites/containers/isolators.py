@@ -17,7 +17,7 @@ from harness.v1_tasks import dev
 from harness.old_kernel import needs_new_kernel
 from harness.task_groups import executor_ended, launch, task
 from harness.waiting import eventually
-from suites.containers.support.container_commands import host_path, run
+from harness.container_commands import host_path, run
 
 ROOT = f"compat-i-{os.getpid()}"
 ALLOWED = ["CHOWN", "DAC_OVERRIDE", "FOWNER", "KILL", "SETGID", "SETUID", "SETPCAP", "NET_RAW", "SYS_CHROOT", "SYS_ADMIN"]

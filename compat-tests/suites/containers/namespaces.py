@@ -11,7 +11,7 @@ from harness.task_groups import launch, task  # noqa: F401
 from harness.tasks import command_task
 from harness.v1_tasks import dev
 from harness.waiting import eventually
-from suites.containers.support.container_commands import MULTI, host_path, run
+from harness.container_commands import MULTI, host_path, run
 from suites.agent.task_groups import test_a_command_checks_a_task_from_within_its_container  # noqa: F401
 
 ROOT = f"compat-{os.getpid()}"

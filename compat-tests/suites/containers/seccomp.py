@@ -12,7 +12,7 @@ from harness.linux_agent import linux_agent
 from harness.long import current_system
 from harness.ports import free_port
 from harness.preflight import preflight
-from suites.containers.support import plain_image
+from harness import plain_image
 
 pytestmark = [
     pytest.mark.ours_only("Apache Mesos reads only the format of 2018"),

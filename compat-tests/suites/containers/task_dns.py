@@ -14,7 +14,7 @@ from harness import cni
 from harness.linux_agent import linux_agent
 from harness.long import current_system
 from harness.waiting import eventually
-from suites.containers.support import plain_image
+from harness import plain_image
 from suites.containers.support.resolver import ResolvedHost, dns_server
 
 WHY_NOT = cni.why_not() or plain_image.why_not()

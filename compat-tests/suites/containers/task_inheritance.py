@@ -15,8 +15,8 @@ from harness.cluster import BIN_DIR, scratch
 from harness.linux_agent import linux_agent, secret
 from harness.tasks import command_task
 from harness.waiting import eventually
-from suites.containers.support import plain_image
-from suites.containers.support.plain_image import IN_IMAGE
+from harness import plain_image
+from harness.plain_image import IN_IMAGE
 
 pytestmark = [
     pytest.mark.ours_only("Apache Mesos passes on more of its state"),

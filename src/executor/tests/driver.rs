@@ -1,4 +1,4 @@
-//! The executor driver where there is no agent. With one, compat-tests/suites/java_driver.py runs it.
+//! The executor driver where there is no agent. With one, compat-tests/suites/frameworks/java_driver.py runs it.
 
 use std::sync::mpsc::{Sender, channel};
 

@@ -1,4 +1,4 @@
-//! Command lines, as a genuine agent makes them (`compat-tests/suites/docker.py` compares whole ones).
+//! Command lines, as a genuine agent makes them (`compat-tests/suites/images/docker.py` compares whole ones).
 
 use super::*;
 use resources::Resources;

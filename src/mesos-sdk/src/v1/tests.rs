@@ -1,4 +1,4 @@
-//! The client against a scripted master, for what real ones seldom do. `compat-tests/suites/rust_sdk.py` has real ones.
+//! The client against a scripted master, for what real ones seldom do. `compat-tests/suites/frameworks/rust_sdk.py` has real ones.
 
 use prost::Message as _;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};

@@ -4,10 +4,10 @@ import pathlib
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from harness.batch import Json
-from harness.cluster import Cluster
-from harness.tasks import command_task
-from harness.v1_scheduler import V1Scheduler, capabilities
+from .batch import Json
+from .cluster import Cluster
+from .tasks import command_task
+from .v1_scheduler import V1Scheduler, capabilities
 
 MULTI = capabilities("MULTI_ROLE", "PARTITION_AWARE", "RESERVATION_REFINEMENT")
 

@@ -3,9 +3,9 @@
 import pathlib
 import tarfile
 
-from harness import cgroups
-from harness.batch import Json
-from harness.images import forge
+from . import cgroups
+from .batch import Json
+from .images import forge
 
 BUSYBOX = pathlib.Path("/bin/busybox")
 IN_IMAGE: Json = {"type": "MESOS", "mesos": {"image": {"type": "DOCKER", "docker": {"name": "plain"}}}}
