@@ -64,14 +64,17 @@ def cited():
                    for name, path in sorted(in_rust.items()) if name not in found]
 
 
-def problems(rows, ids):
-    """What is wrong with the ledger, given the ids of all cases, or those of all tests: then parameters are not looked at."""
+def problems(rows, ids, left_out=()):
+    """What is wrong with the ledger, given the ids of all cases, or those of all tests: then parameters are not looked at.
+    Patterns for the suites `left_out` are not checked."""
     seen, functions = set(), not any("[" in i for i in ids)
     for row in rows:
         if (row.area, row.name) in seen:
             yield f"{row.area}: {row.name} is there twice"
         seen.add((row.area, row.name))
         for pattern in row.patterns:
+            if pattern.partition("::")[0] in left_out:
+                continue
             wanted = expression(pattern.partition("[")[0] if functions else pattern)
             if not any(wanted.fullmatch(i) for i in ids):
                 yield f"{row.area}: {row.name} names {pattern}, which is no case"

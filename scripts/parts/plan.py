@@ -52,6 +52,10 @@ def sources() -> dict[str, str]:
     return {path.stem: path.read_text() for path in sorted((TESTS / "suites").glob("*/*.py"))}
 
 
+def in_folder(folder: str) -> list[str]:
+    return sorted(path.stem for path in (TESTS / "suites" / folder).glob("*.py"))
+
+
 def expand(patterns: list[str], suites: list[str]) -> list[str]:
     """A name without a wildcard stays even if no suite has it, so that `problems` reports it."""
     return [suite for pattern in patterns for suite in (fnmatch.filter(suites, pattern) if "*" in pattern else [pattern])]
@@ -64,7 +68,7 @@ def is_ours_only(source: str) -> bool:
 def of_groups(table: dict[str, Any], suites: dict[str, str]) -> Iterator[Part]:
     named = {suite for group in table["groups"].values() for suite in expand(group.get("suites", []), list(suites))}
     for name, group in table["groups"].items():
-        mine = expand(group["suites"], list(suites)) if "suites" in group else [suite for suite in suites if suite not in named]
+        mine = expand(group["suites"], list(suites)) if "suites" in group else [suite for suite in in_folder(name) if suite not in named]
         ours = Part(f"ours-{name}", "compat", environment=table["long_form"], group=name, **(group | {"suites": mine}))
         if on_both := [suite for suite in mine if not is_ours_only(suites.get(suite, ""))]:
             yield dataclasses.replace(ours, name=f"upstream-{name}", target="upstream", suites=on_both)

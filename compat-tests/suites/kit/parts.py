@@ -69,6 +69,13 @@ def test_the_check_names_what_falls_between_parts(tmp_path):
     assert (status, [problem for problem in expected if problem not in text]) == (1, [])
 
 
+def test_a_group_has_the_suites_of_its_folder_that_no_other_group_names(tmp_path):
+    groups = '[groups]\nexample = {}\nalone = { suites = ["slow"] }'
+    clone = Clone(tmp_path, PLAN.replace("[groups]", groups), {"quick": "", "slow": ""})
+    listed = clone.run("compat", "--list", "ours-example")[1]
+    assert "quick" in listed and "slow" not in listed
+
+
 def test_the_summary_passes_when_all_parts_of_both_scripts_have_passed_on_the_commit(tmp_path):
     clone = Clone(tmp_path, PLAN)
     assert (clone.run("compat")[0], clone.run("compat", "--summary")[0]) == (0, 1)

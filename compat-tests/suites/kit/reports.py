@@ -80,4 +80,4 @@ def test_the_summary_counts_only_the_interface_that_ran_and_ends_with_the_verdic
 def test_an_import_of_a_suite_is_found_in_every_form():
     source = "import suites.ha.a; from suites.ha import b; from suites.ha.c import x; from .d import x; from harness import x"
     source += "\ndef f(): from . import e"
-    assert catalog.imported_suites(ast.parse(source)) == set("abcde")
+    assert catalog.imports(ast.parse(source), ("suites", "ha")) == {("ha", name) for name in "abcde"}
