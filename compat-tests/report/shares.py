@@ -1,7 +1,7 @@
 """A pytest plugin: several processes share the suites of one run.
 
-Each takes the next suite that nobody has taken, the longest first. Suites that change the machine's networks or start a
-docker daemon run one at a time, whatever the target: one lock holds for all runs on the machine.
+Each takes the next suite that nobody has taken, the longest first, and only then collects it. Suites that change the
+machine's networks or start a docker daemon run one at a time, whatever the target: one lock holds for all runs on the machine.
 """
 
 import contextlib
@@ -16,6 +16,7 @@ from typing import IO
 
 import pytest
 
+from . import catalog
 from .outcomes import Case
 
 #: How long suites took, for their order (`compat-tests/run --record-seconds`).
@@ -96,21 +97,43 @@ def shares(shared: pathlib.Path, suites: list[str]) -> Iterator[str]:
             break
 
 
+def arguments_by_suite(arguments: list[str]) -> dict[str, list[str]]:
+    """Groups pytest's arguments, which are directories, files or cases."""
+    groups: dict[str, list[str]] = {}
+    for argument in arguments:
+        path = pathlib.Path(argument.partition("::")[0]).resolve()
+        if path.is_dir():
+            groups |= {suite.stem: [str(suite)] for suite in catalog.paths() if suite.is_relative_to(path)}
+        else:
+            groups.setdefault(path.stem, []).append(argument)
+    return groups
+
+
+def pytest_collection(session: pytest.Session) -> bool | None:
+    """Leaves collection to the loop."""
+    return None if session.config.option.collectonly else True
+
+
 def pytest_runtestloop(session: pytest.Session) -> bool | None:
-    if session.config.option.collectonly or session.testsfailed:
-        return None  # pytest's own loop says why
-    groups: dict[str, list[pytest.Item]] = {}
-    for item in session.items:
-        groups.setdefault(item.path.stem, []).append(item)
+    if session.config.option.collectonly:
+        return None
+    groups = arguments_by_suite(session.config.args)
+    collected = 0
     for suite in shares(session.config.getoption("--shared"), list(groups)):
         started, before = time.monotonic(), session.testsfailed
-        for item, following in itertools.zip_longest(groups[suite], groups[suite][1:]):
+        items = session.perform_collect(groups[suite])
+        if session.testsfailed > before:
+            raise session.Interrupted(f"{suite} could not be collected")
+        collected += len(items)
+        session.testscollected = collected
+        for item, following in itertools.zip_longest(items, items[1:]):
             item.config.hook.pytest_runtest_protocol(item=item, nextitem=following)
             if session.shouldfail:
                 raise session.Failed(session.shouldfail)
             if session.shouldstop:
                 raise session.Interrupted(session.shouldstop)
-        tell(session, f"{suite}: {session.testsfailed - before} failed, {time.monotonic() - started:.0f} s")
+        if items:
+            tell(session, f"{suite}: {session.testsfailed - before} failed, {time.monotonic() - started:.0f} s")
     return True
 
 

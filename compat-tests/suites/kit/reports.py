@@ -3,14 +3,18 @@
 import ast
 import json
 import os
+import shutil
+import sys
 import xml.etree.ElementTree as xml
 
 import pytest
 
 from harness import deadline
+from harness.cluster import REPOSITORY
 from harness.waiting import Timeout
 from report import age, catalog, ledger, retries, writers
 from report.outcomes import Case
+from suites.kit.support.conformance import run
 
 pytestmark = pytest.mark.ours_only("tests the runner, not a target")
 
@@ -81,3 +85,23 @@ def test_an_import_of_a_suite_is_found_in_every_form():
     source = "import suites.ha.a; from suites.ha import b; from suites.ha.c import x; from .d import x; from harness import x"
     source += "\ndef f(): from . import e"
     assert catalog.imports(ast.parse(source), ("suites", "ha")) == {("ha", name) for name in "abcde"}
+
+
+def test_the_ledger_is_checked_for_the_suites_that_ran():
+    rows = [ledger.Row("calls", "KILL", ["ran::test_a[gone]", "elsewhere::test_b"])]
+    assert list(ledger.problems(rows, ["ran::test_a[1]"], ["elsewhere"])) == ["calls: KILL names ran::test_a[gone], which is no case"]
+
+
+def test_workers_load_each_suite_once_and_a_suite_that_does_not_load_fails_the_run(tmp_path):
+    tests = tmp_path / "compat-tests"
+    shutil.copytree(REPOSITORY / "compat-tests", tests, ignore=shutil.ignore_patterns("suites", "captures", "formats", "fuzz", "conftest.py"))
+    (tests / "conftest.py").write_text("def pytest_addoption(parser): parser.addoption('--target')")
+    (tests / "ledger.toml").write_text("")
+    folder = tests / "suites/example"
+    folder.mkdir(parents=True)
+    for name in "abc":
+        (folder / f"{name}.py").write_text(f"open('loaded-{name}', 'x').close()\ndef test_passes(): pass")
+    options = dict(program=[sys.executable, tests / "run"], COMPAT_INSTALLED="1")
+    assert "3 passed, 0 failed" in run("--target=upstream", "--folder=example", "--workers=4", **options)
+    # The suites now fail to create their files.
+    assert "could not be collected" in run("--target=upstream", "--workers=2", "--tb=no", status=2, **options)
