@@ -1,5 +1,8 @@
 """Waiting on conditions: nothing in the suites sleeps for luck."""
+import contextlib
+import math
 import time
+from collections.abc import Iterator
 
 
 PATIENCE = 20.0  # what must come may take this long on a machine that is busy with other things
@@ -15,7 +18,7 @@ class NotReady(AssertionError):
 
 def eventually(condition, seconds=15.0, what="condition", interval=0.03):
     """Polls `condition` until it returns something true, which is returned; raises Timeout with the last answer, not before `seconds` nor
-    PATIENCE are over."""
+    PATIENCE are over. Where time is the subject, add `takes`."""
     seconds = max(seconds, PATIENCE)
     deadline = time.monotonic() + seconds
     last = None
@@ -29,6 +32,15 @@ def eventually(condition, seconds=15.0, what="condition", interval=0.03):
         if time.monotonic() > deadline:
             raise Timeout(f"{what} did not hold within {seconds} s; last seen: {last!r}")
         time.sleep(interval)
+
+
+@contextlib.contextmanager
+def takes(at_least: float = 0, at_most: float = math.inf) -> Iterator[None]:
+    """Asserts how many seconds the block takes. Load cannot break a lower bound, provided that the block includes what starts the timer."""
+    started = time.monotonic()
+    yield
+    seconds = time.monotonic() - started
+    assert at_least <= seconds <= at_most, f"took {seconds:.1f} s instead of {at_least} to {at_most} s"
 
 
 def never(condition, seconds, what="condition", interval=0.05):

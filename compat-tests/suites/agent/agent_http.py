@@ -7,7 +7,7 @@ import pytest
 from harness import cluster as clusters
 from harness import guest, http, messages, shapes
 from harness.golden import steady
-from harness.waiting import eventually
+from harness.waiting import eventually, takes
 
 pytestmark = pytest.mark.guest(read_only=True)
 without_tasks = pytest.mark.not_guest("compares an agent that has default flags and no tasks")
@@ -141,8 +141,9 @@ def test_the_logging_level_is_raised_for_a_while(agent):
     before = level()
     response = call(agent, "SET_LOGGING_LEVEL", level=before + 1, duration={"nanoseconds": 60_000_000_000})
     assert (response.status, response.body, level()) == (200, b"", before + 1)
-    assert call(agent, "SET_LOGGING_LEVEL", level=before + 2, duration={"nanoseconds": 500_000_000}).status == 200
-    eventually(lambda: level() == before, 5, "the level is back")
+    with takes(at_least=0.4, at_most=15):
+        assert call(agent, "SET_LOGGING_LEVEL", level=before + 2, duration={"nanoseconds": 500_000_000}).status == 200
+        eventually(lambda: level() == before, 5, "the level is back")
 
 
 JSON_TYPE = {"Content-Type": "application/json"}

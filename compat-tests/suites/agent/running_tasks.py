@@ -20,7 +20,7 @@ from harness.tasks import command_task, custom_task
 from harness.updates import acknowledge_all, essence, follow, run, sandbox_has, start
 from harness.v1_scheduler import capabilities
 from harness.v1_tasks import NO_FILTER
-from harness.waiting import eventually
+from harness.waiting import eventually, takes
 
 pytestmark = pytest.mark.guest
 
@@ -113,14 +113,15 @@ def test_a_framework_without_the_capability_gets_no_task_killing(cluster, v1):
 @pytest.mark.parametrize("where", ["in the task", "in the call"])
 def test_a_command_that_ignores_the_signal_is_killed_after_its_grace(cluster, v1, where):
     scheduler = start(v1)
-    policy = {"kill_policy": {"grace_period": {"nanoseconds": 1000000000}}}
+    policy = {"kill_policy": {"grace_period": {"nanoseconds": 5000000000}}}
     offers = scheduler.offers()
     scheduler.launch(offers, [command_task("t", offers[0], "trap '' TERM; touch ready; while true; do sleep 0.1; done",
                                            **(policy if where == "in the task" else {}))])
     follow(scheduler, "t", "TASK_STARTING", "TASK_RUNNING")
     eventually(lambda: sandbox_has(cluster, scheduler, "t", "ready"), what="the trap is set")
-    scheduler.kill("t", cluster.agent_id, **(policy if where == "in the call" else {}))
-    status = follow(scheduler, "t", "TASK_STARTING", "TASK_RUNNING", "TASK_KILLING", "TASK_KILLED", seconds=10)
+    with takes(at_least=4.8):  # Without a policy, the grace period is 3 s.
+        scheduler.kill("t", cluster.agent_id, **(policy if where == "in the call" else {}))
+        status = follow(scheduler, "t", "TASK_STARTING", "TASK_RUNNING", "TASK_KILLING", "TASK_KILLED", seconds=14)
     assert status["message"] == "Command terminated with signal Killed"
 
 

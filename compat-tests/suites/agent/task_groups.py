@@ -7,7 +7,7 @@ from harness import cluster as clusters
 from harness.task_groups import executor_ended, launch, task
 from harness.v1_scheduler import V1Scheduler
 from harness.v1_tasks import MULTI, dev
-from harness.waiting import eventually
+from harness.waiting import eventually, takes
 
 
 AGENT_FLAGS = {"isolation": "posix/cpu,posix/mem,volume/sandbox_path"}
@@ -99,11 +99,12 @@ def test_a_task_that_takes_too_long_fails_for_that_reason(cluster, v1):
 
 def test_a_task_that_ignores_the_signal_is_killed_after_its_grace(cluster, v1):
     command = "trap '' TERM; touch ready; while true; do sleep 0.1; done"
-    scheduler = launch(dev(v1).subscribe(), task("one", command, kill_policy={"grace_period": {"nanoseconds": 1000000000}}))
+    scheduler = launch(dev(v1).subscribe(), task("one", command, kill_policy={"grace_period": {"nanoseconds": 5000000000}}))
     container = scheduler.update_to("one", "TASK_RUNNING")["container_status"]["container_id"]["value"]
     eventually((cluster.sandbox(scheduler.framework_id, "group") / "containers" / container / "ready").exists, 10, "the trap is set")
-    scheduler.kill("one", cluster.agent_id)
-    assert scheduler.update_to("one", "TASK_KILLED")["message"] == "Command terminated with signal Killed"
+    with takes(at_least=4.8):  # Without a policy, the grace period is 3 s.
+        scheduler.kill("one", cluster.agent_id)
+        assert scheduler.update_to("one", "TASK_KILLED")["message"] == "Command terminated with signal Killed"
 
 
 def test_tasks_share_files_through_the_sandbox_around_them(cluster, v1):

@@ -20,7 +20,7 @@ from harness.tasks import command_task, custom_task
 from harness.updates import essence, follow, sandbox_has
 from harness.v1_scheduler import V1Scheduler, capabilities
 from harness.v1_tasks import group
-from harness.waiting import eventually
+from harness.waiting import eventually, takes
 
 ANY_MASTER = True
 NAME_SERVERS = {"docker": [{"network_mode": "BRIDGE", "dns": {"nameservers": ["192.0.2.1"], "search": ["example.com"], "options": ["timeout:3"]}}]}
@@ -189,11 +189,12 @@ def test_an_image_is_given_up_when_its_framework_goes(cluster, v1):
 def test_a_killed_container_gets_its_time_to_end(cluster, v1, trap, code):
     scheduler = start(v1)
     launch(scheduler, f"trap '{trap}' TERM; touch $MESOS_SANDBOX/ready; while true; do sleep 0.1; done",
-           kill_policy=LONG_GRACE if trap else {"grace_period": {"nanoseconds": 1000000000}})
+           kill_policy=LONG_GRACE if trap else {"grace_period": {"nanoseconds": 5000000000}})
     follow(scheduler, "t", *RAN)
     eventually(lambda: sandbox_has(cluster, scheduler, "t", "ready"), what="the trap is set")
-    scheduler.kill("t", cluster.agent_id)
-    status = follow(scheduler, "t", *RAN, "TASK_KILLING", "TASK_KILLED")
+    with takes(at_least=0 if trap else 4.8):  # Without a policy, the grace period is at most 3 s.
+        scheduler.kill("t", cluster.agent_id)
+        status = follow(scheduler, "t", *RAN, "TASK_KILLING", "TASK_KILLED")
     assert status["message"] == f"Container exited with status {code}"
     eventually(lambda: scheduler.framework_id not in [c["framework_id"] for c in containers(cluster)], 10, "the agent forgets the container")
 

@@ -77,12 +77,12 @@ def test_an_answer_is_shown_and_the_question_comes_again_after_the_filter(master
     agent, scheduler, inverse, since = leaving(master, agents, schedulers)
     assert statuses(master) == {agent.info["hostname"]: []}
     answered = time.monotonic()
-    answer(scheduler, type, inverse, refuse_seconds=3.0)
+    answer(scheduler, type, inverse, refuse_seconds=7.0)  # The default is 5 s.
     eventually(lambda: statuses(master) == {agent.info["hostname"]: [(type, scheduler.framework_id)]}, 5, "the answer is shown")
     shown = json.loads(call(master, "GET_MAINTENANCE_STATUS").body)["get_maintenance_status"]["status"]["draining_machines"][0]["statuses"][0]
     golden.check(f"status {type}", dict(shown, framework_id=None, timestamp=sorted(shown["timestamp"])))
-    again = scheduler.wait("INVERSE_OFFERS", since=since)["inverse_offers"]["inverse_offers"][0]
-    assert time.monotonic() - answered > 2.5, "it came before the filter expired"
+    again = scheduler.wait("INVERSE_OFFERS", since=since, seconds=19)["inverse_offers"]["inverse_offers"][0]
+    assert time.monotonic() - answered > 6.5, "it came before the filter expired"
     assert again["id"] != inverse["id"] and not scheduler.of_type("RESCIND_INVERSE_OFFER", since)
     assert statuses(master)[agent.info["hostname"]] == [(type, scheduler.framework_id)], "the answer stands until the next"
 

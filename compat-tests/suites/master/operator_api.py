@@ -9,7 +9,7 @@ import pytest
 from harness import http, messages, shapes
 from harness.operator import Operator
 from harness.v1_tasks import dev, task
-from harness.waiting import eventually
+from harness.waiting import eventually, takes
 
 pytestmark = pytest.mark.guest(read_only=True)
 
@@ -83,8 +83,9 @@ def test_the_logging_level_is_raised_for_a_while(master):
     response = call(master, "SET_LOGGING_LEVEL", level=before + 1, duration={"nanoseconds": 60 * 10**9})
     assert (response.status, response.body, level()) == (200, b"", before + 1)
     assert http.get(master.address, "/logging/toggle").text == f"{before + 1}\n"
-    call(master, "SET_LOGGING_LEVEL", level=before + 2, duration={"nanoseconds": 100_000_000})
-    eventually(lambda: level() == before, 5, "the level is back")
+    with takes(at_least=0.4, at_most=15):
+        call(master, "SET_LOGGING_LEVEL", level=before + 2, duration={"nanoseconds": 500_000_000})
+        eventually(lambda: level() == before, 5, "the level is back")
 
 
 def test_the_metrics_are_those_of_the_snapshot(master):

@@ -1,13 +1,12 @@
 """--rate_limits: how many messages a second the master takes from frameworks of the scheduler driver, by principal."""
 import json
-import time
 
 import pytest
 
 from harness import http
 from harness.long import long
 from harness.pid_scheduler import PidScheduler
-from harness.waiting import eventually, never
+from harness.waiting import eventually, never, takes
 
 # One message in 1000 s after the first: what exceeds that does not come through while a test runs.
 SLOW = 0.001
@@ -93,10 +92,9 @@ def test_frameworks_without_a_limit_of_their_own_share_one(limited, pids, target
 def test_messages_come_through_at_the_stated_rate(limited, pids):
     master = limited({"limits": [{"principal": "p", "qps": 2.0}]})
     scheduler = pids(master, principal="p")
-    began = time.monotonic()
-    suppress(scheduler, 4)
-    eventually(lambda: counts(master, "p") == [4, 4], 5, "all are processed")
-    assert time.monotonic() - began > 1.4, "three of them wait half a second each"
+    with takes(at_least=1.4, at_most=12):  # Three of them wait half a second each.
+        suppress(scheduler, 4)
+        eventually(lambda: counts(master, "p") == [4, 4], 5, "all are processed")
 
 
 def test_the_end_of_a_framework_waits_behind_its_messages(limited, pids):

@@ -8,7 +8,7 @@ from harness.golden import steady
 from harness.messages import internal
 from harness.sim_agent import CAPABILITIES, SimAgent
 from harness.v1_scheduler import capabilities
-from harness.waiting import PATIENCE, Timeout, eventually, never
+from harness.waiting import PATIENCE, Timeout, eventually, never, takes
 
 MASTER_FLAGS = {"agent_ping_timeout": "1secs", "max_agent_ping_timeouts": "5"}
 AWARE = capabilities("PARTITION_AWARE", "MULTI_ROLE", "RESERVATION_REFINEMENT")
@@ -155,8 +155,9 @@ def test_a_returning_agent_without_provider_capability_is_told_its_checkpointed_
 # --- pings
 
 def test_pings_come_every_timeout_and_say_connected(agents):
-    agent = agents()
-    eventually(lambda: len(agent.received("PingSlaveMessage")) >= 3, 5, "three pings")
+    with takes(at_least=1.8, at_most=14):  # The default interval is 15 s.
+        agent = agents()
+        eventually(lambda: len(agent.received("PingSlaveMessage")) >= 3, 5, "three pings")
     assert all(p.connected for p in agent.received("PingSlaveMessage"))
 
 
@@ -229,7 +230,8 @@ def test_pongs_after_some_missed_pings_save_the_agent(master, agents):
     agent = agents()
     agent.answers_pings = False
     since = agent.peer.mark()
-    eventually(lambda: len(agent.received("PingSlaveMessage", since)) >= 2, 5, "two unanswered pings")
+    with takes(at_most=14):  # The default interval is 15 s.
+        eventually(lambda: len(agent.received("PingSlaveMessage", since)) >= 2, 5, "two unanswered pings")
     agent.answers_pings = True
     never(lambda: shown_slave(master, agent) is None, 5, "removal")
 

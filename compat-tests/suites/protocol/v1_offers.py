@@ -43,9 +43,9 @@ def test_a_declined_offer_is_not_made_again_before_its_filter_expires(agents, sc
     agents()
     scheduler = dev(schedulers).subscribe()
     offers, since, began = scheduler.offers(), scheduler.mark(), time.monotonic()
-    scheduler.decline(offers, refuse_seconds=3.0)
-    scheduler.offers(since)
-    assert time.monotonic() - began > 2.9
+    scheduler.decline(offers, refuse_seconds=7.0)  # The default is 5 s.
+    scheduler.offers(since, seconds=19)
+    assert time.monotonic() - began > 6.9
 
 
 def test_an_offer_declined_without_refusal_comes_again_at_once(agents, schedulers):

@@ -10,7 +10,7 @@ from harness.golden import steady
 from harness.http import Connection, RecordStream
 from harness.v1_scheduler import capabilities
 from harness.v1_tasks import MULTI, dev, executor, group, shown, task
-from harness.waiting import Timeout, eventually
+from harness.waiting import Timeout, eventually, takes
 
 pytestmark = pytest.mark.guest
 
@@ -275,10 +275,11 @@ def test_a_disconnected_framework_keeps_its_tasks_until_its_failover_timeout(mas
 
 def test_a_framework_is_removed_when_its_failover_timeout_passed(master, schedulers):
     scheduler = schedulers(failover_timeout=1.0).subscribe()
-    scheduler.close()
-    eventually(lambda: not shown(master, scheduler)["connected"], what="disconnected")
-    eventually(lambda: scheduler.framework_id in [f["id"] for f in http.get_json(master.address, "/frameworks")["completed_frameworks"]],
-               5, what="completed")
+    with takes(at_least=0.9, at_most=15):  # The default timeout is 0.
+        scheduler.close()
+        eventually(lambda: not shown(master, scheduler)["connected"], what="disconnected")
+        eventually(lambda: scheduler.framework_id in [f["id"] for f in http.get_json(master.address, "/frameworks")["completed_frameworks"]],
+                   5, what="completed")
 
 
 def test_an_operator_tears_a_framework_down(master, schedulers):
