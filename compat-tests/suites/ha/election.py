@@ -1,7 +1,5 @@
 """Masters elect a leader in a real ZooKeeper, and everyone finds it there: znodes, failover, redirects."""
 import json
-import os
-import pathlib
 import re
 import time
 
@@ -117,10 +115,7 @@ def test_a_master_in_another_region_than_the_leader_ends(elect, enter, zookeeper
 
 
 def recorded():
-    shared = pathlib.Path(os.environ.get("MESOS_SHARED", clusters.REPOSITORY / "compat-tests"))
-    file = shared / "captures/cluster/zookeeper.txt"
-    if not file.exists():
-        pytest.skip(f"SKIPPED: {file} absent")
+    file = clusters.REPOSITORY / "compat-tests/captures/cluster/zookeeper.txt"
     return dict(re.match(r"(\S+) (\w+ \S+) ?(.*)", line).group(1, 3) for line in file.read_text().splitlines())
 
 

@@ -1,7 +1,5 @@
 """The registry in the replicated log: what one master has stored the next one reads, whichever of the two programs wrote it."""
 import json
-import os
-import pathlib
 import random
 import shutil
 import tarfile
@@ -214,9 +212,7 @@ def test_what_operators_decided_is_the_same_for_every_next_master(work):
 @pytest.mark.ours_only("needs both masters")
 @pytest.mark.parametrize("number", [1, 2, 3])
 def test_the_recorded_log_of_a_genuine_master_is_served_as_the_oracle_serves_it(work, number):
-    recorded = pathlib.Path(os.environ.get("MESOS_SHARED", REPOSITORY / "compat-tests")) / f"captures/cluster/disk/master{number}-work-dir.tgz"
-    if not recorded.exists():
-        pytest.skip(f"no recorded work directories ({recorded})")
+    recorded = REPOSITORY / f"compat-tests/captures/cluster/disk/master{number}-work-dir.tgz"
     with tarfile.open(recorded) as archive:
         archive.extractall(work.directory, filter="data")
     recorded = next(work.directory.glob(f"**/master{number}"))

@@ -1,6 +1,5 @@
 """The agent's half of the agent protocol against a simulated master. Which fields a genuine agent sets comes from recordings
-(MESOS_SHARED/captures, target upstream with --record)."""
-import os
+(compat-tests/captures, target upstream with --record)."""
 import pathlib
 import re
 
@@ -16,7 +15,7 @@ from harness.waiting import eventually, never
 
 # Recordings stand for a genuine agent that shares its master's process; one that is installed plays itself.
 alone = (lambda test: test) if clusters.INSTALLED.exists() else pytest.mark.ours_only("no genuine agent of its own: COMPAT_UPSTREAM_PREFIX")
-SHARED = pathlib.Path(os.environ.get("MESOS_SHARED", clusters.REPOSITORY / "compat-tests"))
+FLOWS = clusters.REPOSITORY / "compat-tests/captures/cluster/flows"
 COMPARED = ["RegisterSlaveMessage", "ReregisterSlaveMessage", "UpdateSlaveMessage", "StatusUpdateMessage", "ExitedExecutorMessage",
             "PongSlaveMessage", "StatusUpdateAcknowledgementMessage"]
 
@@ -49,7 +48,7 @@ def agent(sim, daemons, target):
 def recorded(short):
     """All messages of that name that a genuine agent sent."""
     found = []
-    for path in sorted((SHARED / "captures/cluster/flows").glob("*.bin")):
+    for path in sorted(FLOWS.glob("*.bin")):
         data = path.read_bytes()
         for match in re.finditer(rb"POST /[^/ ]+/mesos\.internal\.%s HTTP/1\.1\r\n(.*?)\r\n\r\n" % short.encode(), data, re.S):
             head, body = match.group(1), b""
@@ -67,8 +66,6 @@ def recorded(short):
 @pytest.mark.upstream_only("the facts are taken from recordings")
 @pytest.mark.parametrize("short", COMPARED)
 def test_the_recordings_give_the_fields_that_a_genuine_agent_sets(golden, short):
-    if not (SHARED / "captures").exists():
-        pytest.skip(f"SKIPPED: {SHARED}/captures absent")
     paths = [field_paths(m) for _, m in recorded(short)]
     assert paths
     golden.check(short, {"always": sorted(set.intersection(*paths)), "ever": sorted(set.union(*paths))})

@@ -52,19 +52,12 @@ fn parse(flow: &[u8]) -> Vec<Recorded> {
     messages
 }
 
-fn recorded() -> Option<Vec<Recorded>> {
-    let shared = std::env::var_os("MESOS_SHARED").map_or_else(
-        || PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests"),
-        PathBuf::from,
-    );
-    let folder = shared.join("captures/cluster/flows");
-    let Ok(entries) = std::fs::read_dir(&folder) else {
-        println!("SKIPPED: {} absent", folder.display());
-        return None;
-    };
+fn recorded() -> Vec<Recorded> {
+    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests/captures/cluster/flows");
+    let entries = std::fs::read_dir(folder).expect("the captures");
     let mut paths: Vec<PathBuf> = entries.filter_map(|entry| Some(entry.ok()?.path())).collect();
     paths.sort();
-    Some(paths.iter().flat_map(|path| parse(&std::fs::read(path).unwrap_or_default())).collect())
+    paths.iter().flat_map(|path| parse(&std::fs::read(path).unwrap())).collect()
 }
 
 fn all<M: prost::Message + prost::Name + Default>(recorded: &[Recorded], to: &str) -> Vec<(String, M)> {
@@ -105,7 +98,7 @@ fn last_update(world: &World) -> Option<m::UpdateSlaveMessage> {
 
 #[test]
 fn registration_and_agent_update_are_what_a_genuine_agent_sends() {
-    let Some(recorded) = recorded() else { return };
+    let recorded = recorded();
     let (world, _) = same_agent(&recorded);
     let (_, theirs) = all::<m::UpdateSlaveMessage>(&recorded, "master").remove(0);
     let mut ours = last_update(&world).expect("an update");
@@ -115,7 +108,7 @@ fn registration_and_agent_update_are_what_a_genuine_agent_sends() {
 
 #[test]
 fn v0_executors_hear_what_a_genuine_agent_tells_them() {
-    let Some(recorded) = recorded() else { return };
+    let recorded = recorded();
     let (mut world, master) = same_agent(&recorded);
     for (_, mut task) in all::<m::RunTaskMessage>(&recorded, "slave(1)") {
         task.resource_version_uuids.clear(); // of the other agent
@@ -170,7 +163,7 @@ fn v0_executors_hear_what_a_genuine_agent_tells_them() {
 
 #[test]
 fn the_master_hears_of_updates_as_from_a_genuine_agent() {
-    let Some(recorded) = recorded() else { return };
+    let recorded = recorded();
     let (mut world, master) = same_agent(&recorded);
     for (_, mut task) in all::<m::RunTaskMessage>(&recorded, "slave(1)") {
         task.resource_version_uuids.clear();
@@ -221,7 +214,7 @@ fn the_master_hears_of_updates_as_from_a_genuine_agent() {
 
 #[test]
 fn the_agent_update_waits_until_the_id_is_stored() {
-    let Some(recorded) = recorded() else { return };
+    let recorded = recorded();
     let (_, register) = all::<m::RegisterSlaveMessage>(&recorded, "master").remove(0);
     let mut config = world::config();
     config.capabilities = register.agent_capabilities;

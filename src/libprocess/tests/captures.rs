@@ -10,7 +10,7 @@ use libprocess::decode::{Decoded, Decoder, Incoming, Limits, Sender};
 use libprocess::encode;
 
 fn flows(directory: &str) -> Vec<PathBuf> {
-    let Some(captures) = wire::captures() else { return Vec::new() };
+    let captures = wire::captures();
     let mut flows: Vec<PathBuf> =
         fs::read_dir(captures.join(directory).join("flows")).unwrap().map(|entry| entry.unwrap().path()).collect();
     flows.sort();
@@ -44,9 +44,6 @@ fn encoded(message: &Incoming) -> BytesMut {
 
 fn check(directory: &str, expected: usize) {
     let flows = flows(directory);
-    if flows.is_empty() {
-        return;
-    }
     let mut count = 0;
     for flow in flows {
         let bytes = fs::read(&flow).unwrap();
@@ -115,9 +112,7 @@ fn damaged_messages_never_panic_and_mean_the_same_in_whatever_pieces() {
         Connection: Keep-Alive\r\nHost: \r\nTransfer-Encoding: chunked\r\n\r\n2\r\n\x08\x01\r\n0\r\n\r\n\
         POST /master/m HTTP/1.1\r\nLibprocess-From: a@h:1\r\nContent-Length: 3\r\n\r\nabc"
         .repeat(2);
-    if let Some(flow) = flows("cluster").first() {
-        seed.extend_from_slice(fs::read(flow).unwrap().get(..4000).unwrap_or_default());
-    }
+    seed.extend_from_slice(fs::read(&flows("cluster")[0]).unwrap().get(..4000).unwrap_or_default());
     let mut numbers = Numbers(1);
     for round in 0..4000 {
         let mut bytes = seed.clone();

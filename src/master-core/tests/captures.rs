@@ -1,5 +1,4 @@
-//! What genuine 1.11.0 agents and drivers sent to a master, sent to ours (`captures/` of `MESOS_SHARED`,
-//! default `../shared` beside the repository).
+//! What genuine 1.11.0 agents and drivers sent to a master, sent to ours (`compat-tests/captures`).
 
 mod support;
 
@@ -49,12 +48,8 @@ fn messages(flow: &[u8]) -> Vec<Message> {
 
 #[test]
 fn a_master_takes_every_message_that_genuine_peers_sent_to_theirs() {
-    let default = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests");
-    let shared = std::env::var_os("MESOS_SHARED").map_or(default, PathBuf::from);
-    let Ok(flows) = std::fs::read_dir(shared.join("captures/cluster/flows")) else {
-        println!("SKIPPED: {} absent", shared.join("captures/cluster/flows").display());
-        return;
-    };
+    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests/captures/cluster/flows");
+    let flows = std::fs::read_dir(folder).expect("the captures");
     let mut paths: Vec<_> = flows.filter_map(|entry| entry.ok().map(|entry| entry.path())).collect();
     paths.sort();
     let mut harness = Harness::new();

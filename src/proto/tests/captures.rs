@@ -8,16 +8,8 @@ use proto::descriptor::MessageDescriptor;
 use proto::json;
 use proto::mesos::v1;
 
-/// The folder of recorded bytes: `$MESOS_SHARED`, or `../shared` beside the repository.
-fn captures() -> Option<PathBuf> {
-    let shared = std::env::var_os("MESOS_SHARED")
-        .map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests"), PathBuf::from);
-    let captures = shared.join("captures");
-    if captures.is_dir() {
-        return Some(captures);
-    }
-    println!("SKIPPED: no recorded bytes of Apache Mesos: {} absent", captures.display());
-    None
+fn captures() -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests/captures")
 }
 
 /// Rewrites every double by our own printer (upstream's Grisu2 does not always choose the nearest of several
@@ -83,13 +75,14 @@ fn protobuf_round_trip<M: prost::Message + prost::Name + Default>(path: &Path) -
 }
 
 fn http_bodies(suffix: &str) -> Vec<(String, PathBuf)> {
-    let Some(captures) = captures() else { return Vec::new() };
+    let captures = captures();
     let mut found: Vec<_> = std::fs::read_dir(captures.join("cluster/http"))
         .unwrap()
         .map(|e| e.unwrap().path())
         .map(|p| (p.file_name().unwrap().to_string_lossy().into_owned(), p))
         .filter(|(name, _)| name.starts_with("v1") && name.ends_with(suffix))
         .collect();
+    assert!(!found.is_empty(), "no captures end in {suffix}");
     found.sort();
     found
 }
@@ -134,12 +127,12 @@ fn protobuf_and_json_answers_of_the_same_endpoint_are_the_same_message() {
             compared += 1;
         }
     }
-    assert!(compared == 0 || compared > 20, "only {compared} answers compared");
+    assert!(compared > 20, "only {compared} answers compared");
 }
 
 #[test]
 fn recorded_event_streams_decode_record_by_record() {
-    let Some(captures) = captures() else { return };
+    let captures = captures();
     for (file, is_json) in [("v1master_SUBSCRIBE.json.recordio", true), ("v1master_SUBSCRIBE.pb.recordio", false)] {
         let bytes = std::fs::read(captures.join("cluster/http").join(file)).unwrap();
         let mut rest = bytes.as_slice();
@@ -197,7 +190,7 @@ fn messages(mut stream: &[u8]) -> Vec<(String, Vec<u8>)> {
 
 #[test]
 fn every_recorded_libprocess_message_decodes_and_encodes_to_the_same_bytes() {
-    let Some(captures) = captures() else { return };
+    let captures = captures();
     let mut kinds = BTreeSet::new();
     let mut count = 0;
     for folder in ["cluster/flows", "authentication/flows"] {

@@ -6,16 +6,9 @@ use proto::json::{Json, Value, from_value, parse_value};
 use proto::mesos::Resource;
 use resources::{Resources, to_endpoint_format, upgrade_resources};
 
-/// The text of a recording, or `None` (loudly) where there are none.
-fn recording(name: &str) -> Option<String> {
-    let shared = std::env::var_os("MESOS_SHARED").map(PathBuf::from);
-    let shared = shared.unwrap_or_else(|| [env!("CARGO_MANIFEST_DIR"), "../../compat-tests"].iter().collect());
-    let path = shared.join("captures/cluster/http").join(name);
-    let text = std::fs::read_to_string(&path).ok();
-    if text.is_none() {
-        eprintln!("SKIPPED: {} absent", path.display());
-    }
-    text
+fn recording(name: &str) -> String {
+    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests/captures/cluster/http").join(name);
+    std::fs::read_to_string(path).expect(name)
 }
 
 /// Calls `visit` with the totals and the list for every key that has a list under the same name and `_full`.
@@ -37,7 +30,7 @@ fn each_full_list(value: &Value, visit: &mut impl FnMut(&Value, &[Value])) {
 #[test]
 fn the_totals_of_recorded_lists_are_the_recorded_totals() {
     for name in ["master_slaves.body", "agent_state.body"] {
-        let Some(text) = recording(name) else { return };
+        let text = recording(name);
         let value = parse_value(text.as_bytes()).expect("JSON");
         let mut seen = 0;
         each_full_list(&value, &mut |recorded, list| {

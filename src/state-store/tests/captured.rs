@@ -10,16 +10,6 @@ use state_store::{Log, LogConfig, LogStorage, State};
 mod directory;
 use directory::Directory;
 
-fn shared() -> Option<PathBuf> {
-    let default = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compat-tests");
-    let path = PathBuf::from(std::env::var("MESOS_SHARED").unwrap_or_else(|_| default.to_owned()));
-    if path.is_dir() {
-        return Some(path);
-    }
-    println!("SKIPPED: the captures of genuine masters are absent ({})", path.display());
-    None
-}
-
 fn logs_below(path: &Path, found: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(path).expect("a directory") {
         let path = entry.expect("an entry").path();
@@ -51,10 +41,10 @@ async fn start(path: &Path) -> (Node, Log) {
 
 #[tokio::test]
 async fn the_logs_of_genuine_masters_are_read_and_written() {
-    let Some(shared) = shared() else { return };
+    let disk = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests/captures/cluster/disk");
     for master in 1..=3 {
         let directory = Directory::new();
-        let archive = shared.join(format!("captures/cluster/disk/master{master}-work-dir.tgz"));
+        let archive = disk.join(format!("master{master}-work-dir.tgz"));
         let unpacked = Command::new("tar").arg("xzf").arg(&archive).arg("-C").arg(&directory.0).status();
         assert!(unpacked.expect("tar").success());
         let mut found = Vec::new();

@@ -13,14 +13,8 @@ use proto::mesos::internal::log::{
 };
 use replicated_log::{Caller, Config, Effect, Event, Log, Peer, Request, Response, Restored};
 
-fn flows() -> Option<PathBuf> {
-    let default = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compat-tests");
-    let path = PathBuf::from(std::env::var("MESOS_SHARED").unwrap_or_else(|_| default.to_owned())).join("captures/cluster/flows");
-    if path.is_dir() {
-        return Some(path);
-    }
-    println!("SKIPPED: the captures of genuine masters are absent ({})", path.display());
-    None
+fn flows() -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests/captures/cluster/flows")
 }
 
 /// One captured message of the log: from which process, to which process of which master.
@@ -150,7 +144,7 @@ fn replay(log: &mut Log, all: &[Captured], own: u16, by: u16) -> usize {
 
 #[test]
 fn our_replica_answers_the_recorded_requests_with_the_recorded_answers() {
-    let Some(path) = flows() else { return };
+    let path = flows();
     let all = captured(&path);
     let mut first = voting(5051, &[5051, 5052, 5053]);
     let under_the_first_leader = replay(&mut first, &all, 5051, 5052);
@@ -232,7 +226,7 @@ impl<'a> Leading<'a> {
 
 #[test]
 fn our_coordinator_asks_what_the_recorded_first_leader_asked() {
-    let Some(path) = flows() else { return };
+    let path = flows();
     let all = captured(&path);
     let mut leading = Leading::new(&all, 5052, &[5051, 5053], log(5052, 2, &[5051, 5052, 5053]));
     leading.run(Event::Recover);
@@ -242,7 +236,7 @@ fn our_coordinator_asks_what_the_recorded_first_leader_asked() {
 
 #[test]
 fn our_coordinator_asks_what_the_recorded_second_leader_asked() {
-    let Some(path) = flows() else { return };
+    let path = flows();
     let all = captured(&path);
     let mut third = voting(5053, &[5051, 5052, 5053]);
     replay(&mut third, &all, 5053, 5052);

@@ -7,20 +7,8 @@ pub(crate) fn recover(work_dir: &str, strict: bool) -> Result<RecoveredState, St
     super::recover(&config, &Path::new(work_dir).join("run"))
 }
 
-/// The directory with recorded facts; `None`, loudly, if it is not there.
-fn captures() -> Option<PathBuf> {
-    let default = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compat-tests");
-    let root = std::env::var_os("MESOS_SHARED").map_or_else(|| PathBuf::from(default), PathBuf::from);
-    let disk = root.join("captures/cluster/disk");
-    if !disk.is_dir() {
-        println!("SKIPPED: recorded work directories are absent");
-        return None;
-    }
-    Some(disk)
-}
-
-fn unpack(archive: &str, name: &str) -> Option<PathBuf> {
-    let archive = captures()?.join(archive);
+fn unpack(archive: &str, name: &str) -> PathBuf {
+    let archive = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests/captures/cluster/disk").join(archive);
     let root = std::env::temp_dir().join(format!("mesos-recovery-{name}-{}", std::process::id()));
     std::fs::create_dir_all(&root).unwrap();
     let status = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(&root).status().unwrap();
@@ -32,11 +20,11 @@ fn unpack(archive: &str, name: &str) -> Option<PathBuf> {
     );
     // Recorded before another boot.
     std::fs::write(work_dir.join("meta/boot_id"), storage::boot_id().unwrap()).unwrap();
-    Some(work_dir)
+    work_dir
 }
 
 fn check(archive: &str, name: &str) {
-    let Some(work_dir) = unpack(archive, name) else { return };
+    let work_dir = unpack(archive, name);
     let state = recover(work_dir.to_str().unwrap(), true).unwrap();
     assert!(!state.rebooted);
     let slave = state.slave.unwrap();

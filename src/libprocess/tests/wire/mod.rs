@@ -21,18 +21,8 @@ pub async fn node() -> Node {
     Node::bind(Config::loopback()).await.unwrap()
 }
 
-/// The recordings, or `None` with a loud word.
-pub fn captures() -> Option<PathBuf> {
-    let shared = std::env::var_os("MESOS_SHARED").map_or_else(
-        || PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests"),
-        PathBuf::from,
-    );
-    let captures = shared.join("captures");
-    if captures.is_dir() {
-        return Some(captures);
-    }
-    eprintln!("SKIPPED: recorded flows ({}) absent", captures.display());
-    None
+pub fn captures() -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat-tests/captures")
 }
 
 /// A connection that says and reads bytes.
