@@ -211,7 +211,7 @@ CLIENTS = {
 if os.environ.get("COMPAT_LONG"):
     CLIENTS |= {
         "Apache Mesos 1.4 to 1.10": (older_releases, ["older_releases", "migration_gate"]),
-        "Ansible": (ansible, ["fleet_playbook", "fleet_playbook_stops"]),
+        "Ansible": (ansible, ["fleet_playbook", "fleet_playbook_stops", "rehearsal"]),
         "the toolchain for portable packages": (portable_tools, ["portable_packages"]),
         "DPark": (dpark, ["dpark"]),
         "task-processing": (task_processing, ["task_processing"]),
