@@ -9,7 +9,7 @@ import pytest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
-from harness import cluster as clusters, deaths, golden as golden_facts, guest, http, identity, module_agent  # noqa: E402
+from harness import cluster as clusters, deaths, golden as golden_facts, guest, http, identity, module_agent, shared_root  # noqa: E402
 from harness.own_cluster import OwnCluster  # noqa: E402
 from harness.sim_agent import SimAgent  # noqa: E402
 from harness.v1_scheduler import V1Scheduler  # noqa: E402
@@ -30,6 +30,8 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
+    if not is_guest(config):
+        shared_root.enter()
     config.addinivalue_line("markers", "upstream_only(reason): the oracle alone can play this part")
     config.addinivalue_line("markers", "ours_only(reason): ours alone can play this part")
     config.addinivalue_line("markers", "needs(binary, ...): binaries of ours that the test starts, whatever the target")

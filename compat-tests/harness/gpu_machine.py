@@ -105,6 +105,7 @@ def gpu_machine() -> Iterator[pathlib.Path]:
             (directory / "bin").mkdir()
             (directory / "bin/nvidia-smi").write_text(f"#!/bin/sh\necho driver {VERSION}\n")
             (directory / "bin/nvidia-smi").chmod(0o755)
+            run("mount", "--make-rshared", "/")
             yield directory / "bin"
     finally:
         shutil.rmtree(directory, ignore_errors=True)

@@ -18,6 +18,7 @@ from . import http, messages
 from .cgroups import why_not
 from .cluster import under
 from .ports import free_port
+from .shared_root import MAKE_SHARED
 from .tasks import command_task
 from .v1_scheduler import V1Scheduler
 from .v1_tasks import MULTI, NO_FILTER
@@ -84,7 +85,7 @@ class Guarded:
 
     def __init__(self, launcher: str, master_flags: Json, flags: Json, target: str = "ours") -> None:
         self.master = clusters.OurMaster(flags={"allocation_interval": "20ms"} | master_flags)
-        self.agent = under("unshare", "--mount", kind=clusters.OracleAgent if target == "upstream" else clusters.OurAgent)(self.master.address)
+        self.agent = under("unshare", "--mount", *MAKE_SHARED, kind=clusters.OracleAgent if target == "upstream" else clusters.OurAgent)(self.master.address)
         self.directory, self.launcher = self.agent.directory, launcher
         self.directory.chmod(0o755)
         self.private, self.names = self.directory / "private", (f"n{number}" for number in itertools.count())

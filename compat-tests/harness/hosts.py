@@ -60,6 +60,7 @@ done <../../shared
 hostname $0
 pivot_root . mnt
 umount -l /mnt
+mount --make-rshared /
 echo up
 cat
 exit

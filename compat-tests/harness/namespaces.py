@@ -12,7 +12,7 @@ from .linux_agent import remove_cgroup
 #: Where containers with their own network reach the agent.
 HOST = "10.77.0.1"
 #: The shell stays as process 1, to reap orphans.
-INIT = f'ip link set lo up && ip address add {HOST}/32 dev lo && "$@"; exit $?'
+INIT = f'mount --make-rshared / && ip link set lo up && ip address add {HOST}/32 dev lo && "$@"; exit $?'
 UNSHARE = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "--net", "sh", "-c", INIT, "init"]
 
 

@@ -32,10 +32,13 @@ def use_private_tmp(directory: pathlib.Path) -> None:
     private = directory / "tmp"
     private.mkdir()
     needed = [directory, BIN_DIR, REPOSITORY, CACHE, pathlib.Path(sys.executable)]
+    # Shared binds would be peers of their sources, and every later mount would appear in each of them.
+    subprocess.run(["mount", "--make-rprivate", "/"], check=True)
     for name in {path.parts[2] for one in needed for path in (one, one.resolve()) if TMP in path.parents}:
         (private / name).mkdir()
         subprocess.run(["mount", "--rbind", TMP / name, private / name], check=True)
     subprocess.run(["mount", "--rbind", private, TMP], check=True)
+    subprocess.run(["mount", "--make-rshared", "/"], check=True)
 
 
 class Node:
