@@ -5,6 +5,7 @@
 //! * [`shell`]: the loop that feeds the core and carries out its effects; [`intake`] decodes messages before they
 //!   reach it, [`storage`] makes checkpoints durable, [`recovery`] reads them, [`streams`] are the executors' event
 //!   streams, which may come through the [`executor_socket`].
+//! * [`hidden_data`]: mounts that an earlier release hid, and the writes that missed them.
 //! * [`local_providers`]: resource providers that the agent itself runs.
 //! * [`http`]: the endpoints and APIs; [`views`]: what they show, built from snapshots; [`metrics`].
 //!
@@ -13,6 +14,7 @@
 mod command_modules;
 mod executor_socket;
 pub mod flags;
+pub mod hidden_data;
 pub mod hooks;
 pub mod http;
 mod image_gc;

@@ -45,7 +45,8 @@ pub struct Plan {
     /// An address or a URL.
     pub(crate) master: String,
     pub(crate) core: CorePlan,
-    pub(crate) containers: containerizer::Config,
+    /// The containerizer's settings.
+    pub containers: containerizer::Config,
     pub(crate) modules: ModulePlan,
     pub(crate) security: SecurityPlan,
     /// Where executors reach the agent without the network.

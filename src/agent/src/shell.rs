@@ -24,6 +24,7 @@ use zookeeper::MasterDetector;
 
 use self::clock::Clock;
 use self::detection::Detection;
+use crate::hidden_data::Monitor;
 use crate::hooks::HookCalls;
 use crate::old_sandboxes::OldSandboxes;
 use crate::recovery::HistoryReader;
@@ -125,6 +126,8 @@ pub struct Parts {
     pub first: Event,
     /// Reads the rest.
     pub history: HistoryReader,
+    /// Knows the sandboxes that must not be collected.
+    pub hidden_data: Arc<Monitor>,
 }
 
 /// The loop.
@@ -135,6 +138,7 @@ pub struct Shell {
     /// Given to the task that forwards them, once containers are recovered.
     notices: Option<mpsc::UnboundedReceiver<Notice>>,
     history: HistoryReader,
+    hidden_data: Arc<Monitor>,
     old_sandboxes: Arc<OldSandboxes>,
     files: Files,
     authorizer: SharedAuthorizer,
@@ -174,6 +178,7 @@ impl Shell {
             containerizer: parts.containerizer.0,
             notices: Some(parts.containerizer.1),
             history: parts.history,
+            hidden_data: parts.hidden_data,
             old_sandboxes: OldSandboxes::install(&parts.work_dir, &parts.files, &parts.authorizer),
             files: parts.files,
             authorizer: parts.authorizer,

@@ -1,5 +1,7 @@
 //! The agent's part of its reply to the leader's survey, for `mesos doctor`.
 
+use std::sync::Arc;
+
 use agent_core::ids::TaskId;
 use agent_core::state::Framework;
 use agent_core::{Snapshot, Time};
@@ -8,17 +10,20 @@ use daemon::vitals::{Launch, Outages, StuckContainers, Vitals};
 use libprocess::Address;
 
 use crate::flags::AgentFlags;
+use crate::hidden_data::Monitor;
 use crate::launch_phase::{LaunchPhase, phases};
 use crate::recovery::to_time;
 use crate::shell::Handle;
 
 const MOST_LAUNCHES: usize = 200;
 const MOST_STUCK_GROUPS: usize = 20;
+const MOST_HIDDEN_DATA: usize = 100;
 
 pub struct Reporter {
     handle: Handle,
     containerizer: Containerizer,
     outages: Outages,
+    hidden_data: Arc<Monitor>,
     grace_period: f64,
 }
 
@@ -28,6 +33,7 @@ impl Reporter {
         handle: &Handle,
         containerizer: &Containerizer,
         outages: Outages,
+        hidden_data: Arc<Monitor>,
     ) -> Self {
         let grace_period = flags
             .executors
@@ -37,6 +43,7 @@ impl Reporter {
             handle: handle.clone(),
             containerizer: containerizer.clone(),
             outages,
+            hidden_data,
             grace_period: grace_period.to_std().as_secs_f64(),
         }
     }
@@ -51,8 +58,22 @@ impl Reporter {
             plugins: self.outages.current(),
             launches: self.launches(&snapshot),
             stuck: self.stuck(),
+            hidden_data: self.hidden_data(),
             ..Vitals::default()
         })
+    }
+
+    fn hidden_data(&self) -> Vec<String> {
+        let findings = self.hidden_data.findings();
+        let mut lines: Vec<String> = findings
+            .iter()
+            .take(MOST_HIDDEN_DATA)
+            .map(ToString::to_string)
+            .collect();
+        if let more @ 1.. = findings.len() - lines.len() {
+            lines.push(format!("{more} more are in its log"));
+        }
+        lines
     }
 
     fn stuck(&self) -> Vec<StuckContainers> {

@@ -6,6 +6,7 @@
 pub mod extensions;
 pub(crate) mod host_paths;
 pub(crate) mod isolation;
+pub mod shared_mounts;
 pub mod cgroups;
 pub mod disk_du;
 pub mod disk_xfs;

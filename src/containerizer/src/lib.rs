@@ -79,7 +79,7 @@ pub use io::logger::{ExternalLogger, JournaldFlags, Logger, ask_logger};
 pub use isolators::disk_du::Enforcement as DiskEnforcement;
 pub use isolators::disk_xfs::{XfsEnforcement, XfsSettings};
 pub use isolators::docker_volume::check_dvdcli;
-pub use isolators::extensions;
+pub use isolators::{extensions, shared_mounts};
 pub use isolators::filesystem_posix::{csi_target, volume_path};
 pub use isolators::isolation::{Isolation, Resolved, check};
 pub use isolators::row::KernelFeature;

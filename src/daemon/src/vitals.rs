@@ -50,6 +50,8 @@ pub struct Vitals {
     pub launches: Option<Vec<Launch>>,
     /// An agent's stuck containers, grouped by what they wait for.
     pub stuck: Vec<StuckContainers>,
+    /// An agent's hidden mounts and diverted writes, as lines for operators.
+    pub hidden_data: Vec<String>,
 }
 
 #[derive(Clone, Debug, Deserialize, Serialize)]

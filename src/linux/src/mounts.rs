@@ -3,6 +3,7 @@
 //! Upstream: `src/linux/fs.cpp`.
 
 mod cover;
+mod hidden;
 mod search;
 mod setup;
 mod table;
@@ -15,6 +16,7 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::stat::Mode;
 
 pub use self::cover::{cover, locate};
+pub use self::hidden::{hidden_below, is_covered, without_submounts};
 pub use self::search::detach_by_search;
 pub use self::setup::{allow_devices, share};
 pub use self::table::{Mount, around, is_mount_point, parse, table};

@@ -7,6 +7,7 @@
 //! what each needs; [`peers`] asks who serves an address; [`libraries`] finds who needs what else Apache
 //! Mesos installed, [`extensions`] the settings that it would not accept. What it prints has no [`secrets`] in it.
 //! [`upgrade`] and [`rollback`] have the rules for each older release. [`tasks`] names those that a restart would end.
+//! [`mounts`] names hidden volumes.
 
 mod agent;
 mod executors;
@@ -15,6 +16,7 @@ mod flags;
 mod forks;
 mod libraries;
 mod master;
+mod mounts;
 mod peers;
 mod rollback;
 mod secrets;
@@ -45,12 +47,15 @@ For an agent, it names the tasks that the restart would end. Tasks of frameworks
 With -o json or --output=json, it prints one JSON object.
 
 With --rollback-to, such as --rollback-to=1.7, it also reports what keeps that release of Apache Mesos (1.4 to 1.11)
-from taking over from this build. The rules are those of its last patch release.
+or of Mesos in Rust (0.1 to 0.5) from taking over from this build. The rules are those of its last patch release.
 
 Exit status: 0 if it would start, 1 if there are problems, 2 if the check could not be run.
 ";
 
 const ROLLBACK_TO: &str = "--rollback-to=";
+
+/// The minor number of the last release of Mesos in Rust for which `--rollback-to` has rules.
+const LAST_OWN_TARGET: u32 = 5;
 
 /// What was found, in order.
 #[derive(Debug, Default)]
@@ -124,7 +129,7 @@ pub fn main() -> ExitCode {
     let mut arguments: Vec<String> = std::env::args_os().map(text).collect();
     let Ok(rollback_to) = take_rollback_target(&mut arguments) else {
         logging::errln!(
-            "{ROLLBACK_TO} needs a release from {} to {}\n",
+            "{ROLLBACK_TO} needs a release from {} to {}, or from 0.1 to 0.{LAST_OWN_TARGET}\n",
             Release::OLDEST,
             Release::CURRENT
         );
@@ -192,7 +197,8 @@ fn conclude(report: &Report, rollback_to: Option<Release>) -> ExitCode {
             }
             if let Some(target) = rollback_to {
                 say(&format!(
-                    "No obstacle to a rollback to Mesos {target} was found."
+                    "No obstacle to a rollback to {} was found.",
+                    target.name()
                 ));
             }
             ExitCode::SUCCESS
@@ -220,14 +226,16 @@ fn take_rollback_target(arguments: &mut Vec<String>) -> Result<Option<Release>, 
     else {
         return Ok(None);
     };
-    let release = arguments
-        .remove(at)
-        .strip_prefix(ROLLBACK_TO)
-        .and_then(Release::of);
-    release
-        .filter(|release| (Release::OLDEST..=Release::CURRENT).contains(release))
-        .map(Some)
-        .ok_or(())
+    let argument = arguments.remove(at);
+    let version = stout::Version::parse(&argument[ROLLBACK_TO.len()..]).map_err(drop)?;
+    let apache = Release::Apache(version.minor);
+    match version.major {
+        0 if (1..=LAST_OWN_TARGET).contains(&version.minor) => {
+            Ok(Some(Release::Own(version.minor)))
+        }
+        1 if (Release::OLDEST..=Release::CURRENT).contains(&apache) => Ok(Some(apache)),
+        _ => Err(()),
+    }
 }
 
 /// Removes `-o FORMAT` in its usual spellings, and returns whether that is JSON. `None` for an unknown format.

@@ -16,6 +16,7 @@ use tokio::sync::broadcast;
 use super::StartError;
 use crate::executor_socket::ExecutorSocket;
 use crate::flags::AgentFlags;
+use crate::hidden_data::Monitor;
 use crate::http::{self, Context};
 use crate::local_providers::{LocalProviders, Profiles, Surroundings, profiles};
 use crate::plan::ModulePlan;
@@ -84,6 +85,7 @@ pub(super) struct Services<'a> {
     pub began: Began,
     pub log: LogControl,
     pub dropped_fields: daemon::DroppedFields,
+    pub hidden_data: Arc<Monitor>,
 }
 
 impl Services<'_> {
@@ -128,7 +130,13 @@ impl Services<'_> {
         daemon::requests::measure(&all);
         daemon::modules::measure(&all, plugins);
         let outages = daemon::vitals::Outages::watch(plugins, &all);
-        let reporter = Reporter::new(self.flags, self.handle, &self.containerizer, outages);
+        let reporter = Reporter::new(
+            self.flags,
+            self.handle,
+            &self.containerizer,
+            outages,
+            Arc::clone(&self.hidden_data),
+        );
         daemon::vitals::serve(
             self.node,
             Some(self.work_dir.clone().into()),

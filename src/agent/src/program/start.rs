@@ -18,6 +18,7 @@ use zookeeper::MasterDetector;
 use super::StartError;
 use super::services::{Began, Pulls, Services};
 use crate::flags::AgentFlags;
+use crate::hidden_data::{Monitor, Places};
 use crate::plan::{CorePlan, Plan, SecurityPlan, kernel};
 use crate::shell::{Handle, PROCESS_ID, Parts, Shell};
 use crate::{executor_socket, hooks, http, intake, launcher_dir, recovery, reload, work_dir_lock};
@@ -88,7 +89,9 @@ pub async fn start(
         MasterDetector::create(&master, flags.registration.zk_session_timeout.to_std()).await?;
 
     let pulls = Pulls::of(&containers);
+    let places = Places::of(&containers);
     let (containerizer, notices, csi) = create_containerizer(containers, &config)?;
+    let hidden_data = Monitor::start(places);
     let files = daemon::files(
         &node,
         http::READONLY,
@@ -99,6 +102,7 @@ pub async fn start(
     let mailbox = node.spawn_process(PROCESS_ID)?;
     let (shell, handle) = Shell::new(Parts {
         history: recovery::HistoryReader::new(&config, flags.directories.runtime_dir.as_ref()),
+        hidden_data: Arc::clone(&hidden_data),
         agent: Agent::new(config),
         node: node.clone(),
         containerizer: (containerizer.clone(), notices),
@@ -130,6 +134,7 @@ pub async fn start(
         began,
         log,
         dropped_fields,
+        hidden_data,
     };
     services.start(modules, pulls, csi, files, socket)?;
     let ended = tokio::spawn(async move {

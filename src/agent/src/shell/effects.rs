@@ -201,12 +201,14 @@ impl Shell {
     fn remove_path(&self, path: String) {
         self.old_sandboxes.remove(&path);
         let (work_dir, containerizer) = (PathBuf::from(&self.work_dir), self.containerizer.clone());
+        let hidden_data = self.hidden_data.clone();
         self.elsewhere(move || {
-            let inside = PathBuf::from(&path).starts_with(&work_dir) && !path.split('/').any(|part| part == "..");
-            let result = if inside {
-                containerizer::remove_sandbox(path.as_ref()).map_err(|error| stout::strerror(&error))
-            } else {
-                Err("not under the work directory".to_owned())
+            let result = match PathBuf::from(&path).strip_prefix(&work_dir) {
+                Ok(relative) if !path.split('/').any(|part| part == "..") => hidden_data
+                    .check_removal(relative)
+                    .map_err(|kept| kept.to_string())
+                    .and_then(|()| containerizer::remove_sandbox(path.as_ref()).map_err(|error| stout::strerror(&error))),
+                Ok(_) | Err(_) => Err("not under the work directory".to_owned()),
             };
             if result.is_ok() {
                 containerizer.sandbox_collected(PathBuf::from(&path));

@@ -44,7 +44,7 @@ use networks::Networks;
 
 const NAME: &str = "network/cni";
 /// Below the runtime directory, or the work directory with `--network_cni_root_dir_persist`.
-const ROOT: &str = "isolators/network/cni";
+pub(super) const ROOT: &str = "isolators/network/cni";
 
 /// A network that a container is in, or will be.
 #[derive(Debug, Clone, Default)]
@@ -141,10 +141,16 @@ pub fn usable_directories(settings: &NetworkSettings) -> Result<Option<(String, 
     Ok(Some((plugins, directory)))
 }
 
+/// Where network namespaces are mounted. `root` is the relative path for one containerizer.
+pub(super) fn root_directory(config: &Config, root: &str) -> PathBuf {
+    let base = if config.networks.persist { &config.work_dir } else { &config.runtime_dir };
+    base.join(root)
+}
+
 fn attachable(config: &Config, root: &str, records: &str) -> Result<Option<Arc<Attachable>>, String> {
     let Some((plugins, directory)) = usable_directories(&config.networks)? else { return Ok(None) };
     let networks = Networks::new(plugins, directory.into()).map_err(|error| format!("Unable to load CNI config: {error}"))?;
-    let root = if config.networks.persist { &config.work_dir } else { &config.runtime_dir }.join(root);
+    let root = root_directory(config, root);
     let made = std::fs::create_dir_all(&root).and_then(|()| mounts::share(&root)).and_then(|()| root.canonicalize());
     let root = made.map_err(|error| {
         let root = root.display();

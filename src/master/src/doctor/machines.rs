@@ -207,6 +207,28 @@ fn stuck_containers(report: &mut Report, daemons: &[Daemon<'_>]) {
     );
 }
 
+/// The paths contain the IDs of frameworks and executors, so they are only for a reader who `sees_all`.
+pub(super) fn hidden_volumes(report: &mut Report, daemons: &[Daemon<'_>], sees_all: bool) {
+    let mut evidence = Vec::new();
+    for daemon in daemons {
+        let Some(vitals) = daemon.vitals else {
+            continue;
+        };
+        if sees_all {
+            evidence.extend(vitals.hidden_data.iter().map(|line| daemon.evidence(line)));
+        } else if !vitals.hidden_data.is_empty() {
+            evidence.push(daemon.evidence("its log names the paths"));
+        }
+    }
+    report.add(
+        "volumes_hidden",
+        Warning,
+        "Mounts are or were hidden, so the data of tasks may be in two places.",
+        evidence,
+        "Follow docs/operate/hidden-volumes.md before you restart these tasks or reboot. mesos-preflight on the agent's machine lists every path.",
+    );
+}
+
 fn read_only_disks(report: &mut Report, daemons: &[Daemon<'_>]) {
     let stuck = daemons.iter().filter(|daemon| {
         daemon

@@ -169,6 +169,7 @@ impl Doctor {
         machines::master_behind(&mut report, self);
         let daemons = machines::daemons(&report, survey, &state);
         machines::check(&mut report, self, &daemons, scene.time());
+        machines::hidden_volumes(&mut report, &daemons, scene.reader.sees_all);
         if state.is_leading() {
             check_history(&mut report, self, &scene);
             workload::hoarded_offers(&mut report, &scene);

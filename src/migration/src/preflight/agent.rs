@@ -10,7 +10,7 @@ use agent_core::{Agent, Effect, Event, Time};
 use libprocess::Address;
 use stout::Release;
 
-use super::{Report, extensions, flags, forks, peers, rollback, tasks, upgrade};
+use super::{Report, extensions, flags, forks, mounts, peers, rollback, tasks, upgrade};
 
 /// Checks the flags `argv`, and what they point at.
 pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut Report) {
@@ -32,6 +32,7 @@ pub async fn check(argv: Vec<String>, rollback_to: Option<Release>, report: &mut
         plan.check_programs(&flags)
             .iter()
             .for_each(|error| report.problem(error));
+        mounts::check(&plan.containers, rollback_to, report);
     }
     machine
         .kernel

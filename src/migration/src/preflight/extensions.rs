@@ -26,7 +26,8 @@ pub fn check<F: FlagSet>(
         }
         if target.is_some() {
             report.problem(format!(
-                "rollback: Mesos {release} rejects --{name}: remove it"
+                "rollback: {} rejects --{name}: remove it",
+                release.name()
             ));
         }
     }
@@ -46,7 +47,8 @@ pub fn check<F: FlagSet>(
 /// Reports one value of `setting`.
 pub fn tell(setting: &str, extension: &Extension, target: Option<Release>, report: &mut Report) {
     let text = format!("{setting}: Apache Mesos {}", extension.text);
-    if target.is_some() && extension.prevents_rollback {
+    // The parsers do not say since when they accept a value, so it is an obstacle only for Apache Mesos.
+    if target.is_some_and(|target| !target.is_own()) && extension.prevents_rollback {
         report.problem(format!("rollback: {text}"));
     } else {
         report.warn(format!("way back: {text}"));

@@ -23,7 +23,7 @@ use crate::concurrency::queues::Job;
 use crate::files::checkpoint;
 use crate::{Config, ConfigError, ConfigErrorKind, ContainerId, Error, Machine};
 
-const ROOT: &str = "isolators/network/docker_cni";
+pub(crate) const ROOT: &str = "isolators/network/docker_cni";
 const RECORDS: &str = "isolators/network/docker_cni_records";
 /// A network's name cannot start with a dot.
 const REQUEST: &str = ".request";
