@@ -146,19 +146,34 @@ impl FilesystemLinux {
         let has = |all: &[Resource], one: &Resource| volumes(all).any(|(other, _)| persistence_id(other) == persistence_id(one));
         for (_, name) in volumes(before).filter(|(volume, _)| !has(now, volume)) {
             let target = directory.join(name);
-            // Only an empty directory is removed: never what is in a volume.
-            let removed = sandbox::hold(directory).and_then(|sandbox| {
-                if target.read_link().is_err() {
-                    sandbox::detach_at(&sandbox, name.as_ref())?;
-                }
-                sandbox.remove(name)
-            });
-            removed.map_err(|error| {
+            release(directory, name).map_err(|error| {
                 Error::io(format_args!("Failed to unmount unneeded persistent volume at '{}'", target.display()), &error)
             })?;
         }
         volumes(now).filter(|(volume, _)| !has(before, volume)).try_for_each(|(volume, name)| self.mount(directory, volume, name))
     }
+}
+
+/// Removes a persistent volume from a sandbox. An error ends the executor, with its other tasks.
+fn release(directory: &Path, name: &str) -> std::io::Result<()> {
+    let target = directory.join(name);
+    let sandbox = sandbox::hold(directory)?;
+    if target.read_link().is_ok() {
+        return sandbox.remove(name);
+    }
+    // If the work directory is behind a link, Apache Mesos mounts the volume again at each restart.
+    loop {
+        match sandbox::detach_at(&sandbox, name.as_ref()) {
+            Ok(()) => {}
+            Err(error) if error.raw_os_error() == Some(libc::EINVAL) => break,
+            Err(error) => return Err(error),
+        }
+    }
+    // Only an empty directory is removed. If a mount of the work directory hid the volume, this one holds the task's writes.
+    if let Err(error) = sandbox.remove(name) {
+        tracing::warn!("Keeping the mount point '{}' of a released persistent volume: {}", target.display(), stout::strerror(&error));
+    }
+    Ok(())
 }
 
 /// Mounts of one file system have the same options, except that btrfs adds each mount's subvolume.
