@@ -28,8 +28,10 @@ impl Containerizer {
     pub async fn recover(&self, containers: Vec<Recoverable>) -> Result<(), String> {
         let mut pids = BTreeSet::new();
         for container in &containers {
+            // An executor stays in the checkpoints until its statuses are acknowledged, so those that exited can share an ID.
             if let Some(pid) = container.forked_pid
                 && !pids.insert(pid)
+                && findings::may_run(pid, &container.container)
             {
                 return Err(format!(
                     "Detected duplicate pid {pid} for container {}",

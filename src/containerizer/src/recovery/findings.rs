@@ -72,7 +72,7 @@ impl Findings {
 }
 
 /// The first process of a container leads its session, unlike most processes that get the same ID by chance.
-fn may_run(pid: i32, container: &str) -> bool {
+pub(super) fn may_run(pid: i32, container: &str) -> bool {
     let leader = Leader::of(pid);
     match leader {
         Leader::Replaced => {
