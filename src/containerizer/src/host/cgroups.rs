@@ -72,6 +72,13 @@ pub struct PerfSampling {
     pub duration: Duration,
 }
 
+impl Settings {
+    /// Where systemd tracks processes on cgroups v1.
+    pub(crate) fn systemd_hierarchy(&self) -> Hierarchy {
+        Hierarchy { path: self.hierarchy.join("systemd"), version: Version::V1 }
+    }
+}
+
 impl Default for Settings {
     fn default() -> Settings {
         Settings {

@@ -51,6 +51,8 @@ pub struct Cgroups {
     mounted: Vec<Mounted>,
     /// The v1 hierarchy of the Linux launcher.
     freezer: Option<Hierarchy>,
+    /// The v1 hierarchy of systemd, if the launcher uses it.
+    systemd: Option<Hierarchy>,
     /// Held while v2 cgroups are split or their limits are copied.
     nesting: Mutex<()>,
     /// Containers with cgroups of their own, and the controllers for which they have one.
@@ -129,7 +131,9 @@ impl Cgroups {
             }
         }
         let freezer = hierarchies.find("freezer").filter(|freezer| freezer.version == Version::V1);
-        Ok(Cgroups { settings, runtime_dir: config.runtime_dir.clone(), mounted, freezer, nesting: Mutex::default(), containers: Mutex::default() })
+        let systemd = (config.systemd && freezer.is_some()).then(|| settings.systemd_hierarchy());
+        let runtime_dir = config.runtime_dir.clone();
+        Ok(Cgroups { settings, runtime_dir, mounted, freezer, systemd, nesting: Mutex::default(), containers: Mutex::default() })
     }
 
     fn containers(&self) -> MutexGuard<'_, HashMap<ContainerId, BTreeSet<&'static str>>> {

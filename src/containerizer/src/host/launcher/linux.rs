@@ -50,7 +50,7 @@ impl LinuxLauncher {
         tracing::info!("Using {} as the freezer hierarchy for the Linux launcher", freezer.path.display());
         let mut hierarchies = vec![freezer];
         if systemd && hierarchies[0].version == Version::V1 {
-            let named = Hierarchy { path: settings.hierarchy.join("systemd"), version: Version::V1 };
+            let named = settings.systemd_hierarchy();
             let made = named.cgroup(&settings.root).create();
             made.map_err(|error| format!("Failed to create cgroup root under systemd hierarchy: {error}"))?;
             tracing::info!("Using {} as the systemd hierarchy for the Linux launcher", named.path.display());

@@ -68,12 +68,13 @@ impl Cgroups {
                 );
             }
         }
-        // The launcher makes this cgroup later.
-        if let Some(freezer) = freezer {
-            let cgroup = freezer.cgroup(self.path(id));
+        // The launcher makes these cgroups later.
+        for (name, hierarchy) in [("freezer", freezer), ("systemd", self.systemd.as_ref())] {
+            let Some(hierarchy) = hierarchy else { continue };
+            let cgroup = hierarchy.cgroup(self.path(id));
             info.mounts.push(rootfs::bind(
                 cgroup.path(),
-                &directory.join("freezer"),
+                &directory.join(name),
                 libc::MS_REC,
             ));
         }
