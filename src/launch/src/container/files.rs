@@ -105,12 +105,11 @@ fn hide_changes(shared: &[&ContainerMountInfo]) -> Result<(), Failure> {
         return Ok(());
     }
     let hidden = |one: &&Mount| shared.iter().all(|shared| one.target != Path::new(&shared.target));
-    let table = table()?;
-    table.iter().rev().filter(hidden).try_for_each(|one| {
+    table()?.iter().rev().filter(hidden).try_for_each(|one| {
         let what = || format!("Failed to mark '{}' as slave", one.target.display());
         match mount(none, &one.target, none, MsFlags::MS_SLAVE, none) {
-            // Another mount covers it, so no path leads to it.
-            Err(_) if mounts::around(&table, &one.target) != Some(one) => Ok(()),
+            // No path leads to it: another mount covers it, or it was a volume of a container that has ended meanwhile.
+            Err(_) if mounts::around(&table()?, &one.target).is_none_or(|visible| visible.id != one.id) => Ok(()),
             marked => marked.map_err(|errno| Failure::errno(what(), errno)),
         }
     })

@@ -9,8 +9,10 @@
 use std::path::Path;
 
 use nix::errno::Errno;
+use nix::fcntl::{OFlag, open};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
-use nix::unistd::{chdir, pivot_root};
+use nix::sys::stat::Mode;
+use nix::unistd::{chdir, fchdir, pivot_root};
 
 use super::Failure;
 
@@ -32,11 +34,14 @@ pub fn enter(root: &str) -> Result<(), Failure> {
 
 fn change(root: &str) -> Result<(), (&'static str, Errno)> {
     let none: Option<&str> = None;
+    let old_root = open("/", OFlag::O_DIRECTORY | OFlag::O_CLOEXEC, Mode::empty()).map_err(|errno| ("Failed to open the old root", errno))?;
     chdir(root).map_err(|errno| ("Failed to chdir to new root", errno))?;
     pivot_root(".", ".").map_err(|errno| match errno {
         Errno::EPERM | Errno::ENOSYS => ("Failed to pivot to new root (a seccomp profile must allow 'pivot_root')", errno),
         _ => ("Failed to pivot to new root", errno),
     })?;
+    // Until now "." is the new root, whose BIDIRECTIONAL volumes must stay shared.
+    fchdir(&old_root).map_err(|errno| ("Failed to chdir to the old root", errno))?;
     // What is unmounted here must stay where it came from.
     mount(none, ".", none, MsFlags::MS_SLAVE | MsFlags::MS_REC, none)
         .map_err(|errno| ("Failed to mark the old root as rslave", errno))?;
