@@ -63,39 +63,47 @@ fn check_rollback(config: &Config, target: Release, report: &mut Report) -> io::
         }
         let quoted = quote(&directory);
         if configured == config.work_dir {
-            for (container, pid) in with_own_mounts(config, &table, &directory) {
-                report.problem(format!(
-                    "rollback: any new mount on {quoted} would hide volumes that only container {container} has mounted: \
-                     first run `mount --namespace {pid} --rbind {quoted} {quoted}`"
-                ));
-            }
+            check_containers(config, &table, &directory, report);
         }
         report.problem(format!("rollback: {release} would hide the mounts below {quoted}: run `mount --rbind {quoted} {quoted}`"));
     }
     Ok(())
 }
 
-/// The containers with mounts in their sandboxes that a recursive bind on the host would not copy. If a container has a mount
-/// on `work_dir` already, the kernel puts the propagated one beneath it.
-fn with_own_mounts(config: &Config, host: &[Mount], work_dir: &Path) -> Vec<(String, i32)> {
-    let sandboxes = [work_dir.join("slaves"), work_dir.join("containers")];
+/// A recursive bind on the host propagates into containers, but does not copy the mounts that only they have. So each such
+/// container first needs a private copy of its own view, and the kernel puts the propagated mount beneath that copy.
+fn check_containers(config: &Config, host: &[Mount], work_dir: &Path, report: &mut Report) {
+    let roots = [work_dir.join("slaves"), work_dir.join("containers")];
     let on_host: HashSet<&Path> = host.iter().map(|mount| mount.target.as_path()).collect();
-    let is_own = |mount: &Mount| {
-        sandboxes.iter().any(|path| mount.target.starts_with(path))
-            && !on_host.contains(mount.target.as_path())
-    };
-    let mut namespaces = HashSet::new();
-    let mut found = Vec::new();
+    let mut seen = HashSet::new();
     for container in shared_mounts::of_containers(&config.runtime_dir) {
-        let Some(own) = container.table.iter().find(|mount| is_own(mount)) else {
+        let mut own = container
+            .table
+            .iter()
+            .filter(|mount| !on_host.contains(mount.target.as_path()));
+        let in_sandbox = own.find_map(|mount| {
+            let root = roots.iter().find(|root| mount.target.starts_with(root))?;
+            Some((mount.id, root))
+        });
+        let Some((mount_id, root)) = in_sandbox else {
             continue;
         };
         // A check or a session shares its parent's namespace, and so the IDs of its mounts.
-        if !mounts::is_mount_point(&container.table, work_dir) && namespaces.insert(own.id) {
-            found.push((container.id, container.pid));
+        if mounts::is_mount_point(&container.table, work_dir) || !seen.insert(mount_id) {
+            continue;
         }
+        let bind = format!("mount --namespace {} --rbind", container.pid);
+        let sandboxes = quote(root);
+        let work_dir = quote(work_dir);
+        // The first mount does not become private, so later volumes still reach the sandbox through it.
+        let command = format!(
+            "{bind} {sandboxes} {sandboxes} && {bind} --make-private {work_dir} {work_dir}"
+        );
+        let id = container.id;
+        report.problem(format!(
+            "rollback: a new mount on {work_dir} would hide volumes that only container {id} has mounted: first run `{command}`"
+        ));
     }
-    found
 }
 
 /// As one word of a shell command.
