@@ -1,0 +1,227 @@
+"""The agent hides no mount; and docs/operate/hidden-volumes.md: hosts that 0.5.0 has covered, their repair, and a rollback to 0.5.0.
+
+The long form runs the real 0.5.0. The short form makes the same mounts as that release."""
+
+import os
+import pathlib
+import re
+import subprocess
+import textwrap
+
+import pytest
+
+from harness import http, shared_root, takeover
+from harness.cluster import REPOSITORY, mounts_below
+from harness.long import long
+from harness.preflight import preflight
+from harness.reboot import powered_off
+from harness.takeover import ROOT, node  # noqa: F401
+from harness.waiting import eventually
+from harness.zookeeper import FollowingAgent
+from suites.migration.support.rehearsal_files import programs_of_0_5_0
+from suites.migration.support.writers import RESOURCES, Writers, mount, rows
+
+pytestmark = pytest.mark.ours_only("replaces agents by ours")
+FLAGS = dict(launcher="linux", isolation="filesystem/linux,volume/sandbox_path", cgroups_root=ROOT, resources=RESOURCES)
+COLLECT_AT_ONCE = dict(gc_delay="1ms", gc_non_executor_container_sandboxes="true")
+NAMES = ["command", "hosted", "grouped", "sibling"]
+
+
+def cover(directory):
+    if str(directory) not in mounts_below(directory.parent):
+        mount("--bind", directory, directory)
+        mount("--make-private", directory)
+        mount("--make-shared", directory)
+
+
+@pytest.fixture(params=["imitated", pytest.param("real", marks=long)])
+def switch_to_0_5(request, monkeypatch):
+    if request.param == "imitated":
+        return lambda site: cover(site.agent.work_dir)
+    programs = programs_of_0_5_0()
+
+    class Agent(FollowingAgent):
+        program = programs / "mesos-agent"
+        launcher_dir = programs
+
+    monkeypatch.setitem(takeover.BUILDS, "0.5.0", Agent)
+    return lambda site: site.replace("0.5.0")
+
+
+def start_writers(site):
+    assert shared_root.is_shared()
+    writers = Writers(site)
+    writers.start("command")
+    writers.start("hosted", on_host=True)
+    writers.start("grouped", in_pod=True)
+    writers.start("sibling", in_pod=True)
+    writers.write("before")
+    return writers
+
+
+def follow_manual(label, **variables):
+    page = (REPOSITORY / "docs/operate/hidden-volumes.md").read_text()
+    (block,) = re.findall(rf"```sh {label}\n(.*?) *```", page, re.S)
+    subprocess.run(["sh", "-ec", textwrap.dedent(block)], env=os.environ | variables, check=True)
+
+
+def named(lines):
+    """The paths of hidden mounts, and those with diverted writes."""
+    text = "\n".join(lines)
+    return [set(map(pathlib.Path, re.findall(f'"([^"]+)" {words}', text))) for words in ("is hidden", "holds diverted writes")]
+
+
+def diagnosis(site):
+    findings = http.get_json(site.master.address, "/doctor")["findings"]
+    return [line for finding in findings if finding["id"] == "volumes_hidden" for line in finding["evidence"]]
+
+
+def rollback_problems(site, status):
+    return preflight("--rollback-to=0.5.0", "agent", *site.agent.arguments(), status=status)["PROBLEM"]
+
+
+def sandboxes(site):
+    return list(site.agent.work_dir.glob("slaves/*/frameworks/*"))
+
+
+def wait_until_collection_is_over(site):
+    def is_over():
+        metrics = http.get_json(site.agent.address, "/metrics/snapshot")
+        return metrics["gc/path_removals_failed"] and not metrics["gc/path_removals_pending"]
+
+    eventually(lambda: not site.agent.state()["frameworks"] and is_over(), 60, "garbage collection has tried every path")
+
+
+def test_tasks_of_apache_mesos_keep_their_volumes_and_receive_new_ones(node):
+    site = node("upstream", **FLAGS)
+    writers = start_writers(site)
+    site.replace("ours", **COLLECT_AT_ONCE)
+    writers.start("later", in_pod=True)
+    writers.write("after")
+    assert writers.stored() == {name: ["before", "after"] for name in NAMES} | {"later": ["after"]}
+    assert named(site.foreseen()["warning"]) == [set(), set()]
+    writers.finish()
+    eventually(lambda: not sandboxes(site), 60, "the sandboxes are collected")
+    assert not mounts_below(site.agent.directory)
+
+
+def test_diverted_writes_are_named_and_kept_until_they_are_repaired(node, switch_to_0_5, tmp_path):
+    site = node("upstream", **FLAGS)
+    writers = start_writers(site)
+    switch_to_0_5(site)
+    writers.write("diverted")
+    points = {writers.mount_point(name) for name in NAMES}
+    hidden, diverted = named(site.foreseen()["warning"])
+    assert diverted == points and hidden > points
+
+    site.replace("ours", **COLLECT_AT_ONCE)
+    eventually(lambda: named([site.agent.log()]) == named(diagnosis(site)) == [hidden, diverted], 30, "the log and doctor name the same paths")
+    assert named(rollback_problems(site, status=1))[1] == points
+    # The agent cannot unmount this task's volume, which must not end the other task of its executor.
+    writers.finish("sibling")
+    writers.write("late")
+    writers.finish()
+    wait_until_collection_is_over(site)
+    assert writers.stored() == {name: ["before"] for name in NAMES}
+
+    site.agent.stop()
+    for name in NAMES:
+        follow_manual("save", DIVERTED=writers.mount_point(name), SAVED=tmp_path / name)
+        assert rows(tmp_path / name / name) == (["diverted"] if name == "sibling" else ["diverted", "late"])
+    follow_manual("uncover", COVER=site.agent.work_dir)
+    site.replace("ours")
+    eventually(lambda: not sandboxes(site), 60, "the sandboxes are collected")
+    assert not mounts_below(site.agent.directory) and not diagnosis(site)
+    assert writers.stored() == {name: ["before"] for name in NAMES}
+
+
+def test_writes_that_are_diverted_after_the_upgrade_survive_reboots(node):
+    site = node("ours", **FLAGS)
+    writers = start_writers(site)
+    cover(site.agent.work_dir)
+    site.replace("ours", **COLLECT_AT_ONCE)
+    writers.start("unaffected")
+    writers.write("diverted")
+    writers.finish()
+    wait_until_collection_is_over(site)
+    points = {writers.mount_point(name) for name in NAMES}
+    for _ in range(2):
+        with powered_off(site.agent):
+            assert named(site.foreseen()["warning"]) == [set(), points]
+        wait_until_collection_is_over(site)
+        assert [rows(point) for point in points] == [["diverted"]] * len(NAMES)
+    assert not writers.mount_point("unaffected").parent.exists()
+
+
+def test_a_download_beneath_a_volume_does_not_keep_its_sandbox(node, tmp_path):
+    site = node("ours", **FLAGS)
+    writers = Writers(site)
+    (tmp_path / "file").write_text("default")
+    for name in ("command", "grouped"):
+        writers.start(name, in_pod=name == "grouped", on_host=True, uris=[{"value": str(tmp_path / "file"), "output_file": f"{name}/file"}])
+    writers.write("row")
+    writers.finish()
+    assert all((writers.mount_point(name) / "file").exists() for name in writers.volumes)
+    site.replace("ours", **COLLECT_AT_ONCE)
+    eventually(lambda: not sandboxes(site), 60, "the sandboxes are collected")
+
+
+def test_data_beneath_a_disk_is_named_with_and_without_the_cover(node, switch_to_0_5, tmp_path):
+    site = node("ours", **FLAGS)
+    disk = site.agent.work_dir / "volumes"
+    disk.mkdir(exist_ok=True)
+    mount("-t", "tmpfs", "none", disk)
+    (disk / "table").write_text("on-disk")
+    assert named(site.foreseen()["warning"]) == [set(), set()]
+    switch_to_0_5(site)
+    (disk / "table").write_text("beneath")
+    assert named(site.foreseen()["warning"]) == [{disk}, {disk}]
+    site.agent.stop()
+    follow_manual("uncover", COVER=site.agent.work_dir)
+    assert named(site.foreseen()["warning"]) == [set(), {disk}]
+    follow_manual("save", DIVERTED=disk, SAVED=tmp_path / "saved")
+    assert named(site.foreseen()["warning"]) == [set(), set()]
+    assert rows(disk) == ["on-disk"] and rows(tmp_path / "saved/volumes") == ["beneath"]
+
+
+def test_a_rollback_to_0_5_hides_nothing_after_the_commands_of_preflight(node, switch_to_0_5, tmp_path):
+    site = node("ours", **FLAGS, network_cni_config_dir=tmp_path, network_cni_plugins_dir=tmp_path)
+    writers = start_writers(site)
+    commands = [problem.split("`")[1] for problem in rollback_problems(site, status=1)]
+    directories = [site.agent.work_dir, site.agent.flags["runtime_dir"] / "isolators/network/cni"]
+    assert commands[-2:] == [f"mount --rbind {directory} {directory}" for directory in directories]
+    for command in commands:
+        subprocess.run(command, shell=True, check=True)
+    rollback_problems(site, status=0)
+    switch_to_0_5(site)
+    writers.write("back")
+    site.replace("ours", **COLLECT_AT_ONCE)
+    writers.start("later", in_pod=True)
+    writers.write("again")
+    assert writers.stored() == {name: ["before", "back", "again"] for name in NAMES} | {"later": ["again"]}
+    assert named(site.foreseen()["warning"]) == [set(), set()]
+    writers.finish()
+    eventually(lambda: not sandboxes(site), 60, "the sandboxes are collected")
+    assert not mounts_below(site.agent.work_dir)
+
+
+def test_under_a_private_root_a_disk_stays_visible_and_mounts_reach_running_containers(node):
+    site = node("ours", **FLAGS)
+    disk = site.agent.directory / "disk"
+    disk.mkdir()
+    below = site.agent.work_dir / "volumes"
+    below.mkdir(exist_ok=True)
+    site.agent.enter = ["unshare", "--mount", "sh", "-ec", f'mount --bind {disk} {below}; exec "$@"', "container"]
+    site.restart_agent()
+    writers = start_writers(site)
+    assert [rows(disk / "roles/dev" / name) for name in ("command", "grouped", "sibling")] == [["before"]] * 3
+    # The pod started while the command task's volume was mounted, so it has a copy of that mount.
+    volume = bytes(writers.mount_point("command"))
+
+    def holders():
+        return [pid for pid in site.processes() if volume in takeover.content(pathlib.Path(f"/proc/{pid}/mountinfo"))]
+
+    assert holders()
+    writers.finish("command")
+    eventually(lambda: not holders(), 30, "no container holds the volume")
+    writers.finish()
