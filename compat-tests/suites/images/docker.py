@@ -169,6 +169,24 @@ def test_a_persistent_volume_is_in_the_sandbox_even_if_docker_could_not_name_its
     scheduler.accept(freed, [{"type": "DESTROY", "destroy": {"volumes": [volume]}}, {"type": "UNRESERVE", "unreserve": {"resources": [reserved]}}])
 
 
+def test_only_apache_mesos_gives_the_persistent_volume_of_a_root_task_to_root(cluster, v1, target):
+    directory = cluster.agent_work_dir / "volumes/roles/compat/owned"
+    directory.mkdir(parents=True)
+    os.chown(directory, 999, 999)
+    scheduler = start(v1)
+    offers = scheduler.offers()
+    reserved = messages.scalar("disk", 64, allocation_info={"role": "compat"}, reservations=[{"type": "DYNAMIC", "role": "compat"}])
+    volume = dict(reserved, disk={"persistence": {"id": "owned"}, "volume": {"container_path": "data", "mode": "RW"}})
+    task = command_task("t", offers[0], "true", container=container())
+    task["resources"].append(volume)
+    scheduler.accept(offers, [{"type": "RESERVE", "reserve": {"resources": [reserved]}}, {"type": "CREATE", "create": {"volumes": [volume]}},
+                              {"type": "LAUNCH", "launch": {"task_infos": [task]}}], filters={"refuse_seconds": 0.0})
+    scheduler.update_to("t", "TASK_FINISHED")
+    assert directory.stat().st_uid == (0 if target == "upstream" else 999)
+    freed = scheduler.wait("OFFERS", lambda event: any("disk" in r for r in event["offers"]["offers"][0]["resources"]))["offers"]["offers"]
+    scheduler.accept(freed, [{"type": "DESTROY", "destroy": {"volumes": [volume]}}, {"type": "UNRESERVE", "unreserve": {"resources": [reserved]}}])
+
+
 # upstream: DockerContainerizerTest.ROOT_DOCKER_DestroyWhilePulling
 def test_an_image_is_given_up_when_its_framework_goes(cluster, v1):
     scheduler = start(v1)
