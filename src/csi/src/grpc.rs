@@ -71,7 +71,12 @@ pub async fn call<Answer: Message + Default>(socket: &Path, method: &str, reques
     Answer::decode(body).map_err(|error| Status::new(Status::INTERNAL, error.to_string()))
 }
 
-async fn exchange(socket: &Path, method: &str, request: Bytes) -> Result<Bytes, Status> {
+/// Boxed, so that the crates that await a call do not compile the HTTP/2 client again.
+fn exchange<'a>(socket: &'a Path, method: &'a str, request: Bytes) -> libprocess::BoxFuture<'a, Result<Bytes, Status>> {
+    Box::pin(connect_and_send(socket, method, request))
+}
+
+async fn connect_and_send(socket: &Path, method: &str, request: Bytes) -> Result<Bytes, Status> {
     let path = method.parse().map_err(|error| Status::new(Status::INTERNAL, format!("{error}")))?;
     let stream = TokioIo::new(UnixStream::connect(socket).await.map_err(unavailable)?);
     let handshake = Builder::new(TokioExecutor::new()).max_header_list_size(MAX_HEADERS).handshake(stream);

@@ -120,3 +120,7 @@ pub use outbound::Reset;
 pub use pauses::Pause;
 pub use stream::Stream;
 pub use upid::{Address, ParseAddressError, ParseUpidError, Upid};
+
+/// A future whose code is compiled once. The body of an `async fn`, with all that it awaits or spawns, is compiled again in each
+/// crate that awaits it.
+pub type BoxFuture<'a, T> = std::pin::Pin<Box<dyn Future<Output = T> + Send + 'a>>;

@@ -127,6 +127,11 @@ impl Node {
     pub async fn bind(config: Config) -> Result<Node, BindError> {
         let tls = Tls::new(&config.tls)?.map(|tls| tls.with_workers(Handle::current()));
         let (listener, address) = bind(&config).await?;
+        Node::start(config, tls, listener, address)
+    }
+
+    /// Not part of the async [`Node::bind`], or each crate that awaits it would compile the whole server again.
+    fn start(config: Config, tls: Option<Tls>, listener: tokio::net::TcpListener, address: Address) -> Result<Node, BindError> {
         let listening = listener.local_addr().map_err(|error| BindError::Bind(address.into(), error))?;
         let delegate = config.delegate.clone();
         let stop = watch::Sender::new(false);

@@ -4,9 +4,9 @@ use std::sync::mpsc;
 
 /// Runs `call` within the current runtime on a new thread, which does not count against the runtime's pool of blocking threads. At
 /// the limit of processes the pool runs it instead, because cleanups must still happen. The caller bounds the number of calls.
-pub fn spawn_outside_pool<F: FnOnce() + Send + 'static>(name: &str, call: F) {
+pub fn spawn_outside_pool(name: &str, call: Box<dyn FnOnce() + Send>) {
     let runtime = tokio::runtime::Handle::current();
-    let (sender, receiver) = mpsc::sync_channel::<F>(1);
+    let (sender, receiver) = mpsc::sync_channel::<Box<dyn FnOnce() + Send>>(1);
     let started = std::thread::Builder::new()
         .name(name.to_owned())
         .spawn(move || {

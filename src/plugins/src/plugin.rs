@@ -1,6 +1,7 @@
 //! Calls to one module.
 
 use std::fmt;
+use std::pin::Pin;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError, Weak};
 use std::time::Duration;
@@ -235,7 +236,17 @@ impl Plugin {
         Err(Error::new(ErrorKind::Down, why))
     }
 
-    async fn exchange(
+    /// Boxed, so that the crates that await a call do not compile the gRPC client again.
+    fn exchange(
+        &self,
+        path: &'static str,
+        request: Bytes,
+        deadline: Duration,
+    ) -> Pin<Box<dyn Future<Output = Result<Bytes, Error>> + Send + '_>> {
+        Box::pin(self.send_and_record(path, request, deadline))
+    }
+
+    async fn send_and_record(
         &self,
         path: &'static str,
         request: Bytes,

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::net::Ipv4Addr;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use agent_core::{Agent, Config, Event};
@@ -37,7 +38,16 @@ pub struct Running {
 
 /// Starts an agent on the current runtime, with the plan of these flags. A program may start several, each with its own port,
 /// work directory and runtime directory.
-pub async fn start(
+pub fn start(
+    flags: &Loaded<AgentFlags>,
+    plan: Plan,
+    log: LogControl,
+) -> Pin<Box<dyn Future<Output = Result<Running, StartError>> + '_>> {
+    // Boxed, so that `mesos-local` runs this crate's code instead of compiling a less optimized copy.
+    Box::pin(run_phases(flags, plan, log))
+}
+
+async fn run_phases(
     flags: &Loaded<AgentFlags>,
     plan: Plan,
     log: LogControl,

@@ -53,11 +53,12 @@ pub async fn run_as<T: Send + 'static>(
         slot = enter(&job, operation, &dependency) => slot,
     };
     let (sender, result) = oneshot::channel();
-    let call = move || {
+    // Boxed, so that the code for tasks and threads is not compiled again for each caller.
+    let call: Box<dyn FnOnce() + Send> = Box::new(move || {
         let done = job.run_blocking(work);
         drop(slot);
         let _ = sender.send(done);
-    };
+    });
     match dependency {
         Dependency::Local | Dependency::Kill => drop(tokio::task::spawn_blocking(call)),
         _ => spawn_outside_pool("dependency", call),

@@ -15,6 +15,7 @@ use tokio::net::TcpStream;
 use tokio::sync::{Mutex, mpsc, watch};
 
 use super::request::{BodyError, BodyReader};
+use crate::BoxFuture;
 use crate::stream::Stream;
 use crate::tls::Tls;
 
@@ -99,14 +100,20 @@ async fn dial(authority: &str) -> io::Result<(Stream, SocketAddr)> {
 
 impl Connection {
     /// Connects to `host:port`, resolving the host if necessary; over TLS if the environment of this program says so.
-    pub async fn connect(authority: &str) -> Result<Connection, ClientError> {
-        let failed = |error| ClientError::Connect(authority.to_owned(), error);
-        let (stream, peer) = dial(authority).await.map_err(failed)?;
-        Connection::over(stream, peer, authority).await
+    pub fn connect(authority: &str) -> BoxFuture<'_, Result<Connection, ClientError>> {
+        Box::pin(async move {
+            let failed = |error| ClientError::Connect(authority.to_owned(), error);
+            let (stream, peer) = dial(authority).await.map_err(failed)?;
+            Connection::handshake(stream, peer, authority).await
+        })
     }
 
     /// Speaks HTTP on a stream that is already connected to `authority`.
-    pub async fn over(stream: Stream, peer: SocketAddr, authority: &str) -> Result<Connection, ClientError> {
+    pub fn over(stream: Stream, peer: SocketAddr, authority: &str) -> BoxFuture<'_, Result<Connection, ClientError>> {
+        Box::pin(Connection::handshake(stream, peer, authority))
+    }
+
+    async fn handshake(stream: Stream, peer: SocketAddr, authority: &str) -> Result<Connection, ClientError> {
         stream.disable_nagle();
         let io = hyper_util::rt::TokioIo::new(stream);
         let (sender, connection) =
@@ -136,7 +143,11 @@ impl Connection {
         self.send(method, path_and_query, headers, Sent::Whole(Full::new(body.into()))).await
     }
 
-    async fn send(&self, method: Method, path_and_query: &str, headers: HeaderMap, body: Sent) -> Result<Answer, ClientError> {
+    fn send<'a>(&'a self, method: Method, path: &'a str, headers: HeaderMap, body: Sent) -> BoxFuture<'a, Result<Answer, ClientError>> {
+        Box::pin(self.exchange(method, path, headers, body))
+    }
+
+    async fn exchange(&self, method: Method, path_and_query: &str, headers: HeaderMap, body: Sent) -> Result<Answer, ClientError> {
         let mut request = hyper::Request::builder().method(method).uri(path_and_query);
         if let Some(all) = request.headers_mut() {
             *all = headers;

@@ -1,5 +1,6 @@
 //! The phases of a master's start: listen, open the registry, build the shell, protect and serve the endpoints, contend.
 
+use std::pin::Pin;
 use std::sync::Arc;
 
 use daemon::LogControl;
@@ -31,7 +32,16 @@ use crate::{allocation_policy, http, intake, reload, whitelist};
 /// # Panics
 ///
 /// If the plan was made for another machine.
-pub async fn start(
+pub fn start(
+    flags: &Loaded<MasterFlags>,
+    plan: Plan,
+    log: LogControl,
+) -> Pin<Box<dyn Future<Output = Result<Running, StartError>> + '_>> {
+    // Boxed, so that `mesos-local` runs this crate's code instead of compiling a less optimized copy.
+    Box::pin(run_phases(flags, plan, log))
+}
+
+async fn run_phases(
     flags: &Loaded<MasterFlags>,
     plan: Plan,
     log: LogControl,

@@ -50,10 +50,11 @@ impl Access {
             Arc::clone(&self.total).acquire_owned().await,
         );
         let (sender, result) = oneshot::channel();
-        spawn_outside_pool("files", move || {
+        let call = Box::new(move || {
             let _slots = slots;
             let _ = sender.send(work());
         });
+        spawn_outside_pool("files", call);
         result.await.ok()
     }
 }
