@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import re
 import subprocess
 
 import pytest
@@ -51,6 +52,39 @@ def test_other_unknown_names_in_acls_are_fatal_and_no_wider_permission_is_sugges
     done = subprocess.run(command, env=plain_environment(), capture_output=True, text=True, timeout=30)
     advice = f"did you mean '{meant}'?" if meant else "see docs"
     assert done.returncode == 1 and f"in access control lists; {advice}" in done.stderr, done.stderr[:500]
+
+
+def test_retired_names_in_acls_are_ignored_and_roles_decide(start_cluster, target):
+    def rules(retired):
+        return [{"principals": ANY, "roles": {"values": ["web"]}, retired: ANY}, {"principals": NONE, "roles": ANY, retired: ANY}]
+
+    def reserve(role):
+        cpus = {"name": "cpus", "type": "SCALAR", "scalar": {"value": 0.1}, "reservations": [{"type": "DYNAMIC", "role": role}]}
+        call = {"type": "RESERVE_RESOURCES", "reserve_resources": {"agent_id": {"value": agent["id"]}, "resources": [cpus]}}
+        return http.request(address, "POST", "/api/v1", headers={"Content-Type": "application/json"}, body=json.dumps(call).encode()).status
+
+    lists = {"reserve_resources": rules("resources"), "create_volumes": rules("volume_types"), "set_quotas": [{"principals": ANY, "roles": ANY}]}
+    cluster = start_cluster(target, {"acls": json.dumps(lists)}, acls=json.dumps(lists))
+    address = cluster.master.address
+    (agent,) = http.get_json(address, "/master/slaves")["slaves"]
+    assert (reserve("web"), reserve("db")) == (202, 403)
+    for daemon in (cluster.master, cluster.agent) if target == "ours" else ():
+        for text in ("'reserve_resources[0].resources' is ignored", "'create_volumes[1].volume_types' is ignored", "the list 'set_quotas'"):
+            daemon.wait_logged(text)
+
+
+@pytest.mark.ours_only("1.11.0 ignores unknown names in ACLs")
+@pytest.mark.parametrize("program", ["mesos-master", "mesos-agent"])
+def test_one_start_names_every_place_where_ignoring_a_name_would_allow_more(program):
+    acls = {
+        "destroy_volumes": [{"principals": ANY, "creator_principals": ANY, "roles": {"values": ["web"]}}],
+        "reserve_resources": [{"principals": ANY, "roles": ANY, "resources": entity} for entity in (ANY, NONE)],
+        "run_tasks": [{"principals": ANY, "users": {"type": "none"}}],
+        "set_quotas": [{"principals": ANY, "roles": NONE}],
+    }
+    done = subprocess.run([BIN_DIR / program, f"--acls={json.dumps(acls)}"], env=plain_environment(), capture_output=True, text=True, timeout=30)
+    places = ["destroy_volumes[0].roles", "reserve_resources[1].resources", "run_tasks[0].users.type", "set_quotas"]
+    assert (done.returncode, re.findall(r"at (\S+), there is no", done.stderr)) == (1, places)
 
 
 @pytest.mark.needs("mesos-execute")

@@ -26,7 +26,7 @@ use std::sync::Arc;
 use proto::mesos::AcLs;
 
 pub use action::Action;
-pub use lists::{UnknownName, check_names, remove_published_mistakes};
+pub use lists::{UnknownNames, check_names};
 pub use objects::{executor_user, task_user};
 pub use permissions::{PermissionRule, Permissions, PermissionsError};
 

@@ -1,16 +1,27 @@
-//! Lists in `--acls` that do not exist. Upstream ignores them without a word, and what they were to forbid is allowed.
+//! Names in `--acls` that do not exist. Upstream silently ignores them, and what they were to forbid is allowed.
+//!
+//! Here a name is ignored, with a warning, only if that cannot allow more than the file intends. All others are errors.
 
-use std::collections::BTreeSet;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use proto::descriptor::MessageDescriptor;
 use proto::json::Value;
 use proto::mesos::AcLs;
 
-/// Lists that earlier releases had, and what replaces them.
-const REMOVED: [(&str, &str); 3] = [
-    ("shutdown_frameworks", "did you mean 'teardown_frameworks'?"),
-    ("set_quotas", MERGED_QUOTAS),
-    ("remove_quotas", MERGED_QUOTAS),
+type Object = BTreeMap<String, Value>;
+
+/// Lists that earlier releases had, their successors, and the advice.
+const REMOVED: [(&str, &str, &str); 3] = [
+    (
+        "shutdown_frameworks",
+        "teardown_frameworks",
+        "did you mean 'teardown_frameworks'?",
+    ),
+    ("set_quotas", "update_quotas", MERGED_QUOTAS),
+    ("remove_quotas", "update_quotas", MERGED_QUOTAS),
 ];
 const MERGED_QUOTAS: &str = "its successor 'update_quotas' allows both setting and removing";
 
@@ -20,34 +31,140 @@ const ONLY_IN_MANUAL: [(&str, &str); 2] = [
     ("resize_volume", "resize_volumes"),
 ];
 
-/// A name that means nothing in access control lists.
+/// The unknown names that cannot be ignored, each with its place.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no '{name}' in access control lists; {advice}")]
-pub struct UnknownName {
-    name: String,
-    advice: String,
+#[error("{}", .0.join(", and "))]
+pub struct UnknownNames(Vec<String>);
+
+/// Removes the unknown names that are safe to ignore, and returns a warning for each. Fails if others remain.
+pub fn check_names(acls: &mut Value) -> Result<Vec<String>, UnknownNames> {
+    let (Value::Object(lists), Some(descriptor)) = (&mut *acls, MessageDescriptor::of::<AcLs>())
+    else {
+        return Ok(Vec::new());
+    };
+    let mut warnings = remove_harmless_lists(lists, descriptor);
+    for (list, rules) in lists {
+        let rule_type = descriptor
+            .field_by_name(list)
+            .and_then(|field| field.message());
+        let (Value::Array(rules), Some(rule_type)) = (rules, rule_type) else {
+            continue;
+        };
+        for (index, rule) in rules.iter_mut().enumerate() {
+            if let Some(name) = take_principal_from_type(rule) {
+                warnings.push(format!("the principal type {name:?} in '{list}' is ignored, as in Apache Mesos; names belong in 'values'"));
+            }
+            for name in take_harmless_fields(rule, rule_type) {
+                warnings.push(format!("'{list}[{index}].{name}' is ignored, as in Apache Mesos; the rule's other fields decide"));
+            }
+        }
+    }
+    let mut errors = Vec::new();
+    find_unknown(acls, descriptor, "", &mut errors);
+    if errors.is_empty() {
+        Ok(warnings)
+    } else {
+        Err(UnknownNames(errors))
+    }
 }
 
-/// Removes the mistakes that operators copy from the manual of Apache Mesos, which ignores them. Returns a warning for each.
-pub fn remove_published_mistakes(acls: &mut Value) -> Vec<String> {
+/// Returns a warning for each.
+fn remove_harmless_lists(lists: &mut Object, descriptor: MessageDescriptor) -> Vec<String> {
+    let unknown = lists
+        .keys()
+        .filter(|name| descriptor.field_by_name(name).is_none());
+    let harmless: Vec<String> = unknown
+        .filter(|name| is_harmless_list(name, lists))
+        .cloned()
+        .collect();
     let mut warnings = Vec::new();
-    let Value::Object(lists) = acls else {
-        return warnings;
-    };
-    let is_permissive = !matches!(lists.get("permissive"), Some(Value::Boolean(false)));
-    for (name, actual) in ONLY_IN_MANUAL {
-        let fails_open = is_permissive && lists.get(name).is_some_and(denies);
-        if !fails_open && lists.remove(name).is_some() {
-            warnings.push(format!("the list '{name}' neither allows nor denies anything, as in Apache Mesos; '{actual}' decides instead"));
-        }
-    }
-    for (list, rules) in lists {
-        let Value::Array(rules) = rules else { continue };
-        for name in rules.iter_mut().filter_map(take_principal_from_type) {
-            warnings.push(format!("the principal type {name:?} in '{list}' is ignored, as in Apache Mesos; names belong in 'values'"));
-        }
+    for name in harmless {
+        lists.remove(&name);
+        let advice = match ONLY_IN_MANUAL.iter().find(|(wrong, _)| *wrong == name) {
+            Some((_, actual)) => format!("'{actual}' decides instead"),
+            None => advice(&name, descriptor.fields().map(|field| field.name())),
+        };
+        warnings.push(format!(
+            "the list '{name}' neither allows nor denies anything, as in Apache Mesos; {advice}"
+        ));
     }
     warnings
+}
+
+fn is_harmless_list(name: &str, lists: &Object) -> bool {
+    let rules = &lists[name];
+    let is_permissive = !matches!(lists.get("permissive"), Some(Value::Boolean(false)));
+    if ONLY_IN_MANUAL.iter().any(|(wrong, _)| *wrong == name) {
+        return !is_permissive || !denies(rules);
+    }
+    let Value::Array(listed) = rules else {
+        return is_comment(name);
+    };
+    let grants_only = listed.iter().all(is_grant);
+    match REMOVED.iter().find(|(old, ..)| *old == name) {
+        Some((_, successor, _)) => {
+            let keeps_denials = lists
+                .get(*successor)
+                .map_or(!is_permissive, |successor| successor == rules);
+            grants_only || keeps_denials
+        }
+        // An empty list may be meant as "nobody".
+        None => is_comment(name) || grants_only && !listed.is_empty(),
+    }
+}
+
+/// JSON has no comments, so people use such keys.
+fn is_comment(name: &str) -> bool {
+    matches!(
+        name.trim_matches('_'),
+        "comment" | "description" | "//" | "#"
+    )
+}
+
+/// Whether this is a rule that certainly denies nothing.
+fn is_grant(rule: &Value) -> bool {
+    let is_plain = |entity: &Value| {
+        let Value::Object(fields) = entity else {
+            return false;
+        };
+        fields
+            .iter()
+            .all(|(name, value)| match (name.as_str(), value) {
+                ("type", Value::String(name)) => name == "ANY" || name == "SOME",
+                (name, _) => name == "values",
+            })
+    };
+    matches!(rule, Value::Object(entities) if entities.values().all(is_plain))
+}
+
+/// An unknown field is a further condition. Without it the rule matches more requests, which is safe only for a denial,
+/// or if the condition was `ANY`.
+fn take_harmless_fields(rule: &mut Value, descriptor: MessageDescriptor) -> Vec<String> {
+    let Value::Object(entities) = rule else {
+        return Vec::new();
+    };
+    let known: Vec<&str> = descriptor.fields().map(|field| field.name()).collect();
+    if !known.iter().all(|name| entities.contains_key(*name)) {
+        return Vec::new();
+    }
+    let is_denial = known
+        .iter()
+        .any(|name| type_of(&entities[*name]).as_deref() == Some("NONE"));
+    let any = Value::Object(Object::from([(
+        "type".to_owned(),
+        Value::String("ANY".to_owned()),
+    )]));
+    let is_harmless = |name: &str| match known.iter().find(|known| is_typo(name, known)) {
+        // A second spelling may list further names that the rule is to deny.
+        Some(known) => entities[*known] == entities[name],
+        None => is_denial || entities[name] == any || is_comment(name),
+    };
+    let unknown = entities
+        .keys()
+        .filter(|name| !known.contains(&name.as_str()));
+    let harmless: Vec<String> = unknown.filter(|name| is_harmless(name)).cloned().collect();
+    entities.retain(|name, _| !harmless.contains(name));
+    harmless
 }
 
 fn type_of(entity: &Value) -> Option<String> {
@@ -91,42 +208,51 @@ fn take_principal_from_type(rule: &mut Value) -> Option<String> {
     }
 }
 
-/// Whether each name in these lists means something.
-pub fn check_names(acls: &Value) -> Result<(), UnknownName> {
-    MessageDescriptor::of::<AcLs>().map_or(Ok(()), |descriptor| check(acls, descriptor))
-}
-
-fn check(value: &Value, descriptor: MessageDescriptor) -> Result<(), UnknownName> {
-    match value {
-        Value::Array(values) => values.iter().try_for_each(|value| check(value, descriptor)),
-        Value::Object(fields) => fields.iter().try_for_each(|(name, value)| {
-            let field = descriptor.field_by_name(name);
-            let field = field
-                .ok_or_else(|| unknown(name, descriptor.fields().map(|field| field.name())))?;
-            // It would count as SOME, of nobody.
-            if let (Some(types), Value::String(name)) = (field.enumeration(), value)
-                && types.number_of(name).is_none()
-            {
-                return Err(unknown(name, types.values().map(|(name, _)| name)));
-            }
-            field.message().map_or(Ok(()), |inner| check(value, inner))
-        }),
-        Value::Null | Value::Boolean(_) | Value::Number(_) | Value::String(_) => Ok(()),
+/// Adds an error for each unknown name in `value`, which is at `path`.
+fn find_unknown(
+    value: &Value,
+    descriptor: MessageDescriptor,
+    path: &str,
+    errors: &mut Vec<String>,
+) {
+    if let Value::Array(values) = value {
+        for (index, value) in values.iter().enumerate() {
+            find_unknown(value, descriptor, &format!("{path}[{index}]"), errors);
+        }
+    }
+    let Value::Object(fields) = value else { return };
+    for (name, value) in fields {
+        let separator = if path.is_empty() { "" } else { "." };
+        let path = format!("{path}{separator}{name}");
+        let error = |name: &str, advice: String| {
+            format!("at {path}, there is no '{name}' in access control lists; {advice}")
+        };
+        let Some(field) = descriptor.field_by_name(name) else {
+            let known = descriptor.fields().map(|field| field.name());
+            errors.push(error(name, advice(name, known)));
+            continue;
+        };
+        // It would count as SOME, of nobody.
+        if let (Some(types), Value::String(name)) = (field.enumeration(), value)
+            && types.number_of(name).is_none()
+        {
+            let known = types.values().map(|(name, _)| name);
+            errors.push(error(name, advice(name, known)));
+        }
+        if let Some(inner) = field.message() {
+            find_unknown(value, inner, &path, errors);
+        }
     }
 }
 
 /// Suggests only the correction of a typo. A name that is merely similar may be a wider permission.
-fn unknown<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> UnknownName {
-    let removed = REMOVED.iter().find(|(old, _)| *old == name);
+fn advice<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> String {
+    let removed = REMOVED.iter().find(|(old, ..)| *old == name);
     let meant = stout::names::nearest(name, known.filter(|known| is_typo(name, known)));
-    let advice = match (removed, meant) {
-        (Some((_, advice)), _) => (*advice).to_owned(),
+    match (removed, meant) {
+        (Some((.., advice)), _) => (*advice).to_owned(),
         (None, Some(meant)) => format!("did you mean '{meant}'?"),
         (None, None) => "see docs/operate/acls.md".to_owned(),
-    };
-    UnknownName {
-        name: name.to_owned(),
-        advice,
     }
 }
 
@@ -141,46 +267,4 @@ fn is_typo(name: &str, known: &str) -> bool {
     };
     name.chars().next() == known.chars().next()
         && letters.into_iter().map(difference).sum::<usize>() <= 2
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn meant(acls: &str) -> Option<String> {
-        check_names(&proto::json::parse_value(acls.as_bytes()).unwrap())
-            .err()
-            .and_then(|unknown| unknown.advice.split('\'').nth(1).map(str::to_owned))
-    }
-
-    #[test]
-    fn a_mistyped_name_is_told_with_the_nearest_one() {
-        let rule = r#"{"principals": {"type": "ANY"}, "roles": {"type": "NONE"}}"#;
-        assert_eq!(
-            meant(&format!(
-                r#"{{"permissive": false, "register_frameworks": [{rule}]}}"#
-            )),
-            None
-        );
-        for (name, nearest) in [
-            ("register_framewroks", "register_frameworks"),
-            ("register_framework", "register_frameworks"),
-            ("Permissive", "permissive"),
-            ("shutdown_frameworks", "teardown_frameworks"),
-            ("set_quotas", "update_quotas"),
-        ] {
-            assert_eq!(
-                meant(&format!(r#"{{"{name}": [{rule}]}}"#)).as_deref(),
-                Some(nearest)
-            );
-        }
-        assert_eq!(
-            meant(r#"{"run_tasks": [{"principals": {"vaules": ["a"]}}]}"#).as_deref(),
-            Some("values")
-        );
-        assert_eq!(
-            meant(r#"{"run_tasks": [{"users": {"type": "none"}}]}"#).as_deref(),
-            Some("NONE")
-        );
-    }
 }

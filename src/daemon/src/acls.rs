@@ -21,10 +21,9 @@ impl Deref for Acls {
 impl FlagValue for Acls {
     fn parse(text: &str, context: &mut Context<'_>) -> Result<Self, String> {
         let mut value = context.json_object(text)?;
-        for warning in authorizer::remove_published_mistakes(&mut value) {
+        for warning in authorizer::check_names(&mut value).map_err(|unknown| unknown.to_string())? {
             context.warn(format!("Flag 'acls': {warning}"));
         }
-        authorizer::check_names(&value).map_err(|unknown| unknown.to_string())?;
         let mut text = String::new();
         value.write(&mut text);
         TextMessage::parse(&text, context).map(Self)
