@@ -4,10 +4,11 @@
 //! replicas of a log share a random ID, and a starting master compares its own with those of the masters that ZooKeeper lists.
 //! It is listed before it reads the list, so of two masters that start at once, at least one sees the other.
 //!
-//! [`rules`] decides, and [`file`] stores the ID.
+//! [`rules`] decides, and [`file`] stores the ID. An empty replica has no ID, and serves its [`standing`] instead.
 
 mod file;
 mod rules;
+pub mod standing;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -21,7 +22,9 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use self::file::IdFile;
-use self::rules::{Claim, Joining, Naming, RegistryId, Replies};
+pub use self::rules::Claim;
+use self::rules::{Joining, Naming, RegistryId, Replies};
+use self::standing::Standing;
 use crate::membership::{Members, Membership};
 
 const PROCESS: &str = "replica";
@@ -70,6 +73,7 @@ impl Identity {
         let (claim, served) = watch::channel(Claim {
             id,
             admitted: false,
+            empty: replica_is_empty.then_some(Standing::Undecided),
         });
         let endpoint = Endpoint::new(move |_| {
             let json = serde_json::to_vec(&*served.borrow()).unwrap_or_default();
@@ -117,7 +121,15 @@ impl Identity {
 
     /// Tells other masters that this one takes part in the log.
     pub fn admit(&self) {
-        self.claim.send_modify(|claim| claim.admitted = true);
+        self.claim.send_modify(|claim| {
+            claim.admitted = true;
+            claim.empty = None;
+        });
+    }
+
+    /// Tells other masters what this empty replica will do.
+    pub fn announce(&self, standing: Standing) {
+        self.claim.send_modify(|claim| claim.empty = Some(standing));
     }
 
     /// Completes when the replica, which must vote by now, has an ID on disk.
@@ -159,15 +171,7 @@ impl Identity {
             .map(|replica| replica.address)
             .filter(|address| *address != self.address)
             .collect();
-        let ask = |address| async move {
-            (
-                address,
-                tokio::time::timeout(TIMEOUT, claim_of(address))
-                    .await
-                    .ok()
-                    .flatten(),
-            )
-        };
+        let ask = |address| async move { (address, claim_of(address).await) };
         let questions: JoinSet<_> = others.into_iter().map(ask).collect();
         BTreeMap::from_iter(questions.join_all().await)
     }
@@ -182,7 +186,13 @@ async fn listed(replica: &Upid, changes: &mut watch::Receiver<Members>) -> Membe
 }
 
 /// Apache Mesos and releases before 0.4.0 respond with 404.
-async fn claim_of(master: Address) -> Option<Claim> {
+pub async fn claim_of(master: Address) -> Option<Claim> {
+    tokio::time::timeout(TIMEOUT, request_claim(master))
+        .await
+        .ok()?
+}
+
+async fn request_claim(master: Address) -> Option<Claim> {
     let connection = Connection::connect(&master.to_string()).await.ok()?;
     let path = format!("/{PROCESS}{PATH}");
     let mut response = connection

@@ -21,6 +21,7 @@ pub mod clock;
 pub mod delays;
 pub mod doctor;
 pub mod election;
+mod empty_replica;
 mod explain;
 pub mod flags;
 pub mod hooks;

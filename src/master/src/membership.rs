@@ -1,19 +1,14 @@
-//! The masters that ZooKeeper lists, and when an empty replica may join them.
-//!
-//! With more than 2 x quorum - 1 replicas, two quorums need not overlap. An empty replica with too small a quorum would initialize a
-//! log of its own and later lead with an empty registry, so it neither votes nor contends until the numbers fit.
+//! The masters that ZooKeeper lists.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use libprocess::{Node, Upid};
+use libprocess::Upid;
 use proto::mesos::MasterInfo;
 use state_store::Log;
 use tokio::sync::watch;
 use zookeeper::{Group, GroupError, ReplicaGroup};
-
-use crate::doctor::probe;
 
 /// The default session timeout, so that the entry of a killed predecessor at this address expires too.
 const WITHDRAW_TIMEOUT: Duration = Duration::from_secs(10);
@@ -23,6 +18,8 @@ pub struct Members {
     /// `None` without a replicated log.
     pub quorum: Option<usize>,
     pub replicas: BTreeSet<Upid>,
+    /// This replica was the first that ZooKeeper ever listed on this path, and has been listed ever since.
+    pub is_first: bool,
     pub candidates: Vec<MasterInfo>,
     /// Candidates that have left since the ensemble was last complete, the latest first.
     pub departed: Vec<MasterInfo>,
@@ -34,7 +31,7 @@ pub struct Members {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hold {
-    /// The replica is empty: see [`await_room`].
+    /// The replica is empty: see `empty_replica.rs`.
     Empty,
     /// The master compares the ID of its registry with those of the others.
     Identity,
@@ -109,8 +106,9 @@ pub async fn replicate(log: &Log, group: &ReplicaGroup, membership: &Membership)
         let is_refused = |members: &Members| members.held == Some(Hold::Foreign);
         let _ = membership.subscribe().wait_for(is_refused).await;
     };
+    let set_first = |is_first| membership.send_modify(|members| members.is_first = is_first);
     tokio::select! {
-        error = group.join_until(log.replica(), refused) => error,
+        error = group.join_until(log.replica(), set_first, refused) => error,
         error = follow => error,
     }
 }
@@ -128,37 +126,5 @@ pub async fn withdraw(own: &Upid, membership: &Membership) {
         tracing::warn!(
             "ZooKeeper still lists this master. Wait for --zk_session_timeout before you start it again"
         );
-    }
-}
-
-/// Completes once ZooKeeper lists an empty replica among no more masters than the quorum allows.
-pub async fn await_room(node: &Node, own: &Upid, membership: &Membership) {
-    let mut changes = membership.subscribe();
-    let mut saw_larger_cluster = false;
-    loop {
-        let Members {
-            quorum,
-            mut replicas,
-            ..
-        } = changes.borrow_and_update().clone();
-        let quorum = quorum.unwrap_or(1);
-        if replicas.remove(own) {
-            // An outage of the other masters must not make a wrong quorum look right.
-            if replicas.len() < ensemble(quorum)
-                && (!saw_larger_cluster || replicas.len() >= quorum)
-            {
-                return;
-            }
-            tracing::error!(
-                "This master's replica is empty and --quorum={quorum} is too small for the masters it has seen, \
-                 so it neither votes nor contends. Restart it with the --quorum of the other masters"
-            );
-            if replicas.len() > ensemble(quorum) && !saw_larger_cluster {
-                saw_larger_cluster =
-                    probe::replicas(node, &replicas).await.len() > ensemble(quorum);
-            }
-        }
-        // `membership` is the sender, so this cannot fail.
-        let _ = changes.changed().await;
     }
 }

@@ -33,15 +33,17 @@ impl ReplicaGroup {
     /// Makes this replica known, and again whenever its membership is lost. Ends with an error only, when the group
     /// is over.
     pub async fn join(&self, replica: &Upid) -> GroupError {
-        self.join_until(replica, std::future::pending()).await
+        self.join_until(replica, |_| (), std::future::pending()).await
     }
 
     /// Like [`ReplicaGroup::join`], but withdraws the replica for good once `leave` completes.
-    pub async fn join_until(&self, replica: &Upid, leave: impl Future<Output = ()>) -> GroupError {
+    /// `is_first` is told whether the replica has the first membership that this group ever had.
+    pub async fn join_until(&self, replica: &Upid, is_first: impl Fn(bool), leave: impl Future<Output = ()>) -> GroupError {
         let data = replica.to_string().into_bytes();
         let mut leave = std::pin::pin!(leave);
         loop {
-            match self.group.join(data.clone(), None).await {
+            is_first(false);
+            match self.group.join(data.clone(), None).await.inspect(|joined| is_first(joined.membership.sequence == 0)) {
                 Ok(mut joined) => tokio::select! {
                     _ = joined.lost() => tracing::info!("Renewing replica group membership"),
                     () = &mut leave => match self.group.cancel(&joined.membership).await {

@@ -9,6 +9,7 @@ use libprocess::Address;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::standing::Standing;
 use crate::membership::ensemble;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -51,6 +52,9 @@ pub struct Claim {
     pub id: Option<RegistryId>,
     /// False while the master is still checking whether it may join.
     pub admitted: bool,
+    /// Set while an empty replica waits for admission. Releases up to 0.5.0 omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub empty: Option<Standing>,
 }
 
 /// All other listed masters. `None` stands for one that is silent or knows no IDs.
@@ -89,6 +93,9 @@ pub enum Naming {
 
 /// What a voting master without an ID does.
 pub fn naming(own: Address, quorum: usize, replies: &Replies) -> Naming {
+    // A surplus master with an empty replica has no ID, and is no part of the ensemble.
+    let mut replies = replies.clone();
+    replies.retain(|_, claim| claim.is_none_or(|claim| claim.empty.is_none()));
     let admitted: Vec<_> = replies
         .values()
         .flatten()
@@ -114,12 +121,14 @@ mod tests {
     const WITHOUT_ID: Option<Claim> = Some(Claim {
         id: None,
         admitted: true,
+        empty: None,
     });
 
     fn running(id: RegistryId) -> Option<Claim> {
         Some(Claim {
             id: Some(id),
             admitted: true,
+            empty: None,
         })
     }
 
@@ -127,6 +136,7 @@ mod tests {
         Some(Claim {
             id: Some(id),
             admitted: false,
+            empty: None,
         })
     }
 
@@ -205,6 +215,20 @@ mod tests {
                 "{others:?}"
             );
         }
+    }
+
+    #[test]
+    fn waiting_empty_replicas_are_no_part_of_the_ensemble() {
+        let empty = Some(Claim {
+            id: None,
+            admitted: false,
+            empty: Some(Standing::Deferring),
+        });
+        assert_eq!(naming(address(9), 1, &replies(&[empty; 2])), Naming::Create);
+        assert_eq!(
+            naming(address(1), 2, &replies(&[WITHOUT_ID, empty])),
+            Naming::Wait
+        );
     }
 
     #[test]

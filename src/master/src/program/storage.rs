@@ -7,6 +7,7 @@ use state_store::{Log, LogConfig};
 use tokio::sync::oneshot;
 
 use super::StartError;
+use crate::empty_replica;
 use crate::flags::{MasterFlags, Registry};
 use crate::identity::Identity;
 use crate::membership::{self, Hold, Membership};
@@ -83,7 +84,7 @@ impl Admission {
     pub async fn run(self, inputs: Inputs) {
         let (replica, membership) = (self.log.replica(), &self.membership);
         if membership.borrow().held == Some(Hold::Empty) {
-            membership::await_room(&self.node, replica, membership).await;
+            empty_replica::await_admission(&self.node, replica, &self.identity, membership).await;
         }
         if let Err(proof) = self.identity.check(replica, membership).await {
             membership::withdraw(replica, membership).await;
