@@ -35,6 +35,9 @@ impl LaunchPhase {
             Self::StoringResources => ("storing_resources", "storing reservations and volumes"),
             Self::EarlierRun => ("earlier_run", "waiting for an earlier run's cleanup"),
             Self::Queued => ("queued", "queued on the agent"),
+            Self::Container(Stage::Orphans) => {
+                ("orphans", "waiting for orphaned containers to stop")
+            }
             Self::Container(Stage::Preparing) => {
                 ("preparing", "waiting for hooks, secrets or the logger")
             }

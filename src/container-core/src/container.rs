@@ -7,13 +7,14 @@ mod update;
 
 use std::collections::BTreeMap;
 
+use crate::orphans::Orphans;
 use crate::protocol::{Effect, Key, Owner, Termination, Ticket, Time};
 use crate::step::{Runtime, Step};
 
 /// Where a container is in its life cycle. States are entered in this order, and some may be skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// Waits until nobody [holds](crate::Containers::hold) its ID.
+    /// Waits until nobody [holds](crate::Containers::hold) its ID. An executor also waits for orphans.
     Admitted,
     /// In this step of its launch.
     Launching(Step),
@@ -189,9 +190,20 @@ impl Container {
         }
     }
 
+    /// Other containers do not wait, because running tasks depend on them: checks, sessions and storage plugins.
+    pub(crate) fn waits_for(&self, orphans: &Orphans) -> bool {
+        self.state == State::Admitted && self.owner == Owner::Agent && orphans.delay(self.runtime)
+    }
+
     /// Does all that has become possible.
-    pub(crate) fn advance(&mut self, has_descendants: bool, is_held: bool, out: &mut Output) {
-        if self.state == State::Admitted && !is_held {
+    pub(crate) fn advance(
+        &mut self,
+        has_descendants: bool,
+        is_held: bool,
+        orphans: &Orphans,
+        out: &mut Output,
+    ) {
+        if self.state == State::Admitted && !is_held && !self.waits_for(orphans) {
             self.start_launch(out);
         }
         self.advance_updates(out);

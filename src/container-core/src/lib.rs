@@ -21,16 +21,19 @@
 //! * `tree`: admission, nesting and the reuse of IDs.
 //! * `container`: one container's state, with its transitions in `launch`, `kill`, `update` and `ending`.
 //! * `recovery`: what becomes of the containers that a restarted agent finds.
+//! * `orphans`: those of them that new executors wait for.
 //!
 //! # Invariants
 //!
-//! * A container waits only for its own steps and for its descendants.
+//! * A container waits only for its own steps and for its descendants. A new executor also waits until no orphan runs,
+//!   within the limit of [`ORPHAN_TIMEOUT`].
 //! * A kill that destroys a container is acknowledged only when a restart cannot undo it.
 //! * [`Step::CleanUp`] starts only when every other step of the container has returned and its descendants are gone.
 //!   The ID stays in use until then, even if the end has been reported.
-//! * No deadline ends a launch. The only deadline, [`GRACE_PERIOD`], starts when a container begins to end.
+//! * No deadline ends a launch. A container's only deadline, [`GRACE_PERIOD`], starts when a container begins to end.
 
 mod container;
+mod orphans;
 mod protocol;
 pub mod recovery;
 mod step;
@@ -38,8 +41,8 @@ mod tree;
 
 pub use container::{Cause, Container, State};
 pub use protocol::{
-    Effect, Event, GRACE_PERIOD, Key, LaunchFailure, Owner, Refusal, Reply, Termination, Ticket,
-    Time,
+    Effect, Event, GRACE_PERIOD, Key, LaunchFailure, ORPHAN_TIMEOUT, Owner, Refusal, Reply,
+    Termination, Ticket, Time,
 };
 pub use step::{Runtime, Step};
 pub use tree::Containers;

@@ -13,6 +13,10 @@ pub type Time = Duration;
 /// and callers are answered before a blocked step returns.
 pub const GRACE_PERIOD: Duration = Duration::from_secs(10);
 
+/// How long new executors wait for orphans, in addition to the time that Docker gives a container to stop. It is longer than the
+/// agent waits for a hung Docker daemon or a nested container before it kills the processes itself.
+pub const ORPHAN_TIMEOUT: Duration = Duration::from_secs(15);
+
 /// One use of a container ID. Events about an earlier use are ignored.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
@@ -91,6 +95,12 @@ pub enum Event {
     GracePeriodOver(Key),
     /// Undoes one [`Containers::hold`](crate::Containers::hold).
     HoldReleased(String),
+    /// The driver asks Docker for orphans, which may take longer than recovery.
+    OrphanSearchStarted,
+    /// All running orphans have been passed to [`Containers::recover`](crate::Containers::recover).
+    OrphanSearchFinished,
+    /// A timer of [`Effect::StartOrphanTimer`] has expired.
+    OrphanTimerExpired,
 }
 
 /// What the driver has to do.
@@ -110,6 +120,8 @@ pub enum Effect {
     },
     /// Reports [`Event::GracePeriodOver`] after [`GRACE_PERIOD`].
     StartGracePeriod(Key),
+    /// Reports [`Event::OrphanTimerExpired`] after [`ORPHAN_TIMEOUT`] and Docker's stop timeout. Earlier timers keep running.
+    StartOrphanTimer,
     /// Answers a request.
     Reply(Ticket, Reply),
     /// Answers the launch, exactly once.

@@ -50,6 +50,8 @@ pub struct Decision {
     pub owner: Owner,
     /// Why it ends. `None` if it keeps running.
     pub cause: Option<Cause>,
+    /// It is a top-level orphan that may have processes.
+    pub delays_launches: bool,
 }
 
 /// The IDs of the parent, the grandparent and so on.
@@ -84,6 +86,9 @@ pub fn decide(mut found: Vec<Found>) -> Vec<Decision> {
             (_, Process::Exited) => Some(Cause::FoundExited),
             (_, Process::Running) => is_marked.then_some(Cause::Destroyed),
         };
+        // In a Mesos container, other processes can outlive the first.
+        let may_run = runtime == Runtime::Mesos || process == Process::Running;
+        let delays_launches = cause == Some(Cause::Orphaned) && ancestor.is_none() && may_run;
         decided.insert(
             id.clone(),
             Decision {
@@ -91,6 +96,7 @@ pub fn decide(mut found: Vec<Found>) -> Vec<Decision> {
                 runtime,
                 owner,
                 cause,
+                delays_launches,
             },
         );
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::container::{Cause, Container, Output, State};
+use crate::orphans::Orphans;
 use crate::protocol::{Effect, Event, Key, Owner, Refusal, Reply, Time};
 use crate::recovery::{Decision, ancestors};
 use crate::step::Runtime;
@@ -14,6 +15,7 @@ pub struct Containers {
     by_id: BTreeMap<String, Container>,
     /// How often each ID is held.
     holds: BTreeMap<String, usize>,
+    orphans: Orphans,
     generations: u64,
     out: Output,
 }
@@ -31,6 +33,12 @@ impl Containers {
     /// In the order of their IDs.
     pub fn iter(&self) -> impl Iterator<Item = &Container> {
         self.by_id.values()
+    }
+
+    /// Whether this container's launch has not begun because orphans may still run.
+    pub fn waits_for_orphans(&self, id: &str) -> bool {
+        self.get(id)
+            .is_some_and(|container| container.waits_for(&self.orphans))
     }
 
     pub fn take_effects(&mut self) -> Vec<Effect> {
@@ -77,15 +85,20 @@ impl Containers {
     pub fn recover(&mut self, now: Time, decisions: &[Decision]) -> Vec<Key> {
         self.out.now = now;
         let mut keys = Vec::new();
+        let mut orphans = Vec::new();
         for decision in decisions {
             if !self.by_id.contains_key(&decision.id) {
                 let key = self.new_key(&decision.id);
                 let mut container = Container::new(key.clone(), decision.runtime, decision.owner);
                 container.recover(decision.cause, &mut self.out);
                 self.by_id.insert(key.id.clone(), container);
+                if decision.delays_launches {
+                    orphans.push(key.id.clone());
+                }
                 keys.push(key);
             }
         }
+        self.orphans.add(orphans, &mut self.out.effects);
         keys.iter().for_each(|key| self.advance(&key.id));
         keys
     }
@@ -136,6 +149,27 @@ impl Containers {
                 }
                 self.advance(&id);
             }
+            Event::OrphanSearchStarted => self.orphans.start_search(&mut self.out.effects),
+            Event::OrphanSearchFinished => {
+                self.orphans.finish_search();
+                self.advance_admitted();
+            }
+            Event::OrphanTimerExpired => {
+                self.orphans.timer_expired();
+                self.advance_admitted();
+            }
+        }
+    }
+
+    /// Lets the waiting launches proceed, in the order of their admission.
+    fn advance_admitted(&mut self) {
+        let admitted = self
+            .iter()
+            .filter(|container| container.state() == State::Admitted);
+        let mut keys: Vec<Key> = admitted.map(|container| container.key().clone()).collect();
+        keys.sort_by_key(|key| key.generation);
+        for key in keys {
+            self.advance(&key.id);
         }
     }
 
@@ -164,6 +198,7 @@ impl Containers {
         };
         let was_ending = container.cause().is_some();
         transition(container, &mut self.out);
+        let was_last_orphan = container.is_stopped() && self.orphans.remove(id);
         if !was_ending && container.cause().is_some() {
             let mut descendants = Vec::new();
             for (id, descendant) in self.by_id.range_mut(below(id)) {
@@ -173,6 +208,9 @@ impl Containers {
             descendants.iter().for_each(|id| self.advance(id));
         }
         self.advance(id);
+        if was_last_orphan {
+            self.advance_admitted();
+        }
     }
 
     /// Lets a container proceed. Once it is gone, its ancestors may.
@@ -182,7 +220,8 @@ impl Containers {
             let Some(container) = self.by_id.get_mut(id) else {
                 continue;
             };
-            container.advance(has_descendants, self.holds.contains_key(id), &mut self.out);
+            let is_held = self.holds.contains_key(id);
+            container.advance(has_descendants, is_held, &self.orphans, &mut self.out);
             if container.state() != State::Gone {
                 return;
             }

@@ -40,6 +40,23 @@ impl Driver {
         self.effects();
     }
 
+    fn find_orphans(&mut self, ids: &[&str], runtime: Runtime, process: Process) -> String {
+        let found = ids.iter().map(|id| Found {
+            id: (*id).to_owned(),
+            runtime,
+            claim: Claim::None,
+            process,
+            is_marked: false,
+        });
+        self.0.recover(NOW, &decide(found.collect()));
+        self.effects()
+    }
+
+    fn launch(&mut self, id: &str, runtime: Runtime) -> String {
+        self.admit(id, runtime).unwrap();
+        self.effects()
+    }
+
     fn effects(&mut self) -> String {
         let describe = |effect| {
             Some(match effect {
@@ -47,7 +64,7 @@ impl Driver {
                 Effect::Cancel(key) => format!("cancel {}", key.id),
                 Effect::Watch(key) => format!("watch {}", key.id),
                 Effect::Signal { key, signal, .. } => format!("signal {} {signal}", key.id),
-                Effect::StartGracePeriod(_) => return None,
+                Effect::StartGracePeriod(_) | Effect::StartOrphanTimer => return None,
                 Effect::Reply(_, reply) => format!("reply {reply:?}"),
                 Effect::Launched(key, _, result) => format!("launched {} {result:?}", key.id),
                 Effect::Ended(key, _) => format!("ended {}", key.id),
@@ -265,4 +282,71 @@ fn recovery_keeps_what_is_wanted_and_ends_the_rest_independently() {
         "ended new, exited new"
     );
     assert_eq!(d.done("p.c", Step::Kill), "CleanUp p.c, ended p.c");
+}
+
+#[test]
+fn only_new_executors_wait_for_orphans_and_only_for_their_processes() {
+    for runtime in [Runtime::Mesos, Runtime::Docker] {
+        let mut d = Driver::running(&["kept"]);
+        assert_eq!(
+            d.find_orphans(&["a", "b"], runtime, Process::Running),
+            "Kill a, Kill b"
+        );
+        d.find_orphans(&["ended"], Runtime::Docker, Process::Exited);
+        assert_eq!(d.launch("z", Runtime::Docker), "");
+        assert_eq!(d.launch("y", Runtime::Mesos), "");
+        assert_eq!(d.launch("kept.check", Runtime::Mesos), "Sandbox kept.check");
+        assert_eq!(d.update("kept"), "Update kept");
+        assert_eq!(d.done("a", Step::Kill), "CleanUp a");
+        assert_eq!(
+            d.done("b", Step::Kill),
+            "CleanUp b, Provision z, Provision y"
+        );
+    }
+}
+
+#[test]
+fn a_launch_that_waits_for_orphans_is_killed_at_once_and_never_starts() {
+    let mut d = Driver::default();
+    d.find_orphans(&["a"], Runtime::Mesos, Process::NeverForked);
+    assert_eq!(d.launch("new", Runtime::Mesos), "");
+    assert_eq!(d.kill("new", SIGKILL), "reply Done, Kill new");
+    assert_eq!(d.done("new", Step::Kill), "CleanUp new");
+    assert_eq!(d.done("a", Step::Kill), "CleanUp a");
+    assert!(
+        d.done("new", Step::CleanUp)
+            .ends_with("exited new, forget new")
+    );
+}
+
+#[test]
+fn a_hung_cleanup_in_an_orphan_delays_launches_only_until_its_early_kill() {
+    let mut d = Driver::default();
+    d.find_orphans(&["p", "p.a"], Runtime::Mesos, Process::Running);
+    d.done("p.a", Step::Kill);
+    assert_eq!(d.launch("new", Runtime::Mesos), "");
+    assert_eq!(d.report("p", Event::GracePeriodOver), "KillEarly p");
+    assert_eq!(d.done("p", Step::KillEarly), "Provision new");
+}
+
+#[test]
+fn a_search_for_orphans_delays_only_docker_and_not_for_ever() {
+    for end in [Event::OrphanSearchFinished, Event::OrphanTimerExpired] {
+        let mut d = Driver::default();
+        d.handle(Event::OrphanSearchStarted);
+        assert_eq!(d.launch("d", Runtime::Docker), "");
+        assert_eq!(d.launch("m", Runtime::Mesos), "Provision m");
+        assert_eq!(d.handle(end), "Provision d");
+    }
+}
+
+#[test]
+fn orphans_that_are_found_late_get_their_whole_time_and_no_more() {
+    let mut d = Driver::default();
+    d.handle(Event::OrphanSearchStarted);
+    d.launch("new", Runtime::Docker);
+    d.find_orphans(&["a"], Runtime::Docker, Process::Running);
+    assert_eq!(d.handle(Event::OrphanSearchFinished), "");
+    assert_eq!(d.handle(Event::OrphanTimerExpired), "");
+    assert_eq!(d.handle(Event::OrphanTimerExpired), "Provision new");
 }

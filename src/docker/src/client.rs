@@ -109,9 +109,9 @@ impl Docker {
         command
     }
 
-    /// The names of all containers that begin like those of Mesos, one a line.
+    /// The names of all containers that begin like those of Mesos, one a line, each with its status.
     pub fn list(&self) -> Vec<String> {
-        self.command(["ps", "-a", "--no-trunc", "--filter", "name=mesos-", "--format", "{{.Names}}"])
+        self.command(["ps", "-a", "--no-trunc", "--filter", "name=mesos-", "--format", "{{.Names}} {{.Status}}"])
     }
 
     /// Fails if the image is not on this machine.

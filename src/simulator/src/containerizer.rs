@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use agent_core::ids::ContainerId;
-use container_core::{Containers, Effect, Event, GRACE_PERIOD, Key, Step, Ticket};
+use container_core::{Containers, Effect, Event, GRACE_PERIOD, Key, ORPHAN_TIMEOUT, Step, Ticket};
 
 pub use self::faults::step_named;
 pub use self::machine::Machine;
@@ -25,6 +25,7 @@ use crate::executors::Caller;
 use crate::world::{Node, World};
 
 const GRACE: u64 = GRACE_PERIOD.as_nanos() as u64;
+const ORPHAN_WAIT: u64 = ORPHAN_TIMEOUT.as_nanos() as u64;
 
 /// What an agent's process holds in memory.
 #[derive(Default)]
@@ -42,6 +43,9 @@ pub struct Containerizer {
     held: BTreeSet<String>,
     /// With `recovery-awaits-cleanup`, the containers that recovery waits for.
     awaited: BTreeSet<String>,
+    /// For the invariants only: the executors that recovery found in no checkpoint, and when it did.
+    orphans: BTreeSet<String>,
+    recovered_at: u64,
 }
 
 impl World {
@@ -110,6 +114,9 @@ impl World {
                 self.record_stuck_executor(agent, &key.id);
                 self.check_ending(agent, key.clone());
                 self.answer_containerizer(agent, GRACE, Event::GracePeriodOver(key));
+            }
+            Effect::StartOrphanTimer => {
+                self.answer_containerizer(agent, ORPHAN_WAIT, Event::OrphanTimerExpired)
             }
             Effect::Reply(ticket, reply) => self.answer_request(agent, ticket, reply),
             Effect::Launched(key, owner, result) => {

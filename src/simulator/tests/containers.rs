@@ -84,3 +84,27 @@ fn other_tasks_start_and_end_while_a_step_hangs_across_a_restart() {
         }
     }
 }
+
+#[test]
+fn a_new_executor_waits_for_an_orphan_whose_kill_hangs() {
+    for kind in ["command", "command docker", "pod"] {
+        for hang in [8000, 100_000] {
+            // Without checkpointing, the restart makes the old executor an orphan.
+            let scenario = |options: &str| {
+                format!(
+                    "cluster {options}\nframework f0 v1\n1000 launch f0 a0 old {kind} stubborn\n\
+                 5000 hang a0 kill for={hang}\n6000 crash a0 for=100\n8000 launch f0 a0 new {kind}\n40000 reconcile f0"
+                )
+            };
+            // The seed decides whether the kill hangs before or after it takes effect.
+            let overlaps = |seed: &u32| {
+                let outcome = play(&scenario(&format!("seed={seed} launches-ignore-orphans")));
+                outcome
+                    .violation
+                    .is_some_and(|violation| violation.invariant.contains("orphans"))
+            };
+            let seed = (0..20).find(overlaps).expect(kind);
+            passing(&scenario(&format!("seed={seed}")));
+        }
+    }
+}

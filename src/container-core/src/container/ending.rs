@@ -66,6 +66,13 @@ impl Container {
         self.ending.is_overdue = true;
     }
 
+    /// Whether its command does not run. Its descendants' cleanups may still hang.
+    pub(crate) fn is_stopped(&self) -> bool {
+        let is_killed =
+            self.ending.was_killed_early && self.ending.is_durable && !self.is_in(Step::KillEarly);
+        is_killed || !self.may_run()
+    }
+
     /// `must_wait`: it has descendants, or its ID is held.
     pub(super) fn advance_ending(&mut self, must_wait: bool, out: &mut Output) {
         match self.state {

@@ -30,6 +30,8 @@ pub enum Phase {
 /// What a container is waiting for at this moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
+    /// The end of the orphans that the agent found when it started.
+    Orphans,
     /// Hooks, secrets or the container logger, before any isolator.
     Preparing,
     /// A free slot of a `--max_concurrent_*` limit.

@@ -167,6 +167,13 @@ impl Containerizer {
                 .map(|one| (one.runtime(), one.state()))
         })?;
         let step = match state {
+            State::Admitted
+                if self
+                    .driver
+                    .read(|table| table.core.waits_for_orphans(container)) =>
+            {
+                return Some(Stage::Orphans);
+            }
             State::Admitted => return Some(Stage::Preparing),
             State::Launching(step) | State::Cancelling(step) => step,
             State::Running => return Some(Stage::Running),

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use container_core::{Effect, Event, GRACE_PERIOD, Key, LaunchFailure, Owner, Reply, Ticket};
+use container_core::{
+    Effect, Event, GRACE_PERIOD, Key, LaunchFailure, ORPHAN_TIMEOUT, Owner, Reply, Ticket,
+};
 
 use super::{Driver, Entry, Table};
 use crate::container::notice::Notice;
@@ -37,6 +39,7 @@ impl Driver {
                     Event::GracePeriodOver(key)
                 })
             }
+            Effect::StartOrphanTimer => self.start_orphan_timer(),
             Effect::Signal {
                 key,
                 signal,
@@ -89,6 +92,17 @@ impl Driver {
             }
         }
         Some(())
+    }
+
+    fn start_orphan_timer(self: &Arc<Self>) {
+        let docker = self.steps.config.docker.as_ref();
+        let stop_timeout = docker.map(|docker| docker.stop_timeout.to_std());
+        let timeout = ORPHAN_TIMEOUT.saturating_add(stop_timeout.unwrap_or_default());
+        let driver = Arc::clone(self);
+        tokio::spawn(async move {
+            tokio::time::sleep(timeout).await;
+            driver.handle(Event::OrphanTimerExpired);
+        });
     }
 
     /// Replaces the container's background task with one that reports `event`.

@@ -4,8 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use container_core::recovery::{Claim, decide};
-use docker::{container_id, container_name};
+use container_core::recovery::{Claim, Found, Process, decide};
+use container_core::{Event, Runtime};
+use docker::{Listed, container_id, container_name, parse_list};
 use stout::Duration;
 
 use super::findings::{Findings, Kind, Recoverable};
@@ -24,10 +25,10 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// One in so many failed attempts is logged.
 const ATTEMPTS_PER_WARNING: u32 = 30;
-/// How long an orphan waits for the one before it. There can be thousands, which must not crowd out other calls of Docker.
+/// How long an ended orphan waits for the one before it. There can be thousands, which must not crowd out other calls of Docker.
 const ORPHAN_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The names of all containers that look like ours, one per line. Waits for the Docker daemon.
+/// All containers that look like ours, for [`parse_list`]. Waits for the Docker daemon.
 async fn list(settings: &Settings) -> String {
     let mut failures = 0;
     loop {
@@ -77,8 +78,8 @@ pub(super) async fn recover(
     let listed = tokio::time::timeout(timeout, list(settings)).await.ok();
     let names = listed
         .iter()
-        .flat_map(|listed| listed.lines())
-        .filter_map(|name| Some((container_id(name)?, name)));
+        .flat_map(|listed| parse_list(listed))
+        .filter_map(|Listed { name, .. }| Some((container_id(name)?, name)));
     let names: BTreeMap<&str, &str> = names.collect();
     let mut findings = Findings::default();
     for Recoverable {
@@ -167,7 +168,13 @@ pub(super) struct Orphans {
 }
 
 impl Orphans {
-    pub(super) async fn remove(self, containerizer: Containerizer) {
+    /// The core learns of the search before this returns, so that no launch can overtake it.
+    pub(super) fn remove(self, containerizer: Containerizer) -> impl Future<Output = ()> {
+        containerizer.driver.handle(Event::OrphanSearchStarted);
+        self.find_and_end(containerizer)
+    }
+
+    async fn find_and_end(self, containerizer: Containerizer) {
         let listed = match self.listed {
             Some(listed) => listed,
             None => list(&self.settings).await,
@@ -176,16 +183,13 @@ impl Orphans {
         let orphans = containerizer
             .on_thread(move || find(&this, &listed, &self.known))
             .await;
-        for (id, facts) in orphans.unwrap_or_default() {
-            tracing::info!(target: "docker.cpp", "Removing the orphaned docker container {}", facts.name);
-            let mut findings = Findings::default();
-            findings.add(
-                Container::new(&id, None, Some(facts)),
-                None,
-                Claim::None,
-                false,
-            );
-            take_over(&containerizer, findings);
+        let orphans = orphans.unwrap_or_default().into_iter();
+        let (running, ended): (Vec<_>, Vec<_>) =
+            orphans.partition(|(_, orphan)| orphan.process == Process::Running);
+        end_orphans(&containerizer, running);
+        containerizer.driver.handle(Event::OrphanSearchFinished);
+        for (id, orphan) in ended {
+            end_orphans(&containerizer, vec![(id.clone(), orphan)]);
             if let Some(ended) = containerizer.driver.wait(&id) {
                 let _ = tokio::time::timeout(ORPHAN_INTERVAL.to_std(), ended).await;
             }
@@ -193,24 +197,51 @@ impl Orphans {
     }
 }
 
+struct Orphan {
+    facts: Facts,
+    /// As Docker reports it.
+    process: Process,
+}
+
+fn end_orphans(containerizer: &Containerizer, orphans: Vec<(String, Orphan)>) {
+    let mut findings = Findings::default();
+    for (id, Orphan { facts, process }) in orphans {
+        tracing::info!(target: "docker.cpp", "Removing the orphaned docker container {}", facts.name);
+        let container = Container::new(&id, None, Some(facts));
+        findings.containers.insert(id.clone(), container);
+        findings.found.push(Found {
+            id,
+            runtime: Runtime::Docker,
+            claim: Claim::None,
+            process,
+            is_marked: false,
+        });
+    }
+    take_over(containerizer, findings);
+}
+
 /// By container ID. `listed` may be newer than the recovery. Blocks.
 fn find(
     containerizer: &Containerizer,
     listed: &str,
     known: &BTreeSet<String>,
-) -> BTreeMap<String, Facts> {
+) -> BTreeMap<String, Orphan> {
     let mut orphans = BTreeMap::new();
-    for name in listed.lines() {
+    for Listed { name, may_run } in parse_list(listed) {
         // With `--docker_mesos_image`, executors have containers of their own.
         let of_task = name.strip_suffix(EXECUTOR).unwrap_or(name);
         let Some(id) = container_id(of_task) else {
             continue;
         };
-        let facts = orphans
-            .entry(id.to_owned())
-            .or_insert_with(|| Facts::new(of_task.to_owned(), false));
+        let orphan = orphans.entry(id.to_owned()).or_insert_with(|| Orphan {
+            facts: Facts::new(of_task.to_owned(), false),
+            process: Process::Exited,
+        });
+        if may_run {
+            orphan.process = Process::Running;
+        }
         if name != of_task {
-            facts.orphaned_executor = Some(name.to_owned());
+            orphan.facts.orphaned_executor = Some(name.to_owned());
         }
     }
     let neighbours = Neighbours::new(containerizer.config());

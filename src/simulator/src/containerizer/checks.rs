@@ -1,9 +1,10 @@
 //! Invariants of the containers' life cycle. They compare the core's effects with the machine, and hold whatever hangs.
 
+use container_core::recovery::{Claim, Found};
 use container_core::{Effect, Key, State, Step};
 
 use super::machine::{Command, Process, is_within};
-use super::{Containerizer, GRACE};
+use super::{Containerizer, GRACE, ORPHAN_WAIT};
 use crate::checks::{Check, ensure};
 use crate::world::{Node, SECOND, World};
 
@@ -11,6 +12,7 @@ const KILL: &str = "an acknowledged kill takes effect";
 const RECOVERY: &str = "reregistration waits for no cleanup";
 const INDEPENDENT: &str = "a hung step affects only its container, parents and children";
 const CLEANUP: &str = "cleanup follows every other step";
+const ORPHANS: &str = "a new executor waits for running orphans, for a limited time";
 const ENDED: &str = "a container that is reported as ended does not run";
 
 /// `--executor_reregistration_timeout`, and a margin.
@@ -91,6 +93,7 @@ impl World {
     }
 
     /// Must hold after each event: a container that does not simply run waits for a step of its own or of a descendant.
+    /// [`Self::watch_orphans`] limits the wait for orphans.
     pub(super) fn containers_progress(&self, agent: usize) -> Check {
         let Containerizer {
             core, steps, held, ..
@@ -99,7 +102,9 @@ impl World {
             let (id, state) = (&container.key().id, container.state());
             let mut busy = steps.iter().map(|(key, _)| &key.id).chain(held);
             ensure(
-                state == State::Running || busy.any(|other| is_within(other, id)),
+                state == State::Running
+                    || core.waits_for_orphans(id)
+                    || busy.any(|other| is_within(other, id)),
                 INDEPENDENT,
                 || format!("{id} on a{agent} is {state:?} without a step"),
             )
@@ -107,10 +112,39 @@ impl World {
     }
 
     pub(super) fn command_may_start(&self, agent: usize, id: &str) -> Check {
-        let footprint = &self.agents[agent].machine.footprints[id];
-        ensure(!footprint.must_not_start, ENDED, || {
+        let host = &self.agents[agent];
+        ensure(!host.machine.footprints[id].must_not_start, ENDED, || {
             format!("{id} starts on a{agent}")
-        })
+        })?;
+        if id.contains('.') || self.now >= host.containerizer.recovered_at + ORPHAN_WAIT {
+            return Ok(());
+        }
+        let roots = host.containerizer.orphans.iter();
+        roots
+            .flat_map(|root| host.machine.tree(root))
+            .try_for_each(|(orphan, footprint)| {
+                ensure(footprint.process != Process::Running, ORPHANS, || {
+                    format!("{id} starts beside {orphan} on a{agent}")
+                })
+            })
+    }
+
+    /// Called with what recovery has found.
+    pub(super) fn watch_orphans(&mut self, agent: usize, found: &[Found]) {
+        let orphans = found
+            .iter()
+            .filter(|found| found.claim == Claim::None && !found.id.contains('.'));
+        self.containerizer(agent).orphans = orphans.map(|found| found.id.clone()).collect();
+        self.containerizer(agent).recovered_at = self.now;
+        self.check_after(agent, ORPHAN_WAIT + SECOND, move |world| {
+            let core = &world.agents[agent].containerizer.core;
+            core.iter().try_for_each(|container| {
+                let id = &container.key().id;
+                ensure(!core.waits_for_orphans(id), ORPHANS, || {
+                    format!("{id} still waits on a{agent}")
+                })
+            })
+        });
     }
 
     /// The container must be ending now, so that [`Self::check_ending`] applies, and no later agent may keep it.

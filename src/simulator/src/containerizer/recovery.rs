@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use agent_core::Event;
 use agent_core::recovered::RecoverableContainer;
+use container_core::Runtime;
 use container_core::recovery::{self, Claim, Found};
 
 use super::Containerizer;
@@ -17,6 +18,8 @@ fn describe(id: &str, footprint: &Footprint, listed: Option<&RecoverableContaine
     let directory = footprint.directory.as_ref();
     let (claim, has_pid) = match listed {
         Some(listed) => (Claim::Executor, listed.forked_pid.is_some()),
+        // Docker lists whether a container runs.
+        None if footprint.runtime == Runtime::Docker => (Claim::None, true),
         None => (Claim::None, directory.is_some_and(|files| files.has_pid)),
     };
     Found {
@@ -61,7 +64,14 @@ impl World {
     pub fn recover_containers(&mut self, agent: usize, listed: Vec<RecoverableContainer>) {
         self.check_recovery_time(agent);
         self.after(Node::Agent(agent), self.disk_latency, move |world| {
-            let decisions = recovery::decide(world.survey(agent, &listed));
+            let found = world.survey(agent, &listed);
+            world.watch_orphans(agent, &found);
+            let mut decisions = recovery::decide(found);
+            if world.cluster.has("launches-ignore-orphans") {
+                for decision in &mut decisions {
+                    decision.delays_launches = false;
+                }
+            }
             if world.cluster.has("recovery-awaits-cleanup") {
                 let ended = decisions.iter().filter(|one| {
                     one.id.contains('.') && one.cause == Some(container_core::Cause::FoundExited)

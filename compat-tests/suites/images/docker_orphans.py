@@ -1,0 +1,88 @@
+"""A restarted agent stops its orphaned Docker containers before it starts new executors."""
+
+import shutil
+import uuid
+
+import pytest
+
+from harness import dockerd
+from harness.cli import Mesos
+from harness.docker_tasks import REASON, container, daemon  # noqa: F401
+from harness.linux_agent import linux_agent
+from harness.long import long
+from harness.waiting import eventually
+
+pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
+ours_only = pytest.mark.ours_only("1.11.0 registers only when its orphans are gone")
+DOCKER = {"containerizers": "docker,mesos", "docker_socket": dockerd.SOCKET}
+
+
+def start_orphan(directory, on_sigterm):
+    """It has the directory at /data. Its name sorts after those of ended containers."""
+    name = f"mesos-f{str(uuid.uuid4())[1:]}"
+    script = f"trap '{on_sigterm}; exit' TERM; touch /data/{name}; while :; do sleep 0.2; done"
+    dockerd.docker("run", "-d", "--net=host", "--name", name, "-v", f"{directory}:/data", dockerd.IMAGE, "sh", "-c", script)
+    eventually((directory / name).exists, 60, "the orphan runs")
+    return name
+
+
+def phase(site, task):
+    tasks = Mesos(site.agent.directory, site.agent.master).json("task list --timeout 60")
+    return next(((listed.get("launch_phase") or {}).get("phase") for listed in tasks if listed["id"] == task), None)
+
+
+def test_a_new_task_starts_only_after_the_orphan_has_ended(target, tmp_path):
+    start_orphan(tmp_path, "sleep 5; echo ended >/data/state")
+    with linux_agent(None, target, docker_stop_timeout="60secs", **DOCKER) as site:
+        assert site.run(f"cat {tmp_path}/state") == "ended\n"
+
+
+@ours_only
+def test_running_orphans_stop_first_and_together_and_delay_only_new_executors(tmp_path):
+    with linux_agent(None, docker=dockerd.COMMAND, docker_stop_timeout="5mins", executor_registration_timeout="5mins", **DOCKER) as site:
+        kept = site.launch("sleep 1000")
+        site.reaches(kept, "TASK_RUNNING")
+        orphans = {start_orphan(tmp_path, "echo >>/data/stopping; until [ -e /data/go ]; do sleep 0.2; done") for _ in range(2)}
+        ended = {f"mesos-{uuid.UUID(int=number)}" for number in range(3)}
+        for name in ended:
+            dockerd.docker("create", "--name", name, dockerd.IMAGE, "true")
+        site.restart()
+        eventually(lambda: (tmp_path / "stopping").read_text() == "\n\n", 60, "both orphans get SIGTERM")
+        removed = [line.split()[-1] for line in site.agent.log().splitlines() if "Removing the orphaned" in line]
+        assert set([name for name in removed if name in orphans | ended][:2]) == orphans
+
+        waiting = site.launch("true", container())
+        for info in (None, container()):
+            killed = site.launch("echo started", info)
+            eventually(lambda task=killed: phase(site, task) == "orphans", 60, "the launch waits", interval=0.2)
+            site.kill(killed)
+        site.kill(kept)
+        assert phase(site, waiting) == "orphans"
+
+        (tmp_path / "go").touch()
+        site.reaches(waiting, "TASK_FINISHED")
+        site.until_idle()
+        assert site.output(killed) == ""
+        eventually(lambda: not (orphans | ended) & set(dockerd.names()), 60, "all orphans are removed", interval=0.3)
+
+
+@long
+@ours_only
+@pytest.mark.parametrize("command", ["ps", "stop"])
+def test_launches_wait_for_a_hung_docker_only_for_a_while(tmp_path, command):
+    client = tmp_path / "docker"
+    client.write_text(f"""#!/bin/sh
+while [ "$3" = {command} ] && [ -e {tmp_path}/hang ]; do sleep 0.5; done
+exec {shutil.which("docker")} "$@"
+""")
+    client.chmod(0o755)
+    with linux_agent(None, docker=client, **DOCKER) as site:
+        site.reaches(site.launch("sleep 1000"), "TASK_RUNNING")
+        orphan = start_orphan(tmp_path, "true")
+        (tmp_path / "hang").touch()
+        try:
+            site.restart()
+            site.reaches(site.launch("sleep 1000", container()), "TASK_RUNNING")
+        finally:
+            (tmp_path / "hang").unlink()
+        eventually(lambda: orphan not in dockerd.names(), 60, "the orphan is removed", interval=0.3)
