@@ -7,7 +7,7 @@
 #   machine.sh unregistered   fails with the daemon's log
 #
 # DIRECTION is migrate or rollback, DAEMON master or agent, PACKAGE the path of a .deb or .rpm file, and SERVICE the daemon's systemd unit.
-# A process is stable once it has run for STABLE_SECONDS.
+# AGENT_SERVICE is the unit of the machine's agent, if it has one. A process is stable once it has run for STABLE_SECONDS.
 set -eu
 export LC_ALL=C
 cache=${PACKAGE%/*}
@@ -42,6 +42,10 @@ case $PACKAGE in
     installed_version() { dpkg-query --show --showformat='${Status} ${Version}\n' "$name" 2>/dev/null | sed -n 's/.* ok installed //p'; }
     unpack_preflight() { dpkg-deb --fsys-tarfile "$PACKAGE" | tar -xO ./usr/bin/mesos-preflight; }
     install_package() {
+      # yum refuses this by itself.
+      if [ "$DIRECTION" = migrate ] && hides_mounts && dpkg --compare-versions "$version" lt "$(installed_version)"; then
+        fail "This is a rollback: use rollback.yml, which checks that it hides no volumes"
+      fi
       # apt would remove clusterd's package first, and its daemons would lack their helpers meanwhile.
       if dpkg-query --show --showformat='${Status}' aventer-mesos 2>/dev/null | grep -q ' ok installed'; then
         dpkg ${1:+--no-act} --force-confold --install "$PACKAGE"
@@ -104,14 +108,24 @@ is_finished() {
 
 # The release to roll back to. Forks that call themselves 1.12 have the rules of 1.11.
 release() {
-  minor=${version#*1.} minor=${minor%%[!0-9]*}
-  echo "1.$((minor > 11 ? 11 : minor))"
+  case $version in
+    *+rustv0.[345].*) echo "${version#*+rustv}" | cut -d . -f 1,2 ;;
+    *+rust2*) echo 0.2 ;;
+    *)
+      minor=${version#*1.} minor=${minor%%[!0-9]*}
+      echo "1.$((minor > 11 ? 11 : minor))" ;;
+  esac
 }
 
-# The program is kept, because rolling back one daemon removes it before the machine's other daemon is checked.
+# Our agents up to 0.5 hide the volumes of running tasks, unless the mounts exist that mesos-preflight demands.
+hides_mounts() { release | grep -q '^0'; }
+
+# The program is kept, because rolling back one daemon removes or replaces it before the machine's other daemon is checked.
 fetch_preflight() {
   if [ "$DIRECTION" = migrate ]; then
     unpack_preflight >"$preflight.part" && [ -s "$preflight.part" ] || fail "The package has no mesos-preflight: is it the rollback package?"
+  elif is_installed && [ -e "$preflight" ]; then
+    return
   elif [ -e /usr/bin/mesos-preflight ]; then
     cp /usr/bin/mesos-preflight "$preflight.part"
   else
@@ -122,11 +136,35 @@ fetch_preflight() {
   mv "$preflight.part" "$preflight"
 }
 
+# Uses the settings under /etc.
+check_stopped_agent() {
+  /usr/bin/mesos-init-wrapper agent --print | bash -c '
+    while IFS= read -r -d "" record; do
+      case $record in
+        "argument "*) set -- "$@" "${record#* }" ;;
+        "variable "*) export "${record#* }" ;;
+      esac
+    done
+    exec "$0" "$@"' "$preflight" "--rollback-to=$(release)" agent
+}
+
+# The master's package also replaces the agent, which may restart at any time.
+check_agent_beside_master() {
+  if [ "$DIRECTION $DAEMON" = "rollback master" ] && [ -n "${AGENT_SERVICE:-}" ] && hides_mounts && ! is_installed; then
+    found=$(DAEMON=agent SERVICE=$AGENT_SERVICE; find_stable_daemon; run_preflight '^$') || fail "$found"
+  fi
+}
+
 # Fails on any problem that does not match the pattern $1.
 run_preflight() {
   if [ -z "$pid" ]; then
     [ "$DIRECTION" = rollback ] || is_installed || fail_with_log "$SERVICE is not running, so its flags cannot be checked"
-    echo "$SERVICE is not running: it will be started without a check"
+    if [ "$DIRECTION $DAEMON" = "rollback agent" ] && hides_mounts; then
+      # Its tasks may still run.
+      check_stopped_agent || fail "mesos-preflight does not let $SERVICE switch"
+    else
+      echo "$SERVICE is not running: it will be started without a check"
+    fi
     echo stopped
     return
   fi
@@ -159,13 +197,15 @@ case $1 in
     fi
     fetch_preflight
     run_preflight 'upgrade all masters first|roll back all agents first'
+    check_agent_beside_master
     is_installed || rehearsal=$(install_package rehearse 2>&1 </dev/null) || fail "The package manager would not install $name $version: $rehearsal" ;;
   switch)
     find_stable_daemon
     run_preflight '^$'
+    check_agent_beside_master
     if ! is_installed; then
       # This build cannot launch tasks with the helpers of a release before 1.11.
-      if [ "$DIRECTION" = rollback ] && [ "$(release)" != 1.11 ]; then systemctl stop -- "$SERVICE"; fi
+      if [ "$DIRECTION" = rollback ] && [ "$(release)" != 1.11 ] && ! hides_mounts; then systemctl stop -- "$SERVICE"; fi
       install_package </dev/null
       is_installed || fail "The package manager has not installed $name $version"
     fi

@@ -7,6 +7,7 @@ switch_environment:
   STABLE_SECONDS: "{{ mesos_stable_seconds | int }}"
   PACKAGE: "{{ switch_staged }}"
   SERVICE: "{{ mesos_master_service if switch_daemon == 'master' else mesos_agent_service }}"
+  AGENT_SERVICE: "{{ mesos_agent_service if 'mesos_agents' in group_names else '' }}"
 
 # Of all masters, also those that --limit excludes.
 switch_addresses: >-
