@@ -131,7 +131,7 @@ def logs(machine: Machine) -> str:
     return machine.run(f"""set +e
         echo '=== {machine.name}'
         {{ cat /var/log/agent.log; journalctl -q -o cat; }} 2>/dev/null |
-          grep -Ev '^I[0-9]|level=info|Deactivated| main.cpp|name servers|hadoop|_unprivileged' | tail -n 25 | cut -c -500
+          grep -E '^[WEF][0-9]|Failed|panicked|level=error' | grep -Ev '^W.* main.cpp|name servers|_unprivileged' | tail -n 25 | cut -c -500
         find {WORK_DIR}/slaves -name stderr -exec grep -HE 'PANIC|FATAL|^F[0-9]|Failed|sh: |tar: ' {{}} + |
           sed 's|^[^:]*/executors/||; /starting up/d' | tail -n 20
         true""")

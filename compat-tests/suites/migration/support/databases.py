@@ -137,6 +137,7 @@ class Databases:
         eventually(lambda: all(writer.error or writer.acknowledged >= goal for writer, goal in goals.items()), SECONDS, "all commit rows", 0.2)
         failed = {database.task_id: cause for database, writer in self.writers.items() if (cause := writer.error or self.framework.ends(database))}
         assert not failed, f"databases failed {when}: {failed}"
+        print(f"{len(self.writers)} databases commit rows {when}", flush=True)
 
     def kill(self, databases: list[Database]) -> None:
         self.framework.to_kill.extend(databases)

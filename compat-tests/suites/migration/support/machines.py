@@ -71,7 +71,7 @@ umount -l /mnt
 cd /
 mount --make-rshared /
 hostname "$name"
-rm -rf /etc/{hosts,hostname,resolv.conf,fstab,machine-id,docker}
+rm -rf /etc/{hosts,hostname,resolv.conf,fstab,machine-id,docker,apt/apt.conf.d/*}
 touch /etc/{resolv.conf,machine-id}
 """
 #: Nothing is enabled but the journal and D-Bus. The masks also hold if a unit asks for one of these.
@@ -182,6 +182,7 @@ def guest(name: str) -> Machine:
     assert os.environ.get("COMPAT_DISPOSABLE_MACHINE"), "this changes the machine"
     machine = Machine(name, [], pathlib.Path("/"))
     machine.run(f"ip link add {BRIDGE} type bridge; ip link set {BRIDGE} up; hostname {name}")
+    machine.run("rm -f /etc/apt/apt.conf.d/*; mkdir -p /var/log/apt /var/lib/apt/lists/partial")
     for address in (GATEWAY, machine.address):
         machine.run(f"ip address add {address}/24 dev {BRIDGE}")
     machine.write(hosts_file())
