@@ -23,6 +23,14 @@ The first rule that matches both the principal and the object decides. `ANY` mat
 but denies the request. If no rule matches, the request is allowed unless the top-level key `permissive` is false.
 [TLS and access control](tls-and-acls.md) has a complete example.
 
+An unknown name stops the daemon if ignoring it could allow more than the file intends. The error lists every place, such as `destroy_volumes[0].roles`.
+These cause only a warning:
+
+* An extra field that is `ANY`, or is in a rule that denies, such as the retired `resources` and `volume_types`. A second spelling of a field must have the same value.
+* An unknown list with rules that only allow. It has no effect.
+* A retired list, such as `set_quotas`, whose denials still apply without it.
+* The keys `comment` and `description`, at the top level or in a rule.
+
 The Values column shows what the object's `values` can contain:
 
 * Names: Unix users or principals.
