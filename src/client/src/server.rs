@@ -12,6 +12,7 @@ use libprocess::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use serde::de::DeserializeOwned;
 use tokio::time::{sleep, timeout};
 
+use crate::calls::{Encoded, Read, Write};
 use crate::{Connector, Failure, Kind};
 
 /// Default limit for finding the leader and for connecting.
@@ -34,16 +35,6 @@ const PAUSES: [Duration; 3] = [
 enum Effect {
     Read,
     Write,
-}
-
-impl Effect {
-    fn of_call(call: &str) -> Self {
-        if call.starts_with("GET_") || call.starts_with("WAIT_") || call == "SUBSCRIBE" {
-            Self::Read
-        } else {
-            Self::Write
-        }
-    }
 }
 
 /// Who we are to a daemon, and how long we wait for it.
@@ -182,19 +173,20 @@ impl Server {
             .map_err(|error| self.broken(&error))
     }
 
-    /// The head of the response to a GET, or to a POST if there is a body.
-    pub async fn send(
+    /// The head of the response to a GET, whatever its status.
+    pub async fn probe(&self, path: &str, headers: HeaderMap) -> Result<Answer, Failure> {
+        self.exchange(Effect::Read, path, headers, Bytes::new())
+            .await
+    }
+
+    /// The head of the response to a POST that is never repeated, whatever its status. For sessions and the scheduler API.
+    pub async fn post_once(
         &self,
         path: &str,
         headers: HeaderMap,
         body: Bytes,
     ) -> Result<Answer, Failure> {
-        let effect = if body.is_empty() {
-            Effect::Read
-        } else {
-            Effect::Write
-        };
-        self.exchange(effect, path, headers, body).await
+        self.exchange(Effect::Write, path, headers, body).await
     }
 
     /// Follows redirects to the leader. A read waits for an election or a recovery to end.
@@ -308,7 +300,7 @@ impl Server {
     }
 
     async fn open_once(&self, what: &str, path: &str) -> Result<Answer, Failure> {
-        let response = self.send(path, self.headers()?, Bytes::new()).await?;
+        let response = self.probe(path, self.headers()?).await?;
         self.accepted(what, response).await
     }
 
@@ -340,18 +332,8 @@ impl Server {
         serde_json::from_str(&String::from_utf8_lossy(json)).map_err(|error| self.malformed(error))
     }
 
-    /// Sends a call of the v1 API, whose `part` stands under the call's name in lower case.
-    ///
     /// The response is JSON: in protobuf, Apache Mesos leaves out the tasks of completed frameworks.
-    pub async fn post(
-        &self,
-        call: &str,
-        part: Option<serde_json::Value>,
-    ) -> Result<Answer, Failure> {
-        let mut body = serde_json::json!({ "type": call });
-        if let Some(part) = part {
-            body[call.to_lowercase()] = part;
-        }
+    async fn post(&self, effect: Effect, call: Encoded) -> Result<Answer, Failure> {
         let mut headers = self.headers()?;
         headers.insert(
             "Content-Type",
@@ -362,51 +344,47 @@ impl Server {
             HeaderValue::from_static(ContentType::Json.as_str()),
         );
         let response = self
-            .exchange(
-                Effect::of_call(call),
-                &self.api(),
-                headers,
-                body.to_string().into(),
-            )
+            .exchange(effect, &self.api(), headers, call.body.into())
             .await?;
-        self.accepted(call, response).await
+        self.accepted(call.name, response).await
     }
 
-    /// A call that has one message as its response.
-    pub async fn call<M: prost::Name + Default>(
-        &self,
-        call: &str,
-        part: Option<serde_json::Value>,
-    ) -> Result<M, Failure> {
-        self.message(&self.response_to(call, part).await?)
-    }
-
-    /// A call without arguments, of whose response only some fields are needed.
-    pub async fn query<T: DeserializeOwned>(&self, call: &str) -> Result<T, Failure> {
-        self.parse(&self.response_to(call, None).await?)
-    }
-
-    async fn response_to(
-        &self,
-        call: &str,
-        part: Option<serde_json::Value>,
-    ) -> Result<Vec<u8>, Failure> {
-        let part = &part;
-        let attempt =
-            |server: Self| async move { server.body(server.post(call, part.clone()).await?).await };
-        match Effect::of_call(call) {
-            Effect::Read => self.with_retries(attempt).await,
-            Effect::Write => attempt(self.clone()).await,
+    /// Sends the call once, apart from redirects to the leader.
+    pub async fn write(&self, call: Write<'_>) -> Result<(), Failure> {
+        match self.post(Effect::Write, call.encode()).await {
+            Err(failure) if failure.kind == Kind::Unreachable => {
+                Err(failure.and("Check whether the change was made"))
+            }
+            answered => answered.map(drop),
         }
+    }
+
+    /// The head of the master's event stream. The caller subscribes again when it breaks.
+    pub async fn subscribe(&self) -> Result<Answer, Failure> {
+        self.post(Effect::Read, Encoded::new("SUBSCRIBE", None))
+            .await
+    }
+
+    /// The whole response, as a message.
+    pub async fn call<M: prost::Name + Default>(&self, call: Read<'_>) -> Result<M, Failure> {
+        self.message(&self.response_to(call).await?)
+    }
+
+    /// For a response of which only some fields are needed.
+    pub async fn query<T: DeserializeOwned>(&self, call: Read<'_>) -> Result<T, Failure> {
+        self.parse(&self.response_to(call).await?)
+    }
+
+    async fn response_to(&self, call: Read<'_>) -> Result<Vec<u8>, Failure> {
+        let attempt = |server: Self| async move {
+            let response = server.post(Effect::Read, call.encode()).await?;
+            server.body(response).await
+        };
+        self.with_retries(attempt).await
     }
 
     pub fn message<M: prost::Name + Default>(&self, json: &[u8]) -> Result<M, Failure> {
         proto::json::from_str(String::from_utf8_lossy(json).as_bytes())
             .map_err(|error| self.malformed(error))
     }
-}
-
-/// A message in the JSON of the v1 API.
-pub fn to_json<M: prost::Name>(message: &M) -> serde_json::Value {
-    serde_json::from_str(&proto::json::to_string(message)).unwrap_or_default()
 }

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::model::{Agent, ClusterState, Framework, Json, Status, Task, TaskState};
-use crate::{Failure, Server};
+use crate::{Failure, Read, Server};
 
 impl Server {
     /// GET_STATE of a master.
@@ -18,7 +18,7 @@ impl Server {
         struct Response {
             get_state: Parts,
         }
-        let parts = self.query::<Response>("GET_STATE").await?.get_state;
+        let parts = self.query::<Response>(Read::GetState).await?.get_state;
         let Agents {
             agents,
             recovered_agents,
@@ -47,7 +47,9 @@ impl Server {
 
     /// GET_TASKS of a master or an agent.
     pub async fn explained_tasks(&self) -> Result<Vec<Task>, Failure> {
-        Ok(flatten(self.query::<Parts>("GET_TASKS").await?.get_tasks))
+        Ok(flatten(
+            self.query::<Parts>(Read::GetTasks).await?.get_tasks,
+        ))
     }
 }
 

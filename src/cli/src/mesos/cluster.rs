@@ -3,9 +3,8 @@
 use std::collections::{HashMap, HashSet};
 
 use proto::mesos::v1::master::Response;
-use serde_json::Value;
 
-use super::client::Server;
+use super::client::{Read, Server};
 pub use super::model::ClusterState as Snapshot;
 use super::model::{Agent, Framework, Task};
 use super::names::{Named as _, Prefix};
@@ -56,18 +55,8 @@ impl Cluster {
     }
 
     /// A reading call of the operator API.
-    pub async fn ask(&self, call: &str) -> Result<Response, Failure> {
-        self.master.call(call, None).await
-    }
-
-    /// A changing call of the operator API.
-    pub async fn change(&self, call: &str, part: Value) -> Result<(), Failure> {
-        match self.master.post(call, Some(part)).await {
-            Err(failure) if failure.kind == Kind::Unreachable => {
-                Err(failure.and("Check whether the change was made"))
-            }
-            answered => answered.map(drop),
-        }
+    pub async fn ask(&self, call: Read<'_>) -> Result<Response, Failure> {
+        self.master.call(call).await
     }
 
     /// The registered agents.

@@ -8,9 +8,8 @@ mod selection;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
-use serde_json::{Value, json};
-
 pub use self::selection::Selection;
+use super::client::Write;
 use super::cluster::{Cluster, Snapshot};
 use super::model::{Agent, AgentState, Task, name_and_id};
 use super::names::Named as _;
@@ -112,10 +111,6 @@ impl Target {
     }
 }
 
-fn part(agent: &Agent) -> Value {
-    json!({ "agent_id": { "value": agent.id } })
-}
-
 fn report(cluster: &Cluster, agent: &Agent, state: &str) -> Result<(), Failure> {
     let name = name_and_id(&agent.hostname, &agent.id);
     cluster.format.done(&format!("Agent {name} is {state}."))
@@ -142,7 +137,7 @@ impl Drain {
         else {
             return Ok(());
         };
-        cluster.change("DRAIN_AGENT", self.call(&agent)).await?;
+        cluster.master.write(self.call(&agent)).await?;
         let state = match self.wait.wait {
             Some(limit) => wait(cluster, &agent.id, limit).await?,
             None => AgentState::Draining,
@@ -185,14 +180,12 @@ impl Drain {
         warnings
     }
 
-    fn call(&self, agent: &Agent) -> Value {
-        let mut call = part(agent);
-        call["mark_gone"] = self.mark_gone.into();
-        if let Some(grace) = self.max_grace_period {
-            call["max_grace_period"] =
-                json!({ "seconds": grace.as_secs(), "nanos": grace.subsec_nanos() });
+    fn call<'a>(&self, agent: &'a Agent) -> Write<'a> {
+        Write::DrainAgent {
+            agent: &agent.id,
+            mark_gone: self.mark_gone,
+            max_grace_period: self.max_grace_period,
         }
-        call
     }
 }
 
@@ -207,7 +200,10 @@ pub async fn deactivate(cluster: &Cluster, selection: &Selection) -> Result<(), 
     else {
         return Ok(());
     };
-    cluster.change("DEACTIVATE_AGENT", part(&agent)).await?;
+    cluster
+        .master
+        .write(Write::DeactivateAgent(&agent.id))
+        .await?;
     report(cluster, &agent, "deactivated")
 }
 
@@ -265,7 +261,11 @@ async fn reactivate_when_drained(
 
 /// Returns the agent's new state.
 async fn send_reactivation(cluster: &Cluster, agent: &Agent) -> Result<String, Failure> {
-    let Err(failure) = cluster.change("REACTIVATE_AGENT", part(agent)).await else {
+    let Err(failure) = cluster
+        .master
+        .write(Write::ReactivateAgent(&agent.id))
+        .await
+    else {
         return Ok("reactivated".to_owned());
     };
     if failure.is_refusal(STORED_BUT_NOT_REGISTERED) {
@@ -289,7 +289,10 @@ pub async fn gone(cluster: &Cluster, target: &Target) -> Result<(), Failure> {
     else {
         return Ok(());
     };
-    cluster.change("MARK_AGENT_GONE", part(&agent)).await?;
+    cluster
+        .master
+        .write(Write::MarkAgentGone(&agent.id))
+        .await?;
     report(cluster, &agent, "gone")
 }
 

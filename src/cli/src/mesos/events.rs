@@ -11,7 +11,7 @@ use proto::mesos::v1::master::response::GetState;
 use proto::mesos::v1::{AgentId, AgentInfo, FrameworkId, FrameworkInfo, TaskId, TimeInfo};
 use serde::Serialize;
 
-use super::client::LARGEST_RESPONSE;
+use super::client::{LARGEST_RESPONSE, Read};
 use super::cluster::Cluster;
 use super::history::Step;
 use super::model::{name_and_id, name_or};
@@ -251,7 +251,7 @@ impl Query {
         }
         if !self.follow {
             let state = cluster
-                .ask("GET_STATE")
+                .ask(Read::GetState)
                 .await?
                 .get_state
                 .unwrap_or_default();
@@ -322,7 +322,7 @@ impl Query {
         heard: &mut Option<f64>,
     ) -> Result<std::convert::Infallible, Failure> {
         let master = &cluster.master;
-        let mut response = master.post("SUBSCRIBE", None).await?;
+        let mut response = master.subscribe().await?;
         let (mut decoder, mut reader) = (Decoder::new(LARGEST_RESPONSE), Reader::default());
         while let Some(piece) = master
             .piece(

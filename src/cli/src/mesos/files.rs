@@ -4,7 +4,6 @@ mod rotation;
 
 use std::time::Duration;
 
-use bytes::Bytes;
 use libprocess::http::{StatusCode, percent_encode};
 use serde::{Deserialize, Serialize};
 
@@ -57,7 +56,7 @@ impl Route {
         }
         let master = cluster.master.clone();
         let response = master
-            .send("/master/agent-proxy", master.headers()?, Bytes::new())
+            .probe("/master/agent-proxy", master.headers()?)
             .await?;
         if response.status == StatusCode::NOT_FOUND {
             let text = format!("{master} {NO_PROXY}");

@@ -1,7 +1,6 @@
 //! `mesos framework`.
 
-use serde_json::json;
-
+use super::client::Write;
 use super::cluster::{Cluster, Snapshot};
 use super::model::{Framework, name_and_id};
 use super::names::{self, Named as _};
@@ -137,12 +136,7 @@ async fn teardown(cluster: &Cluster, typed: &str, preview: Preview) -> Result<()
     if !preview.confirms(&change, &held(&snapshot, framework), cluster.format)? {
         return Ok(());
     }
-    cluster
-        .change(
-            "TEARDOWN",
-            json!({ "framework_id": { "value": framework.id } }),
-        )
-        .await?;
+    cluster.master.write(Write::Teardown(&framework.id)).await?;
     cluster
         .format
         .done(&format!("Framework {name} is torn down."))

@@ -4,6 +4,7 @@ use libprocess::http::percent_encode;
 use proto::mesos::v1::{self, TaskStatus};
 use serde::{Deserialize, Serialize};
 
+use super::client::Read;
 use super::cluster::{Cluster, add_names};
 use super::files::Route;
 use super::launch_time::{self, LaunchTime};
@@ -205,7 +206,7 @@ fn print(life: &Life) -> Result<(), Failure> {
 
 /// Only the v1 API has reasons and messages.
 async fn history(cluster: &Cluster, task: &Task) -> Result<Vec<Step>, Failure> {
-    let listed = match cluster.ask("GET_TASKS").await {
+    let listed = match cluster.ask(Read::GetTasks).await {
         Err(failure) if failure.kind == Kind::Denied => {
             note(&failure.and("Reasons and messages are left out").to_string());
             None

@@ -5,9 +5,9 @@ mod force;
 use std::collections::HashSet;
 use std::time::Duration;
 
-use bytes::Bytes;
-use libprocess::http::{HeaderValue, StatusCode, percent_encode};
+use libprocess::http::StatusCode;
 
+use super::client::KillTask;
 use super::cluster::{Cluster, Snapshot};
 use super::model::{AgentState, Task, TaskState, name_or};
 use super::names::Named as _;
@@ -15,7 +15,6 @@ use super::output::{Format, counted, note, say};
 use super::plan::{Preview, Touched};
 use super::{Failure, Kind, time};
 
-const ROUTE: &str = "/master/kill-task";
 const NO_ROUTE: &str = "cannot kill single tasks (Apache Mesos has no such endpoint). \
     Ask the task's framework to kill it, or use 'mesos framework teardown' or 'mesos agent drain'";
 const NO_FORCE: &str = "is an earlier release, which does not support --force";
@@ -191,42 +190,22 @@ impl Kill {
         task: &Task,
         snapshot: &Snapshot,
     ) -> Result<String, Failure> {
-        let ids = [
-            ("framework_id", &task.framework_id),
-            ("task_id", &task.id),
-            ("agent_id", &task.slave_id),
-        ];
-        let mut form = Vec::from(ids.map(|(name, id)| format!("{name}={}", percent_encode(id))));
-        form.extend(
-            self.grace_period
-                .map(|period| format!("grace_period={}ms", period.as_millis())),
-        );
-        if self.force {
-            form.push("force=true".to_owned());
+        let kill = KillTask {
+            task,
+            grace_period: self.grace_period,
             // Also with --yes: ACLs may hide some of the executor's tasks from this user.
-            form.push(format!(
-                "max_tasks={}",
-                force::ending_with(task, snapshot).count()
-            ));
-        }
-        let master = &cluster.master;
-        let mut headers = master.headers()?;
-        headers.insert(
-            "Content-Type",
-            HeaderValue::from_static("application/x-www-form-urlencoded"),
-        );
-        let response = master.send(ROUTE, headers, form.join("&").into()).await;
-        let response =
-            response.map_err(|failure| failure.and("Check whether the task was killed"))?;
-        let text = master.body(master.accepted(ROUTE, response).await?).await?;
-        Ok(String::from_utf8_lossy(&text).into_owned())
+            force: self
+                .force
+                .then(|| force::ending_with(task, snapshot).count()),
+        };
+        cluster.master.kill_task(kill).await
     }
 }
 
 /// Fails before a plan or a question if the master could not kill the task anyway.
 async fn check_route(cluster: &Cluster, force: bool) -> Result<(), Failure> {
     let master = &cluster.master;
-    let response = master.send(ROUTE, master.headers()?, Bytes::new()).await?;
+    let response = master.probe(KillTask::ROUTE, master.headers()?).await?;
     if response.status == StatusCode::NOT_FOUND {
         return Err(Failure::new(format!("{master} {NO_ROUTE}")));
     }

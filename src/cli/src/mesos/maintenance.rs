@@ -8,9 +8,9 @@ use std::time::Duration;
 use proto::mesos::v1::allocator::inverse_offer_status::Status;
 use proto::mesos::v1::maintenance::{Schedule, Window};
 use proto::mesos::v1::{DurationInfo, MachineId, TimeInfo, Unavailability};
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::client::{REGISTRY, to_json};
+use super::client::{REGISTRY, Read, Write};
 use super::cluster::Cluster;
 use super::model::{Agent, name_and_id};
 use super::names::{Named, short_hostname};
@@ -200,7 +200,7 @@ impl Command {
     pub async fn run(self, options: &Options) -> Result<(), Failure> {
         let cluster = &Cluster::find(options).await?;
         let schedule = cluster
-            .ask("GET_MAINTENANCE_SCHEDULE")
+            .ask(Read::GetMaintenanceSchedule)
             .await?
             .get_maintenance_schedule
             .unwrap_or_default()
@@ -329,16 +329,14 @@ async fn reschedule(
         .retain(|window| !window.machine_ids.is_empty());
     schedule.windows.extend(window);
     cluster
-        .change(
-            "UPDATE_MAINTENANCE_SCHEDULE",
-            json!({ "schedule": to_json(&schedule) }),
-        )
+        .master
+        .write(Write::UpdateMaintenanceSchedule(schedule))
         .await
 }
 
 async fn status(cluster: &Cluster, schedule: &Schedule) -> Result<(), Failure> {
     let status = cluster
-        .ask("GET_MAINTENANCE_STATUS")
+        .ask(Read::GetMaintenanceStatus)
         .await?
         .get_maintenance_status
         .unwrap_or_default()

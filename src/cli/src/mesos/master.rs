@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::client::{Read, Write};
 use super::cluster::{Cluster, follow_leader};
 use super::doctor::Report;
 use super::files::{Extent, Remote};
@@ -47,7 +48,7 @@ impl Command {
             }
             Self::LogLevel { level: None, .. } => {
                 let level = cluster
-                    .ask("GET_LOGGING_LEVEL")
+                    .ask(Read::GetLoggingLevel)
                     .await?
                     .get_logging_level
                     .unwrap_or_default()
@@ -62,9 +63,8 @@ impl Command {
                 level: Some(level),
                 duration,
             } => {
-                let nanoseconds = duration.as_nanos() as u64;
-                let part = json!({ "level": level, "duration": { "nanoseconds": nanoseconds } });
-                cluster.change("SET_LOGGING_LEVEL", part).await?;
+                let call = Write::SetLoggingLevel { level, duration };
+                cluster.master.write(call).await?;
                 let duration = humantime::format_duration(duration);
                 cluster.format.done(&format!(
                     "{} logs at level {level} for {duration}.",

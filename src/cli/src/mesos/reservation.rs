@@ -3,9 +3,9 @@
 use proto::mesos;
 use resources::{Resource, Resources};
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::client::to_json;
+use super::client::{Read, Write};
 use super::cluster::{Cluster, Snapshot};
 use super::model::Agent;
 use super::names::{self, Named};
@@ -201,7 +201,7 @@ async fn touched<'a>(
     let mut users = Vec::new();
     if reservations.iter().any(|one| one.in_use) {
         users = cluster
-            .ask("GET_TASKS")
+            .ask(Read::GetTasks)
             .await?
             .get_tasks
             .unwrap_or_default()
@@ -231,25 +231,17 @@ async fn touched<'a>(
     })
 }
 
-/// Sends the call with the resources under `key`.
-async fn remove(
-    cluster: &Cluster,
-    call: &str,
-    key: &str,
-    agent: &str,
-    touched: &Touched<'_>,
-) -> Result<(), Failure> {
-    let resources: Vec<_> = touched
+fn resources_of(touched: &Touched<'_>) -> Vec<mesos::Resource> {
+    touched
         .reservations
         .iter()
-        .map(|one| to_json(&one.resource.to_proto()))
-        .collect();
-    let result = cluster
-        .change(
-            call,
-            json!({ "agent_id": { "value": agent }, key: resources }),
-        )
-        .await;
+        .map(|reserved| reserved.resource.to_proto())
+        .collect()
+}
+
+/// A refusal names a task that uses the resources.
+async fn remove(cluster: &Cluster, call: Write<'_>, touched: &Touched<'_>) -> Result<(), Failure> {
+    let result = cluster.master.write(call).await;
     result.map_err(|failure| match touched.tasks.first() {
         Some(task) if failure.kind == Kind::Other => {
             failure.and(&format!("Task '{}' uses it", task.id))
@@ -307,14 +299,11 @@ impl Release {
         if !self.preview.confirms(&change, &touched, cluster.format)? {
             return Ok(());
         }
-        remove(
-            cluster,
-            "UNRESERVE_RESOURCES",
-            "resources",
-            &agent.id,
-            &touched,
-        )
-        .await?;
+        let call = Write::UnreserveResources {
+            agent: &agent.id,
+            resources: resources_of(&touched),
+        };
+        remove(cluster, call, &touched).await?;
         cluster.format.done(&format!(
             "The master is releasing the reservations {whose}."
         ))
@@ -348,14 +337,11 @@ impl Volume {
         )? {
             return Ok(());
         }
-        remove(
-            cluster,
-            "DESTROY_VOLUMES",
-            "volumes",
-            &volume.agent_id,
-            &touched,
-        )
-        .await?;
+        let call = Write::DestroyVolumes {
+            agent: &volume.agent_id,
+            volumes: resources_of(&touched),
+        };
+        remove(cluster, call, &touched).await?;
         cluster
             .format
             .done(&format!("The master is destroying {name}."))

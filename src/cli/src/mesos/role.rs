@@ -3,9 +3,10 @@
 mod checks;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::Failure;
+use super::client::Write;
 use super::cluster::Cluster;
 use super::model::{Amounts, name_or};
 use super::names::{self, Named};
@@ -222,13 +223,7 @@ async fn show(cluster: &Cluster, role: &Role) -> Result<(), Failure> {
 
 impl Target {
     /// Makes the call, or shows its plan. `what` is the object of "set".
-    async fn set(
-        &self,
-        cluster: &Cluster,
-        what: &str,
-        call: &str,
-        part: Value,
-    ) -> Result<(), Failure> {
+    async fn set(&self, cluster: &Cluster, what: &str, call: Write<'_>) -> Result<(), Failure> {
         let change = format!("Set {what}.");
         if self.preview.plan {
             let snapshot = cluster.snapshot().await?;
@@ -241,7 +236,7 @@ impl Target {
                 )
                 .map(drop);
         }
-        cluster.change(call, part).await?;
+        cluster.master.write(call).await?;
         cluster.format.done(&change)
     }
 }
@@ -279,31 +274,24 @@ impl Quota {
         };
         checks::quota(cluster, &target, &roles, &new, force).await?;
         let scalars = |amounts: &Amounts| {
-            Value::from_iter(
-                amounts
-                    .0
-                    .iter()
-                    .map(|(name, amount)| (name, json!({ "value": amount }))),
-            )
+            amounts
+                .0
+                .iter()
+                .filter_map(|(name, amount)| Some((name.clone(), amount.as_f64()?)))
+                .collect()
         };
-        let config = json!({
-            "role": target.role,
-            "guarantees": scalars(&new.guarantee),
-            "limits": scalars(&new.limit),
-        });
+        let call = Write::UpdateQuota {
+            role: &target.role,
+            guarantees: scalars(&new.guarantee),
+            limits: scalars(&new.limit),
+            force,
+        };
         let what = format!(
             "the quota of '{}' to {new} (before: {})",
             target.role,
             present(&target)
         );
-        target
-            .set(
-                cluster,
-                &what,
-                "UPDATE_QUOTA",
-                json!({ "force": force, "quota_configs": [config] }),
-            )
-            .await
+        target.set(cluster, &what, call).await
     }
 }
 
@@ -334,8 +322,8 @@ impl Weight {
                 .find(|role| role.name == *name)
                 .map_or(1.0, |role| role.weight);
             let what = format!("the weight of '{name}' to {weight} (before: {before})");
-            let part = json!({ "weight_infos": [{ "role": name, "weight": weight }] });
-            return target.set(cluster, &what, "UPDATE_WEIGHTS", part).await;
+            let call = Write::UpdateWeight { role: name, weight };
+            return target.set(cluster, &what, call).await;
         }
         let mut table = Table::new(&["Role", "Weight"], &[]);
         for role in &roles {

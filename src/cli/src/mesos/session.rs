@@ -17,7 +17,7 @@ use proto::mesos::v1::{CommandInfo, ContainerId, ContainerInfo, DurationInfo, Tt
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use super::client::{Server, to_json};
+use super::client::{Read, Server};
 use super::cluster::Cluster;
 use super::names::Prefix;
 use super::output::print;
@@ -140,7 +140,7 @@ impl Session {
         headers.insert("Accept", HeaderValue::from_static(ContentType::RecordIo.as_str()));
         headers.insert("Message-Accept", HeaderValue::from_static(ContentType::Protobuf.as_str()));
         headers.insert("Content-Type", HeaderValue::from_static(ContentType::Protobuf.as_str()));
-        let answer = self.agent.send(&self.agent.api(), headers, serialize(ContentType::Protobuf, &call)).await?;
+        let answer = self.agent.post_once(&self.agent.api(), headers, serialize(ContentType::Protobuf, &call)).await?;
         let mut answer = self.agent.accepted(call.r#type().as_str_name(), answer).await.map_err(|failure| match failure {
             _ if failure.is_refusal(NOT_ATTACHABLE) => Failure::new("Unable to attach to a task launched without a TTY"),
             _ if failure.is_refusal(NOT_NESTED) => Failure::new(NO_DOCKER_EXEC),
@@ -221,11 +221,11 @@ impl Session {
 
     /// How the container ended, as a shell tells it.
     async fn status(&self) -> Result<u8, Failure> {
-        let wait = call::WaitContainer { container_id: self.container_id.clone() };
+        let wait = Read::WaitContainer(&self.container_id);
         // A command may run on long after it has closed its output.
         let mut agent = self.agent.clone();
         agent.access.timeout = Some(super::time::LONGEST);
-        let status = agent.call::<Response>("WAIT_CONTAINER", Some(to_json(&wait))).await?.wait_container.and_then(|waited| waited.exit_status);
+        let status = agent.call::<Response>(wait).await?.wait_container.and_then(|waited| waited.exit_status);
         let status = status.ok_or_else(|| Failure::new("The agent does not know how the command ended"))?;
         // What waitpid() gives: a signal in the low seven bits, or else the status above them.
         let (signal, status) = (status & 0x7f, status >> 8 & 0xff);

@@ -84,9 +84,7 @@ pub async fn identify(server: &Server, flags: Option<&Flags>) -> Build {
     else {
         return Build::Unknown;
     };
-    let page = server
-        .send(OWN_PAGE, HeaderMap::new(), Vec::new().into())
-        .await;
+    let page = server.probe(OWN_PAGE, HeaderMap::new()).await;
     let is_ours = match page.map(|response| response.status.as_u16()) {
         _ if version != stout::MESOS_VERSION => false,
         Ok(200) => true,

@@ -10,8 +10,9 @@ use tokio::time::Instant;
 use super::health::{Health, unreplicated};
 use super::selection::Selection;
 use super::{
-    Drain, INTERVALS, STILL_DRAINING, Wait, part, reactivate_when_drained, rolling, state_of, wait,
+    Drain, INTERVALS, STILL_DRAINING, Wait, reactivate_when_drained, rolling, state_of, wait,
 };
+use crate::mesos::client::Write;
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::{Agent, AgentState, name_and_id, name_or};
 use crate::mesos::output::{self, Format, counted, note, say};
@@ -76,11 +77,10 @@ impl<'a> Results<'a> {
         &mut self,
         cluster: &Cluster,
         index: usize,
-        call: &str,
-        part: serde_json::Value,
+        call: Write<'_>,
         result: &str,
     ) -> Result<(), Failure> {
-        let request = async { cluster.change(call, part).await.map(|()| result.to_owned()) };
+        let request = async { cluster.master.write(call).await.map(|()| result.to_owned()) };
         self.record(index, request).await
     }
 
@@ -236,7 +236,7 @@ async fn drain_all(
         )
         .await?;
         results
-            .change(cluster, index, "DRAIN_AGENT", command.call(agent), DRAINING)
+            .change(cluster, index, command.call(agent), DRAINING)
             .await?;
         running.push((index, Instant::now() + limit));
     }
@@ -341,8 +341,7 @@ pub async fn deactivate(cluster: &Cluster, selection: &Selection) -> Result<(), 
                 .change(
                     cluster,
                     index,
-                    "DEACTIVATE_AGENT",
-                    part(agent),
+                    Write::DeactivateAgent(&agent.id),
                     "deactivated",
                 )
                 .await?;

@@ -8,7 +8,8 @@ use tokio::time::{Instant, timeout};
 
 use super::batch::{DRAINING, Results, wait_until_fewer};
 use super::health::{Health, change};
-use super::{Drain, part, state_of};
+use super::{Drain, state_of};
+use crate::mesos::client::Write;
 use crate::mesos::cluster::{Cluster, Snapshot};
 use crate::mesos::model::{Agent, AgentState};
 use crate::mesos::output::{counted, note};
@@ -77,7 +78,11 @@ async fn deactivate(
     for agent in agents.iter().filter(|agent| !agent.deactivated) {
         // A second deactivation changes nothing.
         let request = async {
-            while let Err(failure) = cluster.change("DEACTIVATE_AGENT", part(agent)).await {
+            while let Err(failure) = cluster
+                .master
+                .write(Write::DeactivateAgent(&agent.id))
+                .await
+            {
                 cluster.recover(failure).await?;
             }
             Ok(())
@@ -121,13 +126,13 @@ async fn drain_group(
 
 /// If the leader fails during the call, the next leader shows whether it was applied.
 async fn start(cluster: &mut Cluster, command: &Drain, agent: &Agent) -> Result<(), Failure> {
-    let mut outcome = cluster.change("DRAIN_AGENT", command.call(agent)).await;
+    let mut outcome = cluster.master.write(command.call(agent)).await;
     while let Err(failure) = outcome {
         cluster.recover(failure).await?;
         outcome = match state_of(cluster, &agent.id).await {
             Ok(AgentState::Gone) => Ok(()),
             Ok(AgentState::Draining | AgentState::Drained) if !has_begun(agent) => Ok(()),
-            Ok(_) => cluster.change("DRAIN_AGENT", command.call(agent)).await,
+            Ok(_) => cluster.master.write(command.call(agent)).await,
             Err(failure) => Err(failure),
         };
     }

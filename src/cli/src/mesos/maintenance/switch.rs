@@ -1,10 +1,10 @@
 //! `mesos maintenance down` and `up`. The master refuses to repeat either; these commands succeed.
 
+use proto::mesos::v1::MachineId;
 use proto::mesos::v1::maintenance::Schedule;
-use serde_json::json;
 
 use super::{Machine, scheduled};
-use crate::mesos::client::to_json;
+use crate::mesos::client::{Read, Write};
 use crate::mesos::cluster::Cluster;
 use crate::mesos::{Failure, Kind};
 
@@ -14,9 +14,8 @@ const NOT_DOWN: [&str; 2] = [
     "is not in DOWN mode",
 ];
 
-async fn send(cluster: &Cluster, call: &str, machines: &[Machine]) -> Result<(), Failure> {
-    let ids = Vec::from_iter(machines.iter().map(|machine| to_json(&machine.message())));
-    cluster.change(call, json!({ "machines": ids })).await
+fn ids(machines: &[Machine]) -> Vec<MachineId> {
+    machines.iter().map(Machine::message).collect()
 }
 
 fn is_scheduled(machine: &Machine, schedule: &Schedule) -> bool {
@@ -30,7 +29,7 @@ pub(super) async fn down(
 ) -> Result<(), Failure> {
     // If the status is hidden, the master decides.
     let response = cluster
-        .ask("GET_MAINTENANCE_STATUS")
+        .ask(Read::GetMaintenanceStatus)
         .await
         .unwrap_or_default();
     let status = response.get_maintenance_status.unwrap_or_default().status;
@@ -47,7 +46,9 @@ pub(super) async fn down(
     let unscheduled = machines
         .iter()
         .find(|machine| !is_scheduled(machine, schedule));
-    send(cluster, "START_MAINTENANCE", &machines)
+    cluster
+        .master
+        .write(Write::StartMaintenance(ids(&machines)))
         .await
         .map_err(|failure| match unscheduled {
             Some(machine) if failure.kind == Kind::Other => failure.and(&format!(
@@ -68,11 +69,18 @@ pub(super) async fn up(
         .cloned()
         .partition(|machine| is_scheduled(machine, schedule));
     if !listed.is_empty() {
-        send(cluster, "STOP_MAINTENANCE", &listed).await?;
+        cluster
+            .master
+            .write(Write::StopMaintenance(ids(&listed)))
+            .await?;
     }
     // These are up already, unless ACLs hide their windows. Only the master's refusal tells which.
     for machine in others {
-        match send(cluster, "STOP_MAINTENANCE", &[machine]).await {
+        match cluster
+            .master
+            .write(Write::StopMaintenance(ids(&[machine])))
+            .await
+        {
             Err(failure) if NOT_DOWN.iter().any(|text| failure.is_refusal(text)) => {}
             sent => sent?,
         }

@@ -2,7 +2,7 @@
 
 use cli::mesos::cluster::Cluster;
 use cli::mesos::time;
-use client::{Failure, Kind, Observed, Server};
+use client::{Failure, Kind, Observed, Read, Server};
 
 use super::model::Snapshot;
 use super::sighting::Sightings;
@@ -34,7 +34,7 @@ pub async fn observe(cluster: &Cluster, earlier: Option<&Snapshot>) -> Result<Re
     let mut state = Snapshot {
         taken_ms: now_ms(),
         principal: principal(leader),
-        term: record::term(&leader.query("GET_MASTER").await?),
+        term: record::term(&leader.query(Read::GetMaster).await?),
         ..Snapshot::default()
     };
     // First, because a probe takes seconds, in which the tasks would change.
@@ -50,11 +50,11 @@ pub async fn observe(cluster: &Cluster, earlier: Option<&Snapshot>) -> Result<Re
     if let Some([first, last]) = &observed.metrics {
         record::counters(if earlier.is_some() { last } else { first }, &mut state);
     }
-    state.quotas = record::quotas(&leader.query("GET_QUOTA").await?);
-    state.weights = record::weights(&leader.query("GET_WEIGHTS").await?);
-    state.maintenance = record::windows(&leader.query("GET_MAINTENANCE_SCHEDULE").await?);
-    state.down_machines = record::down_machines(&leader.query("GET_MAINTENANCE_STATUS").await?);
-    if record::term(&leader.query("GET_MASTER").await?) != state.term {
+    state.quotas = record::quotas(&leader.query(Read::GetQuota).await?);
+    state.weights = record::weights(&leader.query(Read::GetWeights).await?);
+    state.maintenance = record::windows(&leader.query(Read::GetMaintenanceSchedule).await?);
+    state.down_machines = record::down_machines(&leader.query(Read::GetMaintenanceStatus).await?);
+    if record::term(&leader.query(Read::GetMaster).await?) != state.term {
         return Err(
             Kind::Unreachable.because("The leading master changed while its state was read")
         );

@@ -32,7 +32,7 @@ impl Session {
             call["framework_id"] = id.clone();
         }
         let response = master
-            .send(PATH, headers.clone(), call.to_string().into())
+            .post_once(PATH, headers.clone(), call.to_string().into())
             .await?;
         let stream =
             master
@@ -97,7 +97,7 @@ impl Session {
         }
         let response = self
             .master
-            .send(PATH, self.headers.clone(), call.to_string().into())
+            .post_once(PATH, self.headers.clone(), call.to_string().into())
             .await?;
         self.master.accepted(name, response).await.map(drop)
     }
