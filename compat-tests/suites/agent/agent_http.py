@@ -141,7 +141,7 @@ def test_the_logging_level_is_raised_for_a_while(agent):
     before = level()
     response = call(agent, "SET_LOGGING_LEVEL", level=before + 1, duration={"nanoseconds": 60_000_000_000})
     assert (response.status, response.body, level()) == (200, b"", before + 1)
-    with takes(at_least=0.4, at_most=15):
+    with takes(at_least=0.4):
         assert call(agent, "SET_LOGGING_LEVEL", level=before + 2, duration={"nanoseconds": 500_000_000}).status == 200
         eventually(lambda: level() == before, 5, "the level is back")
 

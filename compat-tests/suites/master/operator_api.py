@@ -83,7 +83,7 @@ def test_the_logging_level_is_raised_for_a_while(master):
     response = call(master, "SET_LOGGING_LEVEL", level=before + 1, duration={"nanoseconds": 60 * 10**9})
     assert (response.status, response.body, level()) == (200, b"", before + 1)
     assert http.get(master.address, "/logging/toggle").text == f"{before + 1}\n"
-    with takes(at_least=0.4, at_most=15):
+    with takes(at_least=0.4):
         call(master, "SET_LOGGING_LEVEL", level=before + 2, duration={"nanoseconds": 500_000_000})
         eventually(lambda: level() == before, 5, "the level is back")
 

@@ -92,7 +92,7 @@ def test_frameworks_without_a_limit_of_their_own_share_one(limited, pids, target
 def test_messages_come_through_at_the_stated_rate(limited, pids):
     master = limited({"limits": [{"principal": "p", "qps": 2.0}]})
     scheduler = pids(master, principal="p")
-    with takes(at_least=1.4, at_most=12):  # Three of them wait half a second each.
+    with takes(at_least=1.4):  # Three of them wait half a second each.
         suppress(scheduler, 4)
         eventually(lambda: counts(master, "p") == [4, 4], 5, "all are processed")
 

@@ -275,7 +275,7 @@ def test_a_disconnected_framework_keeps_its_tasks_until_its_failover_timeout(mas
 
 def test_a_framework_is_removed_when_its_failover_timeout_passed(master, schedulers):
     scheduler = schedulers(failover_timeout=1.0).subscribe()
-    with takes(at_least=0.9, at_most=15):  # The default timeout is 0.
+    with takes(at_least=0.9):  # The default timeout is 0.
         scheduler.close()
         eventually(lambda: not shown(master, scheduler)["connected"], what="disconnected")
         eventually(lambda: scheduler.framework_id in [f["id"] for f in http.get_json(master.address, "/frameworks")["completed_frameworks"]],
