@@ -26,8 +26,8 @@ but denies the request. If no rule matches, the request is allowed unless the to
 An unknown name stops the daemon if ignoring it could allow more than the file intends. The error lists every place, such as `destroy_volumes[0].roles`.
 These cause only a warning:
 
-* An extra field that is `ANY`, or is in a rule that denies, such as the retired `resources` and `volume_types`. A second spelling of a field must have the same value.
-* An unknown list with rules that only allow. It has no effect.
+* An extra field that is `ANY` in a rule that allows, and any extra field in a rule that denies everything to everybody.
+* The retired fields `resources` and `volume_types` in any rule that denies, and a misspelled copy of a field with the same value.
 * A retired list, such as `set_quotas`, whose denials still apply without it.
 * The keys `comment` and `description`, at the top level or in a rule.
 

@@ -31,6 +31,9 @@ const ONLY_IN_MANUAL: [(&str, &str); 2] = [
     ("resize_volume", "resize_volumes"),
 ];
 
+/// The objects of `reserve_resources` and `create_volumes` until Mesos 0.27.
+const RETIRED_FIELDS: [&str; 2] = ["resources", "volume_types"];
+
 /// The unknown names that cannot be ignored, each with its place.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}", .0.join(", and "))]
@@ -108,8 +111,8 @@ fn is_harmless_list(name: &str, lists: &Object) -> bool {
                 .map_or(!is_permissive, |successor| successor == rules);
             grants_only || keeps_denials
         }
-        // An empty list may be meant as "nobody".
-        None => is_comment(name) || grants_only && !listed.is_empty(),
+        // What the rules of any other list mean is unknown, as for `deny_run_tasks`.
+        None => is_comment(name),
     }
 }
 
@@ -137,8 +140,8 @@ fn is_grant(rule: &Value) -> bool {
     matches!(rule, Value::Object(entities) if entities.values().all(is_plain))
 }
 
-/// An unknown field is a further condition. Without it the rule matches more requests, which is safe only for a denial,
-/// or if the condition was `ANY`.
+/// A retired field is a further condition. Without it the rule matches more requests, which is safe only for a denial,
+/// or if the condition was `ANY`. Any other unknown field of a denial may list more that it is to deny.
 fn take_harmless_fields(rule: &mut Value, descriptor: MessageDescriptor) -> Vec<String> {
     let Value::Object(entities) = rule else {
         return Vec::new();
@@ -150,6 +153,9 @@ fn take_harmless_fields(rule: &mut Value, descriptor: MessageDescriptor) -> Vec<
     let is_denial = known
         .iter()
         .any(|name| type_of(&entities[*name]).as_deref() == Some("NONE"));
+    let matches_everything = known
+        .iter()
+        .all(|name| matches!(type_of(&entities[*name]).as_deref(), Some("ANY" | "NONE")));
     let any = Value::Object(Object::from([(
         "type".to_owned(),
         Value::String("ANY".to_owned()),
@@ -157,7 +163,9 @@ fn take_harmless_fields(rule: &mut Value, descriptor: MessageDescriptor) -> Vec<
     let is_harmless = |name: &str| match known.iter().find(|known| is_typo(name, known)) {
         // A second spelling may list further names that the rule is to deny.
         Some(known) => entities[*known] == entities[name],
-        None => is_denial || entities[name] == any || is_comment(name),
+        None if is_comment(name) => true,
+        None if is_denial => RETIRED_FIELDS.contains(&name) || matches_everything,
+        None => entities[name] == any,
     };
     let unknown = entities
         .keys()

@@ -62,6 +62,7 @@ fn an_unknown_field_is_ignored_only_if_the_rule_allows_no_more_without_it() {
         ),
         (r#""roles": $ANY, "deny": true"#, false),
         (r#""roles": $NONE, "principal": $ANY"#, false),
+        (r#""roles": $NONE, "other_principals": $WEB"#, false),
         (r#""resources": $ANY"#, false),
     ] {
         let acls = format!(r#"{{"reserve_resources": [{{"principals": $WEB, {fields}}}]}}"#);
@@ -74,7 +75,7 @@ fn an_unknown_field_is_ignored_only_if_the_rule_allows_no_more_without_it() {
 fn an_unknown_list_is_ignored_only_if_no_denial_is_lost() {
     for (lists, is_ignored) in [
         (r#""set_quotas": $GRANT"#, true),
-        (r#""view_weights": $GRANT"#, true),
+        (r#""deny_update_weights": $GRANT"#, false),
         (r#""set_quotas": $DENIAL, "update_quotas": $DENIAL"#, true),
         (r#""set_quotas": $DENIAL, "permissive": false"#, true),
         (r#""set_quotas": $DENIAL"#, false),
