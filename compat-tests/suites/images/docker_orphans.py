@@ -67,6 +67,13 @@ def test_running_orphans_stop_first_and_together_and_delay_only_new_executors(tm
 
 
 @long
+def test_the_wait_for_an_orphan_does_not_count_against_the_registration_timeout(target, tmp_path):
+    start_orphan(tmp_path, "sleep 30; echo ended >/data/state")
+    with linux_agent(None, target, docker_stop_timeout="60secs", executor_registration_timeout="15secs", **DOCKER) as site:
+        assert site.run(f"cat {tmp_path}/state") == "ended\n"
+
+
+@long
 @ours_only
 @pytest.mark.parametrize("command", ["ps", "stop"])
 def test_launches_wait_for_a_hung_docker_only_for_a_while(tmp_path, command):

@@ -20,7 +20,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::AbortHandle;
 
 use crate::concurrency::queues::{Job, Queues};
-use crate::container::notice::Notice;
+use crate::container::notice::{Notice, Pause};
 use crate::container::timeline::History;
 use crate::container::{Container, Launch, LaunchRequest};
 use crate::files::paths;
@@ -56,6 +56,8 @@ pub(crate) struct Entry {
 }
 
 struct Launching {
+    /// While the launch waits for orphans.
+    pause: Option<Pause>,
     /// Shared by all steps of the launch.
     job: Job,
     /// `None` while a step owns it.
@@ -232,7 +234,9 @@ impl Driver {
                 self.timelines.add(&key.id, job.timeline.clone());
             }
             let mut entry = Entry::new(container.clone(), Some(allocation));
+            let waits = table.core.waits_for_orphans(&key.id);
             entry.launching = Some(Launching {
+                pause: waits.then(|| Pause::begin(&self.notices, &key.id)),
                 job,
                 data: Some(Box::new(Launch::new(container, owner, request))),
                 answer,

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use proto::mesos::slave::ContainerTermination;
+use tokio::sync::mpsc::UnboundedSender;
 
 /// What the agent is told, in order.
 #[derive(Debug, Clone, PartialEq)]
@@ -38,4 +39,34 @@ pub enum Notice {
         /// Which.
         directory: PathBuf,
     },
+}
+
+/// Reports a launch as queued until it is dropped. The agent pauses the executor's registration timeout meanwhile.
+#[derive(Debug)]
+pub(crate) struct Pause {
+    notices: UnboundedSender<Notice>,
+    container: String,
+}
+
+impl Pause {
+    pub(crate) fn begin(notices: &UnboundedSender<Notice>, container: &str) -> Pause {
+        let pause = Pause {
+            notices: notices.clone(),
+            container: container.to_owned(),
+        };
+        pause.report(true);
+        pause
+    }
+
+    fn report(&self, queued: bool) {
+        let container = self.container.clone();
+        // The agent may have exited its loop already.
+        let _ = self.notices.send(Notice::Queued { container, queued });
+    }
+}
+
+impl Drop for Pause {
+    fn drop(&mut self) {
+        self.report(false);
+    }
 }

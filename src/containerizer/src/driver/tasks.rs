@@ -81,6 +81,7 @@ impl Driver {
         parent: Option<Arc<Container>>,
     ) -> Option<()> {
         let launching = entry.launching.as_mut()?;
+        drop(launching.pause.take());
         let (driver, job, mut launch) = (
             Arc::clone(self),
             launching.job.clone(),
