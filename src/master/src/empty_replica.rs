@@ -28,6 +28,7 @@ pub async fn await_admission(
     let mut standing = Standing::Undecided;
     let mut pause = FIRST_PAUSE;
     let mut most_masters = 0;
+    let mut was_alone = false;
     loop {
         let members = changes.borrow_and_update().clone();
         let quorum = members.quorum.unwrap_or(1);
@@ -41,6 +42,13 @@ pub async fn await_admission(
                 most_masters = masters;
                 log_hold(quorum, masters);
             }
+            if others.is_empty() && !was_alone {
+                tracing::error!(
+                    "The other masters are gone, but one of them may have the registry, so this empty one does not lead. \
+                     Start that one or restore a backup; or restart this one to begin with an empty registry"
+                );
+            }
+            was_alone = others.is_empty();
             if standing != Standing::Excluded {
                 let questions: JoinSet<_> = others
                     .into_iter()
@@ -76,6 +84,18 @@ async fn ask(node: Node, replica: Upid) -> Reply {
     }
 }
 
+/// New replicas initialize only in an odd number, and a stopped master stays listed for a while.
+fn advice(masters: usize) -> String {
+    let quorum = masters / 2 + 1;
+    if masters % 2 == 1 {
+        return format!("{masters} masters need --quorum={quorum}");
+    }
+    format!(
+        "{masters} masters are listed: stop one and wait for its ZooKeeper session to expire, or run {} with --quorum={quorum}",
+        masters + 1
+    )
+}
+
 fn log_hold(quorum: usize, masters: usize) {
     let procedure = if quorum == 1 {
         PROCEDURE
@@ -84,15 +104,15 @@ fn log_hold(quorum: usize, masters: usize) {
     };
     tracing::error!(
         "This master's replica is empty and --quorum={quorum} is too small for the masters it has seen, so it neither votes nor contends. \
-         {masters} masters need --quorum={}: {procedure}",
-        masters / 2 + 1
+         {}: {procedure}",
+        advice(masters)
     );
 }
 
 fn log_initialization(masters: usize) {
     tracing::warn!(
         "All {masters} masters are new and have --quorum=1, so this one initializes the registry alone. The others keep no copy and cannot \
-         take over. {masters} masters need --quorum={}: {PROCEDURE}",
-        masters / 2 + 1
+         take over. {}: {PROCEDURE}",
+        advice(masters)
     );
 }
