@@ -10,8 +10,8 @@ import textwrap
 
 import pytest
 
-from harness import http, shared_root, takeover
-from harness.cluster import REPOSITORY, mounts_below
+from harness import cni, http, shared_root, takeover
+from harness.cluster import BIN_DIR, REPOSITORY, mounts_below
 from harness.long import long
 from harness.preflight import preflight
 from harness.reboot import powered_off
@@ -119,6 +119,9 @@ def test_diverted_writes_are_named_and_kept_until_they_are_repaired(node, switch
     assert named(rollback_problems(site, status=1))[1] == points
     # The agent cannot unmount this task's volume, which must not end the other task of its executor.
     writers.finish("sibling")
+    container = writers.batch.statuses["sibling"][-1]["container_status"]["container_id"]
+    call = {"type": "REMOVE_NESTED_CONTAINER", "remove_nested_container": {"container_id": container}}
+    assert "holds diverted writes" in http.post_json(site.agent.address, "/api/v1", call).text
     writers.write("late")
     writers.finish()
     wait_until_collection_is_over(site)
@@ -184,6 +187,45 @@ def test_data_beneath_a_disk_is_named_with_and_without_the_cover(node, switch_to
     assert rows(disk) == ["on-disk"] and rows(tmp_path / "saved/volumes") == ["beneath"]
 
 
+def test_a_directory_that_is_bound_over_itself_holds_no_diverted_writes(node):
+    site = node("ours", **FLAGS)
+    volumes = site.agent.work_dir / "volumes"
+    (volumes / "roles").mkdir(parents=True)
+    cover(volumes)
+    assert named(site.foreseen()["warning"]) == [set(), set()]
+
+
+def test_the_next_task_of_a_covered_pod_gets_the_volume_that_was_hidden(node):
+    site = node("ours", **FLAGS)
+    writers = start_writers(site)
+    cover(site.agent.work_dir)
+    site.replace("ours")
+    writers.finish("sibling")
+    writers.start("sibling", in_pod=True)
+    writers.write("next")
+    assert writers.stored()["sibling"] == ["before", "next"]
+    writers.finish()
+
+
+def test_a_hidden_network_namespace_is_still_given_to_del(node, tmp_path):
+    networks = tmp_path / "networks"
+    networks.mkdir()
+    (networks / "net.conf").write_text('{"name": "net", "type": "plugin"}')
+    (tmp_path / "plugin").write_text(f"""#!/bin/sh
+        stat -L -c %i "$CNI_NETNS" >{tmp_path}/$CNI_COMMAND
+        echo '{{"ip4": {{"ip": "10.9.0.2/24"}}}}'""")
+    (tmp_path / "plugin").chmod(0o755)
+    site = node("ours", **FLAGS, network_cni_config_dir=networks, network_cni_plugins_dir=tmp_path)
+    # Only a nested container can do without a route to its agent.
+    parent = site.run("sleep 1000")["container_status"]["container_id"]
+    container = {"value": "attached", "parent": parent}
+    site.call("LAUNCH_NESTED_CONTAINER", container_id=container, command={"value": "sleep 1000"}, container=cni.container("net"))
+    cover(site.agent.flags["runtime_dir"] / "isolators/network/cni")
+    site.replace("ours")
+    site.call("KILL_CONTAINER", container_id=container)
+    assert eventually((tmp_path / "DEL").read_text, 30, "DEL has a namespace") == (tmp_path / "ADD").read_text()
+
+
 def test_a_rollback_to_0_5_hides_nothing_after_the_commands_of_preflight(node, switch_to_0_5, tmp_path):
     site = node("ours", **FLAGS, network_cni_config_dir=tmp_path, network_cni_plugins_dir=tmp_path)
     writers = start_writers(site)
@@ -203,6 +245,15 @@ def test_a_rollback_to_0_5_hides_nothing_after_the_commands_of_preflight(node, s
     writers.finish()
     eventually(lambda: not sandboxes(site), 60, "the sandboxes are collected")
     assert not mounts_below(site.agent.work_dir)
+
+
+def test_preflight_warns_of_a_linked_work_directory_before_a_rollback_to_apache_mesos(node, tmp_path):
+    site = node("ours", **FLAGS)
+    (tmp_path / "link").symlink_to(site.agent.work_dir)
+    for work_dir, is_linked in ((site.agent.work_dir, False), (tmp_path / "link", True)):
+        site.agent.flags["work_dir"] = work_dir
+        done = subprocess.run([BIN_DIR / "mesos-preflight", "--rollback-to=1.11", "agent", *site.agent.arguments()], capture_output=True, text=True)
+        assert (f"symbolic link: use --work_dir={site.agent.work_dir}" in done.stdout) == is_linked
 
 
 def test_under_a_private_root_a_disk_stays_visible_and_mounts_reach_running_containers(node):

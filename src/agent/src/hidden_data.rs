@@ -214,7 +214,12 @@ impl Survey {
     fn diverted_from_disks(&self, table: &[Mount]) -> Vec<PathBuf> {
         let view = View::new(&self.places.work_dir, table);
         let mut found = Vec::new();
+        let containing = mounts::around(table, &self.places.work_dir);
         for mount in table {
+            // Beneath a directory that is bound over itself is the live data, not a second copy.
+            if containing.is_none_or(|outer| mount.mirrors(outer)) {
+                continue;
+            }
             let Ok(path) = mount.target.strip_prefix(&self.places.work_dir) else {
                 continue;
             };

@@ -42,6 +42,8 @@ class Writers:
     def start(self, name: str, in_pod: bool = False, on_host: bool = False, **command: Any) -> None:
         """With a persistent volume, or else a host volume. Each task `in_pod` is a task group of the same executor."""
         request = self.control / name
+        is_new = name not in self.volumes
+        request.with_suffix(".stop").unlink(missing_ok=True)
         script = f"""echo $MESOS_SANDBOX >{request}.sandbox
             until [ -e {request}.stop ]; do
               if [ -e {request} ]; then cat {request} >>$MESOS_SANDBOX/{name}/table || exit 1; rm {request}; fi
@@ -57,7 +59,8 @@ class Writers:
                 task["container"] = {"type": "MESOS", "volumes": [{"host_path": str(self.volumes[name]), "container_path": name, "mode": "RW"}]}
             else:
                 task["resources"].append(persistent_volume(name))
-                create.append({"type": "CREATE", "create": {"volumes": [persistent_volume(name)]}})
+                if is_new:
+                    create.append({"type": "CREATE", "create": {"volumes": [persistent_volume(name)]}})
             if not in_pod:
                 return [*create, {"type": "LAUNCH", "launch": {"task_infos": [task]}}]
             executor = {"type": "DEFAULT", "executor_id": {"value": "pod"}, "framework_id": offer["framework_id"],

@@ -6,6 +6,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use containerizer::{ContainerId, paths};
+
 use super::{Finding, Places, REMEDY, Survey};
 
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -86,6 +88,23 @@ impl Monitor {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .clone()
+    }
+
+    /// Whether a call may remove a nested container's sandbox. It uses the last findings, because each command check makes
+    /// such a call and must not wait for a survey.
+    pub fn check_container_removal(&self, id: &ContainerId) -> Result<(), Kept> {
+        let root = Path::new("runs").join(&id.root().value);
+        let sandbox = paths::nested_sandbox(&root, &id.to_string());
+        let is_inside = |finding: &Finding| match finding {
+            Finding::DivertedWrites(path) => {
+                path.ancestors().any(|above| above.ends_with(&sandbox))
+            }
+            Finding::HiddenMount(_) => false,
+        };
+        match self.findings().into_iter().find(is_inside) {
+            Some(finding) => Err(Kept::Diverted(finding)),
+            None => Ok(()),
+        }
     }
 
     /// Whether `path`, which is relative to the work directory, may be collected. Blocks.

@@ -180,6 +180,9 @@ pub async fn remove(context: &Context, request: &Request, container: ContainerId
     if !context.may_touch(request, &container, Action::RemoveNestedContainer, Action::RemoveStandaloneContainer) {
         return Response::forbidden();
     }
+    if let Err(kept) = context.hidden_data.check_container_removal(&container) {
+        return Response::internal_server_error(kept.to_string());
+    }
     match context.containerizer.remove(&container).await {
         Ok(()) => Response::ok(),
         Err(error) => Response::internal_server_error(error),

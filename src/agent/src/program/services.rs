@@ -223,6 +223,7 @@ impl Services<'_> {
         );
         let context = Context {
             providers,
+            hidden_data: Arc::clone(&self.hidden_data),
             handle: self.handle.clone(),
             pid: format!("{PROCESS_ID}@{}", self.node.address()),
             flags: effective,

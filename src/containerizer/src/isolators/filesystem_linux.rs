@@ -102,13 +102,17 @@ impl FilesystemLinux {
         FilesystemLinux { work_dir: work_dir.to_owned(), ..FilesystemLinux::default() }
     }
 
-    fn mount(&self, directory: &Path, volume: &Resource, name: &str) -> Result<(), Error> {
+    fn mount(&self, directory: &Path, volume: &Resource, name: &str, may_be_in_use: bool) -> Result<(), Error> {
         let target = directory.join(name);
         let _alone = one_at_a_time(volume);
         // Known from before the agent was restarted; a link is from a time with `filesystem/posix`.
         let table = mounts::table().map_err(|error| Error::io("Failed to get mount table", &error))?;
         let linked = target.read_link().is_ok_and(|original| Some(original) == volume_path(&self.work_dir, volume));
-        if linked || directory.canonicalize().is_ok_and(|real| table.iter().any(|mount| mount.target == real.join(name))) {
+        // A hidden mount of a running task stays as it is. One that an ended task left must not count for the next task.
+        let is_mounted = |point: &Path| {
+            if may_be_in_use { table.iter().any(|mount| mount.target == point) } else { mounts::is_mount_point(&table, point) }
+        };
+        if linked || directory.canonicalize().is_ok_and(|real| is_mounted(&real.join(name))) {
             return Ok(());
         }
         let Some(source) = volume_path(&self.work_dir, volume) else {
@@ -150,7 +154,9 @@ impl FilesystemLinux {
                 Error::io(format_args!("Failed to unmount unneeded persistent volume at '{}'", target.display()), &error)
             })?;
         }
-        volumes(now).filter(|(volume, _)| !has(before, volume)).try_for_each(|(volume, name)| self.mount(directory, volume, name))
+        // The first update after a restart does not know what the container had.
+        let may_be_in_use = before.is_empty();
+        volumes(now).filter(|(volume, _)| !has(before, volume)).try_for_each(|(volume, name)| self.mount(directory, volume, name, may_be_in_use))
     }
 }
 

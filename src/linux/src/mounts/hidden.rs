@@ -40,8 +40,7 @@ pub fn is_covered(table: &[Mount], directory: &Path) -> bool {
     let Some(parent) = table.iter().find(|mount| mount.id == top.parent) else {
         return false;
     };
-    let relative = directory.strip_prefix(&parent.target);
-    parent.is_shared() && relative.is_ok_and(|relative| parent.root.join(relative) == top.root)
+    parent.is_shared() && top.mirrors(parent)
 }
 
 /// Calls `open` where nothing is mounted below `directory`. A descriptor that it returns keeps that view. Needs root, and

@@ -14,6 +14,8 @@ pub struct Mount {
     pub id: u64,
     /// The ID of the mount that it is mounted on, which may be missing from the table.
     pub parent: u64,
+    /// Identifies the file system, as `major:minor`.
+    pub device: String,
     /// The directory of the file system that is mounted. It is not `/` for a bind mount.
     pub root: PathBuf,
     /// The mount point.
@@ -27,6 +29,13 @@ pub struct Mount {
 }
 
 impl Mount {
+    /// Whether it shows the same directory as `outer` has at its mount point, as after `mount --bind DIR DIR`.
+    pub fn mirrors(&self, outer: &Mount) -> bool {
+        let relative = self.target.strip_prefix(&outer.target);
+        self.device == outer.device
+            && relative.is_ok_and(|relative| outer.root.join(relative) == self.root)
+    }
+
     /// Whether mounts below it propagate to other namespaces.
     pub fn is_shared(&self) -> bool {
         self.peer_group.is_some()
@@ -64,7 +73,9 @@ fn parse_line(line: &[u8]) -> Option<Mount> {
     let mut fields = line.split(|byte| *byte == b' ');
     let mut number = || str::from_utf8(fields.next()?).ok()?.parse().ok();
     let (id, parent) = (number()?, number()?);
-    let (root, target) = (path(fields.nth(1)?), path(fields.next()?));
+    let device = text(fields.next()?);
+    let root = path(fields.next()?);
+    let target = path(fields.next()?);
     let tags = fields.by_ref().skip(1).take_while(|field| *field != b"-");
     let mut peer_group = None;
     for group in tags.filter_map(|tag| tag.strip_prefix(b"shared:")) {
@@ -79,6 +90,7 @@ fn parse_line(line: &[u8]) -> Option<Mount> {
     Some(Mount {
         id,
         parent,
+        device,
         root,
         target,
         peer_group,
@@ -140,6 +152,7 @@ mod tests {
         let expected = Mount {
             id: 37,
             parent: 35,
+            device: "0:9".to_owned(),
             root: "/a b".into(),
             target: "/c\\".into(),
             peer_group: Some(7),

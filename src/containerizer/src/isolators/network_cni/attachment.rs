@@ -46,7 +46,7 @@ fn with(what: String) -> impl FnOnce(std::io::Error) -> Error {
 }
 
 impl Attachment<'_> {
-    fn namespace(&self) -> PathBuf {
+    pub fn namespace(&self) -> PathBuf {
         self.directory.join("ns")
     }
 
