@@ -140,7 +140,7 @@ def one_agent_by_hand(boot, daemons, files, layout, programs):
     from_apache(switches.ByHand(machine, flags, programs), Databases(lambda: master, {machine: layout}))
 
 
-@pytest.mark.parametrize("layout", [pytest.param(name, marks=[] if name == "root-disk" else long) for name in LAYOUTS])
+@pytest.mark.parametrize("layout", ["root-disk", pytest.param("link", marks=long)])
 def test_one_agent_is_migrated_and_rolled_back_by_hand(boot, daemons, files, layout):
     one_agent_by_hand(boot, daemons, files, LAYOUTS[layout], BIN_DIR.resolve())
 

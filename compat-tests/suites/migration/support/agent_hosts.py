@@ -21,6 +21,7 @@ LOCAL = "/var/lib/mesos/local"
 WORK_DIR = f"{LOCAL}/agents/0/work"
 RUNTIME_DIR = f"{LOCAL}/agents/0/run"
 CONTAINER_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{64}")
+READ_LOG = "{ cat /var/log/agent.log || journalctl -q -o cat; } 2>/dev/null"
 DISK = 'disk() { mkdir -p "$1"; mount -t tmpfs -o "mode=755$2" disk "$1"; }\n'
 
 
@@ -117,7 +118,7 @@ def traces(machine: Machine) -> dict[str, list[str]]:
         iptables -w -t nat -S"""
     mounts, cgroups, addresses, links, rules = (part.splitlines() for part in machine.run(script).split("@@"))
     found = {
-        "mounts": [path for path in mounts if CONTAINER_ID.search(path)],
+        "mounts": [path for path in mounts if CONTAINER_ID.search(path) or "/volumes/roles/" in path],
         "cgroups": [path for path in cgroups if CONTAINER_ID.search(path)],
         "addresses": [name for name in addresses if name.startswith("10.")],
         "interfaces": [link for link in links if " master " in link],
@@ -126,11 +127,15 @@ def traces(machine: Machine) -> dict[str, list[str]]:
     return {kind: entries for kind, entries in found.items() if entries}
 
 
+def hidden_data_warnings(machine: Machine) -> list[str]:
+    return [line for line in machine.run(READ_LOG).splitlines() if "hidden-volumes.md" in line]
+
+
 def logs(machine: Machine) -> str:
     """For the report of a failure."""
     return machine.run(f"""set +e
         echo '=== {machine.name}'
-        {{ cat /var/log/agent.log; journalctl -q -o cat; }} 2>/dev/null |
+        {READ_LOG} |
           grep -E '^[WEF][0-9]|Failed|panicked|level=error' | grep -Ev '^W.* main.cpp|name servers|_unprivileged' | tail -n 25 | cut -c -500
         find {WORK_DIR}/slaves -name stderr -exec grep -HE 'PANIC|FATAL|^F[0-9]|Failed|sh: |tar: ' {{}} + |
           sed 's|^[^:]*/executors/||; /starting up/d' | tail -n 20

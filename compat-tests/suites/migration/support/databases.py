@@ -122,8 +122,15 @@ class Databases:
 
     def connect(self, database: Database) -> postgres.Session:
         def attempt() -> postgres.Session:
-            assert not self.framework.ends(database), f"{database.task_id} did not start: {self.framework.ends(database)}"
-            if "TASK_RUNNING" not in self.framework.states()[database.task_id]:
+            statuses = list(self.framework.statuses[database.task_id])
+            if statuses and statuses[0].get("reason") == "REASON_INVALID_OFFERS":
+                # The master may rescind an offer just after its agent has registered.
+                self.framework.statuses[database.task_id].clear()
+                self.framework.to_launch.append(database)
+                raise NotReady("the offer was rescinded")
+            states = {status["state"] for status in statuses}
+            assert states <= ALIVE, f"{database.task_id} did not start: {self.framework.ends(database)}"
+            if "TASK_RUNNING" not in states:
                 raise NotReady("the task is not running")
             return postgres.Session(database.machine.address, database.port)
 
@@ -165,6 +172,9 @@ class Databases:
             assert rows == [str(number) for number in range(count)], f"{database.task_id} has {len(rows)} of {count} acknowledged rows"
         print(f"{len(counts)} databases have all {sum(counts.values())} acknowledged rows")
         self.kill(list(counts))
+        for machine in self.layouts:
+            warnings = agent_hosts.hidden_data_warnings(machine)
+            assert not warnings, f"{machine.name} raised a false alarm: {warnings}"
 
     def close(self) -> None:
         self.framework.stop()
