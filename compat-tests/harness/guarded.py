@@ -85,7 +85,8 @@ class Guarded:
 
     def __init__(self, launcher: str, master_flags: Json, flags: Json, target: str = "ours") -> None:
         self.master = clusters.OurMaster(flags={"allocation_interval": "20ms"} | master_flags)
-        self.agent = under("unshare", "--mount", *MAKE_SHARED, kind=clusters.OracleAgent if target == "upstream" else clusters.OurAgent)(self.master.address)
+        kind = clusters.OracleAgent if target == "upstream" else clusters.OurAgent
+        self.agent = under("unshare", "--mount", *MAKE_SHARED, kind=kind)(self.master.address)
         self.directory, self.launcher = self.agent.directory, launcher
         self.directory.chmod(0o755)
         self.private, self.names = self.directory / "private", (f"n{number}" for number in itertools.count())

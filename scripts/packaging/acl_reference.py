@@ -23,7 +23,8 @@ The first rule that matches both the principal and the object decides. `ANY` mat
 but denies the request. If no rule matches, the request is allowed unless the top-level key `permissive` is false.
 [TLS and access control](tls-and-acls.md) has a complete example.
 
-An unknown name stops the daemon if ignoring it could allow more than the file intends. The error lists every place, such as `destroy_volumes[0].roles`.
+An unknown name stops the daemon if ignoring it could allow more than the file intends.
+The error lists every place, such as `destroy_volumes[0].roles`.
 These cause only a warning:
 
 * An extra field that is `ANY` in a rule that allows, and any extra field in a rule that denies everything to everybody.

@@ -2,6 +2,8 @@
 
 The long form runs the real 0.5.0. The short form makes the same mounts as that release."""
 
+# ruff: noqa: F811
+
 import os
 import pathlib
 import re
