@@ -4,7 +4,6 @@ import json
 import os
 import pathlib
 import signal
-import subprocess
 import sys
 import tempfile
 
@@ -26,7 +25,6 @@ pytestmark = pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
 @pytest.fixture(scope="module", autouse=True)
 def nothing_stays_mounted(cluster):
     yield
-    subprocess.run(["umount", "--lazy", cluster.agent_work_dir], check=True)
     for root in matching(f"{ROOT}/"):
         eventually(lambda: root.rmdir() or True, 10, f"{root} can be removed")
 

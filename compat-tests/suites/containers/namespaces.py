@@ -1,7 +1,6 @@
 """Containers with namespaces of their own: what they see of processes and files, and their volumes."""
 import os
 import pathlib
-import subprocess
 
 import pytest
 
@@ -21,9 +20,8 @@ pytestmark = pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
 
 @pytest.fixture(scope="module", autouse=True)
 def nothing_stays_mounted(cluster):
-    """An agent leaves its work directory as a mount, and the root of its cgroups."""
+    """An agent leaves the root of its cgroups."""
     yield
-    subprocess.run(["umount", "--lazy", cluster.agent_work_dir], check=True)
     for root in matching(f"{ROOT}/"):
         eventually(lambda: root.rmdir() or True, 10, f"{root} can be removed")
 

@@ -64,11 +64,8 @@ def bridge():
 
 @pytest.fixture(scope="module", autouse=True)
 def nothing_stays_mounted(bridge, cluster):
-    """An agent leaves its work directory as a mount, and where it writes down networks."""
     yield
     eventually(lambda: f" {attached(cluster)}/" not in mounts(), 10, "no container's network is left")
-    for path in (cluster.agent_work_dir, attached(cluster)):
-        subprocess.run(["umount", "--lazy", path], check=True)
 
 
 def mounts():

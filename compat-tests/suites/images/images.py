@@ -47,9 +47,8 @@ def registry():
 
 @pytest.fixture(scope="module", autouse=True)
 def nothing_stays_mounted(registry, cluster):
-    """An agent leaves its work directory as a mount, and the root of its cgroups."""
+    """An agent leaves the root of its cgroups."""
     yield
-    subprocess.run(["umount", "--lazy", cluster.agent_work_dir], check=True)
     for root in matching(f"{ROOT}*/"):
         eventually(lambda: root.rmdir() or True, 10, f"{root} can be removed")
 
@@ -223,7 +222,6 @@ def archives(cluster, daemons):
     for daemon in reversed(made.daemons()):
         daemons(daemon)
     yield made.start()
-    subprocess.run(["umount", "--lazy", made.agent_work_dir], check=True)
 
 
 def test_archives_of_docker_need_no_registry_and_bad_ones_do_no_harm(archives, request, tmp_path):
