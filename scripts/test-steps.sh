@@ -42,9 +42,7 @@ has_oracle() {
   python3 compat-tests/oracle/install.py --has-python
 }
 
-# .ci/run does this once for both commands, and then sets TEST_PREPARED.
 prepare() {
-  [ -z "${TEST_PREPARED:-}" ] || return 0
   local target=ours
   step "what the tests need" scripts/install-test-dependencies
   ! has_oracle || target=upstream
