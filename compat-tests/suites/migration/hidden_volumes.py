@@ -24,7 +24,8 @@ from suites.migration.support.rehearsal_files import programs_of_0_5_0
 from suites.migration.support.writers import RESOURCES, Writers, mount, rows
 
 pytestmark = pytest.mark.ours_only("replaces agents by ours")
-FLAGS = dict(launcher="linux", isolation="filesystem/linux,volume/sandbox_path", cgroups_root=ROOT, resources=RESOURCES)
+FLAGS = dict(launcher="linux", isolation="filesystem/linux,volume/sandbox_path", cgroups_root=ROOT, resources=RESOURCES,
+             executor_reregistration_timeout="15secs")
 COLLECT_AT_ONCE = dict(gc_delay="1ms", gc_non_executor_container_sandboxes="true")
 NAMES = ["command", "hosted", "grouped", "sibling"]
 
@@ -121,9 +122,6 @@ def test_diverted_writes_are_named_and_kept_until_they_are_repaired(node, switch
     assert named(rollback_problems(site, status=1))[1] == points
     # The agent cannot unmount this task's volume, which must not end the other task of its executor.
     writers.finish("sibling")
-    container = writers.batch.statuses["sibling"][-1]["container_status"]["container_id"]
-    call = {"type": "REMOVE_NESTED_CONTAINER", "remove_nested_container": {"container_id": container}}
-    assert "holds diverted writes" in http.post_json(site.agent.address, "/api/v1", call).text
     writers.write("late")
     writers.finish()
     wait_until_collection_is_over(site)
@@ -147,6 +145,10 @@ def test_writes_that_are_diverted_after_the_upgrade_survive_reboots(node):
     site.replace("ours", **COLLECT_AT_ONCE)
     writers.start("unaffected")
     writers.write("diverted")
+    writers.finish("sibling")
+    container = writers.batch.statuses["sibling"][-1]["container_status"]["container_id"]
+    call = {"type": "REMOVE_NESTED_CONTAINER", "remove_nested_container": {"container_id": container}}
+    assert "holds diverted writes" in http.post_json(site.agent.address, "/api/v1", call).text
     writers.finish()
     wait_until_collection_is_over(site)
     points = {writers.mount_point(name) for name in NAMES}

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
-use containerizer::shared_mounts;
+use containerizer::{ContainerId, paths, shared_mounts};
 use linux::mounts::{self, Mount};
 
 pub use self::monitor::Monitor;
@@ -94,7 +94,7 @@ impl Places {
 
     fn may_be_running(&self, sandbox: &Path) -> bool {
         let container = sandbox.file_name().unwrap_or_default();
-        containerizer::paths::containers(&self.runtime_dir)
+        paths::containers(&self.runtime_dir)
             .join(container)
             .exists()
     }
@@ -191,6 +191,22 @@ impl Survey {
             }
         }
         Ok(None)
+    }
+
+    /// Diverted writes in the sandbox of a nested container.
+    fn diverted_in_nested(&self, id: &ContainerId) -> io::Result<Option<PathBuf>> {
+        let Some(sandbox) = self
+            .suspects
+            .keys()
+            .find(|sandbox| sandbox.ends_with(&id.root().value))
+        else {
+            return Ok(None);
+        };
+        let nested = paths::nested_sandbox(&self.places.sandboxes.join(sandbox), &id.to_string());
+        let table = mounts::table()?;
+        let view = View::new(&self.places.sandboxes, &table);
+        let found = self.diverted_in(&view, sandbox)?;
+        Ok(found.into_iter().find(|path| path.starts_with(&nested)))
     }
 
     fn diverted_in(&self, view: &View<'_>, sandbox: &Path) -> io::Result<Vec<PathBuf>> {

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use containerizer::{ContainerId, paths};
+use containerizer::ContainerId;
 
 use super::{Finding, Places, REMEDY, Survey};
 
@@ -90,19 +90,17 @@ impl Monitor {
             .clone()
     }
 
-    /// Whether a call may remove a nested container's sandbox. It uses the last findings, because each command check makes
-    /// such a call and must not wait for a survey.
-    pub fn check_container_removal(&self, id: &ContainerId) -> Result<(), Kept> {
-        let root = Path::new("runs").join(&id.root().value);
-        let sandbox = paths::nested_sandbox(&root, &id.to_string());
-        let is_inside = |finding: &Finding| match finding {
-            Finding::DivertedWrites(path) => {
-                path.ancestors().any(|above| above.ends_with(&sandbox))
-            }
-            Finding::HiddenMount(_) => false,
-        };
-        match self.findings().into_iter().find(is_inside) {
-            Some(finding) => Err(Kept::Diverted(finding)),
+    /// Whether a call may remove a container's sandbox.
+    pub async fn check_container_removal(self: &Arc<Self>, id: &ContainerId) -> Result<(), Kept> {
+        // Each command check removes its previous container, which has no volumes. It must not wait for the survey.
+        if id.parent.is_none() || id.value.starts_with("check-") {
+            return Ok(());
+        }
+        let monitor = Arc::clone(self);
+        let id = id.clone();
+        let search = tokio::task::spawn_blocking(move || monitor.survey()?.diverted_in_nested(&id));
+        match search.await.map_err(io::Error::other)?? {
+            Some(found) => Err(Kept::Diverted(Finding::DivertedWrites(found))),
             None => Ok(()),
         }
     }

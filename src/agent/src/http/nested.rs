@@ -180,7 +180,7 @@ pub async fn remove(context: &Context, request: &Request, container: ContainerId
     if !context.may_touch(request, &container, Action::RemoveNestedContainer, Action::RemoveStandaloneContainer) {
         return Response::forbidden();
     }
-    if let Err(kept) = context.hidden_data.check_container_removal(&container) {
+    if let Err(kept) = context.hidden_data.check_container_removal(&container).await {
         return Response::internal_server_error(kept.to_string());
     }
     match context.containerizer.remove(&container).await {
