@@ -85,6 +85,10 @@ def test_a_switch_and_a_rollback_leave_the_host_as_a_restart_of_apache_mesos_doe
     assert any("--dport 31000" in rule for rule in running["firewall nat"])
     assert running["sysctl net/ipv4/ip_forward"] == ["1"]
 
+    # The guards are in force: a difference that is allowed could otherwise disappear unnoticed.
+    for path in ("/work/volumes", "/work/provisioner", "/run/.secret", "/run/containers/IMAGE/devices"):
+        assert rollback["launch"][f"file {path}"] == [CLOSED_DIRECTORY], path
+
     found = [f"switch: {line}" for line in differences(restart, switch)] + [f"rollback: {line}" for line in differences(restart, rollback)]
     assert not found, "\n".join(found)
 

@@ -68,7 +68,7 @@ class Machine:
             "resources": "cpus:16;mem:8192;disk:1000;disk(dev):100;ports:[31000-31009]",
             "registration_backoff_factor": "10ms",
             # 1.11.0 always waits this long, and then kills the executors that have not returned.
-            "executor_reregistration_timeout": "6secs",
+            "executor_reregistration_timeout": "12secs",
             "fetcher_cache_dir": directory / "fetch",
             **plain_image.flags(directory, *ISOLATORS),
             **network_flags(directory),

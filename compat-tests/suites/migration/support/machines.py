@@ -2,6 +2,7 @@
 
 Each has its own root tree, /dev, cgroup subtree and namespaces. The kernel's global settings are read-only there, and no process has
 the capabilities to load modules, set the clock or reboot. They are connected to the bridge of `formats.machine.own_network`.
+The kernel itself may still load modules that they need, such as `bridge` and `overlay`.
 """
 
 import contextlib

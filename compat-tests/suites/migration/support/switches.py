@@ -32,9 +32,9 @@ class ByHand:
         variables = {f"MESOS_{name.upper()}": value for name, value in self.flags.items()}
         command = [f"{self.programs}/mesos-agent"]
         if build == "theirs":
-            variables |= {"MESOS_WORK_DIR": LOCAL, "MESOS_REGISTRY": "in_memory", "LD_LIBRARY_PATH": f"{ORACLE}/openssl-stub"}
+            variables |= {"MESOS_WORK_DIR": LOCAL, "MESOS_REGISTRY": "in_memory", "LD_LIBRARY_PATH": f"{ORACLE.resolve()}/openssl-stub"}
             variables |= {"LIBPROCESS_IP": self.machine.address, "LIBPROCESS_PORT": "5051"}
-            command = [f"{ORACLE}/bin/python", f"{REPOSITORY}/compat-tests/oracle/master.py", "1", "slave(1)"]
+            command = [f"{ORACLE.resolve()}/bin/python", f"{REPOSITORY}/compat-tests/oracle/master.py", "1", "slave(1)"]
         words = [f"{name}={value}" for name, value in variables.items()] + command
         # The genuine agent ends with its standard input.
         self.pid = int(self.machine.run(f"[ -p input ] || mkfifo input; setsid env {shlex.join(words)} <>input &>>/var/log/agent.log & echo $!"))
