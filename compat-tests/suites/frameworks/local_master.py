@@ -1,5 +1,6 @@
 """The master `local` of the scheduler drivers: a cluster that starts and ends with its driver."""
 
+import contextlib
 import os
 import shutil
 import signal
@@ -66,7 +67,8 @@ def home(monkeypatch):
     monkeypatch.setenv("TMPDIR", str(directory))
     yield directory
     for pid in processes_with(directory):
-        os.kill(pid, signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
     shutil.rmtree(directory, ignore_errors=True)
 
 
