@@ -185,6 +185,9 @@ def test_what_is_mounted_in_a_shared_volume_is_seen_on_both_sides(cluster, v1, g
     # Under systemd, the mount above is shared.
     subprocess.run(["mount", "-t", "tmpfs", "--make-private", "none", tmp_path], check=True)
     try:
+        # The genuine agent has a mount namespace of its own, in which the new mount has arrived as a shared one.
+        inside = ["nsenter", f"--target={(cluster.agent or cluster.master).process.pid}", "--mount"]
+        subprocess.run([*inside, "mount", "--make-private", tmp_path], check=True)
         status = run(v1, cluster, "true", [volume], state="TASK_FAILED")
         golden.check("a volume that is not in a shared mount", status["message"].replace(str(tmp_path), "PATH"))
         if cluster.in_process:
