@@ -13,6 +13,8 @@ LIMIT_SECONDS = 3.0
 # Name: the address with the fields of a task, and the element that shows that the data has arrived.
 PAGES = {
     "cluster": ("", "#table-tasks tbody tr"),
+    "map": ("map", ".cell, .tile"),
+    "search": ("search?q={id}", ".results li"),
     "services": ("services", "#table-services tbody tr"),
     "services, filtered": ("services?state=running&agent={slave_id}", "#table-services tbody tr"),
     "agents": ("agents", "#table-agents tbody tr:not(:has(.quiet))"),

@@ -18,6 +18,7 @@ from harness.sim_master import SimMaster
 from harness.tasks import custom_task
 from harness.v1_tasks import dev, task
 from harness.waiting import eventually
+from suites.tools.support.pages import choose, disconnect, expect, populate, rows
 
 pytestmark = [pytest.mark.needs("mesos"), pytest.mark.ours_only("the pages and the phases are ours")]
 UUID = "0b2f6c1e-7d4a-11ee-9c3b-0242ac120002"
@@ -45,45 +46,6 @@ SERVICES = {
     "g": (UUID, "(numbered)"),
     "nameless-1": ("", "nameless"),
 }
-
-
-def populate(agent, tasks):
-    """Reregisters with these tasks: (scheduler, ID, name, state, more of its status)."""
-    listed = []
-    for scheduler, task_id, name, state, more in tasks:
-        status = agent.status_message(scheduler.framework_id, task_id, state, **more)[1].update.status
-        statuses = [] if state == "TASK_STAGING" else [status]
-        listed.append(agent.task(scheduler.framework_id, task_id, state, cpus=0.5, mem=256, role="dev", statuses=statuses) | {"name": name})
-    agent.reregister(wait=False, tasks=listed, frameworks=[scheduler.framework for scheduler in {one[0] for one in tasks}])
-
-
-def disconnect(master, agent):
-    """Again and again, because the master may still be connecting to it."""
-
-    def is_disconnected():
-        agent.disconnect()
-        return not http.get_json(master.address, f"/slaves?slave_id={agent.slave_id}")["slaves"][0]["active"]
-
-    eventually(is_disconnected, 60, interval=0.1)
-
-
-def rows(window, table, cells):  # noqa: F811
-    """The text of these cells of each row."""
-    script = """const rows = [...document.querySelectorAll(`#table-${arguments[0]} tbody tr`)]
-                return rows.map(row => arguments[1].map(n => row.cells[n].innerText.trim()))"""
-    return [tuple(cell.replace("\n", ", ") for cell in row) for row in window.run(script, table, cells)]
-
-
-def expect(read, wanted):
-    try:
-        eventually(lambda: read() == wanted, 60, interval=0.1)
-    except AssertionError:
-        assert read() == wanted
-
-
-def choose(window, name, value):  # noqa: F811
-    script = "const menu = document.getElementsByName(arguments[0])[0]; menu.value = arguments[1]; menu.dispatchEvent(new Event('input'))"
-    window.run(script, name, value)
 
 
 def test_the_command_line_and_the_web_ui_derive_the_same_services(own_master, agents, schedulers, window, tmp_path):  # noqa: F811

@@ -119,6 +119,8 @@ def test_a_failed_task_shows_its_life_and_its_last_words(busy, window):
     window.click("unlucky")
     for text in ("Exit status\n3", "Agent\nlocalhost", "starting\texecutor", "Command exited with status 3", "5000\nout of luck"):
         window.see(text)
+    assert window.run("return document.querySelector('h2').textContent") == "Output"
+    assert "exec.cpp" not in window.text()
     window.picture("task")
     for step in ("Sandbox", "a/", "b/"):
         window.click(step)
@@ -179,6 +181,7 @@ def test_filter_order_and_page_are_in_the_address(large, window):
 def test_odd_names_stay_text_and_push_nothing_off_the_screen(large, window, width):
     window.resize(width, 800)
     pages = {"": ODD[0], "frameworks": "desk", "agents": "odd.localhost", "agents/odd-S0": "static", "roles": "db", "offers": "node-1.localhost"}
+    pages |= {"map": "odd.localhost", "search?q=w": ODD[-1]}
     pages |= {f"frameworks/{of.framework_id}/tasks/{urllib.parse.quote(name)}": f"Id\n{name}" for name, of in large.odd.items()}
     for number, (page, text) in enumerate(pages.items()):
         window.open(f"http://{large.address}/#/{page}")

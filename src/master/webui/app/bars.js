@@ -1,4 +1,4 @@
-// Bars of task states and of allocation. Each has its numbers as text, and states differ in pattern as well as in color.
+// Bars of task states and of allocation. Each has its numbers as text, and states differ in a symbol as well as in color.
 import { agents } from './cluster.js'
 import { h } from './dom.js'
 import { words } from './format.js'
@@ -9,6 +9,9 @@ export const STATES = ['running', 'unhealthy', 'unknown', 'starting', 'staging',
 
 const SHOWN_AS = new Map([...STATES.map((state) => [`TASK_${state.toUpperCase()}`, state]), ['TASK_ERROR', 'failed'], ['TASK_UNKNOWN', 'lost']])
 const NEARLY_FULL = 0.9
+const TROUBLE = new Set(['failed', 'lost', 'unreachable', 'unhealthy', 'unknown'])
+
+export const isTrouble = (state) => TROUBLE.has(state)
 
 // Returns a function from a task to one of STATES. Dropped and gone tasks count as lost, and running ones on a disconnected agent as unknown.
 export function taskStates() {

@@ -26,13 +26,15 @@ function run(task) {
   return latest && started(task) !== started(latest) ? { started: started(task) ?? 0 } : undefined
 }
 
+export const taskLink = (task) => link(['frameworks', task.framework_id, 'tasks', task.id], task.id, run(task))
+
 export const sandboxLink = (task) => link(
   ['agents', task.slave_id, 'frameworks', task.framework_id, 'executors', task.executor_id || task.id, 'tasks', task.id, 'browse'], 'Sandbox', run(task))
 
 export function taskTable(tasks, without) {
   const last = (task) => task.statuses.at(-1)
   const columns = [
-    { name: 'Task', kind: 'name', value: (t) => t.id, show: (t) => link(['frameworks', t.framework_id, 'tasks', t.id], t.id, run(t)) },
+    { name: 'Task', kind: 'name', value: (t) => t.id, show: taskLink },
     { name: 'Name', kind: 'name', value: (t) => t.name },
     { name: 'State', value: (t) => `${words(t.state)} ${health(last(t))}`, also: (t) => `${t.state} ${last(t)?.reason ?? ''} ${last(t)?.message ?? ''}`,
       show: stateAndPhase },

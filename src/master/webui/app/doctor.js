@@ -12,7 +12,7 @@ const MOST_LINES = 50
 const LABELS = new Map([['dead_agents', 'no contact']])
 
 const doctor = () => want('doctor', () => master('doctor'), PAUSE)
-const findings = () => (doctor().error ? [] : doctor().value?.findings ?? [])
+export const findings = () => (doctor().error ? [] : doctor().value?.findings ?? [])
 
 function linkTo({ kind, id, framework_id: framework }, text) {
   if (kind === 'role') return link(['roles'], text, { 'roles.filter': id })

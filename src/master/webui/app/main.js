@@ -10,9 +10,11 @@ import { executor, sandboxOf } from './pages/executor.js'
 import { framework, frameworks } from './pages/frameworks.js'
 import { home } from './pages/home.js'
 import { maintenance } from './pages/maintenance.js'
+import { map } from './pages/map.js'
 import { offers } from './pages/offers.js'
 import { roles } from './pages/roles.js'
 import { sandbox } from './pages/sandbox.js'
+import { search, searchBox } from './pages/search.js'
 import { service, services } from './pages/services.js'
 import { task } from './pages/task.js'
 import { attempt, dropUnused, outdate } from './sources.js'
@@ -21,6 +23,8 @@ import { query } from './table.js'
 const ROUTES = [
   ['', home],
   ['findings', earlierFindings],
+  ['map', map],
+  ['search', search],
   ['services', services],
   ['frameworks', frameworks],
   ['frameworks/:framework', framework],
@@ -76,10 +80,12 @@ function draw() {
   // An escape that is none leads home.
   const [page, parameters] = attempt(() => route(location.hash)).made ?? [home, {}]
   const place = JSON.stringify([location.hash.split('?')[0] || '#/', parameters.path, parameters.file])
+  const isSearching = page === search && document.activeElement === searchBox
+  if (!isSearching) searchBox.value = page === search ? parameters.q ?? '' : ''
   if (place !== shownPlace) {
     main.replaceChildren(note('Loading…'))
     document.querySelector('dialog')?.close()
-    if (shownPlace) main.focus({ preventScroll: true })
+    if (shownPlace && !isSearching) main.focus({ preventScroll: true })
     shownPlace = place
   }
   attempt(watch)
@@ -116,8 +122,11 @@ function drawIn(pause) {
 for (const event of ['redraw', 'visibilitychange']) addEventListener(event, () => drawIn(0))
 addEventListener('hashchange', draw)
 addEventListener('keydown', (event) => {
-  if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.closest('input, select, dialog')) return
+  const isModified = event.ctrlKey || event.metaKey
+  const filters = event.key === '/' && !isModified && !event.target.closest('input, select, dialog')
+  if (!filters && !(event.key === 'k' && isModified)) return
   event.preventDefault()
-  main.querySelector('input[type=search]')?.focus()
+  const field = (filters && main.querySelector('input[type=search]')) || searchBox
+  field.focus()
 })
 drawIn(0)

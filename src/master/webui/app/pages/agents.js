@@ -14,7 +14,7 @@ import { agentCharts, usage } from '../usage.js'
 import { schedule } from './maintenance.js'
 
 const share = (agent, kind) => (agent.resources?.[kind] ? (agent.used_resources[kind] ?? 0) / agent.resources[kind] : 0)
-const attributes = (agent) => Object.entries(agent.attributes ?? {}).map(([name, value]) => `${name}: ${value}`).join(', ')
+export const attributes = (agent) => Object.entries(agent.attributes ?? {}).map(([name, value]) => `${name}: ${value}`).join(', ')
 
 export function life(agent) {
   if (agent.recovered) return 'not reregistered'

@@ -7,6 +7,7 @@ import { attempt, part, read } from '../sources.js'
 import { chart } from '../usage.js'
 import { everyAgent, life as agentLife } from './agents.js'
 import { life as frameworkLife } from './frameworks.js'
+import { mapExcerpt } from './map.js'
 import { servicesInTrouble } from './services.js'
 
 function charts() {
@@ -28,6 +29,7 @@ export function home() {
   return { title: 'Cluster', body: [
     h('p', { class: 'notice', hidden: !expected }, `This master waits for ${count(expected, 'agent')} in its registry to reregister. Their tasks and resources appear when they do.`),
     h('div', {}, servicesInTrouble()),
+    h('div', {}, mapExcerpt()),
     cards(
       section('Now', facts([
         ['Agents', states(everyAgent(), agentLife, (text, state) => link(['agents'], text, { 'agents.filter': state }))],

@@ -45,10 +45,10 @@ function directory(id, path) {
 }
 
 // The last `first` bytes of a file, and all that is added.
-export function tail(id, path, first = TAIL) {
+export function followed(id, path, first) {
   const agent = registeredAgent(id)
   const read = (parameters) => fromAgent(agent, 'files/read', { path, ...parameters })
-  const shown = need(`tail ${id} ${first} ${path}`, async (before) => {
+  return need(`tail ${id} ${first} ${path}`, async (before) => {
     const end = (await read({ offset: -1 })).offset
     // A file that got shorter was begun anew; one that runs away is caught up with.
     const goesOn = before && before.offset <= end && end - before.offset < KEPT
@@ -63,6 +63,12 @@ export function tail(id, path, first = TAIL) {
     }
     return text.length > KEPT ? { offset, text: text.slice(-KEPT / 2), cut: true } : { offset, text, cut }
   })
+}
+
+export const logView = (text, name) => h('div', { class: 'log', tabindex: 0, role: 'region', 'aria-label': name }, h('pre', {}, text))
+
+function tail(id, path) {
+  const shown = followed(id, path, TAIL)
   return [shown.cut && note(`Showing only the end of the file (${bytes(shown.offset)} in total).`),
-    shown.text ? h('div', { id: 'log', tabindex: 0, role: 'region', 'aria-label': base(path) }, h('pre', {}, shown.text)) : note('The file is empty')]
+    shown.text ? h('div', { id: 'log' }, logView(shown.text, base(path))) : note('The file is empty')]
 }

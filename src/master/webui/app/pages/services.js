@@ -1,8 +1,8 @@
 // Tasks grouped by framework and service, those in trouble first; and one service with its replicas.
-import { stateBar, taskStates } from '../bars.js'
+import { isTrouble, stateBar, taskStates } from '../bars.js'
 import { model } from '../cluster.js'
 import { frameworkColumn, frameworkLink, taskTable } from '../columns.js'
-import { findingColumn, findingsAbout, findingsNote } from '../doctor.js'
+import { findingColumn, findings, findingsAbout, findingsNote } from '../doctor.js'
 import { facts, h, link, note, section } from '../dom.js'
 import { tally, when } from '../format.js'
 import { isActive, taskKey } from '../model.js'
@@ -11,10 +11,16 @@ import { serviceOf } from '../service.js'
 import { table } from '../table.js'
 
 // The default order: by the share of tasks in trouble, then of those that have not started.
-const WEIGHTS = { failed: 1, lost: 1, unreachable: 1, unhealthy: 1, unknown: 1, staging: 1e-6, starting: 1e-6, killing: 1e-6 }
+const CHANGING = new Set(['staging', 'starting', 'killing'])
+const weight = (state) => (isTrouble(state) ? 1 : CHANGING.has(state) ? 1e-6 : 0)
+// A service that has failed this often within this many seconds, and not succeeded since, is in a crash loop.
+const LOOP_FAILURES = 3
+const LOOP_WINDOW = 600
+const SETTLED = 60 // seconds of running that count as a success
 
 const serviceKey = (task) => taskKey(task.framework_id, serviceOf(task))
-const urgency = ({ states, size }) => [...states].reduce((sum, [state, number]) => sum + (WEIGHTS[state] ?? 0) * number, 0) / size
+const changedAt = (task) => task.statuses.at(-1)?.timestamp ?? 0
+const urgency = ({ states, size, comesFirst }) => (comesFirst ? 2 : 0) + [...states].reduce((sum, [state, number]) => sum + weight(state) * number, 0) / size
 
 // A service has the findings of its tasks and its framework, and those that say that one of its agents is out of contact.
 const CONTACT = new Set(['dead_agents', 'agents_unresponsive'])
@@ -37,7 +43,7 @@ function grouped(tasks) {
     group.size += 1
     group.active += isActive(task)
     if (isActive(task)) group.agents.add(task.slave_id)
-    group.changed = Math.max(group.changed, task.statuses.at(-1)?.timestamp ?? 0)
+    group.changed = Math.max(group.changed, changedAt(task))
   }
   return [...groups.values()]
 }
@@ -54,13 +60,37 @@ function columns(choice) {
   ]
 }
 
+// The recent tasks of services in a crash loop, and the ended tasks that a finding names. Such a service may have no active task.
+function casualties(stateOf) {
+  const { tasks, latest, frameworks } = model()
+  const since = Date.now() / 1000 - LOOP_WINDOW
+  const recent = tasks.filter((task) => changedAt(task) > since && !frameworks.get(task.framework_id)?.unregistered_time)
+  const failing = new Set(recent.filter((task) => stateOf(task) === 'failed').map((task) => task.framework_id))
+  const streaks = new Map()
+  for (const task of recent.filter((one) => failing.has(one.framework_id)).sort((a, b) => changedAt(a) - changedAt(b))) {
+    const key = serviceKey(task)
+    const state = stateOf(task)
+    const hasSettled = state === 'running' && changedAt(task) < Date.now() / 1000 - SETTLED
+    if (!streaks.has(key) || state === 'finished' || hasSettled) streaks.set(key, [])
+    if (state === 'failed') streaks.get(key).push(task)
+  }
+  const named = findings().flatMap(({ objects = [] }) => objects).filter(({ kind }) => kind === 'task').map(({ framework_id: framework, id }) => latest.get(taskKey(framework, id)))
+  return { looping: [...streaks.values()].filter(({ length }) => length >= LOOP_FAILURES).flat(), named: named.filter((task) => task && !isActive(task)) }
+}
+
 // For the front page. Only frameworks with a task in trouble are grouped.
 export function servicesInTrouble() {
-  const [stateOf, active] = [taskStates(), model().tasks.filter(isActive)]
+  const stateOf = taskStates()
+  const active = model().tasks.filter(isActive)
   const unmanaged = new Set([...model().frameworks.keys()].filter(isUnmanaged))
-  const troubled = active.filter((task) => WEIGHTS[stateOf(task)] === 1 || unmanaged.has(task.framework_id))
-  const [frameworks, keys] = [new Set(troubled.map((task) => task.framework_id)), new Set(troubled.map(serviceKey))]
-  const groups = grouped(active.filter((task) => frameworks.has(task.framework_id) && keys.has(serviceKey(task))))
+  const { looping, named } = casualties(stateOf)
+  const ended = [...new Set([...looping, ...named])]
+  const troubled = [...ended, ...active.filter((task) => isTrouble(stateOf(task)) || unmanaged.has(task.framework_id))]
+  const frameworks = new Set(troubled.map((task) => task.framework_id))
+  const keys = new Set(troubled.map(serviceKey))
+  const loopingKeys = new Set(looping.map(serviceKey))
+  const groups = grouped([...ended, ...active.filter((task) => frameworks.has(task.framework_id) && keys.has(serviceKey(task)))])
+  for (const group of groups) group.comesFirst = loopingKeys.has(group.key) || group.active === 0
   return groups.length > 0 && section('Services in trouble', table('trouble', columns({}), groups, { sort: '-States', then: 'Service' }))
 }
 
@@ -82,7 +112,7 @@ export function service({ framework, service: name }) {
   const keys = new Set(findingKeys(group))
   return { title: `Service ${group.name}`, body: [
     findingsAbout((object, finding) => keys.has(ofFinding(object, finding))),
-    facts([['Framework', [frameworkLink(framework), schedulerNote(group)]], ['Agents', group.agents.size],
+    facts([['Framework', [frameworkLink(framework), schedulerNote(group)]], ['Agents', link(['map'], group.agents.size, { 'map.service': name })],
       ['States', counted.length > 0 && stateBar(tally(counted, taskStates()), to)]]),
     section('Tasks', taskTable(tasks, 'Framework')),
   ] }

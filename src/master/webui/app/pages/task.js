@@ -1,20 +1,18 @@
-// The life of one task: each state with its cause, where it ran, and its last words if it failed.
+// The life of one task: its output, where it ran, and each state with its cause.
 import { killTask } from '../actions.js'
 import { mayCall, model, watch } from '../cluster.js'
 import { agentLink, frameworkLink, sandboxLink, taskTable } from '../columns.js'
 import { findingsAbout } from '../doctor.js'
-import { button, cards, facts, link, note, section, tools } from '../dom.js'
+import { button, cards, facts, h, link, note, section, tools } from '../dom.js'
 import { count, health, moment, resources, span, started, state, when, words } from '../format.js'
 import { launchTimes, stateAndPhase } from '../launch.js'
 import { isActive, taskKey } from '../model.js'
+import { output } from '../output.js'
 import { serviceOf } from '../service.js'
 import { attempt, part, read } from '../sources.js'
 import { plainTable } from '../table.js'
 import { executorCharts } from '../usage.js'
 import { sandboxPath } from './executor.js'
-import { tail } from './sandbox.js'
-
-const STDERR = 4000 // bytes
 
 const columns = [
   { name: 'Time', value: (s) => moment(s.timestamp) },
@@ -70,20 +68,19 @@ export function task({ framework, task: id, started: start }) {
   const found = (start && runs.find((run) => same(started(run), start))) || model().latest.get(taskKey(framework, id))
   if (!found) return { title: `Task ${id}`, body: note('The master has no record of this task, or you may not view it.') }
   const [agent, executor] = [found.slave_id, found.executor_id || id]
-  const file = (name) => `${sandboxPath({ agent, framework, executor, task: id, started: started(found) })}/${name}`
-  const logs = attempt(() => ['stdout', 'stderr'].map((name) => [' · ', link(['agents', agent, 'browse'], name, { file: file(name) })])).made
-  const failed = found.state === 'TASK_FAILED' || found.statuses.at(-1)?.healthy === false
+  const sandbox = () => sandboxPath({ agent, framework, executor, task: id, started: started(found) })
+  const last = found.statuses.at(-1)
   return { title: `Task ${found.name || id}`, body: [
     findingsAbout((object) => object.kind === 'task' && object.id === id && object.framework_id === framework),
-    tools(isActive(found) && button('Kill task', () => killTask(found))),
+    tools(state(found.state, health(last)), h('span', { class: 'message' }, last?.message), isActive(found) && button('Kill task', () => killTask(found))),
+    section('Output', found.state === 'TASK_STAGING' ? note('The task has not started yet.') : part(() => output(agent, sandbox()))),
     cards(section('Task', about(found)),
       section('Where', facts([['Service', link(['frameworks', framework, 'services', serviceOf(found)], serviceOf(found))],
         ['Framework', frameworkLink(framework)], ['Agent', agentLink(agent)],
-        ['Executor', link(['agents', agent, 'frameworks', framework, 'executors', executor], executor)], ['Files', [sandboxLink(found), logs]]])),
+        ['Executor', link(['agents', agent, 'frameworks', framework, 'executors', executor], executor)], ['Files', sandboxLink(found)]])),
       found === model().latest.get(taskKey(framework, id)) && section('Launch', part(() => launchTimes(found))),
       isActive(found) && section('Used by its executor', part(() => executorCharts(agent, framework, executor)))),
     section('History', plainTable(columns, found.statuses, { empty: 'No status yet' }), !mayCall() && note('Sign in to see reasons and messages.')),
-    failed && section('End of stderr', part(() => tail(agent, file('stderr'), STDERR))),
     runs.length > 1 && section('Other runs with this ID', taskTable(runs.filter((run) => run !== found), 'Framework')),
   ] }
 }
