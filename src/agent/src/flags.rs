@@ -26,6 +26,7 @@ mod registration;
 mod resources;
 mod security;
 mod startup;
+mod typed_values;
 
 #[cfg(test)]
 pub(crate) mod tests;

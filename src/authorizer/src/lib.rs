@@ -16,6 +16,7 @@ mod lists;
 mod names;
 mod objects;
 mod permissions;
+mod surprises;
 
 #[cfg(test)]
 mod tests;
@@ -29,6 +30,7 @@ pub use action::Action;
 pub use lists::{UnknownNames, check_names};
 pub use objects::{executor_user, task_user};
 pub use permissions::{PermissionRule, Permissions, PermissionsError};
+pub use surprises::surprising_entities;
 
 use names::Names;
 use permissions::KnownPermissions;

@@ -21,7 +21,10 @@ impl Deref for Acls {
 impl FlagValue for Acls {
     fn parse(text: &str, context: &mut Context<'_>) -> Result<Self, String> {
         let mut value = context.json_object(text)?;
-        for warning in authorizer::check_names(&mut value).map_err(|unknown| unknown.to_string())? {
+        let mut warnings =
+            authorizer::check_names(&mut value).map_err(|unknown| unknown.to_string())?;
+        warnings.extend(authorizer::surprising_entities(&value));
+        for warning in warnings {
             context.warn(format!("Flag 'acls': {warning}"));
         }
         let mut text = String::new();

@@ -38,6 +38,7 @@ pub mod roles;
 mod scalar;
 mod set;
 mod store;
+pub mod surprises;
 mod validation;
 mod value;
 

@@ -11,6 +11,27 @@ pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
         .min_by_key(|known| distance(&name, &known.to_lowercase()))
 }
 
+/// The nearest of those that `name` could be a typo, an abbreviation or a longer form of.
+pub fn similar<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let typed = name.to_lowercase();
+    let candidates = known
+        .into_iter()
+        .filter(|known| is_similar(&typed, &known.to_lowercase()));
+    nearest(name, candidates)
+}
+
+fn is_similar(typed: &str, known: &str) -> bool {
+    let sorted = |name: &str| {
+        let mut letters: Vec<char> = name.chars().collect();
+        letters.sort_unstable();
+        letters
+    };
+    let is_part =
+        typed.len().min(known.len()) >= 3 && (known.contains(typed) || typed.starts_with(known));
+    let allowed_edits = (typed.len().max(known.len()) + 1) / 3;
+    is_part || distance(typed, known) <= allowed_edits || sorted(typed) == sorted(known)
+}
+
 /// How many characters have to be added, removed or replaced to get from one name to the other.
 fn distance(from: &str, to: &str) -> usize {
     let mut row: Vec<usize> = (0..=to.chars().count()).collect();
@@ -151,9 +172,9 @@ fn expected(field: FieldDescriptor) -> String {
     })
 }
 
-/// The end of a sentence about an unknown name: `; did you mean 'x'?`
+/// The end of a sentence about an unknown name: `; did you mean 'x'?`. Empty if no name is similar.
 pub fn hint<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
-    nearest(name, known)
+    similar(name, known)
         .map(|nearest| format!("; did you mean '{nearest}'?"))
         .unwrap_or_default()
 }
@@ -161,6 +182,17 @@ pub fn hint<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_similar_name_is_suggested() {
+        let known = ["role", "plugin", "qps", "agent", "framework"];
+        let typed = ["logs", "version", "qsp", "Agents", "frame", "plguin"];
+        let expected = ["", "", "qps", "agent", "framework", "plugin"];
+        assert_eq!(
+            typed.map(|name| similar(name, known).unwrap_or_default()),
+            expected
+        );
+    }
 
     #[test]
     fn what_is_ignored_is_named_with_its_place_and_the_nearest_name() {

@@ -7,9 +7,7 @@ use stout::flags::{FlagsError, Warning};
 impl AgentFlags {
     /// What is taken although it has no effect here, beside what loading the flags says.
     pub(crate) fn warnings(&self) -> Vec<Warning> {
-        let resources = stout::flags::json::remarks::<proto::mesos::Resource>(self.resources.resources.as_deref().unwrap_or_default());
-        let resources = resources.into_iter().map(|remark| Warning(format!("Flag 'resources': {remark}")));
-        resources.chain(self.images.warnings()).chain(self.registration.warnings()).chain(self.security.warnings()).collect()
+        super::typed_values::warnings(self).into_iter().chain(self.images.warnings()).chain(self.registration.warnings()).chain(self.security.warnings()).collect()
     }
 }
 

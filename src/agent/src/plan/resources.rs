@@ -71,6 +71,7 @@ fn configured(
         hexadecimal::as_checkpointed(text, work_dir, machine).map_or(Err(error), |text| read(&text))
     };
     read(text).or_else(earlier).map_err(|error| {
+        let error = resources::surprises::with_remedy(error, text);
         let error = stout::flags::json::with_place::<Resource>(error, text);
         PlanError::flag(stout::flags::json::mistake(text).map_or(error, |mistake| {
             format!("--resources is not valid JSON: {mistake}")

@@ -44,10 +44,9 @@ pub(super) fn warnings(named: &Named) -> Vec<String> {
     for (module, parameters) in &named.built_in {
         let Some(known) = known(module) else { continue };
         for (key, _) in parameters.iter().filter(|(key, _)| !known.contains(key)) {
-            let nearest =
-                stout::names::nearest(key, known.iter().map(String::as_str)).unwrap_or_default();
+            let hint = stout::names::hint(key, known.iter().map(String::as_str));
             warnings.push(format!(
-                "Module '{module}' ignores the unknown parameter '{key}'; did you mean '{nearest}'?"
+                "Module '{module}' ignores the unknown parameter '{key}'{hint}"
             ));
         }
     }

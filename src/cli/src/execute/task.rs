@@ -13,7 +13,7 @@ use proto::mesos::v1::{
     TaskId, TaskInfo, Volume, container_info, environment, image,
 };
 use proto::mesos::{self, Credential};
-use resources::Resources;
+use resources::{Resources, surprises};
 use stout::flags::json;
 
 use super::flags::ExecuteFlags;
@@ -82,8 +82,9 @@ pub fn to_v1(resources: &[mesos::Resource]) -> Vec<Resource> {
 }
 
 fn parse_resources(text: &str) -> Result<Vec<Resource>, String> {
-    json::remarks::<Resource>(text).iter().for_each(|remark| logging::errln!("Warning: Flag 'resources': {remark}"));
-    let parsed = Resources::parse_combined(text, "*").map_err(|error| json::mistake(text).unwrap_or(error));
+    let remarks = [json::remarks::<Resource>(text), surprises::of_resources(text)].concat();
+    remarks.iter().for_each(|remark| logging::errln!("Warning: Flag 'resources': {remark}"));
+    let parsed = Resources::parse_combined(text, "*").map_err(|error| json::mistake(text).unwrap_or_else(|| surprises::with_remedy(error, text)));
     let parsed = parsed.map_err(|error| format!("Failed to parse resources '{text}': {error}"))?;
     Ok(to_v1(&parsed.to_proto()))
 }

@@ -37,12 +37,18 @@ pub fn duration(text: &str) -> Result<Duration, String> {
             .filter(|parsed| parsed.as_nanos() >= 0)
             .map(stout::Duration::to_std)
     };
-    let parsed = plain
-        .or_else(as_in_flags)
-        .or_else(|| humantime::parse_duration(text).ok());
+    let parsed = plain.or_else(as_in_flags).or_else(|| with_units(text));
     parsed
         .filter(|parsed| *parsed <= LONGEST)
         .ok_or_else(|| "expected a duration such as 30s, 10m or 2h, up to 100 years".to_owned())
+}
+
+/// `humantime` can panic when a sum reaches 2^64 seconds, which no short text of short numbers does.
+fn with_units(text: &str) -> Option<Duration> {
+    let mut numbers =
+        text.split(|letter: char| !letter.is_ascii_digit() && !letter.is_whitespace());
+    let is_small = text.len() <= 200 && numbers.all(|number| number.trim().len() <= 10);
+    is_small.then(|| humantime::parse_duration(text).ok())?
 }
 
 /// One of [`MOMENTS`].
@@ -130,7 +136,17 @@ mod tests {
         for text in ["90", "1.5mins", "1m30s"] {
             assert_eq!(duration(text), Ok(Duration::from_secs(90)));
         }
-        for text in ["", "-1", "-1secs", "nan", "1e30", "999years", "soon"] {
+        for text in [
+            "",
+            "-1",
+            "-1secs",
+            "nan",
+            "1e30",
+            "999years",
+            "soon",
+            "18446744073709551615s 1000000000ns",
+            "1844674407 3709551615s 1000ms",
+        ] {
             assert!(duration(text).is_err(), "{text}");
         }
     }

@@ -37,7 +37,8 @@ fn parse_resources(text: &str) -> Result<Resources, String> {
     if text.len() > LONGEST_RESOURCES {
         return Err(format!("longer than {LONGEST_RESOURCES} bytes"));
     }
-    let resources = Resources::parse_combined(text.trim(), "*")?;
+    let resources = Resources::parse_combined(text.trim(), "*")
+        .map_err(|error| resources::surprises::with_remedy(error, text))?;
     if resources.iter().any(Resource::is_reserved) {
         return Err(
             "leave out the roles; reservations count for the roles that may use them".to_owned(),

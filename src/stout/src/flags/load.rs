@@ -338,7 +338,7 @@ impl<F: FlagSet> Loaded<F> {
         self.unmasked().into_iter().map(variable).collect()
     }
 
-    /// The text of `--help`, after `message` if there is one.
+    /// The text of `--help`; with a `message`, only that and a reference to `--help`.
     pub fn usage(&self, message: Option<&str>) -> String {
         let mut specs: Vec<_> = F::flags().into_iter().map(|flag| flag.spec).collect();
         specs.sort_by_key(|spec| spec.name);

@@ -359,8 +359,9 @@ fn sets_refuse_duplicates_and_numbers_refuse_words() {
 #[test]
 fn the_usage_has_two_columns() {
     // upstream: FlagsTest.Usage
-    let usage = loaded(&[]).usage(Some("Good news: this test passed!"));
-    assert!(usage.starts_with("Good news: this test passed!\n\nUsage: program [options]\n\n"), "{usage}");
+    assert_eq!(loaded(&[]).usage(Some("Wrong")), "Wrong\n\nSee `program --help` for a list of supported flags.");
+    let usage = loaded(&[]).usage(None);
+    assert!(usage.starts_with("Usage: program [options]\n\n"), "{usage}");
     // The second column starts 5 after the longest name, which is "  --with_alias=VALUE, --a=VALUE".
     for (name, help) in [
         ("--name1=VALUE", "Set name1 (default: ben folds)"),

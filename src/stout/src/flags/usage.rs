@@ -15,8 +15,11 @@ pub(super) fn usage(
     specs: &[Spec],
     defaults: &BTreeMap<&'static str, String>,
 ) -> String {
-    let mut text = message.map(|message| format!("{message}\n\n")).unwrap_or_default();
-    text.push_str(&format!("Usage: {program} [options]\n\n"));
+    // The list of flags would push an error off the screen.
+    if let Some(message) = message {
+        return format!("{message}\n\nSee `{program} --help` for a list of supported flags.");
+    }
+    let mut text = format!("Usage: {program} [options]\n\n");
     let names: Vec<String> = specs.iter().map(spelling).collect();
     let indent = PAD + names.iter().map(String::len).max().unwrap_or(0);
     for (spec, name) in specs.iter().zip(&names) {
