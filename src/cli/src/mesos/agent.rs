@@ -4,9 +4,10 @@ use super::cluster::Cluster;
 use super::drain::{self, Drain, Selection, Target, Wait};
 use super::files::{Extent, Remote, Route};
 use super::options::Options;
-use super::output::{self, Format, say};
+use super::output::{self, Format};
 use super::plan::{BRIEF, Touched};
 use super::table::Table;
+use super::watch::Watch;
 use super::{Failure, names, time};
 
 #[derive(clap::Subcommand)]
@@ -17,6 +18,8 @@ pub enum Command {
         /// Include unreachable and gone agents
         #[arg(short, long)]
         all: bool,
+        #[command(flatten)]
+        watch: Watch,
     },
     /// Show an agent with its tasks, frameworks and reservations
     #[command(after_help = "Example: mesos agent show node7")]
@@ -61,7 +64,11 @@ impl Command {
     pub async fn run(self, options: &Options) -> Result<(), Failure> {
         let cluster = &mut Cluster::find(options).await?;
         match self {
-            Self::List { all } => list(cluster, all).await,
+            Self::List { all, watch } => {
+                watch
+                    .print(cluster, async |cluster| list(cluster, all).await)
+                    .await
+            }
             Self::Show { agent } => show(cluster, &agent).await,
             Self::Logs {
                 agent,
@@ -86,7 +93,7 @@ impl Command {
     }
 }
 
-async fn list(cluster: &Cluster, all: bool) -> Result<(), Failure> {
+async fn list(cluster: &Cluster, all: bool) -> Result<String, Failure> {
     if cluster.format.is_piped_table() && !all {
         return list_as_upstream(cluster).await;
     }
@@ -122,20 +129,20 @@ async fn list(cluster: &Cluster, all: bool) -> Result<(), Failure> {
             &agent.attributes,
         ]);
     }
-    cluster.format.list(&agents, &table)
+    cluster.format.text(&agents, &table)
 }
 
-async fn list_as_upstream(cluster: &Cluster) -> Result<(), Failure> {
+async fn list_as_upstream(cluster: &Cluster) -> Result<String, Failure> {
     let agents = cluster.agents().await?;
     if agents.is_empty() {
-        return say("The cluster does not have any agents.");
+        return Ok("The cluster does not have any agents.\n".to_owned());
     }
     let mut table = Table::new(&["Agent ID", "Hostname", "Active"], &[]);
     for agent in &agents {
         let active = if agent.active { "True" } else { "False" };
         table.row(&[&agent.id, &agent.hostname, &active]);
     }
-    table.print(cluster.format)
+    table.text(cluster.format)
 }
 
 async fn show(cluster: &Cluster, typed: &str) -> Result<(), Failure> {

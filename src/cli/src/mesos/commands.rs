@@ -188,14 +188,24 @@ impl Command {
             Self::Agent(command) => command.run(options).await,
             Self::Framework(command) => command.run(options).await,
             Self::Master(command) => command.run(options).await,
-            Self::Role { command } => command.unwrap_or(role::Command::List).run(options).await,
+            Self::Role { command } => {
+                command
+                    .unwrap_or(role::Command::List(Default::default()))
+                    .run(options)
+                    .await
+            }
             Self::Quota { command } => {
                 command
                     .unwrap_or(role::Quota::Show { role: None })
                     .run(options)
                     .await
             }
-            Self::Weight { command } => command.unwrap_or(role::Weight::List).run(options).await,
+            Self::Weight { command } => {
+                command
+                    .unwrap_or(role::Weight::List(Default::default()))
+                    .run(options)
+                    .await
+            }
             Self::Maintenance { command } => {
                 command
                     .unwrap_or(maintenance::Command::Status)

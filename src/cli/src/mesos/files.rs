@@ -67,7 +67,7 @@ impl Route {
 }
 
 /// Takes the bytes of a file.
-type Sink<'a> = &'a mut dyn FnMut(&[u8]) -> Result<(), Failure>;
+pub type Sink<'a> = &'a mut dyn FnMut(&[u8]) -> Result<(), Failure>;
 
 #[derive(Clone, Copy, clap::Args)]
 pub struct Extent {
@@ -141,6 +141,15 @@ impl Remote {
             behind,
             path,
         })
+    }
+
+    /// Another file in the same directory.
+    pub fn sibling(&self, name: &str) -> Self {
+        let (directory, _) = self.path.rsplit_once('/').unwrap_or_default();
+        Self {
+            path: format!("{directory}/{name}"),
+            ..self.clone()
+        }
     }
 
     fn url(&self, verb: &str, query: &str) -> String {

@@ -8,6 +8,7 @@ use super::options::Options;
 use super::output::{self, Format};
 use super::plan::{BRIEF, Preview, Touched};
 use super::table::Table;
+use super::watch::Watch;
 use super::{Failure, reservation, time};
 
 #[derive(clap::Subcommand)]
@@ -18,6 +19,8 @@ pub enum Command {
         /// Include completed frameworks
         #[arg(short, long)]
         all: bool,
+        #[command(flatten)]
+        watch: Watch,
     },
     /// Show a framework with its tasks and the reservations of its roles
     #[command(after_help = "Example: mesos framework show marathon")]
@@ -39,15 +42,21 @@ impl Command {
     pub async fn run(self, options: &Options) -> Result<(), Failure> {
         let cluster = &Cluster::find(options).await?;
         match self {
-            Self::List { all } => {
-                let mut frameworks = cluster.frameworks().await?;
-                frameworks.retain(|framework| all || framework.is_current());
-                cluster.format.list(&frameworks, &table(&frameworks))
+            Self::List { all, watch } => {
+                watch
+                    .print(cluster, async |cluster| list(cluster, all).await)
+                    .await
             }
             Self::Show { framework } => show(cluster, &framework).await,
             Self::Teardown { framework, preview } => teardown(cluster, &framework, preview).await,
         }
     }
+}
+
+async fn list(cluster: &Cluster, all: bool) -> Result<String, Failure> {
+    let mut frameworks = cluster.frameworks().await?;
+    frameworks.retain(|framework| all || framework.is_current());
+    cluster.format.text(&frameworks, &table(&frameworks))
 }
 
 pub fn table<'a>(frameworks: impl IntoIterator<Item = &'a Framework>) -> Table {

@@ -11,10 +11,9 @@ use super::launch_time::{self, LaunchTime};
 use super::model::{Task, TaskState, health, name_and_id};
 use super::names::Named as _;
 use super::output::{self, Format, escaped, note, painted, say};
-use super::{Failure, Kind, launch_phase, sandbox, time};
+use super::task_output::end_of_stderr;
+use super::{Failure, Kind, health_check, launch_phase, time};
 
-const STDERR_LINES: usize = 15;
-const STDERR_BYTES: u64 = 8192;
 const NO_COMMAND: &str = "(not available from this master)";
 
 /// One state of a task.
@@ -94,6 +93,7 @@ struct Life {
     task: Task,
     command: Option<String>,
     kill: Option<Kill>,
+    health_check: Option<String>,
     history: Vec<Step>,
     exit_status: Option<u8>,
     launch: Option<LaunchTime>,
@@ -118,6 +118,7 @@ pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(),
     let mut life = Life {
         command,
         kill,
+        health_check: health_check::describe(&task.health_check.value()),
         task,
         history,
         exit_status,
@@ -144,7 +145,9 @@ pub async fn show(cluster: &Cluster, mut task: Task, route: Route) -> Result<(),
     }
     life.launch = launch.ok();
     life.task.launch_phase = phase;
-    if !life.task.is_current() && life.task.state != TaskState::Finished {
+    let has_failed = !life.task.is_current() && life.task.state != TaskState::Finished;
+    // A failed check logs its output there.
+    if has_failed || life.task.health() == health(Some(false)) {
         match end_of_stderr(cluster, &life.task, route).await {
             Ok(text) => life.stderr = Some(text),
             Err(failure) => note(&failure.and("The task's stderr is left out").to_string()),
@@ -179,6 +182,10 @@ fn print(life: &Life) -> Result<(), Failure> {
         ("State", &task.state),
         ("Kill", &kill.unwrap_or_default()),
         ("Health", &task.health()),
+        (
+            "Health check",
+            &life.health_check.as_deref().unwrap_or_default(),
+        ),
         (
             "Exit status",
             &life
@@ -238,40 +245,8 @@ async fn history(cluster: &Cluster, task: &Task) -> Result<Vec<Step>, Failure> {
     Ok(steps.collect())
 }
 
-async fn end_of_stderr(cluster: &Cluster, task: &Task, route: Route) -> Result<String, Failure> {
-    let file = sandbox::open(cluster, task, "stderr", route).await?;
-    let end = file
-        .read(
-            file.size().await?.saturating_sub(STDERR_BYTES),
-            STDERR_BYTES,
-        )
-        .await?;
-    let end = String::from_utf8_lossy(&end);
-    let lines: Vec<_> = end.lines().filter(|line| !is_executor_info(line)).collect();
-    Ok(lines[lines.len().saturating_sub(STDERR_LINES)..].join("\n"))
-}
-
 async fn details(cluster: &Cluster, task: &Task) -> Details {
     let (framework, id) = (percent_encode(&task.framework_id), percent_encode(&task.id));
     let path = format!("/master/task-command?framework_id={framework}&task_id={id}");
     cluster.master.get(&path).await.unwrap_or_default()
-}
-
-/// Whether this is an INFO line of Mesos's own programs, which share the task's stderr.
-fn is_executor_info(line: &str) -> bool {
-    const SOURCES: [&str; 6] = [
-        "exec.cpp",
-        "executor.cpp",
-        "default_executor.cpp",
-        "fetcher.cpp",
-        "logging.cpp",
-        "process.cpp",
-    ];
-    let mut words = line.split_whitespace();
-    let date = words.next().and_then(|word| word.strip_prefix('I'));
-    let source = words
-        .nth(2)
-        .and_then(|word| word.strip_suffix(']')?.split(':').next());
-    date.is_some_and(|date| date.parse::<u32>().is_ok())
-        && source.is_some_and(|file| SOURCES.contains(&file) || file.ends_with(".rs"))
 }

@@ -19,10 +19,15 @@ pub enum Format {
 impl Format {
     /// Prints the records as JSON, or their table.
     pub fn list(self, records: &impl Serialize, table: &Table) -> Result<(), Failure> {
+        print(self.text(records, table)?.as_bytes())
+    }
+
+    /// What [`Format::list`] prints.
+    pub fn text(self, records: &impl Serialize, table: &Table) -> Result<String, Failure> {
         if self == Self::Json {
-            json(records)
+            json_text(records)
         } else {
-            table.print(self)
+            table.text(self)
         }
     }
 
@@ -61,6 +66,10 @@ pub fn note(text: &str) {
 }
 
 pub fn json(value: &impl Serialize) -> Result<(), Failure> {
+    print(json_text(value)?.as_bytes())
+}
+
+pub fn json_text(value: &impl Serialize) -> Result<String, Failure> {
     let text = serde_json::to_string_pretty(value).map_err(std::io::Error::from)?;
     // `serde_json` escapes only ASCII. The other letters can occur only in strings.
     let mut shown = String::with_capacity(text.len() + 1);
@@ -71,7 +80,7 @@ pub fn json(value: &impl Serialize) -> Result<(), Failure> {
             shown.push(letter);
         }
     }
-    print((shown + "\n").as_bytes())
+    Ok(shown + "\n")
 }
 
 pub fn heading(text: &str) -> Result<(), Failure> {

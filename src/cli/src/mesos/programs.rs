@@ -42,10 +42,7 @@ pub fn hand_over(declared: &clap::Command, words: &[OsString]) -> Result<(), Fai
     }
     let hint = match declared.find_subcommand(&*name) {
         Some(_) => format!("; mesos-{name} is not installed, see 'mesos {name} -h' for commands"),
-        None => stout::names::hint(
-            &name,
-            declared.get_subcommands().map(clap::Command::get_name),
-        ),
+        None => super::suggestions::hint(declared, &name),
     };
     Err(Failure::new(format!(
         "'{name}' is not a valid command (or cannot be found){hint}"

@@ -11,28 +11,18 @@ use tokio::task::{JoinSet, LocalSet};
 
 use self::lines::Lines;
 use super::cluster::Cluster;
-use super::files::{Extent, Route};
+use super::files::Extent;
 use super::model::Task;
 use super::names::{self, Named as _};
 use super::output::{counted, note, print};
-use super::{Failure, Kind, sandbox};
+use super::task_output::Source;
+use super::{Failure, Kind, watch};
 
 /// Each followed task costs its agent a few requests a second.
 const MOST_FOLLOWED: usize = 256;
 /// The shortest wait between two readings of the master's tasks.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// A large cluster takes longer to list, and is asked less often.
-const PAUSE_PER_WORK: u32 = 10;
-const LONGEST_PAUSE: Duration = Duration::from_secs(15);
 const SEPARATORS: [char; 5] = ['-', '.', '_', ' ', ':'];
-
-/// What to print of each replica.
-#[derive(Clone)]
-pub struct Source {
-    pub file: String,
-    pub extent: Extent,
-    pub route: Route,
-}
 
 /// Whether `text` is `name`, alone or with a number: `web-1` and `web.2-server`, but not `web-admin` or `webapp`.
 fn is_numbered(text: &str, name: &str) -> bool {
@@ -103,6 +93,25 @@ async fn select(
     Ok((selection, tasks))
 }
 
+/// Adds a hint at `--all` if `name` failed because it matches several tasks.
+pub async fn suggest_all(cluster: &Cluster, name: &str, failure: Failure) -> Failure {
+    if failure.kind != Kind::NotFound {
+        return failure;
+    }
+    let selection = Selection {
+        name: name.to_owned(),
+        framework: None,
+        is_prefix: true,
+    };
+    let tasks = cluster.master.tasks(None).await.unwrap_or_default();
+    if tasks.iter().filter(|task| selection.has(task)).count() < 2 {
+        return failure;
+    }
+    failure
+        .kind
+        .because(format!("{failure}\nAdd --all to print all replicas."))
+}
+
 /// One run of a task. Frameworks reuse IDs.
 type Run = (String, String, Option<String>);
 
@@ -142,6 +151,7 @@ pub async fn logs(
     });
     tasks.sort_by(|a, b| (a.id.len(), &a.id).cmp(&(b.id.len(), &b.id)));
     let mut failures = Failures::default();
+    let mut is_empty = true;
     for task in &tasks {
         let mut lines = Lines::new(task, &tasks);
         let extent = Extent {
@@ -159,7 +169,11 @@ pub async fn logs(
             async || true,
         )
         .await;
+        is_empty &= copied.is_ok() && !lines.has_input;
         failures.add(lines.finish(copied))?;
+    }
+    if let Some(task) = tasks.last().filter(|_| is_empty) {
+        source.hint_at_stderr(&cluster, task).await;
     }
     failures.result()
 }
@@ -214,7 +228,7 @@ async fn follow(
         let began = Instant::now();
         tasks = list(&mut cluster).await?;
         tasks.retain(|task| selection.has(task));
-        pause = (began.elapsed() * PAUSE_PER_WORK).clamp(INTERVAL, LONGEST_PAUSE);
+        pause = watch::pause_after(began.elapsed());
         let is_awaited = |task: &Task| task.is_current() || !seen.contains(&run_of(task));
         if followers.is_empty() && !tasks.iter().any(is_awaited) {
             return failures.result();
@@ -268,11 +282,9 @@ async fn copy(
     lines: &mut Lines,
     ended: impl AsyncFnMut() -> bool,
 ) -> Result<(), Failure> {
-    let file = sandbox::open(cluster, task, &source.file, source.route).await?;
-    let copied = file
-        .copy(source.extent, ended, &mut |bytes| print(&lines.add(bytes)))
-        .await;
-    copied.map_err(|failure| sandbox::explained(failure, task))
+    source
+        .copy(cluster, task, ended, &mut |bytes| print(&lines.add(bytes)))
+        .await
 }
 
 /// A replica that cannot be read does not stop the others, but sets the exit status.

@@ -12,13 +12,14 @@ use super::names::{self, Named};
 use super::options::Options;
 use super::plan::{Preview, Touched};
 use super::table::Table;
+use super::watch::Watch;
 use super::{Failure, Kind};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
     /// List reserved resources
     #[command(after_help = "Example: mesos reservation list --role db -o wide")]
-    List(Filter),
+    List(Listing),
     /// Release a role's dynamic reservations on an agent
     #[command(after_help = "Example: mesos reservation remove node7 db --resource cpus")]
     Remove(Release),
@@ -28,7 +29,7 @@ pub enum Command {
 pub enum Volume {
     /// List persistent volumes
     #[command(after_help = "Example: mesos volume list --agent node7")]
-    List(Filter),
+    List(Listing),
     /// Destroy a persistent volume with its data; the disk stays reserved
     #[command(after_help = "Example: mesos volume remove pg-data --agent node7")]
     Remove {
@@ -42,6 +43,14 @@ pub enum Volume {
 }
 
 #[derive(clap::Args)]
+pub struct Listing {
+    #[command(flatten)]
+    filter: Filter,
+    #[command(flatten)]
+    watch: Watch,
+}
+
+#[derive(clap::Args)]
 pub struct Filter {
     /// Only on this agent
     #[arg(long)]
@@ -49,6 +58,9 @@ pub struct Filter {
     /// Only for this role
     #[arg(long)]
     role: Option<String>,
+    /// A watch applies the filter again and again.
+    #[arg(skip)]
+    has_warned: std::cell::Cell<bool>,
 }
 
 #[derive(clap::Args)]
@@ -185,7 +197,11 @@ impl Filter {
             None => agents.iter().flat_map(of).collect(),
         };
         found.retain(|one| self.role.as_ref().is_none_or(|role| one.role == *role));
-        if let Some(role) = self.role.as_ref().filter(|_| found.is_empty()) {
+        if let Some(role) = self
+            .role
+            .as_ref()
+            .filter(|_| found.is_empty() && !self.has_warned.replace(true))
+        {
             super::output::note(&format!("Warning: no reservation has the role '{role}'"));
         }
         Ok(found)
@@ -250,14 +266,22 @@ async fn remove(cluster: &Cluster, call: Write<'_>, touched: &Touched<'_>) -> Re
     })
 }
 
+impl Listing {
+    async fn print(&self, cluster: &Cluster, wanted: fn(&Reserved) -> bool) -> Result<(), Failure> {
+        let list = async |cluster: &Cluster| {
+            let mut found = self.filter.apply(&cluster.agents().await?)?;
+            found.retain(wanted);
+            cluster.format.text(&found, &table(&found))
+        };
+        self.watch.print(cluster, list).await
+    }
+}
+
 impl Command {
     pub async fn run(self, options: &Options) -> Result<(), Failure> {
         let cluster = &Cluster::find(options).await?;
         match self {
-            Self::List(filter) => {
-                let found = filter.apply(&cluster.agents().await?)?;
-                cluster.format.list(&found, &table(&found))
-            }
+            Self::List(listing) => listing.print(cluster, |_| true).await,
             Self::Remove(release) => release.run(cluster).await,
         }
     }
@@ -313,16 +337,21 @@ impl Release {
 impl Volume {
     pub async fn run(self, options: &Options) -> Result<(), Failure> {
         let cluster = &Cluster::find(options).await?;
-        let (Self::List(filter) | Self::Remove { filter, .. }) = &self;
+        let (volume, filter, preview) = match &self {
+            Self::List(listing) => {
+                return listing
+                    .print(cluster, |reserved| reserved.volume.is_some())
+                    .await;
+            }
+            Self::Remove {
+                volume,
+                filter,
+                preview,
+            } => (volume, filter, preview),
+        };
         let agents = cluster.agents().await?;
         let mut volumes = filter.apply(&agents)?;
         volumes.retain(|one| one.volume.is_some());
-        let Self::Remove {
-            volume, preview, ..
-        } = &self
-        else {
-            return cluster.format.list(&volumes, &table(&volumes));
-        };
         if let Some(typed) = &filter.agent {
             preview.find(&agents, typed)?;
         }

@@ -14,12 +14,13 @@ use super::options::Options;
 use super::output::{self, Format};
 use super::plan::{BRIEF, Preview, Touched};
 use super::table::Table;
+use super::watch::Watch;
 
 #[derive(clap::Subcommand)]
 pub enum Command {
     /// List the roles (the default)
     #[command(after_help = "Example: mesos role list -o wide")]
-    List,
+    List(Watch),
     /// Show a role with its tasks, frameworks and reservations
     #[command(after_help = "Example: mesos role show eng/dev")]
     Show {
@@ -61,7 +62,7 @@ pub enum Quota {
 pub enum Weight {
     /// List the weights (the default)
     #[command(alias = "show", after_help = "Example: mesos weight list")]
-    List,
+    List(Watch),
     /// Set the weight of a role
     #[command(after_help = "Example: mesos weight set prod 2.5")]
     Set {
@@ -179,28 +180,32 @@ async fn roles(cluster: &Cluster) -> Result<Vec<Role>, Failure> {
 impl Command {
     pub async fn run(self, options: &Options) -> Result<(), Failure> {
         let cluster = &Cluster::find(options).await?;
-        let roles = roles(cluster).await?;
-        if let Self::Show { role } = self {
-            return show(cluster, names::find(&roles, &role)?).await;
+        match self {
+            Self::List(watch) => watch.print(cluster, list).await,
+            Self::Show { role } => show(cluster, names::find(&roles(cluster).await?, &role)?).await,
         }
-        let mut table = Table::new(
-            &["Role", "Weight", "Frameworks", "Allocated", "Limit"],
-            &["Guarantee", "Reserved", "Offered"],
-        );
-        for role in &roles {
-            table.row(&[
-                &role.name,
-                &role.weight,
-                &role.frameworks.len(),
-                &role.allocated,
-                &role.quota.limit,
-                &role.quota.guarantee,
-                &role.reserved,
-                &role.offered,
-            ]);
-        }
-        cluster.format.list(&roles, &table)
     }
+}
+
+async fn list(cluster: &Cluster) -> Result<String, Failure> {
+    let roles = roles(cluster).await?;
+    let mut table = Table::new(
+        &["Role", "Weight", "Frameworks", "Allocated", "Limit"],
+        &["Guarantee", "Reserved", "Offered"],
+    );
+    for role in &roles {
+        table.row(&[
+            &role.name,
+            &role.weight,
+            &role.frameworks.len(),
+            &role.allocated,
+            &role.quota.limit,
+            &role.quota.guarantee,
+            &role.reserved,
+            &role.offered,
+        ]);
+    }
+    cluster.format.text(&roles, &table)
 }
 
 async fn show(cluster: &Cluster, role: &Role) -> Result<(), Failure> {
@@ -313,24 +318,30 @@ fn show_quota(roles: &[Role], typed: Option<&str>, format: Format) -> Result<(),
 impl Weight {
     pub async fn run(self, options: &Options) -> Result<(), Failure> {
         let cluster = &Cluster::find(options).await?;
+        let (target, weight) = match self {
+            Self::List(watch) => return watch.print(cluster, list_weights).await,
+            Self::Set { target, weight } => (target, weight),
+        };
         let roles = roles(cluster).await?;
-        if let Self::Set { target, weight } = self {
-            checks::role(cluster, &target, &roles).await?;
-            let name = &target.role;
-            let before = roles
-                .iter()
-                .find(|role| role.name == *name)
-                .map_or(1.0, |role| role.weight);
-            let what = format!("the weight of '{name}' to {weight} (before: {before})");
-            let call = Write::UpdateWeight { role: name, weight };
-            return target.set(cluster, &what, call).await;
-        }
-        let mut table = Table::new(&["Role", "Weight"], &[]);
-        for role in &roles {
-            table.row(&[&role.name, &role.weight]);
-        }
-        cluster.format.list(&roles, &table)
+        checks::role(cluster, &target, &roles).await?;
+        let name = &target.role;
+        let before = roles
+            .iter()
+            .find(|role| role.name == *name)
+            .map_or(1.0, |role| role.weight);
+        let what = format!("the weight of '{name}' to {weight} (before: {before})");
+        let call = Write::UpdateWeight { role: name, weight };
+        target.set(cluster, &what, call).await
     }
+}
+
+async fn list_weights(cluster: &Cluster) -> Result<String, Failure> {
+    let roles = roles(cluster).await?;
+    let mut table = Table::new(&["Role", "Weight"], &[]);
+    for role in &roles {
+        table.row(&[&role.name, &role.weight]);
+    }
+    cluster.format.text(&roles, &table)
 }
 
 #[cfg(test)]

@@ -7,7 +7,9 @@ use super::files::{Extent, Remote, Route};
 use super::model::{Task, TaskState};
 use super::names::Named as _;
 use super::options::Options;
+use super::output::print;
 use super::table::Table;
+use super::task_output::Source;
 use super::{Failure, Kind, time};
 
 /// How often the master is asked whether a followed task still runs.
@@ -52,13 +54,7 @@ async fn find(options: &Options, file: &File) -> Result<Remote, Failure> {
 }
 
 /// `mesos task logs`.
-pub async fn logs(
-    cluster: &Cluster,
-    task: &Task,
-    file: &str,
-    extent: Extent,
-    route: Route,
-) -> Result<(), Failure> {
+pub async fn logs(cluster: &Cluster, task: &Task, source: &Source) -> Result<(), Failure> {
     let mut checked = Instant::now();
     let runs = |one: &Task| one.framework_id == task.framework_id && one.is_current();
     let ended = async || {
@@ -73,11 +69,16 @@ pub async fn logs(
             .any(|one| one.framework_id == task.framework_id)
             && !tasks.iter().any(runs)
     };
-    let printed = open(cluster, task, file, route)
-        .await?
-        .print(extent, ended)
-        .await;
-    printed.map_err(|failure| explained(failure, task))
+    let mut is_empty = true;
+    let mut sink = |bytes: &[u8]| {
+        is_empty &= bytes.is_empty();
+        print(bytes)
+    };
+    source.copy(cluster, task, ended, &mut sink).await?;
+    if is_empty || task.state == TaskState::Failed {
+        source.hint_at_stderr(cluster, task).await;
+    }
+    Ok(())
 }
 
 /// `mesos task files`.

@@ -36,8 +36,12 @@ impl Table {
             .push(cells.iter().map(ToString::to_string).collect());
     }
 
-    /// As JSON, the titles in lower case are the keys.
     pub fn print(&self, format: Format) -> Result<(), Failure> {
+        output::print(self.text(format)?.as_bytes())
+    }
+
+    /// As JSON, the titles in lower case are the keys.
+    pub fn text(&self, format: Format) -> Result<String, Failure> {
         let text = match format {
             Format::Json => {
                 let keys = || self.titles.iter().map(|title| title.to_lowercase());
@@ -46,7 +50,7 @@ impl Table {
                     .iter()
                     .map(|row| keys().zip(row).collect())
                     .collect();
-                return output::json(&rows);
+                return output::json_text(&rows);
             }
             Format::Wide => self.render(self.titles.len(), usize::MAX, painted),
             Format::Table => {
@@ -59,7 +63,7 @@ impl Table {
                 )
             }
         };
-        output::print(text.as_bytes())
+        Ok(text)
     }
 
     /// Prints at most `most` rows under a heading; nothing if there are none.

@@ -8,8 +8,9 @@ use super::launch_phase;
 use super::model::{LaunchPhase, Task, TaskState, name_or};
 use super::names::{self, Named as _};
 use super::options::Options;
-use super::output::say;
 use super::table::Table;
+use super::task_output::{Source, Streams};
+use super::watch::Watch;
 use super::{Failure, history, kill, replicas, sandbox, session, time};
 
 #[derive(clap::Subcommand)]
@@ -30,9 +31,8 @@ pub enum Command {
     Logs {
         #[command(flatten)]
         which: Which,
-        /// File in the sandbox
-        #[arg(default_value = "stdout")]
-        file: String,
+        /// File in the sandbox [default: stdout, and on a terminal also stderr]
+        file: Option<String>,
         /// Print the file stderr
         #[arg(long, conflicts_with = "file")]
         stderr: bool,
@@ -110,6 +110,8 @@ pub struct Filter {
     /// Only tasks on this agent
     #[arg(long)]
     agent: Option<String>,
+    #[command(flatten)]
+    watch: Watch,
 }
 
 fn state(text: &str) -> Result<TaskState, &'static str> {
@@ -126,7 +128,12 @@ impl Command {
         let cluster = &Cluster::find(options).await?;
         let find = async |which: Which| cluster.task(&which.task, which.framework.as_deref()).await;
         match self {
-            Self::List(filter) => list(cluster, &filter).await?,
+            Self::List(filter) => {
+                filter
+                    .watch
+                    .print(cluster, async |cluster| list(cluster, &filter).await)
+                    .await?
+            }
             Self::Show { which, route } => {
                 history::show(cluster, find(which).await?, route).await?
             }
@@ -139,18 +146,17 @@ impl Command {
                 extent,
                 route,
             } => {
-                let file = if stderr { "stderr" } else { &file };
-                if all {
-                    let (file, framework) = (file.to_owned(), which.framework.as_deref());
-                    let source = replicas::Source {
-                        file,
-                        extent,
-                        route,
-                    };
-                    replicas::logs(cluster.clone(), &which.task, framework, source).await?;
+                let file = if stderr {
+                    Some("stderr".to_owned())
                 } else {
-                    sandbox::logs(cluster, &find(which).await?, file, extent, route).await?;
-                }
+                    file
+                };
+                let source = Source {
+                    streams: Streams::new(file),
+                    extent,
+                    route,
+                };
+                logs(cluster, &which, all, source).await?;
             }
             Self::Files { which, path, route } => {
                 sandbox::files(
@@ -184,7 +190,18 @@ impl Command {
     }
 }
 
-async fn list(cluster: &Cluster, filter: &Filter) -> Result<(), Failure> {
+async fn logs(cluster: &Cluster, which: &Which, all: bool, source: Source) -> Result<(), Failure> {
+    let framework = which.framework.as_deref();
+    if all {
+        return replicas::logs(cluster.clone(), &which.task, framework, source).await;
+    }
+    match cluster.task(&which.task, framework).await {
+        Ok(task) => sandbox::logs(cluster, &task, &source).await,
+        Err(failure) => Err(replicas::suggest_all(cluster, &which.task, failure).await),
+    }
+}
+
+async fn list(cluster: &Cluster, filter: &Filter) -> Result<String, Failure> {
     let piped = cluster.format.is_piped_table();
     let Snapshot {
         agents,
@@ -224,10 +241,10 @@ async fn list(cluster: &Cluster, filter: &Filter) -> Result<(), Failure> {
     }
     if !piped {
         launch_phase::add(cluster, &agents, &mut tasks).await;
-        return cluster.format.list(&tasks, &table(&tasks));
+        return cluster.format.text(&tasks, &table(&tasks));
     }
     if none_at_all {
-        return say("There are no tasks running in the cluster.");
+        return Ok("There are no tasks running in the cluster.\n".to_owned());
     }
     let mut table = Table::new(&["ID", "State", "Framework ID", "Executor ID"], &[]);
     for task in &tasks {
@@ -238,7 +255,7 @@ async fn list(cluster: &Cluster, filter: &Filter) -> Result<(), Failure> {
             &task.executor_id,
         ]);
     }
-    table.print(cluster.format)
+    table.text(cluster.format)
 }
 
 fn last_status(task: &Task) -> &str {

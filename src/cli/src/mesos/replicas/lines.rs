@@ -33,7 +33,7 @@ impl Lines {
 
     /// Returns what can be printed now.
     pub(super) fn add(&mut self, bytes: &[u8]) -> Vec<u8> {
-        self.has_input = true;
+        self.has_input |= !bytes.is_empty();
         let mut output = Vec::new();
         for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
             self.unfinished.extend(piece);
