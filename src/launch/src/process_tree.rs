@@ -3,7 +3,7 @@
 //!
 //! Upstream: `stout/os/posix/killtree.hpp`, `stout/os/pstree.hpp`, `stout/os/process.hpp`.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io;
 
@@ -46,14 +46,23 @@ fn command(pid: i32) -> String {
     }
 }
 
-/// Opens no file of any process: hundreds of executors may do this at once.
-fn members(group: Option<i32>, session: Option<i32>) -> std::io::Result<Vec<i32>> {
-    if group.is_none() && session.is_none() {
-        return Ok(Vec::new());
+/// The IDs of process groups and sessions.
+#[derive(Default)]
+struct Memberships {
+    groups: BTreeSet<i32>,
+    sessions: BTreeSet<i32>,
+}
+
+impl Memberships {
+    /// Opens no file of any process: hundreds of executors may do this at once.
+    fn members(&self) -> io::Result<Vec<i32>> {
+        if self.groups.is_empty() && self.sessions.is_empty() {
+            return Ok(Vec::new());
+        }
+        let is = |wanted: &BTreeSet<i32>, found: nix::Result<Pid>| found.is_ok_and(|found| wanted.contains(&found.as_raw()));
+        let belongs = |pid: Option<Pid>| is(&self.groups, getpgid(pid)) || is(&self.sessions, getsid(pid));
+        Ok(process::pids()?.into_iter().filter(|pid| belongs(Some(Pid::from_raw(*pid)))).collect())
     }
-    let is = |wanted: Option<i32>, found: nix::Result<Pid>| found.is_ok_and(|found| Some(found.as_raw()) == wanted);
-    let belongs = |pid: Option<Pid>| is(group, getpgid(pid)) || is(session, getsid(pid));
-    Ok(process::pids()?.into_iter().filter(|pid| belongs(Some(Pid::from_raw(*pid)))).collect())
 }
 
 /// Stops everything that belongs to `root`, then sends `signal` to all of it and lets it go on.
@@ -63,8 +72,19 @@ fn members(group: Option<i32>, session: Option<i32>) -> std::io::Result<Vec<i32>
 ///
 /// If the search fails, what it has found still gets the signal. It is an error if nothing was found before that.
 pub fn signal(root: i32, signal: Signal) -> io::Result<Vec<Tree>> {
-    let mut found = BTreeMap::new();
-    let searched = stop_all(root, &mut found);
+    signal_all(&[root], signal)
+}
+
+/// As [`signal`], in one search for several roots. Each process gets the signal once.
+pub fn signal_all(roots: &[i32], signal: Signal) -> io::Result<Vec<Tree>> {
+    let mut search = Search::default();
+    let mut searched = Ok(());
+    for root in roots {
+        // A root that cannot be read does not spare the others.
+        searched = searched.and(search.add_root(*root));
+    }
+    searched = searched.and(search.stop_all());
+    let found = search.found;
     for signal in [signal, Signal::SIGCONT] {
         for pid in found.keys() {
             let _ = kill(Pid::from_raw(*pid), signal);
@@ -76,38 +96,71 @@ pub fn signal(root: i32, signal: Signal) -> io::Result<Vec<Tree>> {
     }
 }
 
-fn stop_all(root: i32, found: &mut BTreeMap<i32, Process>) -> io::Result<()> {
-    let mut queue = VecDeque::new();
-    let mut groups = BTreeSet::new();
-    let mut sessions = BTreeSet::new();
-    match Stat::read(root)? {
-        Some(process) => {
-            queue.push_back(root);
-            // These calls also work for a parent that `/proc` hides.
-            let parent = Some(process.parent).filter(|parent| *parent > 0).map(Pid::from_raw);
-            groups.extend(parent.and_then(|parent| getpgid(Some(parent)).ok()).map(Pid::as_raw));
-            sessions.extend(parent.and_then(|parent| getsid(Some(parent)).ok()).map(Pid::as_raw));
-        }
-        None => queue.extend(members(Some(root), Some(root))?),
-    }
-    while let Some(pid) = queue.pop_front() {
-        if found.contains_key(&pid) {
-            continue;
-        }
-        let process = match Process::read(pid) {
-            Ok(Some(process)) => process,
-            Err(error) if !process::is_out_of_sight(&error) => return Err(error),
-            Ok(None) | Err(_) => continue,
+#[derive(Default)]
+struct Search {
+    /// All of these are stopped.
+    found: BTreeMap<i32, Process>,
+    queue: Vec<i32>,
+    /// Those of the found processes, and of the roots' parents.
+    known: Memberships,
+    /// Those whose members the next scan looks for.
+    unscanned: Memberships,
+}
+
+impl Search {
+    fn add_root(&mut self, root: i32) -> io::Result<()> {
+        let Some(process) = Stat::read(root)? else {
+            self.unscanned.groups.insert(root);
+            self.unscanned.sessions.insert(root);
+            return Ok(());
         };
-        // Stopped, it cannot start further processes while the others are looked for.
-        let _ = kill(Pid::from_raw(pid), Signal::SIGSTOP);
-        let group = groups.insert(process.group).then_some(process.group);
-        let session = sessions.insert(process.session).then_some(process.session);
-        found.insert(pid, process);
-        queue.extend(members(group, session)?);
-        queue.extend(process::children(pid)?);
+        self.queue.push(root);
+        // These calls also work for a parent that `/proc` hides.
+        let parent = Some(process.parent).filter(|parent| *parent > 0).map(Pid::from_raw);
+        self.known.groups.extend(parent.and_then(|parent| getpgid(Some(parent)).ok()).map(Pid::as_raw));
+        self.known.sessions.extend(parent.and_then(|parent| getsid(Some(parent)).ok()).map(Pid::as_raw));
+        Ok(())
     }
-    Ok(())
+
+    /// Each round follows all descendants, and then scans the machine once for their groups and sessions.
+    fn stop_all(&mut self) -> io::Result<()> {
+        loop {
+            while !self.queue.is_empty() {
+                let stopped = self.stop_queued()?;
+                self.queue = process::children_of_all(&stopped)?;
+            }
+            self.queue = std::mem::take(&mut self.unscanned).members()?;
+            if self.queue.is_empty() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Returns the processes that are new.
+    fn stop_queued(&mut self) -> io::Result<Vec<i32>> {
+        let mut stopped = Vec::new();
+        for pid in std::mem::take(&mut self.queue) {
+            if self.found.contains_key(&pid) {
+                continue;
+            }
+            let process = match Process::read(pid) {
+                Ok(Some(process)) => process,
+                Err(error) if !process::is_out_of_sight(&error) => return Err(error),
+                Ok(None) | Err(_) => continue,
+            };
+            // Stopped, it cannot start further processes while the others are looked for.
+            let _ = kill(Pid::from_raw(pid), Signal::SIGSTOP);
+            if self.known.groups.insert(process.group) {
+                self.unscanned.groups.insert(process.group);
+            }
+            if self.known.sessions.insert(process.session) {
+                self.unscanned.sessions.insert(process.session);
+            }
+            self.found.insert(pid, process);
+            stopped.push(pid);
+        }
+        Ok(stopped)
+    }
 }
 
 /// A process with those that it started.
@@ -121,12 +174,16 @@ pub struct Tree {
 
 fn trees(found: &BTreeMap<i32, Process>) -> Vec<Tree> {
     let roots = found.values().filter(|process| !found.contains_key(&process.parent) || process.parent == process.pid);
-    roots.map(|root| tree(root, found)).collect()
+    let mut by_parent: BTreeMap<i32, Vec<&Process>> = BTreeMap::new();
+    for process in found.values().filter(|process| process.parent != process.pid) {
+        by_parent.entry(process.parent).or_default().push(process);
+    }
+    roots.map(|root| tree(root, &by_parent)).collect()
 }
 
-fn tree(root: &Process, found: &BTreeMap<i32, Process>) -> Tree {
-    let children = found.values().filter(|process| process.parent == root.pid && process.pid != root.pid);
-    Tree { process: root.clone(), children: children.map(|child| tree(child, found)).collect() }
+fn tree(root: &Process, by_parent: &BTreeMap<i32, Vec<&Process>>) -> Tree {
+    let children = by_parent.get(&root.pid).into_iter().flatten();
+    Tree { process: root.clone(), children: children.map(|child| tree(child, by_parent)).collect() }
 }
 
 impl Tree {

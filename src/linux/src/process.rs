@@ -132,14 +132,28 @@ pub fn all() -> io::Result<Vec<Stat>> {
 
 /// The children of a process, including zombies.
 pub fn children(parent: i32) -> io::Result<Vec<i32>> {
-    match listed_children(parent) {
-        Some(children) => Ok(children),
-        None => Ok(all()?
-            .iter()
-            .filter(|stat| stat.parent == parent)
-            .map(|stat| stat.pid)
-            .collect()),
+    children_of_all(&[parent])
+}
+
+/// The children of several processes. Reads the process table at most once.
+pub fn children_of_all(parents: &[i32]) -> io::Result<Vec<i32>> {
+    let mut children = Vec::new();
+    let mut unlisted = std::collections::BTreeSet::new();
+    for &parent in parents {
+        match listed_children(parent) {
+            Some(listed) => children.extend(listed),
+            None => {
+                unlisted.insert(parent);
+            }
+        }
     }
+    if !unlisted.is_empty() {
+        let others = all()?
+            .into_iter()
+            .filter(|stat| unlisted.contains(&stat.parent));
+        children.extend(others.map(|stat| stat.pid));
+    }
+    Ok(children)
 }
 
 /// The kernel has these lists only with `CONFIG_PROC_CHILDREN`, or `CONFIG_CHECKPOINT_RESTORE` before Linux 4.2.
