@@ -88,11 +88,11 @@ pub fn make(
 }
 
 /// The helper's flags, as variables, for processes that outlive the command. The command executor waits for those of its task itself.
-pub fn orphan_flags(config: &ContainerConfig, nested: bool) -> [(String, String); 2] {
+pub fn orphan_flags(config: &ContainerConfig, nested: bool) -> [(String, String); 3] {
     let wait = config.task_info.is_none() && config.container_class() != ContainerClass::Debug;
     let in_group = nested && config.executor_info.as_ref().is_some_and(|info| info.r#type() == executor_info::Type::Default);
-    [("WAIT_FOR_ORPHANS", wait), ("SIGTERM_ESCALATES", in_group)]
-        .map(|(name, value)| (format!("{}{name}", launch::container::ENVIRONMENT_PREFIX), value.to_string()))
+    [("WAIT_FOR_ORPHANS", wait.to_string()), ("SIGTERM_ESCALATES", in_group.to_string()), ("AGENT_PID", std::process::id().to_string())]
+        .map(|(name, value)| (format!("{}{name}", launch::container::ENVIRONMENT_PREFIX), value))
 }
 
 /// Flags for the executor of a command task.
