@@ -7,8 +7,10 @@ import subprocess
 
 import pytest
 
-from harness import guarded
+from harness import guarded, messages
 from harness.guarded import REASON
+from harness.linux_agent import linux_agent
+from harness.tasks import command_task
 from harness.waiting import eventually
 
 pytestmark = pytest.mark.skipif(bool(REASON), reason=str(REASON))
@@ -50,3 +52,39 @@ def test_an_output_filter_writes_its_last_line_and_a_daemon_does_not_keep_the_ta
     name = site.start(executor, "sleep 1000 & mkfifo pipe; (read line; read end; sleep 0.1; echo $line) < pipe & exec > pipe; echo last; exit 3")
     assert site.end(name)["message"] == "Command exited with status 3"
     assert site.read(name) == "last\n"
+
+
+@pytest.mark.ours_only("1.11.0 destroys the container")
+@pytest.mark.parametrize(("isolation", "restart"), [("posix/cpu", False), ("posix/cpu", True), ("namespaces/pid", True)])
+def test_only_the_agents_sigterm_starts_a_grace_period_in_a_group(isolation, restart):
+    wait = "trap '' TERM; sleep 1000 & echo up; until [ -e go ]; do sleep 0.1; done"
+    commands = {
+        "group": f"{wait}; kill 0; sleep 1; exit 3",
+        "session": f'{wait}; setsid sh -c "kill $PPID; sleep 1"; exit 3',
+        "killed": f"{SERVER}; true",
+    }
+    with linux_agent(isolation=f"filesystem/linux,{isolation}") as site:
+        sandboxes = {name: start_group(site, name, command) for name, command in commands.items()}
+        if restart:
+            site.restart()
+        for name in "group", "session":
+            (sandboxes[name] / "go").touch()
+        site.kill("killed")
+        assert "saved" in (sandboxes["killed"] / "stdout").read_text()
+        assert [status["message"] for status in site.batch.wait(["group", "session"])] == ["Command exited with status 3"] * 2
+
+
+def start_group(site, name, command):
+    """Returns the task's sandbox."""
+
+    def operations(offer):
+        resources = messages.resources(0.1, 32, 32, role="dev")
+        executor = {"type": "DEFAULT", "executor_id": {"value": name}, "framework_id": offer["framework_id"], "resources": resources}
+        task = command_task(name, offer, command, kill_policy={"grace_period": {"nanoseconds": HOUR * 10**9}})
+        return [{"type": "LAUNCH_GROUP", "launch_group": {"executor": executor, "task_group": {"tasks": [task]}}}]
+
+    site.batch.accept(operations)
+    site.reaches(name, "TASK_RUNNING")
+    sandbox = next(site.agent.work_dir.glob(f"slaves/*/frameworks/*/executors/{name}/runs/latest")) / "tasks" / name
+    eventually(lambda: "up" in (sandbox / "stdout").read_text(), 60)
+    return sandbox

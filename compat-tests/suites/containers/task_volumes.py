@@ -130,3 +130,15 @@ def test_a_failed_mount_is_named_in_the_status(site, executor):
     message = site.end(site.start(executor, "true", container=with_volumes(mapped("directory", "/etc/group"))))["message"]
     assert "/etc/group" in message
     assert "Not a directory" in message
+
+
+@executors
+@pytest.mark.parametrize("mode", ["RW", "RO"])
+def test_a_volume_at_dev_replaces_the_standard_devices_and_is_not_changed(site, executor, mode, tmp_path):
+    tmp_path.chmod(0o755)
+    (tmp_path / "fd").symlink_to("/proc/self/fd")
+    volume = {"host_path": str(tmp_path), "container_path": "/dev", "mode": mode}
+    name = site.start(executor, "echo /dev/*", container=image() | {"volumes": [volume]})
+    assert site.end(name)["state"] == "TASK_FINISHED"
+    assert site.read(name) == "/dev/fd\n"
+    assert [path.name for path in tmp_path.iterdir()] == ["fd"]

@@ -8,6 +8,7 @@
 mod capabilities;
 mod cgroup_namespace;
 mod command;
+mod covered;
 mod files;
 mod flags;
 mod grace;
@@ -18,6 +19,7 @@ mod network;
 mod older_agents;
 pub mod refusal;
 mod root;
+mod sender;
 mod supervise;
 pub mod system_files;
 mod umask;

@@ -14,7 +14,7 @@ use nix::mount::{MsFlags, mount};
 use proto::mesos::slave::{ContainerFileOperation, ContainerLaunchInfo, ContainerMountInfo};
 use proto::mesos::slave::container_file_operation::Parameters;
 
-use super::Failure;
+use super::{Failure, covered};
 use super::untrusted::Untrusted;
 
 /// Whether a mount puts something of the framework's choice in the place of the host's files. Those come last: root must not
@@ -73,7 +73,12 @@ pub fn prepare_mounts(info: &ContainerLaunchInfo, untrusted: &mut Untrusted) -> 
     let (shared, mounts): (Vec<_>, Vec<_>) = info.mounts.iter().partition(|one| flags(one).contains(MsFlags::MS_SHARED));
     hide_changes(&shared)?;
     let mounts: Vec<_> = mounts.into_iter().filter(|one| !covers_host(one, untrusted)).collect();
+    let mut mounted = Vec::new();
     for named in mounts {
+        if covered::needs_mount_point_in_volume(&mounted, named) {
+            continue;
+        }
+        mounted.push(named.clone());
         let one = &resolve(named, untrusted)?;
         // Parts of `/proc` that are made read-only; not every kernel has them all.
         if one.source.as_ref() == Some(&one.target) && !Path::new(&one.target).exists() {

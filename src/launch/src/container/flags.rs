@@ -20,9 +20,11 @@ stout::flags! {
         report_nothing_left: bool = false, Implemented;
         /// Give processes that outlive the command up to one second to exit.
         wait_for_orphans: bool = false, Implemented;
-        /// Expect SIGKILL to follow a SIGTERM, and let processes that outlive the command
+        /// Expect SIGKILL to follow the agent's SIGTERM, and let processes that outlive the command
         /// shut down until then. Requires --wait_for_orphans.
         sigterm_escalates: bool = false, Implemented;
+        /// The process ID of the agent that starts this helper, for --sigterm_escalates.
+        agent_pid: Option<i32>, Implemented;
         /// The process whose mount namespace the command is to run in.
         namespace_mnt_target: Option<i32>, Implemented;
         /// Run the command in a new mount namespace.

@@ -24,7 +24,7 @@ use super::capabilities::Capabilities;
 use super::command::{self, Executable};
 use super::flags::LaunchFlags;
 use super::untrusted::Untrusted;
-use super::{Failure, cgroup_namespace, files, identity, limits, older_agents, refusal, root, supervise, umask};
+use super::{Failure, cgroup_namespace, covered, files, identity, limits, older_agents, refusal, root, supervise, umask};
 use crate::seccomp::{self, Program};
 
 /// Becomes the container, or its parent. Comes back only if `--help`-like checks fail early; any later failure
@@ -186,7 +186,8 @@ fn prepare(flags: &LaunchFlags, info: &ContainerLaunchInfo) -> Result<(), Failur
             eprintln!("Failed to mask container paths: {why}");
         }
     }
-    umask::with_usual(|| info.file_operations.iter().try_for_each(|operation| files::execute(operation, &untrusted)))?;
+    let mut operations = info.file_operations.iter().filter(|operation| !covered::is_link_in_volume(info, operation));
+    umask::with_usual(|| operations.try_for_each(|operation| files::execute(operation, &untrusted)))?;
     info.pre_exec_commands.iter().try_for_each(run_preparation)?;
     bare_rootfs.filter(|_| info.mounts.is_empty()).map_or(Ok(()), older_agents::complete)?;
     umask::with_usual(|| files::cover_host(info, untrusted)).map_err(|Failure(why)| Failure(format!("Failed to prepare mounts: {why}")))

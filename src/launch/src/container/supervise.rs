@@ -17,8 +17,8 @@ use nix::unistd::{ForkResult, Pid, fork};
 
 use super::command::Executable;
 use super::flags::LaunchFlags;
-use super::{Failure, grace};
-use crate::{process_tree, wait_status};
+use super::{Failure, grace, sender};
+use crate::{orphans, wait_status};
 
 /// The exit code, with `--report_nothing_left`, of a launcher that was the last process of its container.
 pub const NOTHING_LEFT: i32 = 100;
@@ -170,15 +170,12 @@ fn kill_orphans() -> bool {
         return false;
     }
     let own = nix::unistd::getpid().as_raw();
-    for orphan in linux::process::children(own).unwrap_or_default() {
-        // What cannot be killed is left to the agent.
-        let _ = process_tree::signal(orphan, Signal::SIGKILL);
-    }
+    orphans::signal(&linux::process::children(own).unwrap_or_default(), Signal::SIGKILL);
     true
 }
 
-/// Forwards signals to the container and reaps children until it ends. Returns its wait status, and whether it got SIGTERM.
-fn forward_signals(container: Pid) -> (i32, bool) {
+/// Forwards signals to the container and reaps children until it ends. Returns its wait status, and whether its executor is killing it.
+fn forward_signals(container: Pid, flags: &LaunchFlags) -> (i32, bool) {
     let signals: SigSet = Signal::iterator().filter(is_taken).chain([Signal::SIGCHLD]).collect();
     let _ = signals.thread_block();
     let mut terminated = false;
@@ -191,8 +188,8 @@ fn forward_signals(container: Pid) -> (i32, bool) {
                 exit(1);
             }
             0 => {
-                if let Some(signal) = signals.wait().ok().filter(is_taken) {
-                    terminated |= signal == Signal::SIGTERM;
+                if let Some((signal, sender)) = sender::wait_for_signal(&signals).filter(|(signal, _)| is_taken(signal)) {
+                    terminated |= signal == Signal::SIGTERM && flags.sigterm_escalates && sender::may_be_agent(sender, flags.agent_pid);
                     let _ = nix::sys::signal::kill(container, signal);
                 }
             }
@@ -204,10 +201,10 @@ fn forward_signals(container: Pid) -> (i32, bool) {
 
 /// Waits for the container, reaping whatever else ends, writes its status down and ends this process.
 pub fn wait_for(container: Pid, flags: &LaunchFlags) -> ! {
-    let (status, terminated) = forward_signals(container);
+    let (status, terminated) = forward_signals(container, flags);
     write_status(status);
     if flags.wait_for_orphans {
-        grace::wait_for_orphans(status, terminated && flags.sigterm_escalates);
+        grace::wait_for_orphans(status, terminated);
     }
     let code = if !kill_orphans() && flags.report_nothing_left && has_all() { NOTHING_LEFT } else { 0 };
     // SAFETY: ends the process.
