@@ -5,6 +5,8 @@
 //!
 //! Upstream: `src/slave/containerizer/mesos/isolators/network/cni/spec.cpp`, and the calls of plugins in `cni.cpp`.
 
+mod conntrack;
+mod nat_chain;
 pub mod port_mapper;
 pub mod result;
 

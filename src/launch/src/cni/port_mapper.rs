@@ -15,7 +15,7 @@ use proto::mesos::NetworkInfo;
 use proto::mesos::internal::slave::cni::spec;
 use proto::mesos::network_info::PortMapping;
 
-use super::{Action, Call, MESOS_ARGS, address, find, object, parse_result, result, run, text};
+use super::{Action, Call, MESOS_ARGS, address, conntrack, find, nat_chain, object, parse_result, result, run, text};
 
 /// What a plugin says when it fails.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -186,21 +186,22 @@ impl PortMapper {
         let own = address(&own.ip).map_err(|error| {
             failed(format!("Could not parse IPv4 address return by delegate CNI plugin '{plugin}': {error}"))
         })?;
-        for mapping in &self.mappings {
-            self.map(own, mapping).map_err(|error| PluginError {
-                code: PORT_MAP_FAILURE,
-                message: format!("Failed to add DNAT rule with tag: {error}"),
-            })?;
-        }
+        let rules: Vec<_> = self.mappings.iter().map(|mapping| self.rule(own, mapping)).collect();
+        nat_chain::add(&self.chain, &rules).map_err(|error| PluginError {
+            code: PORT_MAP_FAILURE,
+            message: format!("Failed to add DNAT rule with tag: {error}"),
+        })?;
+        self.forget_udp_flows();
         Ok(converted)
     }
 
     /// The rules go first: a new container may get the address at once.
     fn remove(&self) -> Result<(), PluginError> {
-        self.unmap().map_err(|error| PluginError {
+        nat_chain::remove(&self.chain, &self.comment(), !self.mappings.is_empty()).map_err(|error| PluginError {
             code: PORT_MAP_FAILURE,
             message: format!("Unable to remove iptables DNAT rules: {error}"),
         })?;
+        self.forget_udp_flows();
         self.call(Action::Del).map(drop).map_err(|error| PluginError {
             code: DELEGATE_FAILURE,
             message: format!("Could not execute the delegate plugin '{}' for DEL command: {error}", self.delegate.display()),
@@ -248,48 +249,13 @@ impl PortMapper {
         rule
     }
 
-    fn map(&self, own: Ipv4Addr, mapping: &PortMapping) -> Result<(), String> {
-        let chain = self.chain.as_str();
-        // Whoever makes the chain leads traffic there: from elsewhere, and from this machine itself.
-        if iptables(&["-N", chain]).is_ok() {
-            iptables(&["-A", "PREROUTING", "-m", "addrtype", "--dst-type", "LOCAL", "-j", chain])?;
-            let local = ["!", "-d", "127.0.0.0/8", "-m", "addrtype", "--dst-type", "LOCAL", "-j", chain];
-            iptables(&[&["-A", "OUTPUT"], &local[..]].concat())?;
+    /// A failure affects only clients that were already sending, so it does not fail the task.
+    fn forget_udp_flows(&self) {
+        let udp = self.mappings.iter().filter(|mapping| mapping.protocol().eq_ignore_ascii_case("udp"));
+        let ports = udp.filter_map(|mapping| u16::try_from(mapping.host_port).ok()).collect();
+        if let Err(error) = conntrack::forget_udp_flows(&ports) {
+            eprintln!("Failed to clear the connection tracking entries of UDP ports {ports:?}: {}", stout::strerror(&error));
         }
-        let rule = self.rule(own, mapping);
-        let rule: Vec<&str> = rule.iter().map(String::as_str).collect();
-        let known = iptables(&[&["-C"], &rule[..]].concat()).is_ok();
-        if known { Ok(()) } else { iptables(&[&["-A"], &rule[..]].concat()).map(drop) }
-    }
-
-    fn unmap(&self) -> Result<(), String> {
-        // Without its chain there are no rules.
-        let Ok(rules) = iptables(&["-S", &self.chain]) else { return Ok(()) };
-        let tag = format!("\"{}\"", self.comment());
-        for rule in rules.lines().filter(|rule| rule.contains(&tag)) {
-            let mut words = words(rule);
-            if let Some(operation) = words.first_mut() {
-                *operation = "-D";
-            }
-            iptables(&words)?;
-        }
-        Ok(())
-    }
-}
-
-/// The words of a rule as `iptables -S` prints it; quotes are around those with blanks.
-fn words(rule: &str) -> Vec<&str> {
-    let parts = rule.split('"').enumerate();
-    parts.flat_map(|(i, part)| if i % 2 == 1 { vec![part] } else { part.split_whitespace().collect() }).collect()
-}
-
-/// Works on the table for translated addresses, waits for others that do, and gives what is printed.
-fn iptables(arguments: &[&str]) -> Result<String, String> {
-    let output = crate::program::Call::new("iptables").args(["-w", "-t", "nat"]).args(arguments).run();
-    let output = output.map_err(|error| format!("Failed to execute 'iptables': {error}"))?;
-    match output.status.success() {
-        true => Ok(output.text()),
-        false => Err(output.stderr.trim().to_owned()),
     }
 }
 
@@ -335,10 +301,5 @@ mod tests {
             error(&[], r#"{"name":"n","chain":"C","delegate":{"type":"no-such"}}"#),
             "Could not find the delegate plugin 'no-such' in '/bin'"
         );
-    }
-
-    #[test]
-    fn a_printed_rule_is_taken_apart_at_blanks_outside_of_quotes() {
-        assert_eq!(words(r#"-A C -m comment --comment "container_id: c1" -j X"#)[5], "container_id: c1");
     }
 }
