@@ -54,6 +54,15 @@ def with_rule(action, **more):
     return {"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["getpriority"], "action": f"SCMP_ACT_{action}"} | more]}
 
 
+def with_allowance(**more):
+    return CURRENT | {"syscalls": without("getpriority")["syscalls"] + with_rule("ALLOW", **more)["syscalls"]}
+
+
+def with_many_rules(count):
+    conditions = [{"index": 0, "value": 1000 + number, "op": "SCMP_CMP_EQ"} for number in range(count)]
+    return {"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [with_rule("ERRNO", args=[one])["syscalls"][0] for one in conditions]}
+
+
 @needs_java
 @pytest.mark.parametrize(
     "profile",
@@ -93,6 +102,12 @@ def test_a_command_task_with_an_image_needs_the_calls_that_change_its_root(agent
         (with_rule("ERRNO", errnoRet=38), "ENOSYS"),
         (with_rule("ERRNO", errno="EROFS"), "EROFS"),
         (with_rule("ERRNO", excludes={"minKernel": "3.10"}), "ok"),
+        (with_rule("ERRNO", includes={"arches": []}), "EPERM"),
+        (with_rule("ERRNO", excludes={"arch": ["s390"]}), "EPERM"),
+        (with_allowance(includes={"arches": [], "comment": "everywhere"}), "ok"),
+        (with_allowance(includes={"arch": ["s390"]}), "EPERM"),
+        (with_allowance(excludes={"cap": ["CAP_KILL"]}), "EPERM"),
+        (with_allowance(args={"index": 0, "value": 2, "op": "SCMP_CMP_EQ"}), "EPERM"),
         (with_rule("LOG"), "ok"),
         (with_rule("KILL_PROCESS"), "SYS"),
     ],
@@ -110,6 +125,7 @@ def test_a_call_has_the_result_that_the_profile_names(agent, profile, result):
         (with_rule("ERRNO", includes={"arches": ["amd46"]}), "Unknown architecture: 'amd46'"),
         (with_rule("ERRNO", includes={"minKernel": "new"}), "Invalid 'minKernel'"),
         (with_rule("ERRNO", errnoRet=65536), "Unknown error number: '65536'"),
+        (with_many_rules(20000), "Too many rules"),
         (with_rule("NOTIFY"), "Unknown syscall action"),
     ],
 )

@@ -136,9 +136,18 @@ fn counts(rule: &Syscall, bounding: &CapsHashSet) -> bool {
 /// The number of the kernel's first capability in `CapabilityInfo`.
 const FIRST_CAPABILITY: i32 = proto::mesos::capability_info::Capability::Chown as i32;
 
-/// Whether the library accepts the profile, both with all capabilities and with none.
+/// Whether a container can start with the profile, both with all capabilities and with none.
 pub fn validate(profile: &ContainerSeccompProfile) -> Result<(), SeccompError> {
-    [caps::all(), CapsHashSet::new()].iter().try_for_each(|bounding| Filter::new(profile, bounding).map(drop))
+    let within = |size: usize, limit: usize, unit: &str| match size <= limit {
+        true => Ok(()),
+        false => Err(SeccompError::Profile(format!("Too many rules: they take {size} {unit}, and the limit is {limit}"))),
+    };
+    // The launch helper gets the profile in a variable. Linux limits that to 32 pages, of which the rest of the launch needs one.
+    within(proto::json::to_string(profile).len(), 31 * linux::process::page_size() as usize, "bytes")?;
+    for bounding in [caps::all(), CapsHashSet::new()] {
+        within(compile(profile, &bounding)?.instruction_count(), libc::BPF_MAXINSNS as usize, "BPF instructions")?;
+    }
+    Ok(())
 }
 
 /// `bounding` are the capabilities that the container can have.

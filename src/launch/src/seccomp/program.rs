@@ -48,6 +48,10 @@ impl Program {
         Self(bytes.as_chunks().0.iter().map(decode).collect())
     }
 
+    pub(super) fn instruction_count(&self) -> usize {
+        self.0.len()
+    }
+
     /// Returns ENOSYS instead of `denial` for calls above the `newest` one of their architecture. Allows no additional call.
     pub(super) fn hide_newer_calls(
         &mut self,

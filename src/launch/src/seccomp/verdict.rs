@@ -70,7 +70,7 @@ impl Verdict {
     }
 
     /// Whether the call is never executed.
-    pub(super) fn denies(self) -> bool {
+    pub fn denies(self) -> bool {
         !matches!(self.action(), Action::ActAllow | Action::ActTrace)
     }
 }

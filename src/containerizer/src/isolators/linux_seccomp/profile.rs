@@ -35,10 +35,34 @@ fn optional<'a, T>(object: &'a Object, name: &str, of: &str, as_kind: fn(&'a Val
 
 /// If one of the `omissible` fields is missing, an unknown field may be its misspelling, which would change what is allowed.
 fn check_spelling(object: &Object, omissible: &[&str], others: &[&str], of: &str) -> Result<(), String> {
-    match object.keys().find(|name| !omissible.iter().chain(others).any(|known| known == name)) {
-        Some(name) if !omissible.iter().all(|name| object.contains_key(*name)) => Err(format!("Unknown '{name}' {of}")),
-        _ => Ok(()),
+    for name in object.keys().filter(|name| !omissible.iter().chain(others).any(|known| known == name)) {
+        if !omissible.iter().all(|name| object.contains_key(*name)) {
+            return Err(format!("Unknown '{name}' {of}"));
+        }
+        tracing::warn!("Seccomp profile: ignoring the unknown {name:?} {of}");
     }
+    Ok(())
+}
+
+/// Whether a value cannot restrict a rule, whatever its key means.
+fn is_empty(value: &Value) -> bool {
+    matches!(value, Value::Null) || text(value) == Some("") || array(value).is_some_and(<[Value]>::is_empty) || object(value).is_some_and(Object::is_empty)
+}
+
+/// The places of a rule's conditions that cannot be evaluated, such as `includes.arch`.
+fn unknown_conditions(rule: &Object) -> Vec<String> {
+    let mut unknown = Vec::new();
+    for name in ["includes", "excludes"] {
+        for (key, value) in rule.get(name).and_then(object).into_iter().flatten() {
+            if !["arches", "caps", "minKernel", "comment"].contains(&key.as_str()) && !is_empty(value) {
+                unknown.push(format!("{name}.{key}"));
+            }
+        }
+    }
+    if rule.get("args").is_some_and(|args| array(args).is_none() && !is_empty(args)) {
+        unknown.push("args".to_owned());
+    }
+    unknown
 }
 
 /// Names in `arches` that the schema lacks. The agent runs on none of them.
@@ -124,7 +148,7 @@ fn condition(rule: &Object, name: &str) -> Result<(Vec<bool>, Option<Filter>), S
         None | Some(Value::Null) => Ok(None),
         Some(value) => all(array(value).ok_or("Found JSON value of wrong type")?, name, "string", text).map(Some),
     };
-    let arches = list("arches")?;
+    let arches = list("arches")?.filter(|names| !names.is_empty());
     let mut here = arches.as_ref().map(|_| false);
     for name in arches.into_iter().flatten().filter(|name| !FOREIGN.contains(name)) {
         let known = match name {
@@ -157,7 +181,7 @@ fn argument(item: &Object) -> Result<Arg, String> {
 }
 
 /// The rule and its [refinement](Verdict::refinement); nothing if it is for other machines.
-fn rule(item: &Object) -> Result<Vec<Syscall>, String> {
+fn rule(item: &Object, default: Verdict) -> Result<Vec<Syscall>, String> {
     check_spelling(item, &["includes", "excludes", "args"], &["name", "names", "action", "errno", "errnoRet", "comment"], OF_CALL)?;
     let (here, includes) = condition(item, "includes")?;
     if here.contains(&false) {
@@ -175,6 +199,16 @@ fn rule(item: &Object) -> Result<Vec<Syscall>, String> {
         return Err("Syscall 'names' list is empty".to_owned());
     }
     let verdict = verdict(field(item, "action", "for 'syscalls' item", text)?, errno(item, "errno", OF_CALL)?)?;
+    let unknown = unknown_conditions(item);
+    if !unknown.is_empty() {
+        // Whatever the author meant, the stricter reading allows no more than that.
+        let allows_more = !verdict.denies() && default.action() != Action::ActAllow;
+        let consequence = if allows_more { "allows nothing" } else { "applies without them" };
+        tracing::warn!("Seccomp profile: the rule for {names:?} has the unknown conditions {unknown:?}, so it {consequence}");
+        if allows_more {
+            return Ok(Vec::new());
+        }
+    }
     let args = item.get("args").and_then(array).unwrap_or_default();
     let args = all(args, "args", "object", object)?.into_iter().map(argument).collect::<Result<_, _>>()?;
     let rule = Syscall { names: names.into_iter().map(str::to_owned).collect(), action: verdict.action() as i32, args, includes, excludes };
@@ -193,7 +227,7 @@ pub fn parse(json: &[u8]) -> Result<ContainerSeccompProfile, String> {
     check_spelling(json, &["syscalls"], &["defaultAction", "defaultErrno", "defaultErrnoRet", "archMap", "architectures", "flags"], OF_ALL)?;
     let mut syscalls = Vec::from_iter(default.refinement());
     for item in all(optional(json, "syscalls", OF_ALL, array)?.unwrap_or_default(), "syscalls", "object", object)? {
-        syscalls.extend(rule(item)?);
+        syscalls.extend(rule(item, default)?);
     }
     Ok(ContainerSeccompProfile { default_action: default.action() as i32, architectures, syscalls })
 }
