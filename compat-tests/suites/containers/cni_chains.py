@@ -113,6 +113,28 @@ def test_the_highest_listed_version_that_the_plugins_support_is_used(site: Linux
     site.kill(task)
 
 
+def test_an_ipv6_address_is_reported_without_its_prefix(site: LinuxAgent, files: pathlib.Path) -> None:
+    ipam = {"type": "host-local", "dataDir": str(files), "ranges": [[{"subnet": "10.77.9.0/24"}], [{"subnet": "fd00:77::/64"}]]}
+    network = {"cniVersion": "1.0.0", "name": "dual", "type": "host-local", "ipam": ipam}
+    (files / "dual.conf").write_text(json.dumps(network))
+    assert addresses(site.reaches(site.launch("true", container("single", "dual")), "TASK_FINISHED"))[1] == ["10.77.9.2", "fd00:77::2"]
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [
+        ('{"name": "typo",\n"token": "hush",}', "syntax error at line 2"),
+        ('{"name": "typo", "token": "hush", "type": "brigde"}', "failed to find CNI plugin 'brigde'"),
+        ('{"nmae": "typo", "token": "hush", "type": "bridge"}', "name"),
+    ],
+)
+def test_the_status_names_a_skipped_file_and_its_error(site: LinuxAgent, files: pathlib.Path, text: str, cause: str) -> None:
+    (files / "typo.conf").write_text(text)
+    message = site.refusal(container("typo"))
+    (files / "typo.conf").unlink()
+    assert "Unknown CNI network 'typo'" in message and cause in message.partition(f"{files}/typo.conf")[2] and "hush" not in message
+
+
 def test_a_network_without_a_supported_version_says_so(site: LinuxAgent) -> None:
     assert "No version in 'cniVersion' or 'cniVersions' is supported by the agent" in site.refusal(container("future"))
 

@@ -203,3 +203,18 @@ def test_an_id_is_not_used_again_until_its_address_is_released(host: Host, resta
     host.until_clean()
     eventually(lambda: launch("mapped"), 30, "the ID is free")
     assert host.leases() == [f"{parent}.child"]
+
+
+@pytest.mark.parametrize("plugin", ["host-device", pytest.param("sbr", marks=long)])
+def test_a_plugin_that_needs_the_lost_namespace_leaves_no_address_or_record(host: Host, plugin: str) -> None:
+    ipam = {"type": "host-local", "subnet": "10.79.0.0/24", "dataDir": str(host.files / "leases")}
+    subprocess.run(["ip", "link", "add", "card0", "type", "veth", "peer", "name", "card1"], check=True)
+    plugins = {
+        "host-device": [{"type": "host-device", "device": "card0", "ipam": ipam}],
+        "sbr": [{"type": "bridge", "bridge": "second0", "isGateway": True, "ipam": ipam}, {"type": "sbr"}],
+    }
+    (host.files / "networks/second").write_text(json.dumps({"cniVersion": "1.0.0", "name": "second", "plugins": plugins[plugin]}))
+    _, id = host.start(on("web", "second"))
+    assert host.leases() == [id, id]
+    reboot(host.agent)
+    host.until_clean()

@@ -39,7 +39,8 @@ def host(request):
 def agent(host, tmp_path_factory):
     networks, directory = tmp_path_factory.mktemp("networks"), tmp_path_factory.mktemp("dns")
     dns = {"dns": {"nameservers": [EXPLICIT]}}
-    for number, (name, more) in enumerate({"plain": {}, "with-dns": dns, "with-flag": {}}.items(), 1):
+    search = {"dns": {"search": ["own.test"]}}
+    for number, (name, more) in enumerate({"plain": {}, "with-dns": dns, "with-flag": {}, "with-search": search}.items(), 1):
         ipam = {
             "type": "host-local",
             "subnet": SUBNET,
@@ -64,6 +65,18 @@ def agent(host, tmp_path_factory):
 
 def on(network):
     return {"type": "MESOS", "network_infos": [{"name": network}]}
+
+
+def test_a_search_list_without_servers_applies_while_the_servers_follow_the_host(host, agent):
+    show = "grep -e ^search -e ^nameserver /etc/resolv.conf"
+    name = agent.launch(f"{show}; until grep -q {EXPLICIT} /etc/resolv.conf; do sleep 0.1; done; {show}", on("with-search") | plain_image.IN_IMAGE)
+    eventually(lambda: agent.output(name), 60, "the task has read its file")
+    host.configure(EXPLICIT, "second.test")
+    try:
+        agent.reaches(name, "TASK_FINISHED")
+    finally:
+        host.configure(UPLINK, "first.test")
+    assert agent.output(name).splitlines() == [f"nameserver {UPLINK}", "search own.test", f"nameserver {EXPLICIT}", "search own.test"]
 
 
 def test_tasks_resolve_names_before_and_after_the_hosts_file_is_replaced(host, agent, tmp_path):

@@ -10,6 +10,7 @@ mod chain;
 pub mod docker;
 mod etc_mounts;
 mod host_dns;
+mod lost_namespace;
 mod names;
 mod networks;
 mod orphans;
@@ -75,11 +76,12 @@ struct Attachable {
     root: PathBuf,
     records: PathBuf,
     backlog: orphans::Backlog,
+    failures: lost_namespace::Failures,
 }
 
 impl Attachable {
     fn attachment<'a>(&'a self, id: &'a ContainerId) -> Attachment<'a> {
-        Attachment { networks: &self.networks, id, directory: self.root.join(id.to_string()), record: self.records.join(id.to_string()) }
+        Attachment { networks: &self.networks, failures: &self.failures, id, directory: self.root.join(id.to_string()), record: self.records.join(id.to_string()) }
     }
 
     /// Restores the directories that a reboot has removed. A record that cannot be used now is kept for the next start.
@@ -156,7 +158,7 @@ fn attachable(config: &Config, root: &str, records: &str) -> Result<Option<Arc<A
         let root = root.display();
         format!("Failed to create CNI network information root directory at '{root}': {}", stout::strerror(&error))
     })?;
-    Ok(Some(Arc::new(Attachable { networks, root, records: config.work_dir.join(records), backlog: Default::default() })))
+    Ok(Some(Arc::new(Attachable { networks, root, records: config.work_dir.join(records), backlog: Default::default(), failures: Default::default() })))
 }
 
 /// A mapping takes a port from whoever listens there, the agent included.
@@ -217,7 +219,7 @@ impl NetworkCni {
             let Some(name) = &asked.name else { continue };
             match self.attachable.as_deref() {
                 Some(Attachable { networks, .. }) => check_ports(&self.host_ports, &networks.configuration(name)?, asked)?,
-                None => return Err(Error::refused(networks::unknown(name))),
+                None => return Err(Error::refused(format!("{}: the agent has no --network_cni_config_dir", networks::unknown(name)))),
             };
             if found.iter().any(|network| network.name == *name) {
                 return Err(Error::refused(format!("Attempted to join CNI network '{name}' multiple times")));
@@ -253,14 +255,13 @@ impl NetworkCni {
         };
         write("hostname", hostname.as_bytes())?;
         write("hosts", names::hosts(hostname, &container.networks)?.as_bytes())?;
-        match names::resolvers(&container.networks, &self.dns) {
-            Some(dns) => write("resolv.conf", names::resolv_conf(&dns).as_bytes())?,
-            None => {
-                let text = host_dns::resolv_conf(id)?;
-                write("resolv.conf", &text)?;
-                write(host_dns::ORIGINAL, &text)?;
-            }
+        let dns = names::resolvers(&container.networks, &self.dns);
+        let mut text = names::resolv_conf(&dns).into_bytes();
+        if dns.nameservers.is_empty() {
+            text = host_dns::with_settings(&host_dns::resolv_conf(id)?, &text);
+            write(host_dns::ORIGINAL, &text)?;
         }
+        write("resolv.conf", &text)?;
         let name = format!("--hostname={hostname}");
         self.set_up(container, pid, &attachment.directory, &[&name, "--bind_host_files"])
     }
@@ -301,7 +302,7 @@ fn describe(network: &Network) -> Result<Option<NetworkInfo>, Error> {
         ip_addresses.push(IpAddress { protocol: Some(Protocol::IPv4 as i32), ip_address: Some(address.to_string()) });
     }
     if let Some(ip6) = &result.ip6 {
-        ip_addresses.push(IpAddress { protocol: Some(Protocol::IPv6 as i32), ip_address: Some(ip6.ip.clone()) });
+        ip_addresses.push(IpAddress { protocol: Some(Protocol::IPv6 as i32), ip_address: ip6.ip.split('/').next().map(str::to_owned) });
     }
     Ok(Some(NetworkInfo { ip_addresses, ..network.asked.clone() }))
 }

@@ -20,6 +20,7 @@ use proto::json::Value;
 use proto::mesos::NetworkInfo;
 use proto::mesos::internal::slave::cni::spec;
 
+use super::lost_namespace::{EmptyNamespace, Failures};
 use super::networks::{self, Configuration, Networks};
 use super::{Network, chain, survivors, version};
 use crate::error::Error;
@@ -35,6 +36,7 @@ const RESULT: &str = "network.info";
 #[derive(Debug)]
 pub struct Attachment<'a> {
     pub networks: &'a Networks,
+    pub failures: &'a Failures,
     pub id: &'a ContainerId,
     pub directory: PathBuf,
     /// The file of its [record](super::record).
@@ -117,11 +119,24 @@ impl Attachment<'_> {
     }
 
     fn run(&self, plugin: &Path, action: Action, network: &Network, configuration: &str) -> Result<String, Error> {
-        let namespace = self.namespace();
+        let run_in = |namespace: Option<&Path>| self.run_in(namespace, plugin, action, network, configuration);
+        if holds_namespace(&self.directory) {
+            return run_in(Some(&self.namespace()));
+        }
+        if action == Action::Del {
+            match EmptyNamespace::new().map_err(Error::from).and_then(|empty| run_in(Some(&empty.path()))) {
+                Ok(output) => return Ok(output),
+                Err(error) => tracing::info!("Repeating DEL without a network namespace, because it failed with an empty one: {error}"),
+            }
+        }
+        run_in(None)
+    }
+
+    fn run_in(&self, namespace: Option<&Path>, plugin: &Path, action: Action, network: &Network, configuration: &str) -> Result<String, Error> {
         let call = Call {
             action,
             container: &self.id.to_string(),
-            namespace: holds_namespace(&self.directory).then_some(&namespace),
+            namespace,
             interface: &network.interface,
             directories: &self.networks.plugins,
             arguments: None,
@@ -202,14 +217,22 @@ impl Attachment<'_> {
         // All are called: the first one frees the address.
         let results: Vec<_> = configurations.iter().rev().map(detach).collect();
         let is_address_free = results.last().is_some_and(Result::is_ok);
+        let mut outcomes = configurations.iter().rev().zip(&results);
+        let holds_address = !is_address_free || outcomes.any(|(plugin, result)| result.is_err() && plugin.contains_key("ipam"));
         let errors: Vec<Error> = results.into_iter().filter_map(Result::err).collect();
         if !errors.is_empty() {
             if is_address_free {
                 // A new container may have it before the retry, and a plugin such as `firewall` would remove that one's rules.
                 let _ = std::fs::remove_file(interface.join(RESULT));
             }
-            return Err(Error::joined("\n", errors));
+            let error = Error::joined("\n", errors);
+            if holds_namespace(&self.directory) || self.failures.allows_retry(&interface, holds_address) {
+                return Err(error);
+            }
+            let address = if holds_address { "may stay leased" } else { "is free" };
+            tracing::warn!("Giving up on detaching container {}, whose network namespace is gone; its address {address}: {error}", self.id);
         }
+        self.failures.forget(&interface);
         match std::fs::remove_dir_all(&interface) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                 Err(with(format!("Failed to remove interface directory '{}'", interface.display()))(error))

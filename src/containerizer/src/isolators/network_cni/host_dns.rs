@@ -17,6 +17,26 @@ const UPLINK_FILE: &str = "/run/systemd/resolve/resolv.conf";
 /// Beside a `resolv.conf` that is the host's: its content as the agent wrote it.
 pub const ORIGINAL: &str = "resolv.conf.host";
 
+/// The lines after this one are kept when the host's file changes.
+const SETTINGS_MARKER: &str = "\n# Settings of the container's CNI networks\n";
+
+/// Appends a network's `search`, `domain` and `options` lines to the host's file. Its search list replaces the host's.
+pub fn with_settings(host: &[u8], settings: &[u8]) -> Vec<u8> {
+    if settings.is_empty() {
+        return host.to_vec();
+    }
+    let is_newline = |byte: &u8| *byte == b'\n';
+    let is_search_list = |line: &[u8]| line.starts_with(b"search") || line.starts_with(b"domain");
+    let has_search_list = settings.split(is_newline).any(is_search_list);
+    let kept = host
+        .split_inclusive(is_newline)
+        .filter(|line| !(has_search_list && is_search_list(line)));
+    kept.chain([SETTINGS_MARKER.as_bytes(), settings])
+        .flatten()
+        .copied()
+        .collect()
+}
+
 /// The content of the container's `/etc/resolv.conf`.
 pub fn resolv_conf(id: &ContainerId) -> Result<Vec<u8>, Error> {
     let host = std::fs::read("/etc/resolv.conf").map_err(|error| match error.kind() {
@@ -40,8 +60,11 @@ pub fn current() -> Option<Vec<u8>> {
 }
 
 /// Updates the `resolv.conf` in a container's directory, unless the container has changed it. `NotFound` if it is not the host's.
-pub fn update(directory: &Path, text: &[u8]) -> io::Result<()> {
+pub fn update(directory: &Path, host: &[u8]) -> io::Result<()> {
     let original = std::fs::read(directory.join(ORIGINAL))?;
+    let decoded = String::from_utf8_lossy(&original);
+    let (_, settings) = decoded.rsplit_once(SETTINGS_MARKER).unwrap_or_default();
+    let text: &[u8] = &with_settings(host, settings.as_bytes());
     if original == text {
         return Ok(());
     }

@@ -24,9 +24,9 @@ pub fn hosts(hostname: &str, networks: &[Network]) -> Result<String, String> {
     Ok(hosts)
 }
 
-/// Each network's own resolvers, or else those that the agent was told (`--default_container_dns`). `None` if there are
-/// no name servers at all.
-pub fn resolvers(networks: &[Network], configured: &ContainerDnsInfo) -> Option<Dns> {
+/// Each network's own resolvers, or else those that the agent was told (`--default_container_dns`). A network without
+/// name servers still has its own search list, domain and options.
+pub fn resolvers(networks: &[Network], configured: &ContainerDnsInfo) -> Dns {
     let mut all = Dns::default();
     for network in networks {
         let own = network.result.as_ref().and_then(|result| result.dns.as_ref());
@@ -34,15 +34,23 @@ pub fn resolvers(networks: &[Network], configured: &ContainerDnsInfo) -> Option<
             let is_it = |info: &&MesosInfo| info.network_mode() == NetworkMode::Cni && info.network_name.as_deref() == name;
             configured.mesos.iter().find(is_it).map(|info| &info.dns)
         };
-        // Some plugins always give an empty answer.
-        let dns = own.filter(|dns| !dns.nameservers.is_empty()).or_else(|| by_name(Some(&network.name))).or_else(|| by_name(None));
-        let Some(dns) = dns else { continue };
+        let mut dns = own.cloned().unwrap_or_default();
+        if dns.nameservers.is_empty()
+            && let Some(default) = by_name(Some(&network.name)).or_else(|| by_name(None))
+        {
+            dns.nameservers.clone_from(&default.nameservers);
+            if dns.search.is_empty() && dns.domain().is_empty() {
+                dns.search.clone_from(&default.search);
+                dns.domain.clone_from(&default.domain);
+            }
+            dns.options = [default.options.clone(), dns.options].concat();
+        }
         all.nameservers.extend(dns.nameservers.iter().cloned());
         all.search.extend(dns.search.iter().cloned());
         all.options.extend(dns.options.iter().cloned());
-        all.domain = dns.domain.clone().or(all.domain);
+        all.domain = dns.domain.filter(|domain| !domain.is_empty()).or(all.domain);
     }
-    (!all.nameservers.is_empty()).then_some(all)
+    all
 }
 
 /// As a file.
@@ -83,10 +91,10 @@ mod tests {
             {"network_mode":"CNI","network_name":"a","dns":{"nameservers":["8.8.8.8"],"search":["x","y"],"options":["ndots:2"]}}]}"#;
         let configured: ContainerDnsInfo = proto::json::from_str(configured.as_bytes()).unwrap();
         let own = r#"{"dns":{"nameservers":["1.1.1.1","2.2.2.2"]}}"#;
-        let text = |networks: &[Network]| resolvers(networks, &configured).map(|dns| resolv_conf(&dns)).unwrap();
+        let text = |networks: &[Network]| resolv_conf(&resolvers(networks, &configured));
         assert_eq!(text(&[network("a", own)]), "nameserver 1.1.1.1\nnameserver 2.2.2.2\n");
         assert_eq!(text(&[network("a", r#"{"dns":{}}"#)]), "search x y\noptions ndots:2\nnameserver 8.8.8.8\n");
         assert_eq!(text(&[network("b", "{}"), network("c", own)]), "domain all\nnameserver 9.9.9.9\nnameserver 1.1.1.1\nnameserver 2.2.2.2\n");
-        assert_eq!(resolvers(&[network("a", "{}")], &ContainerDnsInfo::default()), None);
+        assert_eq!(resolvers(&[network("a", "{}")], &ContainerDnsInfo::default()), Dns::default());
     }
 }

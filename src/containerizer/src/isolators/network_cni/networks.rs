@@ -11,6 +11,9 @@ use proto::mesos::internal::slave::cni::spec::NetworkConfig;
 
 use super::chain;
 
+/// How many skipped files a task's status names. The log has all.
+const MAX_CAUSES: usize = 10;
+
 /// The fields of a network's configuration.
 pub type Configuration = BTreeMap<String, Value>;
 
@@ -46,8 +49,19 @@ impl Networks {
             format!("Encountered error while loading CNI config during a cache-miss for CNI network '{name}': {error}")
         })?;
         files().clone_from(&loaded);
-        let path = loaded.get(name).ok_or_else(|| unknown(name))?;
+        let path = loaded.get(name).ok_or_else(|| self.explain_unknown(name))?;
         read(path, name)
+    }
+
+    /// Names the skipped files that define the network, or that may because their `name` cannot be read.
+    fn explain_unknown(&self, name: &str) -> String {
+        let cause = |path: PathBuf| match parse(&path) {
+            Err(error) => Some(error),
+            Ok(fields) if matches!(cni::text(&fields, "name"), Ok(Some(other)) if other != name) => None,
+            Ok(_) => check(&path, &self.plugins).err().map(|error| format!("Skipped '{}': {error}", path.display())),
+        };
+        let causes = list(&self.directory).unwrap_or_default().into_iter().filter_map(cause).take(MAX_CAUSES);
+        std::iter::once(unknown(name)).chain(causes).collect::<Vec<_>>().join(". ")
     }
 }
 
@@ -137,7 +151,7 @@ mod tests {
         std::fs::write(directory.join("2"), r#"{"name":"a","type":"sh","x":2}"#).unwrap();
         assert!(networks.configuration("a").unwrap().contains_key("x"));
         std::fs::write(directory.join("1"), r#"{"name":"b","type":"no-such-plugin"}"#).unwrap();
-        assert_eq!(networks.configuration("b").unwrap_err(), "Unknown CNI network 'b'");
+        assert!(networks.configuration("b").unwrap_err().contains("/1': failed to find CNI plugin 'no-such-plugin'"));
         std::fs::remove_file(directory.join("2")).unwrap();
         assert_eq!(networks.configuration("a").unwrap_err(), "Unknown CNI network 'a'");
         std::fs::remove_dir_all(directory).unwrap();
