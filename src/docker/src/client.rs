@@ -114,6 +114,11 @@ impl Docker {
         self.command(["ps", "-a", "--no-trunc", "--filter", "name=mesos-", "--format", "{{.Names}} {{.Status}}"])
     }
 
+    /// As [`Docker::list`], without the containers that have ended.
+    pub fn list_running(&self) -> Vec<String> {
+        self.command(["ps", "--no-trunc", "--filter", "name=mesos-", "--format", "{{.Names}} {{.Status}}"])
+    }
+
     /// Fails if the image is not on this machine.
     pub fn find_image(&self, image: &str) -> Vec<String> {
         self.command(["inspect", &tagged(image)])

@@ -16,6 +16,7 @@ mod listing;
 mod run;
 mod secrets;
 mod session;
+mod version;
 
 pub use client::{Docker, Invocation, is_not_found, parse_devices, parse_processes};
 pub use cni::{CniNetwork, cni_network};
@@ -26,3 +27,4 @@ pub use listing::{Listed, parse_list};
 pub use run::{Run, network::networks_of_status, variables::can_hide};
 pub use secrets::without_secrets;
 pub use session::{Session, configured_user};
+pub use version::lacks_containerd;

@@ -19,6 +19,7 @@ mod cni;
 mod complaint;
 pub mod core;
 mod flags;
+mod exit_status;
 mod identity;
 mod inspection;
 mod kernel_log;

@@ -1,42 +1,104 @@
-//! Asks whether the Docker daemon responds. Connecting is not enough: systemd holds the socket during a restart, and
-//! the kernel accepts connections for a daemon that hangs.
+//! Asks whether Docker can run commands and send signals.
+//!
+//! Connecting is not enough: systemd holds the socket during a restart, and the kernel accepts connections for a daemon that
+//! hangs. Nor is `/_ping`, which succeeds while containerd is down. `/version` then omits containerd, or waits for it.
 
 use std::io;
 use std::os::fd::AsRawFd;
+use std::time::Instant;
 
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, UnixAddr, connect, socket};
 
 use crate::net::{Closed, Connection, Head, Interest, Part, Ready, Side, Stream};
 
-/// A request in progress.
-pub struct Ping(Connection);
+/// The rest of a longer response is ignored.
+const MAX_BODY: usize = 64 << 10;
+
+/// Why Docker is unavailable.
+#[derive(Debug, thiserror::Error)]
+pub enum Outage {
+    #[error("the Docker daemon does not respond: {0}")]
+    Daemon(#[from] Closed),
+    #[error("the Docker daemon does not respond: timed out")]
+    TimedOut,
+    #[error("the Docker daemon cannot reach containerd")]
+    Containerd,
+}
+
+/// `/_ping` and then `/version`, in progress.
+pub struct Ping {
+    socket: String,
+    deadline: Instant,
+    connection: Connection,
+    /// The response to `/_ping`.
+    head: Option<Head>,
+    version: Vec<u8>,
+}
+
+/// Never blocks.
+pub fn connect_to(path: &str) -> io::Result<Connection> {
+    let flags = SockFlag::SOCK_NONBLOCK | SockFlag::SOCK_CLOEXEC;
+    let socket = socket(AddressFamily::Unix, SockType::Stream, flags, None)?;
+    connect(socket.as_raw_fd(), &UnixAddr::new(path)?)?;
+    Connection::new(Stream::Unix(socket.into()), Side::Responses)
+}
+
+fn get(socket: &str, path: &str) -> Result<Connection, Closed> {
+    let mut connection = connect_to(socket)?;
+    connection.send(format!("GET {path} HTTP/1.1\r\nHost: docker\r\n\r\n").as_bytes())?;
+    Ok(connection)
+}
 
 impl Ping {
     /// Never blocks.
-    pub fn start(path: &str) -> Result<Ping, Closed> {
-        let flags = SockFlag::SOCK_NONBLOCK | SockFlag::SOCK_CLOEXEC;
-        let open = || -> io::Result<Connection> {
-            let socket = socket(AddressFamily::Unix, SockType::Stream, flags, None)?;
-            connect(socket.as_raw_fd(), &UnixAddr::new(path)?)?;
-            Connection::new(Stream::Unix(socket.into()), Side::Responses)
-        };
-        let mut connection = open()?;
-        connection.send(b"GET /_ping HTTP/1.1\r\nHost: docker\r\n\r\n")?;
-        Ok(Ping(connection))
+    pub fn start(socket: &str, deadline: Instant) -> Result<Ping, Outage> {
+        Ok(Ping {
+            socket: socket.to_owned(),
+            deadline,
+            connection: get(socket, "/_ping")?,
+            head: None,
+            version: Vec::new(),
+        })
     }
 
     /// What to wait for.
     pub fn interest(&self) -> Interest {
-        self.0.interest()
+        self.connection.interest()
     }
 
-    /// The head of the response, whatever its status.
-    pub fn progress(&mut self, ready: &Ready) -> Option<Result<Head, Closed>> {
+    /// When [`Ping::progress`] is due.
+    pub fn deadline(&self) -> Instant {
+        self.deadline
+    }
+
+    /// Ends with the head of the response to `/_ping`. An error status, such as a proxy's 403, shows no outage.
+    pub fn progress(&mut self, now: Instant, ready: &Ready) -> Result<Option<Head>, Outage> {
         let mut parts = Vec::new();
-        let read = self.0.progress(ready, &mut parts);
-        match parts.into_iter().next() {
-            Some(Part::Head(head)) => Some(Ok(head)),
-            _ => read.err().map(Err),
+        let read = self.connection.progress(ready, &mut parts);
+        for part in parts {
+            match part {
+                // Podman has no containerd, and its `/version` is expensive.
+                Part::Head(head) if head.header("Libpod-Api-Version").is_some() => {
+                    return Ok(Some(head));
+                }
+                Part::Head(head) if self.head.is_none() => {
+                    self.head = Some(head);
+                    self.connection = get(&self.socket, "/version")?;
+                    return Ok(None);
+                }
+                Part::Body(bytes) if self.version.len() < MAX_BODY => self.version.extend(bytes),
+                Part::Head(_) | Part::Body(_) => {}
+                Part::End if docker::lacks_containerd(&self.version) => {
+                    return Err(Outage::Containerd);
+                }
+                Part::End => return Ok(self.head.take()),
+            }
+        }
+        read?;
+        if now < self.deadline {
+            Ok(None)
+        } else {
+            Err(Outage::TimedOut)
         }
     }
 }

@@ -9,7 +9,7 @@ use super::http::{self, Request};
 use super::probe::{Ending, Probe};
 use super::spec::{Spec, Target};
 use super::Place;
-use crate::docker_ping::Ping;
+use crate::docker_ping;
 use crate::net::{Interest, Ready};
 
 /// A result, or why there is none.
@@ -43,7 +43,7 @@ impl Checker {
         let first_probe = now + spec.delay.to_std();
         let state = State::Waiting(first_probe);
         let docker_socket = match (place, &spec.target) {
-            (Place::Docker { docker, .. }, Target::Command(_)) if Ping::start(&docker.socket).is_ok() => Some(docker.socket.clone()),
+            (Place::Docker { docker, .. }, Target::Command(_)) if docker_ping::connect_to(&docker.socket).is_ok() => Some(docker.socket.clone()),
             _ => None,
         };
         let uid = place.user().map_or_else(|| nix::unistd::geteuid().as_raw(), |(uid, _)| uid);
@@ -81,7 +81,7 @@ impl Checker {
     pub fn deadline(&self) -> Option<Instant> {
         match &self.state {
             State::Waiting(at) => Some(*at),
-            State::Probing { probe: Probe::Exec(exec), deadline } => exec.deadline().or(*deadline),
+            State::Probing { probe: Probe::Exec(exec), deadline } => exec.deadline().into_iter().chain(*deadline).min(),
             State::Probing { deadline, .. } => *deadline,
             State::Paused => None,
         }

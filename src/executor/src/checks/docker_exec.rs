@@ -1,7 +1,7 @@
-//! A command check through `docker exec`: ping the daemon, run the command, and ping again if it failed or timed out.
+//! A command check through `docker exec`. Docker is pinged before the command, while it runs, and after a failure or timeout.
 //!
-//! The client's exit code does not tell its own failure from the command's, so a failure counts only if the daemon
-//! responds both times. Docker cannot end a command, so a variable marks its processes and the executor kills them.
+//! The client's exit code does not tell its own failure from the command's, so a failure counts only if no ping shows an
+//! outage. Docker cannot end a command, so a variable marks its processes and the executor kills them.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -14,13 +14,16 @@ use proto::mesos::CommandInfo;
 
 use super::checker::Outcome;
 use super::probe::{Ending, command_outcome, start_command};
-use crate::docker_ping::Ping;
-use crate::net::{Interest, Ready};
+use crate::docker_ping::{Outage, Ping};
+use crate::net::{Head, Interest, Ready};
 use crate::processes;
 use crate::uuid::{UuidSource, show};
 
-/// A daemon that takes longer may itself have caused the failure.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(1);
+const FIRST_PING_TIMEOUT: Duration = Duration::from_secs(10);
+/// Later pings get this, plus twice the time that the first one took. A daemon that is always slow thus excuses nothing.
+const PING_MARGIN: Duration = Duration::from_secs(1);
+/// While the command runs. If it exits during an outage of containerd, `docker exec` can hang even after the outage.
+const PING_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The client's command line for a check.
 pub fn client(docker: &Docker, container: &str, command: &CommandInfo) -> CommandInfo {
@@ -41,14 +44,24 @@ pub fn client(docker: &Docker, container: &str, command: &CommandInfo) -> Comman
 }
 
 enum Step {
-    Starting(Ping),
+    Starting { since: Instant },
     Running(Running),
-    Confirming {
-        ping: Ping,
-        until: Instant,
-        outcome: Outcome,
-        timed_out: bool,
-    },
+    Confirming { outcome: Outcome, timed_out: bool },
+}
+
+/// What is known about Docker during one check.
+enum Daemon {
+    Pinging(Box<Ping>),
+    Available { next_ping: Instant },
+    Unavailable(Outage),
+}
+
+impl Daemon {
+    fn ping(socket: &str, deadline: Instant) -> Daemon {
+        Ping::start(socket, deadline)
+            .map(Box::new)
+            .map_or_else(Daemon::Unavailable, Daemon::Pinging)
+    }
 }
 
 /// A check in progress. Dropping it kills a command that may still run.
@@ -61,10 +74,8 @@ pub struct Exec {
     /// The uptime before the command started.
     began: Duration,
     step: Step,
-}
-
-fn unavailable(why: impl std::fmt::Display) -> Ending {
-    Ending::Unavailable(format!("the Docker daemon does not respond: {why}"))
+    daemon: Daemon,
+    ping_timeout: Duration,
 }
 
 impl Exec {
@@ -74,60 +85,83 @@ impl Exec {
         client: CommandInfo,
         environment: &BTreeMap<String, String>,
     ) -> Result<Exec, Ending> {
-        let step = Step::Starting(Ping::start(socket).map_err(unavailable)?);
-        Ok(Exec {
+        let now = Instant::now();
+        let exec = Exec {
             socket: socket.to_owned(),
             client,
             environment: environment.clone(),
             marker: None,
             began: process::uptime().unwrap_or_default(),
-            step,
-        })
+            step: Step::Starting { since: now },
+            daemon: Daemon::ping(socket, now + FIRST_PING_TIMEOUT),
+            ping_timeout: PING_MARGIN,
+        };
+        exec.excuse().map_or(Ok(exec), Err)
     }
 
     /// Whether the command waits for the daemon.
     pub fn is_starting(&self) -> bool {
-        matches!(self.step, Step::Starting(_))
+        matches!(self.step, Step::Starting { .. })
     }
 
     /// What to wait for.
     pub fn interest(&self) -> Option<Interest> {
-        match &self.step {
-            Step::Starting(ping) | Step::Confirming { ping, .. } => Some(ping.interest()),
-            Step::Running(_) => None,
+        match &self.daemon {
+            Daemon::Pinging(ping) => Some(ping.interest()),
+            Daemon::Available { .. } | Daemon::Unavailable(_) => None,
         }
     }
 
     /// When [`Exec::progress`] is due.
     pub fn deadline(&self) -> Option<Instant> {
-        match self.step {
-            Step::Confirming { until, .. } => Some(until),
-            Step::Starting(_) | Step::Running(_) => None,
+        match &self.daemon {
+            Daemon::Pinging(ping) => Some(ping.deadline()),
+            Daemon::Available { next_ping } => Some(*next_ping),
+            Daemon::Unavailable(_) => None,
         }
     }
 
-    /// Reads the daemon's response.
+    /// Starts a ping, or reads its response.
     pub fn progress(&mut self, now: Instant, ready: &Ready) -> Option<Ending> {
-        match &mut self.step {
-            Step::Starting(ping) => match ping.progress(ready)? {
+        match &mut self.daemon {
+            Daemon::Pinging(ping) => match ping.progress(now, ready).transpose()? {
+                Ok(head) => return self.ping_succeeded(now, &head),
+                Err(outage) => self.daemon = Daemon::Unavailable(outage),
+            },
+            Daemon::Available { next_ping } if *next_ping <= now => {
+                // One slow response among many must not excuse a command that hangs.
+                self.daemon = Daemon::ping(&self.socket, now + self.ping_timeout + PING_INTERVAL);
+            }
+            Daemon::Available { .. } | Daemon::Unavailable(_) => {}
+        }
+        self.excuse()
+    }
+
+    fn ping_succeeded(&mut self, now: Instant, head: &Head) -> Option<Ending> {
+        self.daemon = Daemon::Available {
+            next_ping: now + PING_INTERVAL,
+        };
+        match &self.step {
+            Step::Starting { since } => {
+                self.ping_timeout += 2 * now.saturating_duration_since(*since);
                 // Docker 1.13 added both this header and `exec --env`.
-                Ok(head) => self.run(head.header("Api-Version").is_some()).err(),
-                Err(why) => Some(unavailable(why)),
-            },
+                self.run(head.header("Api-Version").is_some()).err()
+            }
             Step::Running(_) => None,
-            Step::Confirming {
-                ping,
-                until,
-                outcome,
-                timed_out,
-            } => match ping.progress(ready) {
-                Some(Ok(_)) => {
-                    self.marker.take_if(|_| !*timed_out);
-                    Some(Ending::Result(outcome.clone()))
-                }
-                Some(Err(why)) => Some(unavailable(why)),
-                None => (*until <= now).then(|| unavailable("timed out")),
-            },
+            Step::Confirming { outcome, timed_out } => {
+                self.marker.take_if(|_| !*timed_out);
+                Some(Ending::Result(outcome.clone()))
+            }
+        }
+    }
+
+    /// Ends the check without a result after an outage.
+    fn excuse(&self) -> Option<Ending> {
+        match (&self.daemon, &self.step) {
+            // The daemon may only be slow, and the command may still succeed.
+            (Daemon::Unavailable(Outage::TimedOut), Step::Running(_)) => None,
+            (Daemon::Unavailable(outage), _) => Some(Ending::Unavailable(outage.to_string())),
+            (Daemon::Pinging(_) | Daemon::Available { .. }, _) => None,
         }
     }
 
@@ -149,9 +183,8 @@ impl Exec {
     /// The check's timeout has passed.
     pub fn expire(&mut self, now: Instant, why: String) -> Option<Ending> {
         match self.step {
-            Step::Starting(_) => Some(unavailable("timed out")),
-            Step::Running(_) => self.confirm(now, Err(why), true).err(),
-            Step::Confirming { .. } => None,
+            Step::Running(_) => self.confirm(now, Err(why), true),
+            Step::Starting { .. } | Step::Confirming { .. } => None,
         }
     }
 
@@ -162,21 +195,18 @@ impl Exec {
         };
         let outcome = client.has_exited(pid).then(|| command_outcome(status))?;
         if status != 0 {
-            return self.confirm(now, outcome, false).err();
+            return self.confirm(now, outcome, false);
         }
         self.marker = None;
         Some(Ending::Result(outcome))
     }
 
-    fn confirm(&mut self, now: Instant, outcome: Outcome, timed_out: bool) -> Result<(), Ending> {
-        let ping = Ping::start(&self.socket).map_err(unavailable)?;
-        self.step = Step::Confirming {
-            ping,
-            until: now + CONFIRMATION_TIMEOUT,
-            outcome,
-            timed_out,
-        };
-        Ok(())
+    fn confirm(&mut self, now: Instant, outcome: Outcome, timed_out: bool) -> Option<Ending> {
+        self.step = Step::Confirming { outcome, timed_out };
+        if !matches!(self.daemon, Daemon::Unavailable(_)) {
+            self.daemon = Daemon::ping(&self.socket, now + self.ping_timeout);
+        }
+        self.excuse()
     }
 }
 

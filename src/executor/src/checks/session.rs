@@ -165,13 +165,9 @@ fn after_timeout(answer: &Answer, why: String) -> Ending {
 }
 
 fn exit_status(answer: &Answer) -> Ending {
-    // The agent is recovering, or cannot reach a plug-in. That says nothing about the task.
-    if answer.code == 503 {
-        return unavailable(refusal("waiting for the check", answer));
-    }
+    // The agent is recovering, has a wrong ACL, or cannot reach a plug-in. That says nothing about the task.
     if answer.code != 200 {
-        let why = refusal("waiting for the check", answer);
-        return Ending::Result(Err(format!("Unable to get the exit code: {why}")));
+        return unavailable(refusal("waiting for the check", answer));
     }
     match wait_status(answer) {
         None => Ending::Result(Err("Unable to get the exit code".to_owned())),
@@ -207,9 +203,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_503_to_the_wait_for_a_check_is_not_a_failed_check() {
+    fn a_refused_wait_for_a_check_is_not_a_failed_check() {
         let ending = |code| exit_status(&Answer { code, reason: String::new(), body: Default::default() });
         assert!(matches!(ending(503), Ending::Unavailable(_)));
-        assert!(matches!(ending(403), Ending::Result(Err(_))));
+        assert!(matches!(ending(403), Ending::Unavailable(_)));
     }
 }

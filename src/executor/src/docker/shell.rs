@@ -20,12 +20,13 @@ use super::client::{self, command};
 use super::cni;
 use super::complaint::Complaints;
 use super::core::{DockerExecutor, Effect, Input, OutageEffect};
+use super::exit_status::Exited;
 use super::flags::{ContainerFlags, DockerExecutorFlags};
 use super::identity::Identity;
 use super::inspection::Inspection;
 use super::reconnection::{Change, Reconnection};
 use crate::checks::{Checks, Place, Report};
-use crate::docker_ping::Ping;
+use crate::docker_ping::{Outage, Ping};
 use crate::net::{self, Interest, Ready};
 use crate::program::{self, ChildSignals};
 use crate::{Environment, Failed, Notice, Transport, processes, v0};
@@ -123,8 +124,11 @@ fn run(flags: &ContainerFlags, mut variables: BTreeMap<String, String>) -> Resul
         inspection: None,
         unattached: None,
         container: None,
+        is_confirmed: false,
+        exited: None,
         memory: None,
         stop: None,
+        deferred_stop: None,
         ping: None,
         ping_answered: false,
         complaints: None,
@@ -159,12 +163,17 @@ struct Shell<'a> {
     unattached: Option<(docker::Container, String)>,
     /// The container's first process, which is no child of this one.
     container: Option<Watch>,
+    /// Whether that process is known to be the container's. The daemon may be in another PID namespace.
+    is_confirmed: bool,
+    exited: Option<Exited>,
     /// Where the container's memory is counted.
     memory: Option<Cgroup>,
     /// `docker stop`, and its complaints.
     stop: Option<Running>,
-    /// Sent along with `docker stop`, with its deadline.
-    ping: Option<(Ping, Instant)>,
+    /// The grace period of a `docker stop` that waits for `ping`.
+    deferred_stop: Option<Duration>,
+    /// Shows whether Docker can deliver the stop signal.
+    ping: Option<Ping>,
     ping_answered: bool,
     /// What `docker run` may say.
     complaints: Option<Complaints>,
@@ -188,7 +197,7 @@ impl Shell<'_> {
             self.transport.interests(&mut interests);
             self.checks.interests(&mut interests);
             interests.extend(self.calls().flat_map(|call| call.pipes()).map(|(fd, write)| Interest { fd: fd.as_raw_fd(), write }));
-            interests.extend(self.ping.as_ref().map(|(ping, _)| ping.interest()));
+            interests.extend(self.ping.as_ref().map(Ping::interest));
             let pidfd = self.container.as_ref().and_then(Watch::descriptor);
             interests.extend(pidfd.map(|fd| Interest { fd, write: false }));
             let polled = self.container.as_ref().filter(|_| pidfd.is_none());
@@ -196,9 +205,10 @@ impl Shell<'_> {
             let inspection = self.inspection.as_ref().map(Inspection::deadline);
             let others = [self.executor.next_timeout(), self.transport.deadline(), self.checks.deadline()];
             let reconnection = self.reconnection.as_ref().and_then(Reconnection::deadline);
-            let ping = self.ping.as_ref().map(|(_, until)| *until);
+            let ping = self.ping.as_ref().map(Ping::deadline);
+            let report = self.exited.as_ref().map(|exited| exited.deadline);
             let attachment = self.unattached.as_ref().map(|_| Instant::now() + cni::POLL_INTERVAL);
-            let deadline = others.into_iter().chain([inspection, reconnection, poll, ping, attachment]).flatten().min();
+            let deadline = others.into_iter().chain([inspection, reconnection, poll, ping, report, attachment]).flatten().min();
             let ready = net::wait(&interests, deadline.map(|at| at.saturating_duration_since(Instant::now())));
             let now = Instant::now();
             let exited = pidfd.is_some_and(|fd| ready.readable(fd)) || polled.is_some_and(Watch::has_exited);
@@ -217,8 +227,10 @@ impl Shell<'_> {
             }
             self.check_attachment(now);
             if exited {
-                self.container = None;
-                self.decide(now, Input::ProcessEnded);
+                self.process_exited(now);
+            }
+            if let Some(status) = self.exited.take_if(|exited| exited.deadline <= now).and_then(|exited| exited.status()) {
+                self.decide(now, Input::Ended(status));
             }
             for report in self.checks.progress(now, &ready) {
                 self.decide(now, report.into());
@@ -274,6 +286,7 @@ impl Shell<'_> {
             let pid = found.as_ref().and_then(|(container, _)| container.pid);
             self.memory = pid.and_then(|pid| cgroup::of_process(pid, "memory").ok()?);
             self.container = pid.and_then(Watch::open);
+            self.is_confirmed = pid.is_some_and(|pid| self.identity.contains(pid));
             let signal = found.as_ref().and_then(|(_, output)| docker::stop_signal(output));
             self.stop_signal = signal.as_deref().and_then(signal_number).unwrap_or(libc::SIGTERM);
             if let Some(ended) = self.run_ended.filter(|_| self.container_runs()) {
@@ -325,6 +338,15 @@ impl Shell<'_> {
         }
     }
 
+    fn process_exited(&mut self, now: Instant) {
+        if let Some(process) = self.container.take().filter(|_| self.is_confirmed) {
+            // Until Docker reports the exit, failed checks could turn a finished task into a killed one.
+            self.checks.stop();
+            self.exited = Some(Exited::new(now, process));
+        }
+        self.decide(now, Input::ProcessEnded);
+    }
+
     fn container_runs(&self) -> bool {
         self.container.as_ref().is_some_and(|container| !container.has_exited())
     }
@@ -352,13 +374,18 @@ impl Shell<'_> {
     }
 
     fn check_ping(&mut self, now: Instant, ready: &Ready) {
-        // If the connection closes, `docker stop` fails too.
-        if let Some(response) = self.ping.as_mut().and_then(|(ping, _)| ping.progress(ready)) {
-            (self.ping, self.ping_answered) = (None, response.is_ok());
-        }
-        if self.ping.take_if(|(_, until)| *until <= now).is_some() {
+        let Some(response) = self.ping.as_mut().and_then(|ping| ping.progress(now, ready).transpose()) else { return };
+        self.ping = None;
+        self.ping_answered = response.is_ok();
+        // If the connection closes instead, `docker stop` fails too, and is repeated.
+        if let Err(Outage::TimedOut | Outage::Containerd) = response {
             let effects = self.executor.daemon_hangs(program::now(now));
             self.execute(now, effects);
+        }
+        if let Some(patience) = self.deferred_stop.take()
+            && let Err(why) = self.start_stop(patience)
+        {
+            self.decide(now, Input::NotStopped(why));
         }
     }
 
@@ -370,7 +397,10 @@ impl Shell<'_> {
             self.container = Some(processes::find(|pid| self.identity.contains(pid)).into_iter().next()?);
         }
         let container = self.container.as_ref()?;
-        let error = container.signal(signal).err()?;
+        let Err(error) = container.signal(signal) else {
+            self.deferred_stop = None;
+            return None;
+        };
         Some(Input::NotStopped(format!("Failed to signal process {}: {}", container.pid(), stout::strerror(&error))))
     }
 
@@ -480,8 +510,14 @@ impl Shell<'_> {
     fn stop(&mut self, now: Instant, patience: Duration) -> Result<(), String> {
         // After one response the task has had its stop signal, and its grace period must not start again.
         if self.ping.is_none() && !self.ping_answered {
-            self.ping = Ping::start(&self.settings.docker.socket).ok().map(|ping| (ping, now + PING_TIMEOUT));
+            self.ping = Ping::start(&self.settings.docker.socket, now + PING_TIMEOUT).ok();
         }
+        // Without containerd, `docker stop` would skip the stop signal and kill the process.
+        self.deferred_stop = (self.ping.is_some() && patience > Duration::ZERO).then_some(patience);
+        if self.deferred_stop.is_some() { Ok(()) } else { self.start_stop(patience) }
+    }
+
+    fn start_stop(&mut self, patience: Duration) -> Result<(), String> {
         // One that hangs ends here.
         self.stop = None;
         let command = command(&self.settings.docker.stop(&self.settings.name, patience));

@@ -109,7 +109,7 @@ impl DockerExecutor {
         self.kill = Some(kill);
     }
 
-    /// The daemon has not responded since `docker stop` began, so the task has had no signal and no grace period yet.
+    /// The daemon or containerd has not responded since the kill began, so the task has had no signal and no grace period yet.
     pub(in crate::docker) fn daemon_hangs(&mut self, now: Now) -> Vec<Effect> {
         if let Some(kill) = self.kill.as_mut().filter(|kill| kill.begun && !kill.direct) {
             (kill.direct, kill.end) = (true, None);
