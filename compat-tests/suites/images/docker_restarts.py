@@ -11,7 +11,7 @@ from harness import cgroups, dockerd, hung
 from harness.docker_tasks import container
 from harness.linux_agent import linux_agent
 from harness.long import long
-from harness.waiting import eventually
+from harness.waiting import eventually, never
 
 REASON = cgroups.why_not() or dockerd.why_not()
 pytestmark = [
@@ -191,3 +191,21 @@ esac
         pid = hung.pid_in(tmp_path / "pid")
         assert pid > 0
         eventually(lambda: hung.is_gone(pid), 10, "the process has ended")
+
+
+@pytest.mark.parametrize("command", ["restart", pytest.param("start", marks=long)])
+def test_a_container_that_is_started_again_after_its_task_has_ended_is_stopped(site, command):
+    tasks = [site.launch("sleep 1000", container()) for _ in range(2)]
+    ended, other = ("mesos-" + site.reaches(task, "TASK_RUNNING")["container_status"]["container_id"]["value"] for task in tasks)
+    if command == "restart":
+        dockerd.docker("restart", "-t", "0", ended)
+        site.reaches(tasks[0], "TASK_FAILED")
+    else:
+        dockerd.docker("kill", ended)
+        site.reaches(tasks[0], "TASK_FAILED")
+        never(lambda: ended in dockerd.names("--filter", "status=running"), 25, "a running container", 5)
+        dockerd.docker("start", ended)
+    eventually(lambda: ended in dockerd.names("--filter", "status=exited"), 60, "the container is stopped and kept", 1)
+    site.logs(f"Stopping Docker container {ended}, which runs although its task has ended")
+    assert other in dockerd.names("--filter", "status=running")
+    dockerd.docker("kill", other)

@@ -12,6 +12,7 @@
 pub(crate) mod cli;
 pub(crate) mod cni;
 pub(crate) mod end;
+mod ended;
 pub(crate) mod executor;
 pub(crate) mod gpus;
 pub(crate) mod home;
@@ -27,6 +28,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 pub use docker::Docker;
+pub use ended::EndedContainers;
 use proto::mesos::Parameter;
 use proto::mesos::internal::ContainerDnsInfo;
 use stout::Duration;
@@ -60,6 +62,8 @@ pub struct Settings {
     pub default_dns: Option<ContainerDnsInfo>,
     /// The bound on concurrent `docker` commands.
     pub calls: crate::host::program::Limiter,
+    /// The containers that wait for `remove_delay`.
+    pub ended: EndedContainers,
     /// Who wants to know how long it took to get an image.
     pub pulls: broadcast::Sender<std::time::Duration>,
 }

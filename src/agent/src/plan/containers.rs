@@ -204,6 +204,7 @@ fn docker(flags: &AgentFlags) -> containerizer::docker::Settings {
         mesos_image: docker.docker_mesos_image.clone(),
         systemd_directory: PathBuf::from(&flags.linux.systemd_runtime_directory),
         calls: containerizer::program::Limiter::default(),
+        ended: containerizer::docker::EndedContainers::default(),
         pulls: tokio::sync::broadcast::Sender::new(64),
         default_dns: flags
             .network

@@ -12,7 +12,7 @@ use launch::{process_tree, wait_status};
 use nix::sys::signal::Signal;
 
 use super::stop::stop;
-use super::{Target, cli, executor, scope};
+use super::{Target, cli, ended, executor, scope};
 use crate::concurrency::blocking::{self, Dependency};
 use crate::host::process::{self, Handle};
 use crate::isolators::filesystem_linux::unmount_volumes;
@@ -101,6 +101,7 @@ pub async fn clean_up(
     sandbox: Option<PathBuf>,
     cause: Cause,
 ) -> Result<(), Error> {
+    let watched = ended::keep_stopped(&target);
     let (agent, Target { id, facts, .. }) = (Arc::clone(agent), target.clone());
     let release = move || {
         let sandbox = sandbox.unwrap_or_default().to_string_lossy().into_owned();
@@ -133,6 +134,7 @@ pub async fn clean_up(
             remove(&target)
                 .await
                 .unwrap_or_else(|error| tracing::debug!("{error}"));
+            drop(watched);
         });
     }
     released?

@@ -32,7 +32,8 @@ pub async fn stop(settings: &Arc<Settings>, name: &str) {
     );
 }
 
-async fn docker_stop(settings: Arc<Settings>, name: String) -> Result<(), String> {
+/// One attempt, through the daemon.
+pub async fn docker_stop(settings: Arc<Settings>, name: String) -> Result<(), String> {
     let timeout = Duration::from_nanos(
         settings
             .stop_timeout
