@@ -43,7 +43,7 @@ use attachment::Attachment;
 use etc_mounts::EtcMounts;
 use networks::Networks;
 
-const NAME: &str = "network/cni";
+pub(crate) const NAME: &str = "network/cni";
 /// Below the runtime directory, or the work directory with `--network_cni_root_dir_persist`.
 pub(super) const ROOT: &str = "isolators/network/cni";
 

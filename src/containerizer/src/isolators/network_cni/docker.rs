@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use proto::mesos::NetworkInfo;
 
 use super::{Attachable, Network, attachment, orphans};
-use crate::concurrency::blocking::{self, Dependency};
+use crate::concurrency::blocking::{self, Dependency, Service};
 use crate::concurrency::queues::Job;
 use crate::files::checkpoint;
 use crate::{Config, ConfigError, ConfigErrorKind, ContainerId, Error, Machine};
@@ -148,7 +148,11 @@ impl DockerNetworks {
             return;
         };
         let (attachable, id) = (Arc::clone(&self.attachable), id.clone());
+        // Listed at once, so that its mapped ports count as held when its end is reported.
+        let plugins = Dependency::Isolator(Service::of(super::NAME));
+        let listed = Job::shared().unfinished().add(id.clone(), plugins);
         tokio::spawn(Job::shared().run(async move {
+            let _listed = listed;
             drop(turn.lock().await);
             let release = move || {
                 let networks = attachment::recover(&attachable.attachment(&id).directory, &[]);
