@@ -104,11 +104,35 @@ def test_a_restart_completes_a_kill_fails_a_launch_and_harms_no_other_group(star
         pods.reaches("stubborn", "TASK_KILLING")
         pods.agent.kill()
         pods.agent.start()
-        pods.reaches("interrupted", "TASK_FAILED")
+        assert pods.reaches("interrupted", "TASK_FAILED")["reason"] == "REASON_AGENT_RESTARTED"
     pods.reaches("stubborn", "TASK_KILLED")
     pods.service("later")
     assert pods.batch.states("bystander") == ["TASK_STARTING", "TASK_RUNNING"]
     assert hung.is_gone(stubborn) and not hung.is_gone(bystander)
+
+
+def test_a_failed_download_and_a_failed_check_leave_their_causes_with_the_task(start):
+    pods = start()
+    pods.service("bystander")
+    pods.launch("download", {"value": "true", "uris": [{"value": "/no/such/archive"}]})
+    pods.launch("check", "exec sleep 1000", health_check=health_check("echo no $((6 * 7)); exit 1", timeout_seconds=60))
+    status = pods.reaches("download", "TASK_FAILED")
+    assert status["reason"] == "REASON_CONTAINER_LAUNCH_FAILED" and "Failed to fetch" in status["message"]
+    pods.reaches("check", "TASK_KILLED")
+    assert "/no/such/archive" in (pods.executor_log.parent / "tasks/download/stderr").read_text()
+    assert "no 42" in (pods.executor_log.parent / "tasks/check/stderr").read_text()
+
+
+def test_a_refused_wait_ends_no_task_and_loses_no_exit_status(start):
+    nobody = [{"principals": {"type": "ANY"}, "users": {"type": "NONE"}}]
+    pods = start(acls=json.dumps({"wait_nested_containers": nobody}), executor_reregistration_timeout="4secs")
+    pid = pods.service("web")
+    eventually(lambda: "403 Forbidden" in pods.executor_log.read_text(), 30)
+    os.kill(pid, signal.SIGUSR1)
+    pods.agent.kill()
+    del pods.agent.flags["acls"]
+    pods.agent.start()
+    assert pods.reaches("web", "TASK_FAILED")["message"] == "Command terminated with signal User defined signal 1"
 
 
 @contextlib.contextmanager

@@ -117,6 +117,11 @@ impl Exchange {
         self.answer.code != 0
     }
 
+    /// The part of the body that has arrived.
+    pub(crate) fn received(&self) -> &[u8] {
+        &self.body
+    }
+
     /// The answer, once it is complete.
     pub fn progress(&mut self, ready: &Ready) -> Option<Result<Answer, Unanswered>> {
         let mut parts = Vec::new();

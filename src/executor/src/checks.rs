@@ -13,6 +13,7 @@ mod health;
 mod http;
 mod probe;
 mod session;
+mod session_output;
 mod spec;
 
 use std::collections::BTreeMap;

@@ -5,11 +5,11 @@
 //!
 //! Upstream: `CheckerProcess::nestedCommandCheck` and what follows it.
 
-use launch::info;
-use proto::mesos::agent::{ProcessIo, Response, process_io};
+use proto::mesos::agent::Response;
 use proto::mesos::{CommandInfo, ContainerId};
 
 use super::probe::{Ending, command_outcome};
+use super::session_output::SessionOutput;
 use crate::agent_api::{AgentApi, Answer, Exchange, Unanswered, calls};
 use crate::net::{Interest, Ready};
 use crate::uuid::{UuidSource, show};
@@ -39,6 +39,7 @@ pub struct Session {
     /// What has to be removed before the next check.
     leftover: Option<ContainerId>,
     step: Step,
+    output: SessionOutput,
 }
 
 fn unavailable(why: impl ToString) -> Ending {
@@ -60,7 +61,7 @@ impl Session {
             None => (agent.ask_for_stream(&calls::session(&container, command)).map(Step::Running), Some(container.clone())),
         };
         let step = step.map_err(unavailable)?;
-        Ok(Session { agent: agent.clone(), command: command.clone(), container, leftover, step })
+        Ok(Session { agent: agent.clone(), command: command.clone(), container, leftover, step, output: SessionOutput::default() })
     }
 
     /// What to wait for.
@@ -93,6 +94,11 @@ impl Session {
             Ok(answer) => answer,
             Err(why) => return Some(unavailable(why)),
         };
+        if let (Step::Waiting(..), Some(task)) = (&self.step, &self.container.parent)
+            && wait_status(&answer).is_some_and(|status| status != 0)
+        {
+            self.output.append_to_stderr(task);
+        }
         match &mut self.step {
             Step::Removing(_) if answer.code == 200 => {
                 self.leftover = Some(self.container.clone());
@@ -102,7 +108,7 @@ impl Session {
             }
             Step::Removing(_) => Some(unavailable(refusal("removing the container of the last check", &answer))),
             Step::Running(_) if answer.code == 200 => {
-                log_output(&answer);
+                self.output = SessionOutput::log(&answer.body);
                 self.wait(Verdict::ExitStatus)
             }
             Step::Running(_) => self.wait(Verdict::Known(unavailable(refusal("launching the check", &answer)))),
@@ -124,7 +130,10 @@ impl Session {
             }
             // The command gets its whole timeout once it has started.
             Step::Running(_) if self.is_starting() => None,
-            Step::Running(_) => self.wait(Verdict::TimedOut(why)),
+            Step::Running(ref exchange) => {
+                self.output = SessionOutput::log(exchange.received());
+                self.wait(Verdict::TimedOut(why))
+            }
             Step::Waiting(..) => None,
         }
     }
@@ -176,25 +185,6 @@ fn exit_status(answer: &Answer) -> Ending {
             unavailable("the container of the check was killed")
         }
         Some(status) => Ending::Result(command_outcome(status)),
-    }
-}
-
-fn log_output(answer: &Answer) {
-    let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
-    let mut records = proto::recordio::Decoder::new(launch::net::MAX_RECORD);
-    records.push(&answer.body);
-    while let Ok(Some(record)) = records.next_record() {
-        let Some(data) = proto::decode::<ProcessIo>(record).ok().and_then(|io| io.data) else { continue };
-        match data.r#type() {
-            process_io::data::Type::Stdout => stdout.extend_from_slice(data.data()),
-            process_io::data::Type::Stderr => stderr.extend_from_slice(data.data()),
-            process_io::data::Type::Stdin | process_io::data::Type::Unknown => {}
-        }
-    }
-    for (name, bytes) in [("stdout", stdout), ("stderr", stderr)] {
-        if !bytes.is_empty() {
-            info!("Output of the check ({name}):\n{}", String::from_utf8_lossy(&bytes));
-        }
     }
 }
 

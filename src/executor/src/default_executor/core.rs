@@ -1,7 +1,7 @@
 //! The decisions of the default executor: inputs in, effects out, in order; no I/O, no clock.
 //!
 //! Differences from upstream: a kill also ends a launch, and is repeated until the task has ended; a launch that the agent's
-//! restart interrupts affects only its own group.
+//! restart interrupts affects only its own group; a refused WAIT or KILL is repeated.
 
 mod ending;
 mod interrupted;
@@ -99,15 +99,15 @@ pub enum Effect {
 enum Question {
     Launch(TaskId),
     Wait(TaskId),
-    /// Shows that the agent is serving calls while the WAIT with this ticket stays open.
-    Ping(TaskId, Ticket),
+    /// See [`interrupted`].
+    Probe(TaskId),
     Signal(TaskId),
 }
 
 impl Question {
     fn task(&self) -> &TaskId {
         match self {
-            Question::Launch(task) | Question::Wait(task) | Question::Ping(task, _) | Question::Signal(task) => task,
+            Question::Launch(task) | Question::Wait(task) | Question::Probe(task) | Question::Signal(task) => task,
         }
     }
 }
@@ -126,8 +126,7 @@ enum Launch {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Waiting {
     No,
-    /// With the time at which an interrupted launch counts as successful.
-    Asked(Ticket, Option<Instant>),
+    Asked(Ticket),
     /// Ask then.
     Again(Instant),
 }
@@ -157,6 +156,10 @@ struct Child {
     group: u64,
     launch: Launch,
     waiting: Waiting,
+    /// The agent has refused the last WAIT with this status code.
+    wait_refusal: Option<u16>,
+    /// The next step for an interrupted launch. `None` while a probe is in progress.
+    inquiry: Option<(Instant, interrupted::Inquiry)>,
     kill: Option<Kill>,
     completion: Option<(Instant, Duration)>,
     /// Whether any status of the task was acknowledged.
@@ -208,10 +211,9 @@ impl DefaultExecutor {
         let children = self.children.iter().flat_map(|child| {
             let wait = match child.waiting {
                 Waiting::Again(at) => Some(at),
-                Waiting::Asked(_, confirmation) => confirmation,
-                Waiting::No => None,
+                Waiting::Asked(_) | Waiting::No => None,
             };
-            let calls = [wait, child.kill.and_then(|kill| kill.due)].into_iter().filter(|_| self.session.is_subscribed());
+            let calls = [wait, child.inquiry.map(|(at, _)| at), child.kill.and_then(|kill| kill.due)].into_iter().filter(|_| self.session.is_subscribed());
             calls.chain([child.completion.map(|(at, _)| at)])
         });
         children.chain([self.session.next_timeout(), self.give_up]).flatten().min()
@@ -221,7 +223,7 @@ impl DefaultExecutor {
     pub fn handle(&mut self, now: Now, input: Input) -> Vec<Effect> {
         match input {
             Input::Connected => self.subscribe(now),
-            Input::Disconnected => self.disconnected(),
+            Input::Disconnected => self.disconnected(now),
             Input::Event(event) => self.receive(now, *event),
             Input::Answered(ticket, answer) => self.answered(now, ticket, answer),
             Input::Check(task, check) => self.check_updated(now, &task, *check),
@@ -278,15 +280,16 @@ impl DefaultExecutor {
         self.effects.push(Effect::Send(Box::new(call)));
     }
 
-    fn disconnected(&mut self) {
+    fn disconnected(&mut self, now: Now) {
         self.info("Disconnected from agent");
         self.session.disconnected();
         for child in &mut self.children {
-            if let Waiting::Asked(ticket, _) = std::mem::replace(&mut child.waiting, Waiting::No) {
+            if let Waiting::Asked(ticket) = std::mem::replace(&mut child.waiting, Waiting::No) {
                 self.questions.remove(&ticket);
                 self.effects.push(Effect::Forget(ticket));
             }
         }
+        self.restart_inquiries(now);
         self.effects.push(Effect::PauseChecks);
     }
 
@@ -358,7 +361,7 @@ impl DefaultExecutor {
         match self.questions.remove(&ticket) {
             Some(Question::Launch(task)) => self.launch_answered(now, &task, answer),
             Some(Question::Wait(task)) => self.waited(now, &task, answer),
-            Some(Question::Ping(task, wait)) => self.ping_answered(now, &task, wait, answer),
+            Some(Question::Probe(task)) => self.probe_answered(now, &task, answer),
             Some(Question::Signal(task)) => self.signal_answered(now, &task, answer),
             None => {}
         }
@@ -398,8 +401,8 @@ impl DefaultExecutor {
         }
         if self.session.is_subscribed() {
             self.wait_for(|child| matches!(child.waiting, Waiting::Again(at) if at <= now.instant));
-            for task in self.tasks(|child| matches!(child.waiting, Waiting::Asked(_, confirmation) if over(confirmation))) {
-                self.launch_confirmed(now, &task);
+            for task in self.tasks(|child| over(child.inquiry.map(|(at, _)| at))) {
+                self.inquire(now, &task);
             }
             for task in self.tasks(|child| over(child.kill.and_then(|kill| kill.due))) {
                 self.send_signal(&task);

@@ -172,6 +172,8 @@ impl Shell {
     fn link_sandbox(&self, task: &TaskId, container: &ContainerId) {
         let target = Path::new(&self.sandbox).join("containers").join(&container.value);
         let link = Path::new("tasks").join(&task.value);
+        // An earlier task may have had this ID.
+        let _ = guards::Held::trusted(".").and_then(|sandbox| sandbox.remove(&link));
         if let Err(error) = std::fs::create_dir_all("tasks").and_then(|()| symlink(&target, &link)) {
             error!("Failed to link '{}' to '{}': {}", link.display(), target.display(), stout::strerror(&error));
         }

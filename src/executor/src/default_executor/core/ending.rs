@@ -12,6 +12,10 @@ use crate::agent_api::{Answer, Unanswered};
 use crate::clock::Now;
 use crate::agent_api::calls;
 
+/// How often a refused WAIT is repeated.
+const REFUSAL_INTERVAL: Duration = Duration::from_secs(5);
+const INTERRUPTED: &str = "The agent restarted or lost its connection while it was launching the container";
+
 /// How a task ended.
 pub(super) struct End {
     state: TaskState,
@@ -37,42 +41,37 @@ impl DefaultExecutor {
             self.info(format!("Waiting for child container {} of task '{}'", container.value, id.value));
             let ticket = self.ask(Question::Wait(id.clone()), calls::wait(&container));
             let Some(child) = self.child(&id) else { continue };
-            child.waiting = Waiting::Asked(ticket, None);
-            if child.launch == Launch::Interrupted {
-                self.ping(&id, ticket);
-            }
+            child.waiting = Waiting::Asked(ticket);
         }
     }
 
     pub(super) fn waited(&mut self, now: Now, id: &TaskId, answer: Result<Answer, Unanswered>) {
+        let dropped = self.dropped_state();
         let Some(child) = self.child(id) else { return };
         child.waiting = Waiting::Again(now.instant + RETRY_INTERVAL.to_std());
         let what = format!("waiting on child container {} of task '{}'", child.container.value, id.value);
-        let end = match answer {
+        let answer = match answer {
+            Ok(answer) => answer,
             Err(why) => return self.log(Severity::Error, format!("Connection for {what} interrupted: {why}")),
-            Ok(answer) => match answer.code {
-                200 => match proto::decode::<Response>(answer.body.clone()) {
-                    Ok(response) => ended(child, response.wait_nested_container.unwrap_or_default()),
-                    Err(error) => {
-                        self.log(Severity::Error, format!("Failed to understand the answer to {what}: {error}"));
-                        return self.leave(now);
-                    }
-                },
-                404 => without_status(child, "Unable to retrieve command's termination information"),
-                // The agent is still recovering.
-                503 => {
-                    let text = format!("Received '503 {}' ({}) {what}", answer.reason, answer.text());
-                    return self.log(Severity::Warning, text);
-                }
-                code => {
-                    let text = format!("Received '{code} {}' ({}) {what}", answer.reason, answer.text());
-                    self.log(Severity::Error, text);
-                    return self.leave(now);
-                }
-            },
         };
-        // It may have run, although it was never reported as running.
-        if matches!(child.launch, Launch::Interrupted | Launch::Answered(Ok(()))) {
+        let received = format!("Received '{} {}' ({}) {what}", answer.code, answer.reason, answer.text());
+        let end = match (answer.code, proto::decode::<Response>(answer.body)) {
+            (200, Ok(response)) => ended(child, dropped, response.wait_nested_container.unwrap_or_default()),
+            // The agent is still recovering.
+            (503, _) => return self.log(Severity::Warning, received),
+            (code, _) if code == 404 || launch_failed(child) => {
+                without_status(child, dropped, "Unable to retrieve command's termination information")
+            }
+            (code, _) => {
+                child.waiting = Waiting::Again(now.instant + REFUSAL_INTERVAL.to_std());
+                if child.wait_refusal.replace(code) != Some(code) {
+                    self.log(Severity::Error, format!("{received}; the task keeps running, and the call is repeated every {REFUSAL_INTERVAL}"));
+                }
+                return;
+            }
+        };
+        // It was never reported as running, but its sandbox may have its output, or that of the fetcher.
+        if child.launch != Launch::Launched {
             let container = child.container.clone();
             self.effects.push(Effect::LinkSandbox { task: id.clone(), container });
         }
@@ -124,8 +123,12 @@ impl DefaultExecutor {
     }
 }
 
+fn launch_failed(child: &Child) -> bool {
+    matches!(child.launch, Launch::Refused(_) | Launch::Answered(Err(_)))
+}
+
 /// The end of a container that has no exit status. `otherwise` is the message if the executor knows no cause.
-fn without_status(child: &Child, otherwise: &str) -> End {
+pub(super) fn without_status(child: &Child, dropped: TaskState, otherwise: &str) -> End {
     let failed = |reason: Option<Reason>, message: &str| End {
         reason: reason.map(|reason| reason as i32),
         ..End::new(TaskState::TaskFailed, Some(message.to_owned()))
@@ -133,23 +136,24 @@ fn without_status(child: &Child, otherwise: &str) -> End {
     match (child.kill.map(|kill| kill.cause), &child.launch) {
         (Some(Cause::Asked), _) => End::new(TaskState::TaskKilled, None),
         (Some(Cause::TooLong), _) => failed(Some(Reason::MaxCompletionTimeReached), otherwise),
-        (None, Launch::Refused(text) | Launch::Answered(Err(text))) => failed(None, text),
-        (None, Launch::Interrupted) => {
-            failed(Some(Reason::ContainerLaunchFailed), "The connection to the agent was lost while it was launching the container")
+        (None, Launch::Refused(text) | Launch::Answered(Err(text))) => {
+            failed(Some(Reason::ContainerLaunchFailed), &format!("Failed to launch container: {text}"))
         }
+        (None, Launch::Interrupted) => End { state: dropped, ..failed(Some(Reason::SlaveRestarted), INTERRUPTED) },
         (None, Launch::Asked | Launch::Answered(Ok(())) | Launch::Launched) => failed(None, otherwise),
     }
 }
 
 /// What the agent says about the cause counts more than what follows from the wait status.
-fn ended(child: &Child, termination: WaitNestedContainer) -> End {
+fn ended(child: &Child, dropped: TaskState, termination: WaitNestedContainer) -> End {
     // The agent may describe this as a failed launch.
     if child.kill.is_some() && child.launch != Launch::Launched {
         let end = End::new(TaskState::TaskKilled, Some("Killed while its task group was launching".to_owned()));
         return End { reason: Some(Reason::TaskKilledDuringLaunch as i32), ..end };
     }
-    let mut end = match termination.exit_status {
-        None => without_status(child, "Command terminated with unknown status"),
+    // After a failed launch, the status is that of a helper that the agent has killed.
+    let mut end = match termination.exit_status.filter(|_| !launch_failed(child)) {
+        None => without_status(child, dropped, "Command terminated with unknown status"),
         Some(status) => {
             let message = Some(format!("Command {}", wait_status::describe(status)));
             match child.kill.map(|kill| kill.cause) {
@@ -159,6 +163,11 @@ fn ended(child: &Child, termination: WaitNestedContainer) -> End {
                 },
                 Some(Cause::Asked) => End::new(TaskState::TaskKilled, message),
                 None if wait_status::succeeded(status) => End::new(TaskState::TaskFinished, message),
+                // The command may have run, but the status is more likely that of the launch helper.
+                None if child.launch == Launch::Interrupted => End {
+                    reason: Some(Reason::SlaveRestarted as i32),
+                    ..End::new(TaskState::TaskFailed, message.map(|message| format!("{message}: {INTERRUPTED}")))
+                },
                 None => End::new(TaskState::TaskFailed, message),
             }
         }

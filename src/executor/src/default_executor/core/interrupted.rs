@@ -1,54 +1,70 @@
 //! Finds out what became of a launch whose response was lost, usually in a restart of the agent.
 //!
-//! A second launch could run the task twice, so the executor asks with WAIT. The agent responds at once if the container
-//! is unknown or has ended, and the task then ends with its group. For a running container there is no response. That
-//! silence counts only if the agent responds to a call that was sent after the WAIT.
+//! A second launch could run the task twice, so the executor probes the container with signal 0 until that succeeds.
+//! A failed probe ends nothing: the WAIT reports a container that is unknown or has ended.
 
-use proto::mesos::{ContainerId, TaskId};
+use proto::mesos::TaskId;
 
-use super::{DefaultExecutor, Launch, Question, RETRY_INTERVAL, Ticket, Waiting};
+use super::{DefaultExecutor, Launch, Question, RETRY_INTERVAL, Waiting};
 use crate::agent_api::{Answer, Unanswered, calls};
 use crate::clock::Now;
 
+/// What to do next.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Inquiry {
+    Probe,
+    /// Older agents accept the probe for a container that they are destroying, so the WAIT has had time to report that.
+    Confirm,
+}
+
 impl DefaultExecutor {
-    /// Asks about a container that does not exist. This changes nothing, and needs no further permission.
-    pub(super) fn ping(&mut self, task: &TaskId, wait: Ticket) {
-        let nothing = ContainerId {
-            value: "ping".to_owned(),
-            parent: self.container.clone().map(Box::new),
-        };
-        self.ask(Question::Ping(task.clone(), wait), calls::wait(&nothing));
-    }
-
-    pub(super) fn ping_answered(
-        &mut self,
-        now: Now,
-        task: &TaskId,
-        wait: Ticket,
-        answer: Result<Answer, Unanswered>,
-    ) {
-        let open = Waiting::Asked(wait, None);
-        let Some(child) = self.child(task).filter(|child| child.waiting == open) else {
-            return;
-        };
-        let next = now.instant + RETRY_INTERVAL.to_std();
-        if answer.is_ok_and(|answer| answer.code != 503) {
-            child.waiting = Waiting::Asked(wait, Some(next));
-        } else {
-            child.waiting = Waiting::Again(next);
-            self.forget(|question| *question == Question::Wait(task.clone()));
-        }
-    }
-
-    pub(super) fn launch_confirmed(&mut self, now: Now, task: &TaskId) {
+    pub(super) fn inquire(&mut self, now: Now, task: &TaskId) {
         let Some(child) = self.child(task) else {
             return;
         };
-        if let Waiting::Asked(_, confirmation) = &mut child.waiting {
-            *confirmation = None;
+        match child.inquiry.take() {
+            Some((_, Inquiry::Probe)) => {
+                let call = calls::kill(&child.container, 0);
+                self.ask(Question::Probe(task.clone()), call);
+            }
+            Some((_, Inquiry::Confirm)) => {
+                child.launch = Launch::Answered(Ok(()));
+                let group = child.group;
+                self.group_answered(now, group);
+            }
+            None => {}
         }
-        child.launch = Launch::Answered(Ok(()));
-        let group = child.group;
-        self.group_answered(now, group);
+    }
+
+    pub(super) fn probe_answered(
+        &mut self,
+        now: Now,
+        task: &TaskId,
+        answer: Result<Answer, Unanswered>,
+    ) {
+        let Some(child) = self.child(task) else {
+            return;
+        };
+        let next = match answer.map(|answer| answer.code) {
+            Ok(200) => Inquiry::Confirm,
+            // Without the permission to signal, a WAIT that stays open is the only evidence.
+            Ok(403)
+                if matches!(child.waiting, Waiting::Asked(_)) && child.wait_refusal.is_none() =>
+            {
+                Inquiry::Confirm
+            }
+            _ => Inquiry::Probe,
+        };
+        child.inquiry = Some((now.instant + RETRY_INTERVAL.to_std(), next));
+    }
+
+    /// What an agent has said does not count after its restart.
+    pub(super) fn restart_inquiries(&mut self, now: Now) {
+        self.forget(|question| matches!(question, Question::Probe(_)));
+        for child in &mut self.children {
+            if child.launch == Launch::Interrupted {
+                child.inquiry = Some((now.instant, Inquiry::Probe));
+            }
+        }
     }
 }

@@ -4,7 +4,8 @@ use launch::log::Severity;
 use proto::mesos::{KillPolicy, TaskId, TaskState};
 use stout::Duration;
 
-use super::{Cause, DefaultExecutor, Effect, Kill, Launch, Question, RETRY_INTERVAL, Waiting};
+use super::ending::without_status;
+use super::{Cause, DefaultExecutor, Effect, Kill, Launch, Question, RETRY_INTERVAL};
 use crate::agent_api::{Answer, Unanswered};
 use crate::agent_api::calls;
 use crate::clock::Now;
@@ -77,10 +78,9 @@ impl DefaultExecutor {
         let Some(kill) = self.child(task).and_then(|child| child.kill.as_mut()) else { return };
         let code = answer.as_ref().ok().map(|answer| answer.code);
         let (signal, pause) = match (kill.signal, code) {
-            // The agent is down, is recovering, or has not seen the launch yet. That does not use up the grace period.
-            (signal, None | Some(404 | 503)) => (signal, RETRY_INTERVAL),
-            (libc::SIGTERM, _) => (libc::SIGKILL, kill.grace),
+            (libc::SIGTERM, Some(200)) => (libc::SIGKILL, kill.grace),
             (signal, Some(200)) => (signal, REPEAT_INTERVAL),
+            // The agent is down, refuses, or has not seen the launch yet. That does not use up the grace period.
             (signal, _) => (signal, RETRY_INTERVAL),
         };
         kill.due = Some(now.instant + pause.to_std());
@@ -88,13 +88,19 @@ impl DefaultExecutor {
             self.info(format!("Scheduling escalation to SIGKILL in {pause} from now"));
         }
         // Before the agent has seen the launch, a WAIT would report the end of a container that is yet to start.
-        self.wait_for(|child| child.task.task_id == *task && child.waiting == Waiting::No && (code == Some(200) || child.launch != Launch::Asked));
+        self.wait_for(|child| child.task.task_id == *task && child.wait_refusal.is_none() && (code == Some(200) || child.launch != Launch::Asked));
         if code == Some(200) {
             return;
         }
-        let why = answer.map_or_else(|why| why.to_string(), |answer| answer.text());
+        // The container has ended. A killed task's state does not depend on the exit status that the agent withholds.
+        let dropped = self.dropped_state();
+        if let Some(child) = self.child(task).filter(|child| code == Some(404) && child.wait_refusal.is_some()) {
+            let end = without_status(child, dropped, "Command terminated with unknown status");
+            return self.terminated(now, task, end);
+        }
+        let why = answer.map_or_else(|why| why.to_string(), |answer| format!("'{} {}' ({})", answer.code, answer.reason, answer.text()));
         self.log(Severity::Warning, format!("Failed to kill the task '{}': {why}; retrying in {pause}", task.value));
-        if self.session.is_shutting_down() && code != Some(404) {
+        if self.session.is_shutting_down() && code.is_none() {
             self.leave(now);
         }
     }

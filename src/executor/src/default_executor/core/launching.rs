@@ -6,11 +6,15 @@ use proto::mesos::{ContainerId, TaskGroupInfo, TaskId, TaskState, TaskStatus};
 use stout::Duration;
 
 use super::ending::End;
+use super::interrupted::Inquiry;
 use super::{Child, DefaultExecutor, Effect, Launch, Question, RETRY_INTERVAL, Waiting};
 use crate::agent_api::{Answer, Unanswered};
 use crate::clock::Now;
 use crate::agent_api::calls;
 use crate::uuid::show;
+
+/// How long the end of a task stays unreported while others of its group are still launching.
+const GROUP_LAUNCH_PATIENCE: Duration = Duration::from_secs(15);
 
 impl DefaultExecutor {
     /// Asks the agent for a container for each task.
@@ -35,6 +39,8 @@ impl DefaultExecutor {
                 group: self.groups,
                 launch: Launch::Asked,
                 waiting: Waiting::No,
+                wait_refusal: None,
+                inquiry: None,
                 kill: None,
                 completion: None,
                 acknowledged: false,
@@ -54,7 +60,8 @@ impl DefaultExecutor {
             Ok(answer) if answer.code == 200 => child.launch = Launch::Answered(Ok(())),
             Ok(answer) => {
                 let text = answer.text();
-                child.launch = Launch::Answered(Err(text.clone()));
+                let cause = if text.is_empty() { format!("The agent responded with '{} {}'", answer.code, answer.reason) } else { text.clone() };
+                child.launch = Launch::Answered(Err(cause));
                 let what = format!("while launching child container {} of task '{}'", child.container.value, task.value);
                 self.log(Severity::Error, format!("Received '{} {}' ({text}) {what}", answer.code, answer.reason));
             }
@@ -65,12 +72,16 @@ impl DefaultExecutor {
             }
             Err(Unanswered::Interrupted(why)) => {
                 child.launch = Launch::Interrupted;
+                child.inquiry = Some((now.instant + RETRY_INTERVAL.to_std(), Inquiry::Probe));
                 if child.waiting == Waiting::No {
                     child.waiting = Waiting::Again(now.instant + RETRY_INTERVAL.to_std());
                 }
                 let text = "Unable to receive a response from the agent for the LAUNCH_CONTAINER call";
                 return self.log(Severity::Warning, format!("{text}: {why}"));
             }
+        }
+        if let Some(child) = self.child(task).filter(|child| child.waiting == Waiting::No) {
+            child.waiting = Waiting::Again(now.instant + GROUP_LAUNCH_PATIENCE.to_std());
         }
         self.wait_for(|child| child.task.task_id == *task && child.kill.is_some());
         self.group_answered(now, group);
@@ -115,9 +126,13 @@ impl DefaultExecutor {
 
     /// Gives up a task whose launch never reached the agent. Those of other tasks in its group may have.
     fn drop_task(&mut self, now: Now, task: &TaskId) {
+        self.terminated(now, task, End::new(self.dropped_state(), None));
+    }
+
+    /// The state of a task that never started, through no fault of its own.
+    pub(super) fn dropped_state(&self) -> TaskState {
         let capabilities = self.framework.iter().flat_map(|framework| &framework.capabilities);
         let aware = capabilities.into_iter().any(|one| one.r#type() == capability::Type::PartitionAware);
-        let state = if aware { TaskState::TaskDropped } else { TaskState::TaskLost };
-        self.terminated(now, task, End::new(state, None));
+        if aware { TaskState::TaskDropped } else { TaskState::TaskLost }
     }
 }

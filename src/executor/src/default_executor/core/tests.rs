@@ -1,5 +1,6 @@
 //! The executor on a clock of the test's own, with an agent that the test plays: inputs, and what came of them.
 
+mod refusals;
 mod restarts;
 
 use super::*;
@@ -93,7 +94,7 @@ impl Harness {
             return format!("launch {task}");
         }
         let (verb, container) = match (&call.wait_nested_container, &call.kill_nested_container) {
-            (Some(wait), _) if wait.container_id.value == "ping" => return "ping".to_owned(),
+            (None, Some(kill)) if kill.signal() == 0 => return "probe".to_owned(),
             (Some(wait), _) => ("wait", &wait.container_id),
             (None, Some(kill)) if kill.signal() == libc::SIGTERM => ("SIGTERM", &kill.container_id),
             (None, Some(kill)) => ("SIGKILL", &kill.container_id),
@@ -268,8 +269,8 @@ fn a_container_that_the_agent_refuses_fails_the_group_for_that_reason() {
     h.answer("launch two", 200, "");
     h.trace();
     h.answer("wait one", 404, "");
-    assert_eq!(h.last_status("one").message(), "no such image");
-    assert_eq!(h.trace(), ["stop checks one", "TASK_FAILED one", "stop checks two", "SIGTERM two"]);
+    assert_eq!(h.last_status("one").message(), "Failed to launch container: no such image");
+    assert_eq!(h.trace(), ["link one", "stop checks one", "TASK_FAILED one", "stop checks two", "SIGTERM two"]);
 }
 
 // upstream: DefaultExecutorTest.ResourceLimitation

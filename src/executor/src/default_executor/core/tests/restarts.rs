@@ -32,15 +32,15 @@ impl Harness {
                 "wait old",
                 "wait fast",
                 "wait slow",
-                "ping",
-                "resume checks"
+                "resume checks",
+                "probe"
             ]
         );
         h
     }
 
     /// The trace without effects that stay within the executor.
-    fn calls(&mut self) -> Vec<String> {
+    pub(super) fn calls(&mut self) -> Vec<String> {
         self.effects
             .retain(|effect| matches!(effect, Effect::Send(_) | Effect::Ask(..) | Effect::Exit));
         self.trace()
@@ -96,9 +96,9 @@ fn a_kill_ends_a_launch_that_never_returns() {
 #[test]
 fn an_unknown_container_ends_only_its_group() {
     let mut h = Harness::interrupted();
-    h.answer("ping", 404, "");
+    h.answer("probe", 404, "");
     h.answer("wait slow", 404, "");
-    assert_eq!(h.calls(), ["TASK_FAILED slow", "SIGTERM fast"]);
+    assert_eq!(h.calls(), ["TASK_LOST slow", "SIGTERM fast"]);
     h.exited("fast", libc::SIGTERM);
     h.acknowledge_all();
     h.advance(600);
@@ -106,13 +106,18 @@ fn an_unknown_container_ends_only_its_group() {
 }
 
 #[test]
-fn a_container_runs_if_its_wait_stays_open_while_the_agent_responds() {
+fn a_container_runs_only_once_a_probe_has_succeeded() {
     let mut h = Harness::interrupted();
     h.answer("wait slow", 503, "");
-    h.answer("ping", 503, "");
+    h.answer("probe", 503, "");
     h.advance(60);
-    assert_eq!(h.calls(), ["wait slow", "ping"]);
-    h.answer("ping", 404, "");
+    assert_eq!(h.calls(), ["wait slow", "probe"]);
+    for code in [404, 500] {
+        h.answer("probe", code, "");
+        h.advance(60);
+        assert_eq!(h.calls(), ["probe"]);
+    }
+    h.answer("probe", 200, "");
     h.advance(1);
     assert_eq!(h.calls(), ["TASK_RUNNING fast", "TASK_RUNNING slow"]);
 }
@@ -135,7 +140,7 @@ fn a_launch_that_never_reached_the_agent_kills_those_of_its_group_that_did() {
     h.interrupt("launch one");
     h.interrupt("SIGTERM one");
     h.restart();
-    assert_eq!(h.calls(), ["wait one", "ping", "SIGTERM one"]);
+    assert_eq!(h.calls(), ["wait one", "probe", "SIGTERM one"]);
 }
 
 #[test]
