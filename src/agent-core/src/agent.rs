@@ -22,8 +22,10 @@ mod executor_terminated;
 mod force;
 mod framework_message;
 mod garbage;
+mod held_launches;
 mod held_resources;
 mod history;
+mod holders;
 mod hooks;
 mod kill_task;
 mod launch_container;
@@ -55,6 +57,7 @@ mod shutdown_framework;
 mod status_update;
 mod subscribe;
 mod task_state;
+mod terminal_update;
 mod update_framework;
 mod volume_checks;
 
@@ -145,6 +148,8 @@ pub struct Agent {
     requires_agent_update: bool,
     /// The containerizer has recovered; executors may come back.
     containers_recovered: bool,
+    /// The machine was rebooted before this start.
+    rebooted: bool,
     /// Processes of recovered containers.
     recovered_pids: BTreeMap<ContainerId, u32>,
     pub(crate) history: Option<history::PendingHistory>,
@@ -172,6 +177,8 @@ pub struct Agent {
     /// The latest write of them, until it is done.
     storing_resources: Option<Ticket>,
     held_resources: Option<held_resources::HeldResources>,
+    holders: holders::Holders,
+    held_launches: held_launches::HeldLaunches,
 
     drain_config: Option<Arc<mesos::DrainConfig>>,
     /// Ended tasks that a drain does not wait for, because the master may not list them.
@@ -235,6 +242,7 @@ impl Agent {
             requires_agent_update: false,
             storing_agent_info: false,
             containers_recovered: false,
+            rebooted: false,
             recovered_pids: BTreeMap::new(),
             history: None,
             recovered_old_slaves: Vec::new(),
@@ -252,6 +260,8 @@ impl Agent {
             resource_version,
             storing_resources: None,
             held_resources: None,
+            holders: Default::default(),
+            held_launches: Default::default(),
             drain_config: None,
             possibly_forgotten: Default::default(),
             drain_start: None,
@@ -298,6 +308,7 @@ impl Agent {
         }
         self.now = self.now.max(now);
         self.dispatch(event);
+        self.resume_held_launches();
         self.end_reregistration_if_complete();
         self.cover_revocable_use();
         self.grant_turns();
@@ -366,6 +377,8 @@ impl Agent {
             Event::ContainerExited { container, termination } => {
                 self.container_exited(&container, termination.map(|t| *t));
             }
+            Event::ContainerLingers { container, remains } => self.container_lingers(container, *remains),
+            Event::ContainerCleanedUp { container, keeps_ports } => self.container_cleaned_up(&container, keeps_ports),
             Event::Overloaded => self.preempt(|_| true),
             Event::Evict(containers) => self.evict(&containers),
             Event::Oversubscribable(estimate) => self.oversubscribable(&estimate),
@@ -423,6 +436,9 @@ impl Agent {
                     self.executor_registration_timed_out(&framework, &executor, &container);
                 }
                 Timer::EarlierRun { framework, container } => self.earlier_run_timed_out(&framework, container),
+                Timer::TerminalUpdate(ticket) => self.terminal_update_timed_out(ticket),
+                Timer::HeldLaunch(ticket) => self.held_launch_timed_out(ticket),
+                Timer::HeldDeletion => self.held_deletion_timed_out(),
                 Timer::LaunchTurn(container) => self.end_turn(&container),
                 Timer::Deliver(id) => self.delivery_progressed(id),
                 Timer::ExecutorShutdown { framework, executor, container } => {

@@ -252,6 +252,11 @@ pub enum Effect {
         /// Which.
         container: ContainerId,
     },
+    /// Removes the runtime directory of a nested container whose task is completed. Not answered.
+    RetireContainer {
+        /// Which.
+        container: ContainerId,
+    },
     /// Changes what a container may use; answered by `ResourcesUpdated`.
     UpdateResources {
         /// Of the answer.

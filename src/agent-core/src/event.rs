@@ -37,6 +37,19 @@ pub enum Signal {
 /// How a container ended (upstream: `mesos.slave.ContainerTermination`). `None` stands for "it never was known".
 pub type Termination = mesos::slave::ContainerTermination;
 
+/// What an ended container holds until its cleanup is done.
+#[derive(Debug, Clone, Default)]
+pub struct Remains {
+    /// Only the persistent volumes count.
+    pub resources: Vec<mesos::Resource>,
+    /// Including those of its nested containers.
+    pub gpus: usize,
+    /// The host ports that are mapped to it.
+    pub ports: Vec<u32>,
+    /// The isolator that it is waiting for, if that is known.
+    pub isolator: Option<String>,
+}
+
 /// One thing that happened. The shell hands events in one at a time.
 #[derive(Debug, Clone)]
 pub enum Event {
@@ -174,7 +187,21 @@ pub enum Event {
         /// Only its labels and its container status are used.
         status: Box<mesos::TaskStatus>,
     },
-    /// A container is gone, by itself or after `Destroy`, its resources freed.
+    /// A container's end is reported before its cleanup, or may have been before a restart.
+    ContainerLingers {
+        /// It may be nested or an orphan.
+        container: ContainerId,
+        /// What it holds.
+        remains: Box<Remains>,
+    },
+    /// The cleanup of a lingering container has returned.
+    ContainerCleanedUp {
+        /// Which.
+        container: ContainerId,
+        /// Its networks are still being detached in the background. Another such event follows.
+        keeps_ports: bool,
+    },
+    /// A container has ended, by itself or after `Destroy`. Its resources are free, unless it lingers.
     ContainerExited {
         /// Which.
         container: ContainerId,

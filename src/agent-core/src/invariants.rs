@@ -116,7 +116,7 @@ fn check_continuations(agent: &Agent) -> Result<(), String> {
             | Continuation::TasksStored { .. }
             | Continuation::ExecutorStored { .. }
             | Continuation::Deliver(_)
-            | Continuation::Reregistered { .. }
+            | Continuation::ContainerUpdate { .. }
             | Continuation::TerminalUpdate { .. }
             | Continuation::UpdateStored { .. }
             | Continuation::AcknowledgementStored { .. } => {}

@@ -22,6 +22,7 @@ mod countdown;
 pub mod effect;
 pub mod event;
 mod gc;
+mod holdings;
 mod homes;
 pub mod hooks;
 pub mod ids;

@@ -25,6 +25,12 @@ pub(crate) enum Timer {
     ExecutorRegistration { framework: FrameworkId, executor: ExecutorId, container: ContainerId },
     /// The earlier run that a launch waits for should be removed by now.
     EarlierRun { framework: FrameworkId, container: ContainerId },
+    /// A terminal status has waited long enough for the resource update with this ticket.
+    TerminalUpdate(crate::ids::Ticket),
+    /// A launch has waited long enough for an ended container's resources.
+    HeldLaunch(crate::ids::Ticket),
+    /// The same for the deletion of a volume.
+    HeldDeletion,
     /// A launch has had its turn.
     LaunchTurn(ContainerId),
     /// An executor may get these tasks now.

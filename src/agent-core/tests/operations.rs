@@ -4,7 +4,10 @@
 
 mod world;
 
+use agent_core::Event;
 use agent_core::effect::Effect;
+use agent_core::event::Remains;
+use agent_core::ids::ContainerId;
 use agent_core::message::OutgoingMessage;
 use proto::mesos::internal as m;
 use proto::mesos::resource::{ReservationInfo, reservation_info};
@@ -425,7 +428,101 @@ fn old_masters_say_all_checkpointed_resources_at_once() {
 #[test]
 fn a_confused_shell_is_not_trusted_with_old_tickets() {
     let mut world = World::registered(world::config());
-    let stored = agent_core::Event::Stored { ticket: agent_core::ids::Ticket(1), result: Err("late".to_owned()) };
+    let stored = Event::Stored { ticket: agent_core::ids::Ticket(1), result: Err("late".to_owned()) };
     let effects = world.agent.handle(world.now, stored);
     assert!(!effects.iter().any(|effect| matches!(effect, Effect::Exit { .. })), "{effects:?}");
+}
+
+fn last_task_status(world: &World) -> Option<mesos::TaskStatus> {
+    world.sent.iter().rev().find_map(|(_, message)| match message {
+        OutgoingMessage::StatusUpdate(message) => Some(message.update.status.clone()),
+        _ => None,
+    })
+}
+
+/// The container `old` lingers with the volume `a`, one of two GPUs and port 80.
+fn with_holder() -> World {
+    let mut config = world::config();
+    config.info.resources.extend(resources::Resources::parse("gpus:2", "*").unwrap());
+    let mut world = World::registered(config);
+    create(&mut world, volume("a", "r"));
+    let remains = Box::new(Remains { resources: vec![volume("a", "r")], gpus: 1, ports: vec![80], isolator: None });
+    world.event(Event::ContainerLingers { container: ContainerId::new("old"), remains });
+    world
+}
+
+fn clean_up(world: &mut World, keeps_ports: bool) {
+    world.event(Event::ContainerCleanedUp { container: ContainerId::new("old"), keeps_ports });
+}
+
+#[test]
+fn only_launches_that_need_something_held_wait_for_a_cleanup() {
+    let mut world = with_holder();
+    world.master_says(run_on_volume("F", "a"));
+    for (task, text) in [("gpu1", "gpus:1"), ("gpu2", "gpus:1"), ("port80", "ports:[79-80]"), ("port81", "ports:[81-81]")] {
+        let mut launch = run(task);
+        launch.task.resources = resources::Resources::parse(text, "*").unwrap();
+        world.master_says(launch);
+    }
+    let started = |world: &World| ["gpu1", "port81", "a", "gpu2", "port80"].map(|task| world.container_of("F", task).is_some());
+    assert_eq!(started(&world), [true, true, false, false, false]);
+    clean_up(&mut world, true);
+    assert_eq!(started(&world), [true, true, true, true, false]);
+    clean_up(&mut world, false);
+    assert_eq!(started(&world), [true; 5]);
+}
+
+#[test]
+fn a_held_launch_is_dropped_with_its_cause_after_a_minute() {
+    let mut world = with_holder();
+    world.master_says(run_on_volume("F", "a"));
+    world.advance(Duration::from_secs(59));
+    assert_eq!(last_task_status(&world), None);
+    world.advance(Duration::from_secs(1));
+    assert!(last_task_status(&world).unwrap().message().starts_with("Persistent volume 'a' is still held by container old"));
+    clean_up(&mut world, false);
+    assert!(world.containers.is_empty());
+}
+
+#[test]
+fn a_held_destroy_is_dropped_after_a_minute_with_all_that_depends_on_it() {
+    use OperationState::{OperationDropped, OperationFinished, OperationPending};
+    let mut world = with_holder();
+    assert_eq!(destroy(&mut world, volume("a", "r")), OperationPending);
+    create(&mut world, volume("a", "r"));
+    create(&mut world, volume("b", "r"));
+    world.master_says(run_on_volume("F", "a"));
+    world.master_says(run_on_volume("F", "b"));
+    world.advance(Duration::from_secs(59));
+    let before = world.sent.len();
+    world.advance(Duration::from_secs(1));
+    let sent = statuses(&world, before);
+    let states: Vec<_> = sent.iter().map(mesos::OperationStatus::state).collect();
+    assert_eq!(states, [OperationDropped, OperationDropped, OperationFinished, OperationFinished, OperationFinished]);
+    assert!(sent[0].message().contains("still held by container old"));
+    assert_eq!(destroy(&mut world, volume("a", "r")), OperationPending);
+    clean_up(&mut world, false);
+    assert_eq!(statuses(&world, 0).pop().unwrap().state(), OperationFinished);
+    assert!(world.container_of("F", "a").is_none() && world.container_of("F", "b").is_some());
+}
+
+#[test]
+fn a_status_passes_a_hung_update_whose_volume_stays_held() {
+    let mut world = World::registered(world::config());
+    create(&mut world, volume("a", "r"));
+    world.master_says(run_on_volume("F", "a"));
+    world.hold_updates = true;
+    let framework_id = mesos::FrameworkId { value: "F".to_owned() };
+    world.master_says(m::KillTaskMessage { framework_id, task_id: mesos::TaskId { value: "a".to_owned() }, kill_policy: None });
+    assert_eq!(last_task_status(&world), None);
+    world.advance(Duration::from_secs(20));
+    assert_eq!(last_task_status(&world).unwrap().state(), TaskState::TaskKilled);
+    world.master_says(run_on_volume("G", "a"));
+    assert!(world.container_of("G", "a").is_none());
+    let ticket = world.effects.iter().find_map(|effect| match effect {
+        Effect::UpdateResources { ticket, .. } => Some(*ticket),
+        _ => None,
+    });
+    world.event(Event::ResourcesUpdated { ticket: ticket.unwrap(), result: Ok(()) });
+    assert!(world.container_of("G", "a").is_some());
 }

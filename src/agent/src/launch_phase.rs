@@ -14,6 +14,7 @@ pub enum LaunchPhase {
     Hooks,
     StoringResources,
     EarlierRun,
+    HeldResources,
     Queued,
     Container(Stage),
     Registering,
@@ -34,6 +35,10 @@ impl LaunchPhase {
             Self::Hooks | Self::Container(Stage::Hooks) => ("hooks", "waiting for hooks"),
             Self::StoringResources => ("storing_resources", "storing reservations and volumes"),
             Self::EarlierRun => ("earlier_run", "waiting for an earlier run's cleanup"),
+            Self::HeldResources => (
+                "held_resources",
+                "waiting for an ended task's volume, GPU or port",
+            ),
             Self::Queued => ("queued", "queued on the agent"),
             Self::Container(Stage::Orphans) => {
                 ("orphans", "waiting for orphaned containers to stop")
@@ -85,6 +90,7 @@ pub fn phases(containerizer: &Containerizer, framework: &Framework) -> Vec<(Task
 fn of_pending(launch: &PendingLaunch) -> LaunchPhase {
     match launch.awaited.first() {
         Some(Awaited::Permissions(_)) => LaunchPhase::Authorizing,
+        Some(Awaited::Release(_)) => LaunchPhase::HeldResources,
         Some(Awaited::Labels(_)) => LaunchPhase::Hooks,
         Some(Awaited::Resources(_)) => LaunchPhase::StoringResources,
         Some(Awaited::Removal(_) | Awaited::Acknowledgement(_) | Awaited::EarlierRun(_)) => {

@@ -71,6 +71,15 @@ enum Reported {
     End,
 }
 
+/// The state of an ending container's descendants.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Descendants {
+    None,
+    /// None of them runs, but some are not cleaned up.
+    Stopped,
+    MayRun,
+}
+
 /// The time of an event, and the effects that have not been taken.
 #[derive(Debug, Default)]
 pub(crate) struct Output {
@@ -115,7 +124,11 @@ impl Container {
     pub(crate) fn recover(&mut self, cause: Option<Cause>, out: &mut Output) {
         (self.state, self.reported) = (State::Running, Reported::Launch);
         match cause {
-            Some(cause) => self.end(cause, out),
+            Some(cause) => {
+                self.end(cause, out);
+                // The earlier agent may have reported its end.
+                self.linger(out);
+            }
             None => out.effects.push(Effect::Watch(self.key.clone())),
         }
     }
@@ -137,7 +150,7 @@ impl Container {
         self.ending.cause
     }
 
-    /// Complete once [`Step::Kill`] has returned.
+    /// Complete once [`Step::Kill`] has returned, or [`Step::KillEarly`] has succeeded.
     pub fn termination(&self) -> &Termination {
         &self.ending.termination
     }
@@ -198,7 +211,7 @@ impl Container {
     /// Does all that has become possible.
     pub(crate) fn advance(
         &mut self,
-        has_descendants: bool,
+        descendants: Descendants,
         is_held: bool,
         orphans: &Orphans,
         out: &mut Output,
@@ -208,6 +221,6 @@ impl Container {
         }
         self.advance_updates(out);
         self.answer_kills(out);
-        self.advance_ending(has_descendants || is_held, out);
+        self.advance_ending(descendants, is_held, out);
     }
 }

@@ -30,7 +30,8 @@
 //! * A kill that destroys a container is acknowledged only when a restart cannot undo it.
 //! * [`Step::CleanUp`] starts only when every other step of the container has returned and its descendants are gone.
 //!   The ID stays in use until then, even if the end has been reported.
-//! * No deadline ends a launch. A container's only deadline, [`GRACE_PERIOD`], starts when a container begins to end.
+//! * No deadline ends a launch. A container's deadlines, [`GRACE_PERIOD`] and [`REPORT_TIMEOUT`], start when it begins to end.
+//! * [`Effect::Lingers`] precedes every report of an end that does not wait for the cleanup.
 
 mod container;
 mod orphans;
@@ -41,8 +42,8 @@ mod tree;
 
 pub use container::{Cause, Container, State};
 pub use protocol::{
-    Effect, Event, GRACE_PERIOD, Key, LaunchFailure, ORPHAN_TIMEOUT, Owner, Refusal, Reply,
-    Termination, Ticket, Time,
+    Effect, Event, GRACE_PERIOD, Key, LaunchFailure, ORPHAN_TIMEOUT, Owner, REPORT_TIMEOUT,
+    Refusal, Reply, Termination, Ticket, Time,
 };
 pub use step::{Runtime, Step};
 pub use tree::Containers;

@@ -10,8 +10,11 @@ use crate::step::Step;
 pub type Time = Duration;
 
 /// How long an ending container keeps the usual order. After that, its processes are killed before its descendants are gone,
-/// and callers are answered before a blocked step returns.
+/// and a killed launch is answered before its blocked step returns.
 pub const GRACE_PERIOD: Duration = Duration::from_secs(10);
+
+/// How long after a container begins to end its report waits for the cleanup. It always waits for the processes to exit.
+pub const REPORT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long new executors wait for orphans, in addition to the time that Docker gives a container to stop. It is longer than the
 /// agent waits for a hung Docker daemon or a nested container before it kills the processes itself.
@@ -58,7 +61,7 @@ pub enum Refusal {
 pub enum LaunchFailure {
     /// The container is gone.
     Failed(String),
-    /// The container was destroyed, but a step is blocked. The command will never start. Has the first error, if there was one.
+    /// The launch has failed or was destroyed, but a step is blocked. The command will never start. Has the first error, if there was one.
     Abandoned(Option<String>),
 }
 
@@ -73,7 +76,7 @@ pub enum Reply {
 /// A request, or a report of the driver.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Event {
-    /// Sends a signal. SIGKILL, or any signal during the launch, destroys the container.
+    /// Sends a signal. SIGKILL, or any signal during the launch, destroys the container. Signal 0 succeeds only if it is running.
     Kill {
         ticket: Ticket,
         id: String,
@@ -87,12 +90,16 @@ pub enum Event {
     Done(Key, Step, Result<(), String>),
     /// [`Step::Kill`] has returned, with the exit status and what else it found out.
     Killed(Key, Box<Termination>),
+    /// The same for a successful [`Step::KillEarly`].
+    KilledEarly(Key, Box<Termination>),
     /// The first process has exited.
     Exited(Key),
     /// The container has exceeded a limit.
     Limited(Key, Box<Termination>),
     /// The timer of [`Effect::StartGracePeriod`] has expired.
     GracePeriodOver(Key),
+    /// The timer of [`Effect::StartReportTimer`] has expired.
+    ReportDue(Key),
     /// Undoes one [`Containers::hold`](crate::Containers::hold).
     HoldReleased(String),
     /// The driver asks Docker for orphans, which may take longer than recovery.
@@ -120,6 +127,11 @@ pub enum Effect {
     },
     /// Reports [`Event::GracePeriodOver`] after [`GRACE_PERIOD`].
     StartGracePeriod(Key),
+    /// Reports [`Event::ReportDue`] after this time. The grace period is over.
+    StartReportTimer(Key, Duration),
+    /// Tells the agent that the container keeps its volumes, GPUs and ports until [`Effect::Forget`], although the master
+    /// may offer them.
+    Lingers(Key),
     /// Reports [`Event::OrphanTimerExpired`] after [`ORPHAN_TIMEOUT`] and Docker's stop timeout. Earlier timers keep running.
     StartOrphanTimer,
     /// Answers a request.

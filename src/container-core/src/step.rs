@@ -18,7 +18,7 @@ pub enum Step {
     Provision,
     /// Docker pulls the image.
     Pull,
-    /// Acquires volumes, GPUs and cgroups. For Mesos, first writes the runtime directory.
+    /// Acquires cgroups, and the volumes and GPUs that no update has taken away. For Mesos, first writes the runtime directory.
     Prepare,
     /// Starts the first process and checkpoints its ID. For Mesos, it waits for [`Step::Release`], and exits if the agent does.
     Fork,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::container::{Cause, Container, Output, State};
+use crate::container::{Cause, Container, Descendants, Output, State};
 use crate::orphans::Orphans;
 use crate::protocol::{Effect, Event, Key, Owner, Refusal, Reply, Time};
 use crate::recovery::{Decision, ancestors};
@@ -138,11 +138,15 @@ impl Containers {
                 self.report(&key, |one, out| one.step_done(step, result, out))
             }
             Event::Killed(key, found) => self.report(&key, |one, out| one.killed(*found, out)),
+            Event::KilledEarly(key, found) => {
+                self.report(&key, |one, out| one.killed_early(*found, out))
+            }
             Event::Exited(key) => self.report(&key, |one, out| one.end(Cause::Exited, out)),
             Event::Limited(key, termination) => {
                 self.report(&key, |one, out| one.limited(*termination, out))
             }
-            Event::GracePeriodOver(key) => self.report(&key, |one, _| one.grace_period_over()),
+            Event::GracePeriodOver(key) => self.report(&key, Container::grace_period_over),
+            Event::ReportDue(key) => self.report(&key, |one, _| one.report_due()),
             Event::HoldReleased(id) => {
                 if let Some(count @ 2..) = self.holds.remove(&id) {
                     self.holds.insert(id.clone(), count - 1);
@@ -213,19 +217,31 @@ impl Containers {
         }
     }
 
-    /// Lets a container proceed. Once it is gone, its ancestors may.
+    fn descendants(&self, id: &str) -> Descendants {
+        let mut descendants = self.by_id.range(below(id)).peekable();
+        if descendants.peek().is_none() {
+            Descendants::None
+        } else if descendants
+            .all(|(_, container)| container.cause().is_some() && container.is_stopped())
+        {
+            Descendants::Stopped
+        } else {
+            Descendants::MayRun
+        }
+    }
+
+    /// Lets a container proceed, and then its ancestors.
     fn advance(&mut self, id: &str) {
         for id in std::iter::once(id).chain(ancestors(id)) {
-            let has_descendants = self.by_id.range(below(id)).next().is_some();
+            let descendants = self.descendants(id);
             let Some(container) = self.by_id.get_mut(id) else {
                 continue;
             };
             let is_held = self.holds.contains_key(id);
-            container.advance(has_descendants, is_held, &self.orphans, &mut self.out);
-            if container.state() != State::Gone {
-                return;
+            container.advance(descendants, is_held, &self.orphans, &mut self.out);
+            if container.state() == State::Gone {
+                self.by_id.remove(id);
             }
-            self.by_id.remove(id);
         }
     }
 }

@@ -64,7 +64,10 @@ impl Driver {
                 Effect::Cancel(key) => format!("cancel {}", key.id),
                 Effect::Watch(key) => format!("watch {}", key.id),
                 Effect::Signal { key, signal, .. } => format!("signal {} {signal}", key.id),
-                Effect::StartGracePeriod(_) | Effect::StartOrphanTimer => return None,
+                Effect::StartGracePeriod(_)
+                | Effect::StartReportTimer(..)
+                | Effect::StartOrphanTimer => return None,
+                Effect::Lingers(key) => format!("lingers {}", key.id),
                 Effect::Reply(_, reply) => format!("reply {reply:?}"),
                 Effect::Launched(key, _, result) => format!("launched {} {result:?}", key.id),
                 Effect::Ended(key, _) => format!("ended {}", key.id),
@@ -87,6 +90,7 @@ impl Driver {
     fn done(&mut self, id: &str, step: Step) -> String {
         self.report(id, |key| match step {
             Step::Kill => Event::Killed(key, Box::default()),
+            Step::KillEarly => Event::KilledEarly(key, Box::default()),
             _ => Event::Done(key, step, Ok(())),
         })
     }
@@ -169,7 +173,7 @@ fn a_launch_killed_in_any_step_keeps_its_id_until_the_step_and_the_cleanup_retur
         );
         assert_eq!(
             d.report("p.a", Event::GracePeriodOver),
-            "launched p.a Err(Abandoned(None)), ended p.a"
+            "lingers p.a, launched p.a Err(Abandoned(None)), ended p.a"
         );
         assert_eq!(
             d.admit("p.a", Runtime::Mesos),
@@ -273,7 +277,8 @@ fn recovery_keeps_what_is_wanted_and_ends_the_rest_independently() {
     d.0.recover(NOW, &decisions);
     assert_eq!(
         d.effects(),
-        "watch alone, watch p, watch p.a, Kill dead.a, Kill killed, Kill new, Kill p.b, Kill p.c, Kill stray"
+        "watch alone, lingers dead, lingers dead.a, lingers killed, lingers new, watch p, watch p.a, lingers p.b, lingers p.c, \
+         lingers stray, Kill dead.a, Kill killed, Kill new, Kill p.b, Kill p.c, Kill stray"
     );
     assert_eq!(d.update("dead"), "reply Done");
     assert_eq!(d.done("new", Step::Kill), "CleanUp new");
@@ -290,7 +295,7 @@ fn only_new_executors_wait_for_orphans_and_only_for_their_processes() {
         let mut d = Driver::running(&["kept"]);
         assert_eq!(
             d.find_orphans(&["a", "b"], runtime, Process::Running),
-            "Kill a, Kill b"
+            "lingers a, lingers b, Kill a, Kill b"
         );
         d.find_orphans(&["ended"], Runtime::Docker, Process::Exited);
         assert_eq!(d.launch("z", Runtime::Docker), "");
@@ -326,7 +331,7 @@ fn a_hung_cleanup_in_an_orphan_delays_launches_only_until_its_early_kill() {
     d.done("p.a", Step::Kill);
     assert_eq!(d.launch("new", Runtime::Mesos), "");
     assert_eq!(d.report("p", Event::GracePeriodOver), "KillEarly p");
-    assert_eq!(d.done("p", Step::KillEarly), "Provision new");
+    assert_eq!(d.done("p", Step::KillEarly), "ended p, Provision new");
 }
 
 #[test]
@@ -349,4 +354,62 @@ fn orphans_that_are_found_late_get_their_whole_time_and_no_more() {
     assert_eq!(d.handle(Event::OrphanSearchFinished), "");
     assert_eq!(d.handle(Event::OrphanTimerExpired), "");
     assert_eq!(d.handle(Event::OrphanTimerExpired), "Provision new");
+}
+
+#[test]
+fn an_end_is_reported_although_the_cleanup_or_an_update_hangs() {
+    for runtime in [Runtime::Mesos, Runtime::Docker] {
+        for update_hangs in [false, true] {
+            let mut d = Driver::default();
+            d.launch_until("c", runtime, None);
+            if update_hangs {
+                d.update("c");
+            }
+            d.report("c", Event::Exited);
+            d.done("c", Step::Kill);
+            if !update_hangs {
+                d.update("c");
+            }
+            assert_eq!(d.report("c", Event::GracePeriodOver), "");
+            assert_eq!(
+                d.report("c", Event::ReportDue),
+                "lingers c, reply Done, ended c, exited c"
+            );
+        }
+    }
+}
+
+#[test]
+fn an_overdue_report_still_waits_for_all_processes() {
+    let mut d = Driver::running(&["p", "p.a"]);
+    d.report("p", Event::Exited);
+    d.report("p", Event::GracePeriodOver);
+    assert_eq!(d.report("p", Event::ReportDue), "");
+    assert_eq!(d.done("p", Step::KillEarly), "");
+    assert_eq!(
+        d.done("p.a", Step::Kill),
+        "CleanUp p.a, lingers p, ended p, exited p"
+    );
+}
+
+#[test]
+fn isolators_get_no_update_before_they_have_prepared_the_container() {
+    let mut d = Driver::default();
+    d.launch_until("c", Runtime::Mesos, Some(Step::Provision));
+    assert_eq!(d.update("c"), "reply Done");
+    d.done("c", Step::Provision);
+    assert_eq!(d.update("c"), "");
+    assert_eq!(d.done("c", Step::Prepare), "Fork c, Update c");
+}
+
+#[test]
+fn signal_0_reaches_only_a_running_container_and_ends_none() {
+    let mut d = Driver::running(&["p"]);
+    d.launch_until("p.a", Runtime::Mesos, Some(Step::Fetch));
+    assert!(d.kill("p.a", 0).starts_with("reply Failed"));
+    d.done("p.a", Step::Fetch);
+    d.done("p.a", Step::Release);
+    assert_eq!(d.kill("p.a", 0), "signal p.a 0");
+    d.report("p.a", Event::Exited);
+    assert!(d.kill("p.a", 0).starts_with("reply Failed"));
 }

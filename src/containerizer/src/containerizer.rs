@@ -6,6 +6,7 @@ pub(crate) mod docker_session;
 pub(crate) mod inspection;
 pub(crate) mod nested;
 pub(crate) mod progress;
+mod retired;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use crate::{Config, docker};
 pub struct Containerizer {
     pub(crate) driver: Arc<Driver>,
     pub(crate) sessions: Arc<Sessions>,
+    retired: Arc<retired::Retired>,
     /// Whether the agent's API is available.
     pub(crate) serves_calls: tokio::sync::watch::Sender<bool>,
 }
@@ -37,7 +39,7 @@ impl Containerizer {
     /// or isolators need.
     pub fn new(config: Config) -> Result<(Containerizer, mpsc::UnboundedReceiver<Notice>), String> {
         let (sender, receiver) = mpsc::unbounded_channel();
-        Ok((Containerizer { driver: Driver::new(Steps::new(config)?, sender), sessions: Arc::default(), serves_calls: Default::default() }, receiver))
+        Ok((Containerizer { driver: Driver::new(Steps::new(config)?, sender), sessions: Arc::default(), retired: Arc::default(), serves_calls: Default::default() }, receiver))
     }
 
     pub(crate) fn config(&self) -> &Config {
@@ -98,6 +100,13 @@ impl Containerizer {
                 Ok(Reply::Done | Reply::UnknownContainer) | Err(_) => Ok(()),
             }
         }
+    }
+
+    /// Sends the result of [`Self::update`] as a notice. An update that is given up thus follows [`Notice::Lingers`], and the
+    /// agent never takes the container's resources for free.
+    pub fn notify_when_updated(&self, ticket: u64, update: impl Future<Output = Result<(), String>> + Send + 'static) {
+        let driver = Arc::clone(&self.driver);
+        tokio::spawn(async move { driver.notify(Notice::Updated { ticket, result: update.await }) });
     }
 
     /// Removes container images but `kept` and those of containers.

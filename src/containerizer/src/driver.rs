@@ -3,6 +3,7 @@
 //! One lock protects the core and the data of its containers. Nothing blocks under it: every step is a task of its own.
 
 mod effects;
+mod lingering;
 mod tasks;
 
 use std::collections::{BTreeMap, HashMap};
@@ -19,6 +20,7 @@ use proto::mesos::{Resource, value};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::AbortHandle;
 
+pub(crate) use self::lingering::Acquired;
 use crate::concurrency::queues::{Job, Queues};
 use crate::container::notice::{Notice, Pause};
 use crate::container::timeline::History;
@@ -40,6 +42,9 @@ pub(crate) struct Entry {
     pub container: Arc<Container>,
     /// Unknown for a recovered executor until it reregisters.
     pub allocation: Option<Arc<Allocation>>,
+    pub acquired: Acquired,
+    /// [`Notice::Lingers`] was sent.
+    lingers: bool,
     /// For the next update.
     wanted: Option<Arc<Allocation>>,
     /// The jobs of the steps that have not returned.
@@ -51,7 +56,7 @@ pub(crate) struct Entry {
     waiters: Vec<oneshot::Sender<Termination>>,
     /// Changes with each kill, and closes with the entry.
     killed: watch::Sender<()>,
-    /// Watches the running container, or times its grace period.
+    /// Watches the running container, or times its end.
     background: Option<AbortHandle>,
 }
 
@@ -70,6 +75,8 @@ impl Entry {
         Entry {
             container: Arc::new(container),
             allocation: allocation.map(Arc::new),
+            acquired: Acquired::default(),
+            lingers: false,
             wanted: None,
             jobs: BTreeMap::new(),
             launching: None,
@@ -234,6 +241,7 @@ impl Driver {
                 self.timelines.add(&key.id, job.timeline.clone());
             }
             let mut entry = Entry::new(container.clone(), Some(allocation));
+            entry.acquired = Acquired::of(&config);
             let waits = table.core.waits_for_orphans(&key.id);
             entry.launching = Some(Launching {
                 pause: waits.then(|| Pause::begin(&self.notices, &key.id)),
@@ -303,6 +311,13 @@ impl Driver {
             tokio::time::timeout(GRACE_PERIOD, killed.changed()).await,
             Ok(Ok(()))
         )
+    }
+
+    /// Returns when the container is gone, however long its cleanup takes.
+    pub async fn gone(&self, id: &str) {
+        if let Some(mut killed) = self.read(|table| Some(table.entry(id)?.killed.subscribe())) {
+            while killed.changed().await.is_ok() {}
+        }
     }
 
     /// `None` if a container has this ID.

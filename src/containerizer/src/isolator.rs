@@ -158,6 +158,12 @@ pub trait Isolator: Debug + Send + Sync {
         None
     }
 
+    /// The limit that the container probably exceeded while no agent was watching. It explains a failure, and ends nothing.
+    /// Must be quick.
+    fn exceeded_unwatched(&self, _id: &ContainerId) -> Option<ContainerLimitation> {
+        None
+    }
+
     /// Changes what the container may use.
     fn update(&self, _id: &ContainerId, _update: &Update<'_>) -> Result<(), Error> {
         Ok(())
@@ -292,6 +298,11 @@ impl Isolators {
     /// See [`Isolator::exceeded`].
     pub fn exceeded(&self, id: &ContainerId) -> Option<ContainerLimitation> {
         self.all.iter().find_map(|isolator| isolator.exceeded(id))
+    }
+
+    /// As [`Self::exceeded`], for a task that has failed. Includes [`Isolator::exceeded_unwatched`].
+    pub fn cause_of_failure(&self, id: &ContainerId) -> Option<ContainerLimitation> {
+        self.exceeded(id).or_else(|| self.all.iter().find_map(|isolator| isolator.exceeded_unwatched(id)))
     }
 
     /// Asks all, and gives the errors together.

@@ -18,9 +18,9 @@ use self::findings::Findings;
 pub use self::findings::{Kind, Recoverable};
 use self::survey::Survey;
 use crate::container::Container;
-use crate::driver::{Allocation, Entry};
+use crate::driver::{Acquired, Allocation, Entry};
 use crate::isolator::Recovered;
-use crate::files::runtime_dir::launched_with;
+use crate::files::runtime_dir::{self, launched_with};
 use crate::{ContainerId, Containerizer, Notice};
 
 impl Containerizer {
@@ -80,13 +80,18 @@ fn recover_mesos(this: &Containerizer, executors: Vec<Recoverable>) -> Result<()
             continue;
         };
         let mut allocation = None;
+        let mut config = launched_with(&steps.config.runtime_dir, &container.id);
+        let acquired = config.as_ref().map(Acquired::of).unwrap_or_default();
         if decision.cause == Some(Cause::Orphaned) {
             // Its process is inspected again when it is killed.
             container.process = None;
             orphans.push(container.id.clone());
         } else {
             tracing::info!("Recovering container {}", decision.id);
-            let mut config = launched_with(&steps.config.runtime_dir, &container.id);
+            if container.process.is_some() {
+                // Apache Mesos and earlier releases have not done this.
+                runtime_dir::reserve_status(&runtime_dir::of(&steps.config.runtime_dir, &container.id));
+            }
             known.push((
                 container.id.clone(),
                 config
@@ -100,7 +105,9 @@ fn recover_mesos(this: &Containerizer, executors: Vec<Recoverable>) -> Result<()
                 limits: config.limits,
             });
         }
-        entries.insert(decision.id.clone(), Entry::new(container, allocation));
+        let mut entry = Entry::new(container, allocation);
+        entry.acquired = acquired;
+        entries.insert(decision.id.clone(), entry);
     }
     let known: Vec<Recovered<'_>> = known
         .iter()

@@ -215,12 +215,40 @@ impl Steps {
         })
     }
 
-    pub async fn kill_early(&self, container: &Arc<Container>) -> Result<(), Error> {
+    pub async fn kill_early(
+        &self,
+        container: &Arc<Container>,
+        cause: Cause,
+    ) -> Result<Termination, Error> {
         tracing::warn!(
             "Killing the processes of container {} without waiting for its nested containers",
             container.id
         );
-        kill::processes(&self.launcher, &self.config.runtime_dir, container).await
+        let limitation = self.limitation(container, cause);
+        kill::processes(&self.launcher, &self.config.runtime_dir, container).await?;
+        let status = runtime_dir::exit_status(&self.config.runtime_dir, &container.id, None);
+        Ok(Termination {
+            status,
+            ..limitation
+        })
+    }
+
+    /// The limit that ended a container, if any. Its notification may still be to come, and the counters go with the cgroup.
+    fn limitation(&self, container: &Container, cause: Cause) -> Termination {
+        let id = &container.id;
+        // An executor's exit status says nothing about its tasks.
+        let has_succeeded = || {
+            id.parent.is_some()
+                && runtime_dir::exit_status(&self.config.runtime_dir, id, None) == Some(0)
+        };
+        let limitation = if container.process.is_some() {
+            self.isolators.exceeded(id)
+        } else if cause == Cause::FoundExited && !has_succeeded() {
+            self.isolators.cause_of_failure(id)
+        } else {
+            None
+        };
+        limitation.map(watch::limited).unwrap_or_default()
     }
 
     pub async fn kill(&self, container: &Arc<Container>, cause: Cause, refusal: Refusal) -> Killed {
@@ -236,12 +264,7 @@ impl Steps {
                 has_survivors: false,
             };
         }
-        // The notification may still be to come, and the counters go with the cgroup.
-        let limitation = container
-            .process
-            .as_ref()
-            .and_then(|_| self.isolators.exceeded(&container.id));
-        let mut termination = limitation.map(watch::limited).unwrap_or_default();
+        let mut termination = self.limitation(container, cause);
         let (status, result) =
             kill::run(&self.launcher, &self.config.runtime_dir, container, cause).await;
         termination.status = status;

@@ -137,7 +137,12 @@ struct Exited {
 }
 
 async fn notice(notices: &mut UnboundedReceiver<Notice>) -> Notice {
-    tokio::time::timeout(Duration::from_secs(20), notices.recv()).await.expect("nothing happened").unwrap()
+    loop {
+        match tokio::time::timeout(Duration::from_secs(20), notices.recv()).await.expect("nothing happened").unwrap() {
+            Notice::Lingers { .. } | Notice::CleanedUp { .. } => {}
+            notice => return notice,
+        }
+    }
 }
 
 async fn next(notices: &mut UnboundedReceiver<Notice>) -> Exited {

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use agent_core::config::Authentication;
 use agent_core::effect::{Response, StreamEvent};
 use agent_core::event::DetectedMaster;
-use agent_core::ids::Pid;
+use agent_core::ids::{ContainerId, Pid};
 use agent_core::message::{IncomingMessage, OutgoingMessage};
 use agent_core::state::AgentState;
 use agent_core::{Agent, Config, Effect, Event, Time};
 use prost::Message as _;
-use proto::mesos::{MasterInfo, SlaveInfo};
+use proto::mesos::{ContainerStatus, MasterInfo, SlaveInfo};
 
 use crate::Tracing;
 use crate::containerizer::{Containerizer, Machine};
@@ -43,6 +43,15 @@ pub struct AgentHost {
 
 pub fn agent_pid(agent: usize) -> String {
     format!("slave(1)@{}", address(Node::Agent(agent)))
+}
+
+/// An update about a nested container names it already.
+fn container_status(container: &ContainerId) -> Option<Box<ContainerStatus>> {
+    let status = ContainerStatus {
+        container_id: Some(container.to_proto()),
+        ..ContainerStatus::default()
+    };
+    (!container.as_str().contains('.')).then(|| Box::new(status))
 }
 
 impl World {
@@ -120,6 +129,7 @@ impl World {
             return;
         }
         self.record_arrival(&message.from, &decoded);
+        self.watch_held_volumes(agent, &decoded);
         if let IncomingMessage::Shutdown(shutdown) = &decoded {
             self.agents[agent].retired |= shutdown.message().contains("gone");
         }
@@ -182,6 +192,9 @@ impl World {
                         format!("{node} reports an operation as finished"),
                     );
                 }
+                if let OutgoingMessage::StatusUpdate(message) = &message {
+                    self.check_outcome(agent, &message.update.status);
+                }
                 let (name, body) = (message.name().to_owned(), message.encode_to_vec().into());
                 self.send(
                     node,
@@ -222,14 +235,19 @@ impl World {
             Effect::Launch(launch) => self.launch_container(agent, &launch),
             Effect::Destroy { container } => self.destroy_container(agent, &container),
             Effect::UpdateResources {
+                ticket,
+                container,
+                resources,
+                ..
+            } => self.update_container(agent, &container, ticket, &resources),
+            Effect::QueryContainerStatus {
                 ticket, container, ..
-            } => self.update_container(agent, &container, ticket),
-            Effect::QueryContainerStatus { ticket, .. } => self.answer_agent(
+            } => self.answer_agent(
                 agent,
                 0,
                 Event::ContainerStatus {
                     ticket,
-                    status: None,
+                    status: container_status(&container),
                 },
             ),
             Effect::Authenticate {

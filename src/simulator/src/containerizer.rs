@@ -2,10 +2,13 @@
 //!
 //! This file carries out the core's effects. `requests` are what the agent and callers of its API ask for, `steps` act on
 //! the modelled `machine`, `faults` make them hang or fail, `recovery` follows a restart, and `checks` are the invariants.
+//! `outcomes` compares terminal statuses with the processes, and `holdings` follows the volumes of ended containers.
 
 mod checks;
 mod faults;
+mod holdings;
 mod machine;
+mod outcomes;
 mod recovery;
 mod requests;
 mod steps;
@@ -41,6 +44,10 @@ pub struct Containerizer {
     waiters: BTreeMap<String, Vec<Caller>>,
     /// The IDs whose remains are being removed.
     held: BTreeSet<String>,
+    /// The resources of each container's next update.
+    wanted: BTreeMap<String, resources::Resources>,
+    /// Each lingering container, with the launches that need one of its volumes.
+    lingering: BTreeMap<String, BTreeSet<usize>>,
     /// With `recovery-awaits-cleanup`, the containers that recovery waits for.
     awaited: BTreeSet<String>,
     /// For the invariants only: the executors that recovery found in no checkpoint, and when it did.
@@ -115,6 +122,10 @@ impl World {
                 self.check_ending(agent, key.clone());
                 self.answer_containerizer(agent, GRACE, Event::GracePeriodOver(key));
             }
+            Effect::StartReportTimer(key, delay) => {
+                self.answer_containerizer(agent, delay.as_nanos() as u64, Event::ReportDue(key))
+            }
+            Effect::Lingers(key) => self.report_lingering(agent, key.id),
             Effect::StartOrphanTimer => {
                 self.answer_containerizer(agent, ORPHAN_WAIT, Event::OrphanTimerExpired)
             }
@@ -141,6 +152,7 @@ impl World {
                 );
             }
             Effect::Forget(key) => {
+                self.report_cleanup(agent, &key.id);
                 self.containerizer(agent).watched.remove(&key.id);
                 self.prune_footprints(agent, |id| machine::is_within(id, &key.id));
                 if self.containerizer(agent).awaited.remove(&key.id) {

@@ -178,6 +178,8 @@ impl World {
         });
         self.record_start(launch);
         self.record_failed_update(number);
+        self.record_process(number, &task, launch);
+        self.require(self.volumes_are_free(agent, launch));
         self.note(Tracing::Summary, Node::Agent(agent), || {
             format!("task {task} starts in x{number}")
         });
@@ -227,6 +229,7 @@ impl World {
         self.note(Tracing::Summary, Node::Agent(agent), || {
             format!("task {} exits with {status}", process.task)
         });
+        self.record_exit(agent, process.launch, status);
         if custom {
             self.custom_task_ended(number, handle, status);
         } else {

@@ -108,3 +108,35 @@ fn a_new_executor_waits_for_an_orphan_whose_kill_hangs() {
         }
     }
 }
+
+#[test]
+fn a_status_passes_a_hung_cleanup_and_the_next_task_waits_for_the_volume() {
+    for (kind, end) in [
+        ("pod", "kill f0 old"),
+        ("command", "crash-executor a0"),
+        ("command docker", "crash-executor a0"),
+    ] {
+        for restart in ["", "36000 crash a0 for=100"] {
+            let scenario = |options: &str, hang: u32| {
+                format!(
+                    "cluster {options}\nframework f0 v1 checkpoint role=b\n3000 convert f0 a0 operator\n5000 convert f0 a0 operator\n\
+                     7000 launch f0 a0 old {kind} volume\n10000 hang a0 clean-up for={hang}\n10000 {end}\n{restart}\n\
+                     45000 launch f0 a0 new command volume\n150000 reconcile f0"
+                )
+            };
+            // The seed decides whether the cleanup hangs before or after it takes effect.
+            let overlaps = |seed: &u32| {
+                let outcome = play(&scenario(
+                    &format!("seed={seed} launches-ignore-holders"),
+                    60_000,
+                ));
+                outcome
+                    .violation
+                    .is_some_and(|violation| violation.invariant.contains("holds"))
+            };
+            let seed = format!("seed={}", (0..20).find(overlaps).expect(kind));
+            assert!(passing(&scenario(&seed, 60_000)).contains("TASK_RUNNING for new "));
+            assert!(passing(&scenario(&seed, 130_000)).contains("is still held by container"));
+        }
+    }
+}

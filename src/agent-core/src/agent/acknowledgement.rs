@@ -108,6 +108,7 @@ impl Agent {
         let secrets = self.config.secrets;
         let Some(executor) = self.executor_mut(framework, id) else { return };
         let Some(completed) = executor.terminated_tasks.remove(task) else { return };
+        let retirement = super::terminal_update::retirement(executor, &completed);
         executor.complete(completed, secrets);
         while executor.completed_tasks.len() > MAX_COMPLETED_TASKS {
             executor.completed_tasks.pop_front();
@@ -117,5 +118,6 @@ impl Agent {
             let path = paths::task(&self.meta_dir, &run, task);
             self.collect_later(path, Vec::new());
         }
+        self.effects.extend(retirement);
     }
 }

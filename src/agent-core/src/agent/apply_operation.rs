@@ -58,20 +58,22 @@ impl Agent {
                     self.dispute_operation(uuid);
                 }
             }
-            Err(error) => {
-                self.warn(format!("Dropping operation {uuid}: {error}"));
-                let status = mesos::OperationStatus {
-                    operation_id: message.operation_info.id,
-                    state: OperationState::OperationDropped as i32,
-                    message: Some(error),
-                    slave_id: Some(self.slave_id().to_proto()),
-                    ..mesos::OperationStatus::default()
-                };
-                self.send_operation_status(message.framework_id, Some(message.operation_uuid), status);
-                self.report_dropped_operation();
-                self.dispute_operation(uuid);
-            }
+            Err(error) => self.drop_operation(uuid, message.framework_id, message.operation_info.id, error),
         }
+    }
+
+    pub(super) fn drop_operation(&mut self, uuid: Uuid, framework: Option<mesos::FrameworkId>, id: Option<mesos::OperationId>, error: String) {
+        self.warn(format!("Dropping operation {uuid}: {error}"));
+        let status = mesos::OperationStatus {
+            operation_id: id,
+            state: OperationState::OperationDropped as i32,
+            message: Some(error),
+            slave_id: Some(self.slave_id().to_proto()),
+            ..mesos::OperationStatus::default()
+        };
+        self.send_operation_status(framework, Some(mesos::Uuid { value: uuid.to_bytes() }), status);
+        self.report_dropped_operation();
+        self.dispute_operation(uuid);
     }
 
     /// Changes the agent's resources as the operation says.

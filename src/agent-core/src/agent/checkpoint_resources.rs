@@ -19,6 +19,7 @@ impl Agent {
             Ok(total) => {
                 self.total_resources = total;
                 if self.set_checkpointed_resources(resources) {
+                    self.forbid_rollback();
                     self.store_resource_state(Continuation::Written("resources"));
                 }
             }
@@ -42,12 +43,16 @@ impl Agent {
 
     /// Stores the checkpointed resources, and the operations whose status is not acknowledged.
     pub(super) fn store_resource_state(&mut self, continuation: Continuation) {
+        let ticket = self.ticket(continuation);
+        self.store_resource_state_as(ticket);
+    }
+
+    pub(super) fn store_resource_state_as(&mut self, ticket: Ticket) {
         self.share_resources();
         let write = Write::Resources {
             resources: self.checkpointed_resources.to_proto(),
             operations: self.shared_resources.operations.to_vec(),
         };
-        let ticket = self.ticket(continuation);
         self.write_resources(ticket, write);
     }
 

@@ -7,6 +7,7 @@ use super::Agent;
 use super::deliver::DeliveryId;
 use super::status_update::UpdateSource;
 use crate::ids::{ContainerId, ExecutorId, FrameworkId, RequestId, ResourceProviderId, TaskId, Ticket, Uuid};
+use crate::timers::TimerId;
 
 /// What a ticket was taken for.
 #[derive(Debug)]
@@ -30,12 +31,12 @@ pub(crate) enum Continuation {
     ProviderRemoved { request: RequestId, id: ResourceProviderId },
     /// One of the things that tasks wait for before they are sent.
     Deliver(DeliveryId),
-    /// The container's resources after an executor registered again.
-    Reregistered { framework: FrameworkId, executor: ExecutorId, container: ContainerId },
+    /// The container's resources after an executor registered again, or after a status has stopped waiting for them.
+    ContainerUpdate { framework: FrameworkId, executor: ExecutorId, container: ContainerId },
     /// The status that an update waits for.
     ContainerStatus { framework: FrameworkId, task: TaskId },
     /// The container's resources after a task ended. `ask_hooks`: they have yet to see the update.
-    TerminalUpdate { update: Box<StatusUpdate>, source: UpdateSource, executor: ExecutorId, container: ContainerId, ask_hooks: bool },
+    TerminalUpdate { update: Box<StatusUpdate>, source: UpdateSource, executor: ExecutorId, container: ContainerId, ask_hooks: bool, timer: TimerId },
     /// An update that is being checkpointed.
     UpdateStored { update: Box<StatusUpdate>, uuid: Uuid, source: UpdateSource },
     /// An acknowledgement that is being checkpointed.
@@ -79,7 +80,7 @@ impl Agent {
                 }
             }
             // These wait for other answers; a confused shell is not to be trusted with them.
-            Continuation::Reregistered { .. }
+            Continuation::ContainerUpdate { .. }
             | Continuation::ContainerStatus { .. }
             | Continuation::TerminalUpdate { .. } => {}
         }
@@ -87,18 +88,22 @@ impl Agent {
     }
 
     pub(super) fn resources_updated(&mut self, ticket: Ticket, result: Result<(), String>) {
+        if result.is_ok() {
+            self.update_succeeded(ticket);
+        }
         let Some(continuation) = self.continuations.remove(&ticket) else { return };
         match continuation {
             Continuation::Deliver(delivery) => match result {
                 Ok(()) => self.delivery_progressed(delivery),
                 Err(error) => self.delivery_failed(delivery, &error),
             },
-            Continuation::Reregistered { framework, executor, container } => {
+            Continuation::ContainerUpdate { framework, executor, container } => {
                 if let Err(error) = result {
                     self.resources_update_failed(&framework, &executor, &container, &error);
                 }
             }
-            Continuation::TerminalUpdate { update, source, executor, container, ask_hooks } => {
+            Continuation::TerminalUpdate { update, source, executor, container, ask_hooks, timer } => {
+                self.timers.cancel(Some(timer));
                 if let Err(error) = result {
                     let framework = FrameworkId::from(&update.framework_id);
                     self.resources_update_failed(&framework, &executor, &container, &error);

@@ -14,7 +14,7 @@ use super::send::ToExecutor;
 use super::{AfterPublishing, Agent, Continuation};
 use crate::effect::{Effect, Write};
 use crate::event::Termination;
-use crate::ids::{ContainerId, ExecutorId, FrameworkId, TaskId};
+use crate::ids::{ContainerId, ExecutorId, FrameworkId, TaskId, Ticket};
 use crate::state::{Executor, ExecutorState, FrameworkState};
 use crate::task::create_task;
 use crate::timers::Timer;
@@ -94,14 +94,23 @@ impl Agent {
     /// Tells the containerizer what an executor and its tasks may use now.
     pub(super) fn update_container(&mut self, framework: &FrameworkId, id: &ExecutorId, then: Continuation) {
         let Some(executor) = self.executor(framework, id) else { return };
-        let limits = self.limits_of(&executor);
-        let ticket = self.ticket(then);
+        let ticket = self.request_update(&executor);
+        self.continuations.insert(ticket, then);
+    }
+
+    /// The caller adds the continuation for the returned ticket.
+    pub(super) fn request_update(&mut self, executor: &Executor) -> Ticket {
+        let limits = self.limits_of(executor);
+        self.next_ticket += 1;
+        let ticket = Ticket(self.next_ticket);
+        self.holders.update_started(&executor.container, ticket);
         self.effects.push(Effect::UpdateResources {
             ticket,
             container: executor.container.clone(),
             resources: executor.allocated_resources().to_proto(),
             limits,
         });
+        ticket
     }
 
     pub(super) fn delivery_progressed(&mut self, id: DeliveryId) {

@@ -8,7 +8,7 @@ use record::{info, warning, words};
 use super::{Agent, UpdateSource};
 use crate::event::Termination;
 use crate::ids::{ContainerId, ExecutorId, FrameworkId, TaskId};
-use crate::state::{AgentState, Executor, ExecutorState, FrameworkState};
+use crate::state::{AgentState, Connection, Executor, ExecutorState, FrameworkState};
 use crate::task::{NewUpdate, is_terminal};
 
 impl Agent {
@@ -45,11 +45,11 @@ impl Agent {
         self.prepared_launches.remove(&executor.container);
         self.waiting_launches.remove(&executor.container);
         self.abandoned.container_exited(&executor.container);
-        self.release_deletions(&executor.container);
         self.end_turn(&executor.container);
         if let Some(executor) = self.executor_mut(framework_id, id) {
             executor.state = ExecutorState::Terminated;
         }
+        self.holder_exited(&executor.container);
         match framework.state {
             FrameworkState::Running => {
                 let launched = executor.launched_tasks.iter().filter(|(_, task)| !is_terminal(task.state));
@@ -76,8 +76,23 @@ impl Agent {
         self.remove_framework_if_idle(framework_id);
     }
 
+    /// Whether the task never reached its executor, because the agent's restart interrupted that executor's launch.
+    fn launch_was_interrupted(&self, executor: &Executor, task: &TaskId, termination: Option<&Termination>) -> bool {
+        // After a reboot, the checkpoints no longer prove that.
+        let never_registered = executor.recovered && !self.rebooted && executor.connection == Connection::Unknown;
+        let is_staging = executor.launched_tasks.get(task).is_some_and(|task| task.state() == TaskState::TaskStaging);
+        let has_other_cause = termination.is_some_and(|ended| ended.reason.is_some() || executor.pending_termination.is_some());
+        never_registered && is_staging && !has_other_cause
+    }
+
     /// What becomes of a task whose executor is gone.
     fn task_ended_with_executor(&mut self, executor: &Executor, task: &TaskId, termination: Option<&Termination>) {
+        if self.launch_was_interrupted(executor, task, termination) {
+            let is_aware = self.frameworks.get(&executor.framework).is_some_and(|framework| framework.partition_aware());
+            let state = if is_aware { TaskState::TaskDropped } else { TaskState::TaskLost };
+            let message = "The agent restarted while it was launching the task's executor";
+            return self.agent_update(&executor.framework, task, Some(&executor.id), state, Reason::SlaveRestarted, message);
+        }
         let pending = executor.pending_termination.as_deref();
         let state = termination.and_then(|t| t.state).or_else(|| pending.and_then(|t| t.state));
         let reason = termination.and_then(|t| t.reason).or_else(|| pending.and_then(|t| t.reason));

@@ -31,7 +31,7 @@ pub(super) struct DrainDeadline {
 }
 
 /// Whether the agent chose the program, and so knows that it obeys a grace period.
-fn is_built_in(executor: &Executor) -> bool {
+pub(super) fn is_built_in(executor: &Executor) -> bool {
     executor.generated_for_command_task || executor.info.r#type() == executor_info::Type::Default
 }
 

@@ -1,23 +1,31 @@
-//! The write that deletes a volume waits for executors that are shutting down with it.
+//! The write that deletes a volume waits for executors that are shutting down with it, and for its [`super::holders`].
 //!
 //! The master frees a volume as soon as it removes its framework, so a DESTROY can be valid while the task still runs. Later
 //! writes of resources wait behind that one, and so do the launches that need their result. A restart loses these writes,
 //! and the master then learns that their operations were dropped.
+//!
+//! A shutdown ends by itself, but a holder may hang. At the timeout, the waiting operations are therefore rolled back and
+//! applied again without that DESTROY.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use record::info;
-use resources::Resources;
+use proto::mesos::offer::{Operation, operation::Type};
+use resources::{Resources, apply_checkpointed_resources};
 
-use super::Agent;
+use super::holders::RELEASE_TIMEOUT;
+use super::{Agent, Continuation};
 use crate::effect::{Effect, Write};
-use crate::ids::{ContainerId, Ticket};
+use crate::holdings;
+use crate::ids::Ticket;
+use crate::timers::Timer;
 
 #[derive(Debug)]
 pub(super) struct HeldResources {
-    /// They have a destroyed volume.
-    containers: BTreeSet<ContainerId>,
+    /// The destroyed volumes that containers still have.
+    deleted: Resources,
     writes: Vec<(Ticket, Write)>,
+    /// The checkpointed resources before these writes. `None` if they cannot be rolled back.
+    before: Option<Resources>,
     /// The reservations and volumes that none of these writes changes.
     unchanged: Resources,
 }
@@ -27,21 +35,42 @@ impl Agent {
     pub(super) fn hold_deletions(&mut self, next: &Resources) {
         let removed = &self.checkpointed_resources - next;
         let deleted = &removed - &removed.volumes_with_ids_of(next);
-        for executor in self.ending_users(&deleted) {
-            info!(
-                self,
-                [executor],
-                "Changes of reservations and volumes wait for the exit of executor {executor}, which has a destroyed volume"
-            );
+        if let Some(obstacle) = self.deletion_obstacle(&deleted) {
+            self.note(format!(
+                "Changes of reservations and volumes wait for {obstacle}"
+            ));
+            if self.held_resources.is_none() {
+                self.timers
+                    .count_down(self.now, RELEASE_TIMEOUT, Timer::HeldDeletion);
+            }
             let held = self.held_resources.get_or_insert_with(|| HeldResources {
-                containers: BTreeSet::new(),
+                deleted: Resources::new(),
                 writes: Vec::new(),
+                before: Some(self.checkpointed_resources.clone()),
                 unchanged: self.checkpointed_resources.clone(),
             });
-            held.containers.insert(executor.container.clone());
+            held.deleted += deleted;
         }
         if let Some(held) = &mut self.held_resources {
             held.unchanged -= &removed;
+        }
+    }
+
+    /// Completes "wait for".
+    fn deletion_obstacle(&self, deleted: &Resources) -> Option<String> {
+        if let Some(executor) = self.ending_users(deleted).first() {
+            return Some(format!(
+                "the exit of executor {executor}, which has a destroyed volume"
+            ));
+        }
+        let obstacle = self.holders.volume_obstacle(&holdings::volumes(deleted))?;
+        Some(format!("a destroyed volume: {obstacle}"))
+    }
+
+    /// The master has set the resources without an operation, so there is no way to refuse them.
+    pub(super) fn forbid_rollback(&mut self) {
+        if let Some(held) = &mut self.held_resources {
+            held.before = None;
         }
     }
 
@@ -56,14 +85,87 @@ impl Agent {
         self.storing_resources = Some(ticket);
     }
 
-    /// The container has exited.
-    pub(super) fn release_deletions(&mut self, container: &ContainerId) {
-        let released = self
-            .held_resources
-            .take_if(|held| held.containers.remove(container) && held.containers.is_empty());
-        for (ticket, write) in released.into_iter().flat_map(|held| held.writes) {
+    /// Starts the waiting writes, unless a container still has a destroyed volume.
+    pub(super) fn release_deletions(&mut self) {
+        let Some(held) = self.held_resources.take() else {
+            return;
+        };
+        if self.deletion_obstacle(&held.deleted).is_some() {
+            self.held_resources = Some(held);
+            return;
+        }
+        self.timers.cancel_countdown(&Timer::HeldDeletion);
+        for (ticket, write) in held.writes {
             self.write_resources(ticket, write);
         }
+    }
+
+    pub(super) fn held_deletion_timed_out(&mut self) {
+        let Some(held) = self.held_resources.take() else {
+            return;
+        };
+        let has_holder = self
+            .holders
+            .volume_obstacle(&holdings::volumes(&held.deleted))
+            .is_some();
+        if has_holder
+            && let Some(before) = &held.before
+            && let Ok(total) =
+                apply_checkpointed_resources(&Resources::from_proto(&self.info.resources), before)
+        {
+            self.total_resources = total;
+            self.checkpointed_resources = before.clone();
+            let tickets: Vec<Ticket> = held.writes.iter().map(|(ticket, _)| *ticket).collect();
+            // A waiting launch that expects a new volume must not get the old one with the same ID.
+            self.drop_launches_on_held_volumes(&tickets);
+            self.replay_operations(&tickets);
+        } else {
+            self.held_resources = Some(held);
+            self.timers
+                .count_down(self.now, RELEASE_TIMEOUT, Timer::HeldDeletion);
+        }
+    }
+
+    /// Each write keeps its ticket, because launches may wait for it.
+    fn replay_operations(&mut self, tickets: &[Ticket]) {
+        // No write may list an operation that comes after it.
+        let mut operations = BTreeMap::new();
+        for ticket in tickets {
+            if let Some(Continuation::OperationStored(uuid)) = self.continuations.get(ticket)
+                && let Some(operation) = self.operations.remove_entry(uuid)
+            {
+                operations.insert(*ticket, operation);
+            }
+        }
+        for ticket in tickets {
+            if let Some((uuid, kept)) = operations.remove(ticket) {
+                match self.apply_again(&kept.operation.info) {
+                    Ok(()) => {
+                        self.operations.insert(uuid, kept);
+                    }
+                    Err(error) => self.drop_operation(
+                        uuid,
+                        kept.operation.framework_id,
+                        kept.operation.info.id,
+                        error,
+                    ),
+                }
+            }
+            self.store_resource_state_as(*ticket);
+        }
+    }
+
+    fn apply_again(&mut self, operation: &Operation) -> Result<(), String> {
+        if let (Type::Destroy, Some(destroy)) = (operation.r#type(), &operation.destroy) {
+            // It has passed `check_volumes`. Launches that have arrived since are meant for a later volume with its ID.
+            let volumes = holdings::volumes(&Resources::from_proto(&destroy.volumes));
+            if let Some(obstacle) = self.holders.volume_obstacle(&volumes) {
+                return Err(obstacle);
+            }
+        } else {
+            self.check_volumes(operation)?;
+        }
+        self.apply(operation)
     }
 
     /// The write that a launch has to wait for. `needed` gives its reservations and volumes.

@@ -130,6 +130,7 @@ impl Agent {
             framework.executors.remove(executor);
         }
         self.homes.remove(failed);
+        self.holder_exited(container);
         self.collect_later(paths::executor(&self.config.work_dir, &failed.run.slave, id, executor), Vec::new());
         if failed.checkpoint {
             // What was checkpointed after the sandbox must not come back after a restart.

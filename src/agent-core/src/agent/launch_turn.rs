@@ -68,12 +68,15 @@ impl Agent {
         }
     }
 
-    /// No timeout would end such a container, and its queue may be stuck.
+    /// No timeout would end such a container, and its queue may be stuck. An image is not pulled for nothing either.
     pub(super) fn destroy_if_queued_without_tasks(&mut self, container: &ContainerId) {
         let idle = self.executor_of_container(container).filter(|executor| {
+            let info = executor.info.container.as_ref();
+            let image = info.and_then(|info| info.mesos.as_ref()?.image.as_ref());
+            let may_be_pulling = image.is_some() && !executor.recovered;
             executor.state == ExecutorState::Registering
                 && executor.queued_tasks.is_empty()
-                && self.timers.is_registration_paused(container)
+                && (may_be_pulling || self.timers.is_registration_paused(container))
         });
         let Some(executor) = idle else { return };
         info!(

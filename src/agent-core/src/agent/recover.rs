@@ -11,6 +11,7 @@ use std::sync::Arc;
 use record::info;
 use resources::{Resources, apply_checkpointed_resources};
 
+use super::terminal_update::retirement;
 use super::{Agent, Continuation};
 use crate::compatibility;
 use crate::config::{ReconfigurationPolicy, Recover};
@@ -27,6 +28,7 @@ impl Agent {
             return;
         }
         self.timers.set(self.now + self.config.disk_watch_interval, Timer::CheckDiskUsage);
+        self.rebooted = state.rebooted;
         self.metrics.recovery_errors += state.errors;
         if self.config.reconfiguration_policy == ReconfigurationPolicy::Safe
             && let Some(refusal) = self.check_fit(&state)
@@ -152,6 +154,8 @@ impl Agent {
         let executors: Vec<Arc<Executor>> =
             self.frameworks.values().flat_map(|f| f.executors.values()).cloned().collect();
         for executor in &executors {
+            self.holders.executor_recovered(executor);
+            self.effects.extend(executor.completed_tasks.iter().filter_map(|task| retirement(executor, task)));
             match self.config.recover {
                 Recover::Reconnect => self.reconnect_recovered(executor),
                 Recover::Cleanup => self.clean_up_recovered(executor),

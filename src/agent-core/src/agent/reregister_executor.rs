@@ -56,7 +56,7 @@ impl Agent {
         for update in message.updates {
             self.status_update(update, UpdateSource::Libprocess(from.clone()));
         }
-        let then = Continuation::Reregistered { framework: framework_id.clone(), executor: id.clone(), container };
+        let then = Continuation::ContainerUpdate { framework: framework_id.clone(), executor: id.clone(), container };
         self.update_container(&framework_id, &id, then);
         let known: BTreeSet<TaskId> = message.tasks.iter().map(|task| TaskId::from(&task.task_id)).collect();
         self.drop_unknown_to_executor(&framework_id, &id, &known);

@@ -14,6 +14,7 @@ use proto::mesos::task_status::Reason;
 use record::{info, warning};
 use resources::{Resources, needs_checkpointing, upgrade_resources};
 
+use super::held_launches::may_be_overtaken;
 use super::registered::is_path_component;
 use super::{Agent, Continuation};
 use crate::effect::{Effect, Write};
@@ -325,7 +326,7 @@ impl Agent {
             let Some(framework) = self.framework_mut(id) else { return };
             let mut blocked = BTreeSet::new();
             let ready = framework.pending.iter().position(|pending| {
-                let first = blocked.insert(pending.executor.executor_id.value.clone());
+                let first = !may_be_overtaken(pending) && blocked.insert(pending.executor.executor_id.value.clone());
                 first && pending.awaited.is_empty()
             });
             let Some(at) = ready else { return };
@@ -334,11 +335,11 @@ impl Agent {
                 self.wait_for_earlier_run(&earlier, pending, at);
                 continue;
             }
-            let Some(removal) = self.task_checkpoint_removal(id, &pending) else {
+            let Some(awaited) = self.awaited_release(id, &pending).or_else(|| self.task_checkpoint_removal(id, &pending)) else {
                 self.launch_pending(id, &pending);
                 continue;
             };
-            Arc::make_mut(&mut pending).awaited.push(removal);
+            Arc::make_mut(&mut pending).awaited.push(awaited);
             if let Some(framework) = self.framework_mut(id) {
                 framework.pending.insert(at, pending);
             }

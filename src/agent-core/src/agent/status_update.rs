@@ -302,10 +302,10 @@ impl Agent {
             self.merge_container_status(&mut update, status);
         }
         let framework = FrameworkId::from(&update.framework_id);
-        let Some(container) = self.executor(&framework, executor).map(|e| e.container.clone()) else {
+        if self.executor(&framework, executor).is_none() {
             warning!(self, [framework], "Ignoring container status update for framework {framework} for a non-existent executor");
             return;
-        };
+        }
         if let Err(error) = self.update_task_state(&framework, executor, &update.status) {
             let task = &update.status.task_id.value;
             warning!(self, [update], "Failed to update state of task '{task}': {error}");
@@ -313,10 +313,7 @@ impl Agent {
             return;
         }
         if is_terminal(update.status.state) {
-            let update = Box::new(update);
-            let then =
-                Continuation::TerminalUpdate { update, source, executor: executor.clone(), container, ask_hooks };
-            self.update_container(&framework, executor, then);
+            self.release_task_resources(update, source, executor, ask_hooks);
         } else {
             self.hand_to_manager(update, source, ask_hooks);
         }

@@ -6,32 +6,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use proto::mesos::offer::{Operation, operation::Type};
-use resources::{Resource, Resources};
+use resources::Resources;
 
 use super::Agent;
+use crate::holdings::{self, Volume};
 use crate::state::{Executor, ExecutorState, FrameworkState};
 
-/// The persistence ID, the role and the resource provider, which together name a volume's directory.
-type Key<'a> = (&'a str, Option<&'a str>, Option<&'a str>);
-
-fn key(volume: &Resource) -> Option<Key<'_>> {
-    let provider = volume.provider_id().map(|id| id.value.as_str());
-    Some((
-        volume.persistence_id()?,
-        volume.reservation_role(),
-        provider,
-    ))
-}
-
-fn keys(volumes: &Resources) -> BTreeSet<Key<'_>> {
-    volumes.iter().filter_map(key).collect()
-}
-
 /// The ID of a volume that is in both.
-fn common_volume(keys: &BTreeSet<Key<'_>>, others: &Resources) -> Option<String> {
-    let mut others = others.iter().filter_map(key);
-    let (id, ..) = others.find(|volume| keys.contains(volume))?;
-    Some(id.to_owned())
+fn common_volume(volumes: &BTreeSet<Volume>, others: &Resources) -> Option<String> {
+    let mut others = holdings::volumes(others).into_iter();
+    Some(others.find(|volume| volumes.contains(volume))?.id)
 }
 
 /// Includes ended tasks, because one that the agent has given up runs until its executor exits.
@@ -52,12 +36,12 @@ impl Agent {
             // Two volumes with one ID would share a directory, and neither could be destroyed.
             (Type::Create, Some(create), _) => {
                 let volumes = Resources::from_proto(&create.volumes);
-                common_volume(&keys(&volumes), &self.checkpointed_resources)
+                common_volume(&holdings::volumes(&volumes), &self.checkpointed_resources)
                     .map(|id| format!("Persistence ID '{id}' is not unique"))
             }
             (Type::Destroy, _, Some(destroy)) => {
                 let volumes = Resources::from_proto(&destroy.volumes);
-                let destroyed = keys(&volumes);
+                let destroyed = holdings::volumes(&volumes);
                 // A resource provider deletes at once. The agent's own deletions are held for ending executors.
                 let provided = volumes.filter(|volume| volume.provider_id().is_some());
                 let ending = self.ending_users(&provided);
@@ -65,13 +49,14 @@ impl Agent {
                     .chain(ending.iter().map(|executor| resources_until_exit(executor)))
                     .find_map(|used| common_volume(&destroyed, &used))
                     .map(|id| format!("Persistent volume '{id}' is in use"))
+                    .or_else(|| self.holders.volume_obstacle(&holdings::volumes(&provided)))
             }
             _ => None,
         };
         refusal.map_or(Ok(()), Err)
     }
 
-    fn executors(&self) -> impl Iterator<Item = &Arc<Executor>> {
+    pub(super) fn executors(&self) -> impl Iterator<Item = &Arc<Executor>> {
         self.frameworks
             .values()
             .flat_map(|framework| framework.executors.values())
@@ -104,7 +89,7 @@ impl Agent {
 
     /// The executors that are shutting down and have one of these volumes.
     pub(super) fn ending_users(&self, volumes: &Resources) -> Vec<Arc<Executor>> {
-        let volumes = keys(volumes);
+        let volumes = holdings::volumes(volumes);
         self.executors()
             .filter(|executor| !volumes.is_empty() && executor.state == ExecutorState::Terminating)
             .filter(|executor| common_volume(&volumes, &resources_until_exit(executor)).is_some())

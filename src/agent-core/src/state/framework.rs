@@ -26,6 +26,8 @@ pub enum Awaited {
     Acknowledgement(TaskId),
     /// The removal of the earlier run of their executor, which is in this container.
     EarlierRun(ContainerId),
+    /// The release of a volume, GPU or port that an ended task's container holds. The ticket identifies the wait.
+    Release(Ticket),
     /// The write that makes their reservations durable and their volumes exist.
     Resources(Ticket),
     /// The authorizer plug-in's answer for this principal.

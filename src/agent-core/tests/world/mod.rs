@@ -332,6 +332,7 @@ impl World {
                 }
                 vec![Event::PathRemoved { path, result: Ok(()) }]
             }
+            Effect::RetireContainer { .. } => Vec::new(),
             Effect::QueryDiskUsage => vec![Event::DiskUsage { used: Some(self.disk_used) }],
             Effect::Authenticate { attempt, .. } => {
                 self.authentication_attempt = attempt;

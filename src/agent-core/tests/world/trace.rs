@@ -98,6 +98,7 @@ pub fn line(effect: &Effect, names: &mut Names, log: bool) -> Option<String> {
         Effect::RecoverHistory { .. } => "recover history".to_owned(),
         Effect::InspectPath { path } => format!("inspect {}", names.text(path)),
         Effect::RemovePath { path } => format!("remove {}", names.text(path)),
+        Effect::RetireContainer { container } => format!("retire {container}"),
         Effect::QueryDiskUsage => "query-disk-usage".to_owned(),
         Effect::Detect => "detect".to_owned(),
         Effect::Authenticate { master, attempt, timeout } => format!("authenticate with {master} attempt {attempt} within {timeout}"),

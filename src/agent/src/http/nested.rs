@@ -136,6 +136,7 @@ pub async fn wait(
     accept: ContentType,
 ) -> Response {
     if !context.may_touch(request, container, Action::WaitNestedContainer, Action::WaitStandaloneContainer) {
+        tracing::warn!("Refusing to wait for container {container}: the caller is not authorized (403 Forbidden)");
         return Response::forbidden();
     }
     match context.containerizer.wait(container).await {
@@ -163,6 +164,7 @@ fn answer(termination: ContainerTermination, nested: bool) -> Answer {
 pub async fn kill(context: &Context, request: &Request, container: &ContainerId, signal: Option<i32>) -> Response {
     const SIGKILL: i32 = 9;
     if !context.may_touch(request, container, Action::KillNestedContainer, Action::KillStandaloneContainer) {
+        tracing::warn!("Refusing to signal container {container}: the caller is not authorized (403 Forbidden)");
         return Response::forbidden();
     }
     match context.containerizer.kill(container, signal.unwrap_or(SIGKILL)).await {

@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 use agent_core::effect::{self, Effect, Launch};
-use agent_core::ids::{ContainerId, Pid, RequestId};
+use agent_core::event::Remains;
+use agent_core::ids::{ContainerId, Pid, RequestId, Ticket};
 use agent_core::message::OutgoingMessage;
 use agent_core::recovered::RecoverableContainer;
 use agent_core::Event;
@@ -57,16 +58,16 @@ impl Shell {
             }
             Effect::Launch(launch) => self.containerizer.launch(launch_request(*launch, self.executor_key.as_deref())),
             Effect::Destroy { container } => self.containerizer.destroy(container.as_str()),
+            Effect::RetireContainer { container } => self.containerizer.retire(container.as_str()),
             Effect::UpdateResources { ticket, container, resources, limits } => {
                 let update = self.containerizer.update(container.as_str(), resources, limits);
-                let answered = self.answered.clone();
-                tokio::spawn(async move { answered.send(Event::ResourcesUpdated { ticket, result: update.await }).is_ok() });
+                self.containerizer.notify_when_updated(ticket.0, update);
             }
             Effect::QueryContainerStatus { ticket, container, task_failed } => {
                 if task_failed {
                     self.containerizer.task_failed(container.as_str());
                 }
-                if let Some(limitation) = self.containerizer.exceeded(container.as_str()) {
+                if let Some(limitation) = self.containerizer.exceeded(container.as_str(), task_failed) {
                     self.answer(Event::LimitExceeded { ticket, limitation: Box::new(limitation) });
                 }
                 if self.containerizer.status_is_pending(container.as_str()) {
@@ -236,6 +237,12 @@ fn forward(notice: Notice, answered: &UnboundedSender<Event>) {
         Notice::Exited { container, termination } => {
             Event::ContainerExited { container: ContainerId::new(container), termination }
         }
+        Notice::Updated { ticket, result } => Event::ResourcesUpdated { ticket: Ticket(ticket), result },
+        Notice::Lingers { container, volumes, gpus, ports, isolator } => {
+            let remains = Box::new(Remains { resources: volumes, gpus, ports, isolator });
+            Event::ContainerLingers { container: ContainerId::new(container), remains }
+        }
+        Notice::CleanedUp { container, keeps_ports } => Event::ContainerCleanedUp { container: ContainerId::new(container), keeps_ports },
         Notice::SandboxLeft { directory } => Event::SandboxLeft { path: directory.to_string_lossy().into_owned() },
         Notice::SandboxTaken { directory } => Event::SandboxTaken { path: directory.to_string_lossy().into_owned() },
     });

@@ -1,7 +1,7 @@
 //! From the cause of a container's end to its removal: descendants, processes, cleanup, reports.
 
-use super::{Cause, Container, Output, Reported, State};
-use crate::protocol::{Effect, LaunchFailure, Owner, Termination};
+use super::{Cause, Container, Descendants, Output, Reported, State};
+use crate::protocol::{Effect, GRACE_PERIOD, LaunchFailure, Owner, REPORT_TIMEOUT, Termination};
 use crate::step::{Runtime, Step};
 
 #[derive(Debug, Default)]
@@ -13,8 +13,13 @@ pub(super) struct Ending {
     /// A restarted agent would end the container too.
     pub is_durable: bool,
     /// The grace period is over.
-    pub is_overdue: bool,
-    was_killed_early: bool,
+    is_overdue: bool,
+    /// The report has waited for [`REPORT_TIMEOUT`].
+    is_report_due: bool,
+    /// [`Effect::Lingers`] was emitted.
+    pub lingers: bool,
+    early_kill_started: bool,
+    early_kill_succeeded: bool,
     pub skips_cleanup: bool,
 }
 
@@ -48,6 +53,17 @@ impl Container {
     }
 
     pub(crate) fn killed(&mut self, found: Termination, out: &mut Output) {
+        self.complete_termination(found);
+        self.step_done(Step::Kill, Ok(()), out);
+    }
+
+    pub(crate) fn killed_early(&mut self, found: Termination, out: &mut Output) {
+        self.complete_termination(found);
+        self.ending.early_kill_succeeded = true;
+        self.step_done(Step::KillEarly, Ok(()), out);
+    }
+
+    fn complete_termination(&mut self, found: Termination) {
         if self.cause() == Some(Cause::Limited) {
             self.ending.termination.status = found.status;
         } else {
@@ -59,22 +75,38 @@ impl Container {
                 .message
                 .clone_from(&self.launch_error);
         }
-        self.step_done(Step::Kill, Ok(()), out);
     }
 
-    pub(crate) fn grace_period_over(&mut self) {
+    pub(crate) fn grace_period_over(&mut self, out: &mut Output) {
         self.ending.is_overdue = true;
+        let remaining = REPORT_TIMEOUT.saturating_sub(GRACE_PERIOD);
+        out.effects
+            .push(Effect::StartReportTimer(self.key.clone(), remaining));
+    }
+
+    pub(crate) fn report_due(&mut self) {
+        self.ending.is_report_due = true;
+    }
+
+    pub(super) fn linger(&mut self, out: &mut Output) {
+        if !self.ending.lingers {
+            self.ending.lingers = true;
+            out.effects.push(Effect::Lingers(self.key.clone()));
+        }
     }
 
     /// Whether its command does not run. Its descendants' cleanups may still hang.
     pub(crate) fn is_stopped(&self) -> bool {
-        let is_killed =
-            self.ending.was_killed_early && self.ending.is_durable && !self.is_in(Step::KillEarly);
-        is_killed || !self.may_run()
+        self.ending.early_kill_succeeded || !self.may_run()
     }
 
-    /// `must_wait`: it has descendants, or its ID is held.
-    pub(super) fn advance_ending(&mut self, must_wait: bool, out: &mut Output) {
+    pub(super) fn advance_ending(
+        &mut self,
+        descendants: Descendants,
+        is_held: bool,
+        out: &mut Output,
+    ) {
+        let must_wait = descendants != Descendants::None || is_held;
         match self.state {
             // The record comes first, because an agent that dies during the kill can leave the processes frozen.
             State::Stopping
@@ -102,24 +134,29 @@ impl Container {
                 .unwrap_or_else(|| self.destroyed_during(Step::Provision));
             self.report_end(LaunchFailure::Failed(error), out);
             out.effects.push(Effect::Forget(self.key.clone()));
-        } else if self.can_be_abandoned() {
+        } else if self.is_stopped()
+            && descendants != Descendants::MayRun
+            && self.has_waited_enough()
+        {
+            self.linger(out);
+            self.advance_updates(out);
             self.report_end(LaunchFailure::Abandoned(self.launch_error.clone()), out);
         }
     }
 
-    /// A blocked call cannot be interrupted safely, but a task whose command never starts can end without it.
-    fn can_be_abandoned(&self) -> bool {
+    /// A blocked call cannot be interrupted safely, but a task whose command does not run can end without it.
+    fn has_waited_enough(&self) -> bool {
         let is_killed_launch = self.reported == Reported::Nothing && self.ending.is_requested;
         // It may be a launch that the restart interrupted, whose cleanup waits for the earlier agent's call.
         let was_found_ended = self.cause().is_some_and(Cause::is_from_recovery);
-        // After a restart, executors take a WAIT without an answer for a running container.
+        // After a restart, executors of earlier releases take a WAIT without an answer for a running container.
         let is_due = self.ending.is_overdue || was_found_ended && self.key.id.contains('.');
-        (is_killed_launch || was_found_ended) && is_due && !self.may_run()
+        self.ending.is_report_due || (is_killed_launch || was_found_ended) && is_due
     }
 
     fn kill_early_if_overdue(&mut self, out: &mut Output) {
-        if self.ending.is_overdue && self.may_run() && !self.ending.was_killed_early {
-            self.ending.was_killed_early = true;
+        if self.ending.is_overdue && self.may_run() && !self.ending.early_kill_started {
+            self.ending.early_kill_started = true;
             self.run(Step::KillEarly, out);
         }
     }

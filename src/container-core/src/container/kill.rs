@@ -2,10 +2,12 @@
 
 use std::ops::RangeInclusive;
 
-use super::{Cause, Container, Output};
+use super::{Cause, Container, Output, State};
 use crate::protocol::{Effect, Reply, Ticket};
 use crate::step::{Runtime, Step};
 
+/// Tests whether the container is running.
+const PROBE: i32 = 0;
 const SIGKILL: i32 = 9;
 /// Other numbers only test for the process, or are invalid.
 const SIGNALS: RangeInclusive<i32> = 1..=64;
@@ -17,6 +19,12 @@ impl Container {
                 ticket,
                 Reply::Failed("Unsupported".to_owned()),
             ));
+        }
+        if signal == PROBE && self.state != State::Running {
+            let error = "Unable to send signal to container: it is not running".to_owned();
+            return out
+                .effects
+                .push(Effect::Reply(ticket, Reply::Failed(error)));
         }
         // SIGKILL is not sent directly: the posix launcher finds a container's daemons only while its first process is alive.
         if signal != SIGKILL && self.cause().is_none() {

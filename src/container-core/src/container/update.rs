@@ -1,9 +1,9 @@
 //! Resource updates run one at a time. An older update that ran last would take back a GPU that the master has already
 //! offered, or revoke one that a new task needs.
 
-use super::{Cause, Container, Output, State};
+use super::{Container, Output, State};
 use crate::protocol::{Effect, Reply, Ticket};
-use crate::step::Step;
+use crate::step::{Runtime, Step};
 
 #[derive(Debug, Default)]
 pub(super) struct Updates {
@@ -30,11 +30,25 @@ impl Container {
         );
     }
 
+    /// Whether it has acquired no resources yet.
+    fn is_unprepared(&self) -> bool {
+        match self.state {
+            State::Admitted => true,
+            State::Launching(step) | State::Cancelling(step) => {
+                matches!(
+                    (self.runtime, step),
+                    (_, Step::Sandbox | Step::Provision | Step::Pull)
+                        | (Runtime::Docker, Step::Fetch)
+                )
+            }
+            _ => false,
+        }
+    }
+
     /// A task's terminal status waits for the answer, so that its resources are free when the master offers them.
-    /// An ending container therefore still applies updates, or answers them after its cleanup.
+    /// An ending container therefore still applies updates, or answers them after its cleanup or once it lingers.
     pub(super) fn advance_updates(&mut self, out: &mut Output) {
-        let ended_before_recovery = self.cause().is_some_and(Cause::is_from_recovery);
-        if ended_before_recovery || self.ending.is_overdue || self.state == State::Gone {
+        if self.is_unprepared() || self.ending.lingers || self.state == State::Gone {
             let all = self
                 .updates
                 .running
@@ -44,6 +58,8 @@ impl Container {
                 .extend(all.map(|ticket| Effect::Reply(ticket, Reply::Done)));
         } else if !self.updates.queued.is_empty()
             && !self.is_in(Step::Update)
+            // Isolators refuse to update a container that they have not prepared.
+            && !self.is_in(Step::Prepare)
             && self.state != State::CleaningUp
         {
             self.updates.running = std::mem::take(&mut self.updates.queued);

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use proto::mesos::Resource;
 use proto::mesos::slave::ContainerTermination;
 use tokio::sync::mpsc::UnboundedSender;
 
@@ -28,6 +29,33 @@ pub enum Notice {
         container: String,
         /// `None` if the container was not known.
         termination: Option<Box<ContainerTermination>>,
+    },
+    /// An update has returned.
+    Updated {
+        /// As the caller gave it.
+        ticket: u64,
+        /// Why it failed.
+        result: Result<(), String>,
+    },
+    /// A container's end is reported before its cleanup, or may have been before a restart.
+    Lingers {
+        /// Which.
+        container: String,
+        /// Its persistent volumes.
+        volumes: Vec<Resource>,
+        /// How many GPUs it holds.
+        gpus: usize,
+        /// The host ports that are mapped to it.
+        ports: Vec<u32>,
+        /// The isolator that it is waiting for.
+        isolator: Option<String>,
+    },
+    /// The cleanup of a lingering container has returned.
+    CleanedUp {
+        /// Which.
+        container: String,
+        /// Its networks are still being detached. Another such notice follows.
+        keeps_ports: bool,
     },
     /// A nested container has ended. Only with `Config::collect_nested_sandboxes`.
     SandboxLeft {

@@ -94,8 +94,14 @@ impl Containerizer {
     }
 
     /// The limit that a container has just exceeded, if any. The container ends because of it, or has ended.
-    pub fn exceeded(&self, id: &str) -> Option<ContainerLimitation> {
-        self.isolators().exceeded(&ContainerId::parse(id))
+    /// For a task that has failed, a limit that it exceeded while the agent was down counts too.
+    pub fn exceeded(&self, id: &str, task_failed: bool) -> Option<ContainerLimitation> {
+        let id = ContainerId::parse(id);
+        if task_failed {
+            self.isolators().cause_of_failure(&id)
+        } else {
+            self.isolators().exceeded(&id)
+        }
     }
 
     /// Whether `--isolation` has this isolator.

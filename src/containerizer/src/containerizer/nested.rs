@@ -14,7 +14,7 @@ use proto::mesos::slave::{ContainerConfig, ContainerTermination};
 use proto::mesos::{ContainerInfo, container_info};
 use tokio::net::UnixStream;
 
-use crate::files::{checkpoint, paths, sandbox};
+use crate::files::{paths, runtime_dir, sandbox};
 use crate::{ContainerId, Containerizer, LaunchRequest, Notice, SessionError};
 
 const SHUTTING_DOWN: &str = "The agent is shutting down";
@@ -58,6 +58,7 @@ impl Containerizer {
             self.choose(&request)?;
         }
         libprocess::descriptors::check_room()?;
+        self.retired.forget(id);
         match self.driver.launch(request, Owner::Caller, None) {
             Ok(launched) => launched.await.map_err(|_| SHUTTING_DOWN)?.map(|()| Launched::Started),
             Err(Refusal::Exists(_)) => Ok(Launched::Already),
@@ -77,9 +78,13 @@ impl Containerizer {
         if id.parent.is_none() {
             return Ok(None);
         }
-        let path = paths::container(&self.config().runtime_dir, &name).join(paths::TERMINATION);
-        let stored = self.on_thread(move || checkpoint::read_message(&path)).await?;
-        stored.map_err(|error| format!("Failed to get container termination state: {error}"))
+        let runtime = self.config().runtime_dir.clone();
+        let container = id.clone();
+        let stored = self.on_thread(move || runtime_dir::outcome(&runtime, &container)).await?;
+        let stored = stored.map_err(|error| format!("Failed to get container termination state: {}", stout::strerror(&error)))?;
+        // After the files, because they are removed only once the termination is in memory.
+        let retired = self.retired.get(id).filter(|_| self.driver.container(&id.root().value).is_some());
+        Ok(retired.or(stored))
     }
 
     /// Sends a signal to a container's first process; one that is being launched is ended. `false` if it is unknown.
@@ -119,6 +124,7 @@ impl Containerizer {
         let session = self.sessions.get(&name);
         let hold = self.driver.hold(&name).filter(|_| session.as_ref().is_none_or(|session| session.has_ended()));
         let _hold = hold.ok_or("Nested container has not terminated yet")?;
+        self.retired.forget(id);
         if session.is_some() {
             return Ok(());
         }

@@ -39,6 +39,13 @@ impl Driver {
                     Event::GracePeriodOver(key)
                 })
             }
+            Effect::StartReportTimer(key, delay) => {
+                self.in_background(entries.get_mut(&key.id)?, async move {
+                    tokio::time::sleep(delay).await;
+                    Event::ReportDue(key)
+                })
+            }
+            Effect::Lingers(key) => self.report_lingering(entries.get_mut(&key.id)?),
             Effect::StartOrphanTimer => self.start_orphan_timer(),
             Effect::Signal {
                 key,
@@ -61,6 +68,10 @@ impl Driver {
             }
             Effect::Ended(key, termination) => {
                 let entry = entries.get_mut(&key.id)?;
+                // The cleanup of a Docker container does not wait for its networks.
+                if entry.container.docker.is_some() && self.is_detaching(&entry.container.id) {
+                    self.report_lingering(entry);
+                }
                 let termination = entry.container.logging.explain(*termination);
                 entry
                     .waiters
@@ -81,9 +92,15 @@ impl Driver {
                 let Entry {
                     container,
                     background,
+                    lingers,
                     ..
                 } = entries.remove(&key.id)?;
-                background.inspect(|timer| timer.abort());
+                if let Some(timer) = background {
+                    timer.abort();
+                }
+                if lingers {
+                    self.report_cleanup(container.id.clone());
+                }
                 let directory = container
                     .sandbox
                     .clone()

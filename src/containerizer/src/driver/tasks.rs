@@ -5,8 +5,10 @@ use std::sync::Arc;
 use std::task::Poll;
 
 use container_core::{Event, Key, Owner, Step};
+use proto::mesos::slave::ContainerConfig;
+use resources::Resources;
 
-use super::{Driver, Entry, Table};
+use super::{Allocation, Driver, Entry, Table};
 use crate::ContainerId;
 use crate::concurrency::queues::Job;
 use crate::concurrency::retries;
@@ -44,8 +46,19 @@ impl Driver {
                 self.spawn(entry, key, step, self.job(), work, done);
             }
             Step::KillEarly => {
-                let work = async move { driver.steps.kill_early(&container).await };
-                self.spawn(entry, key, step, self.job(), work, done);
+                let cause = state.cause()?;
+                let work = async move { driver.steps.kill_early(&container, cause).await };
+                self.spawn(
+                    entry,
+                    key,
+                    step,
+                    self.job(),
+                    work,
+                    move |_, key, result| match result {
+                        Ok(termination) => Event::KilledEarly(key, Box::new(termination)),
+                        Err(error) => Event::Done(key, step, Err(String::from(error))),
+                    },
+                );
             }
             Step::Kill => {
                 let (cause, refusal) = (state.cause()?, std::mem::take(&mut entry.refusal));
@@ -87,6 +100,22 @@ impl Driver {
             launching.job.clone(),
             launching.data.take()?,
         );
+        if step == Step::Prepare
+            && let Some(wanted) = entry.wanted.take()
+        {
+            for config in launch
+                .resolved
+                .iter_mut()
+                .chain([&mut launch.request.config])
+            {
+                give_up_unwanted(Arc::make_mut(config), &wanted);
+            }
+            let config = &launch.request.config;
+            entry.allocation = Some(Arc::new(Allocation {
+                resources: config.resources.clone(),
+                limits: config.limits.clone(),
+            }));
+        }
         let executor = (launch.owner == Owner::Agent).then(|| key.id.clone());
         let work = async move {
             let report = |queued| {
@@ -203,6 +232,16 @@ impl Driver {
             })
         });
     }
+}
+
+/// The volumes and GPUs of a task that was killed during the launch may belong to another task by now. All other changes
+/// wait for the update that precedes the delivery of tasks.
+fn give_up_unwanted(config: &mut ContainerConfig, wanted: &Allocation) {
+    let launched = Resources::from_proto(&config.resources);
+    let unwanted = &launched - &Resources::from_proto(&wanted.resources);
+    let exclusive =
+        unwanted.filter(|resource| resource.is_persistent_volume() || resource.name() == "gpus");
+    config.resources = (&launched - &exclusive).to_proto();
 }
 
 /// `None` after a panic, so that a defect in one step does not leave its container waiting.

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use guards::Held;
+use nix::fcntl::{FallocateFlags, fallocate};
 use proto::mesos::slave::{ContainerConfig, ContainerTermination};
 
 use crate::files::removal::unless_missing;
@@ -32,6 +34,22 @@ pub fn running_pid(runtime_dir: &Path, id: &str) -> Option<i32> {
     pid(runtime_dir, id).filter(|pid| Leader::of(*pid) == Leader::Running)
 }
 
+/// Allocates space for the exit status, so that the helper can write it after the file system has filled up. The file stays empty.
+pub fn reserve_status(directory: &Path) {
+    const LONGEST_STATUS: libc::off_t = 32;
+    if let Ok(file) =
+        Held::trusted(directory).and_then(|directory| directory.append(paths::STATUS, 0o600))
+    {
+        // Not every file system supports it.
+        let _ = fallocate(
+            &file,
+            FallocateFlags::FALLOC_FL_KEEP_SIZE,
+            0,
+            LONGEST_STATUS,
+        );
+    }
+}
+
 /// What the helper wrote. Without that it was killed, unless there is no runtime directory at all.
 pub fn exit_status(runtime_dir: &Path, id: &ContainerId, reaped: Option<i32>) -> Option<i32> {
     let directory = of(runtime_dir, id);
@@ -58,6 +76,29 @@ pub fn record_kill(directory: &Path) -> Result<(), Error> {
 /// What [`record_termination`] wrote.
 pub fn termination(runtime_dir: &Path, id: &ContainerId) -> Option<ContainerTermination> {
     checkpoint::read_message(&of(runtime_dir, id).join(paths::TERMINATION)).ok()?
+}
+
+/// How a container ended that has been cleaned up. If its termination is damaged or found no space, the exit status is left.
+pub fn outcome(
+    runtime_dir: &Path,
+    id: &ContainerId,
+) -> std::io::Result<Option<ContainerTermination>> {
+    let directory = of(runtime_dir, id);
+    let is_damaged = match checkpoint::read_message(&directory.join(paths::TERMINATION)) {
+        Ok(Some(termination)) => return Ok(Some(termination)),
+        Err(checkpoint::ReadError::Io(error)) => return Err(error),
+        Ok(None) => false,
+        Err(_) => true,
+    };
+    let status = checkpoint::read_number(&directory.join(paths::STATUS))
+        .ok()
+        .flatten();
+    Ok(
+        (is_damaged || status.is_some()).then(|| ContainerTermination {
+            status,
+            ..ContainerTermination::default()
+        }),
+    )
 }
 
 /// For later calls of WAIT.

@@ -360,6 +360,12 @@ impl Isolator for Cgroups {
         upwards.find_map(|id| subsystems().find_map(|subsystem| subsystem.exceeded(id)))
     }
 
+    fn exceeded_unwatched(&self, id: &ContainerId) -> Option<ContainerLimitation> {
+        let subsystems = || self.mounted.iter().flat_map(|one| &one.subsystems);
+        let mut upwards = std::iter::successors(Some(id), |id| id.parent.as_deref());
+        upwards.find_map(|id| subsystems().find_map(|subsystem| subsystem.exceeded_unwatched(id)))
+    }
+
     fn update(&self, id: &ContainerId, update: &Update<'_>) -> Result<(), Error> {
         let subsystems = self.subsystems(id).ok_or_else(|| Error::unknown_container("Unknown container"))?;
         let requests = Resources::from_proto(update.resources);

@@ -136,6 +136,7 @@ impl Fork {
                 stout::strerror(&error)
             )
         })?;
+        runtime_dir::reserve_status(&self.runtime);
         let (pid, release) = self.spawn(&info, &io, in_task)?;
         self.adopt(pid)?;
         self.container.setup = Some(release.setup());

@@ -220,7 +220,7 @@ impl World {
     }
 
     /// Checks once the agent's current process has run for `time` without a pause.
-    fn check_after(
+    pub(super) fn check_after(
         &mut self,
         agent: usize,
         time: u64,

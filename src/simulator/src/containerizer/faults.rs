@@ -13,8 +13,6 @@ use crate::world::{MILLISECOND, Node, SECOND, World};
 
 /// A shorter hang cannot use up the agent's `--executor_registration_timeout` of one minute.
 const DELAYS_REGISTRATION: u64 = 25 * SECOND;
-/// How long the built-in executors wait for the acknowledgement of their last update, less the time of the agent's hooks.
-const ACKNOWLEDGEMENT_TIMEOUT: u64 = 50 * SECOND;
 
 /// The step with this name in a scenario.
 pub fn step_named(name: &str) -> Option<Step> {
@@ -46,6 +44,20 @@ pub struct StepFaults {
 }
 
 impl StepFaults {
+    /// Whether `kill-early` has failed or hung in a container or its descendants.
+    pub fn early_kill_struck(&self, root: &str, since: u64) -> bool {
+        let mut faults = self.hangs_after(since).chain(&self.failures);
+        faults.any(|(id, step)| *step == Step::KillEarly && is_within(id, root))
+    }
+
+    /// The steps that have hung after the time `since`, with their containers.
+    pub fn hangs_after(&self, since: u64) -> impl Iterator<Item = &(String, Step)> {
+        self.hangs
+            .iter()
+            .filter(move |(_, until)| **until > since)
+            .map(|(key, _)| key)
+    }
+
     /// Whether this step has failed, or has hung after the time `since`.
     pub fn struck(&self, id: &str, step: Step, since: u64) -> bool {
         let key = (id.to_owned(), step);
@@ -114,10 +126,6 @@ impl World {
         if step <= Step::Release && !id.contains('.') && lasts >= DELAYS_REGISTRATION {
             let executor = self.footprint(agent, id).executor.clone();
             self.add_cause(Subject::NoExecutor(executor), until + NEWS);
-        }
-        if step == Step::Update && lasts >= ACKNOWLEDGEMENT_TIMEOUT {
-            let executor = self.footprint(agent, id).executor.clone();
-            self.add_cause(Subject::UpdateHangs(executor), until);
         }
         self.record_stuck_executor(agent, id);
         if line.has("restart") {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use container_core::{Event, Runtime, Termination};
 use proto::mesos::CommandInfo;
+use resources::Resources;
 
 use super::faults::StepFaults;
 use crate::causes::ExecutorKey;
@@ -14,6 +15,7 @@ use crate::world::{MILLISECOND, Node, World};
 pub struct Machine {
     pub(super) footprints: BTreeMap<String, Footprint>,
     pub(super) faults: StepFaults,
+    pub(super) outcomes: Vec<super::outcomes::Outcome>,
 }
 
 /// What a container runs. The numbers are those of executors.
@@ -57,6 +59,7 @@ pub struct Footprint {
     pub executor: ExecutorKey,
     /// It has a root file system, volumes, cgroups or addresses.
     pub has_resources: bool,
+    pub volumes: Resources,
     pub directory: Option<RuntimeDirectory>,
     pub process: Process,
     /// For the invariants only: a caller was told that the container is being destroyed.
@@ -72,6 +75,7 @@ impl Footprint {
             command,
             executor,
             has_resources: false,
+            volumes: Resources::new(),
             directory: None,
             process: Process::NotForked,
             kill_acknowledged: false,

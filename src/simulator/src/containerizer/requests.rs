@@ -7,6 +7,7 @@ use agent_core::ids::{self, ContainerId};
 use container_core::{Event, LaunchFailure, Owner, Refusal, Reply, Runtime, Ticket};
 use proto::mesos::{self, ContainerInfo, agent, container_info, executor_info};
 
+use super::holdings::volumes;
 use super::machine::{Command, Footprint, Process};
 use crate::Tracing;
 use crate::executors::Caller;
@@ -43,11 +44,12 @@ impl World {
         let number = self.add_executor(agent, launch);
         let info = launch.config.executor_info.as_ref().expect("an executor");
         let is_pod = info.r#type() == executor_info::Type::Default;
-        let footprint = Footprint::new(
+        let mut footprint = Footprint::new(
             runtime_of(info.container.as_ref()),
             Command::Executor { number, is_pod },
             self.containers[&number].key(),
         );
+        footprint.volumes = volumes(&launch.config.resources);
         self.admit(agent, launch.container.as_str(), Owner::Agent, footprint)
             .expect("a new container ID");
         self.run_container_effects(agent);
@@ -60,7 +62,16 @@ impl World {
     }
 
     /// Carries out `Effect::UpdateResources`.
-    pub fn update_container(&mut self, agent: usize, id: &ContainerId, ticket: ids::Ticket) {
+    pub fn update_container(
+        &mut self,
+        agent: usize,
+        id: &ContainerId,
+        ticket: ids::Ticket,
+        resources: &[mesos::Resource],
+    ) {
+        self.containerizer(agent)
+            .wanted
+            .insert(id.to_string(), volumes(resources));
         let (id, ticket) = (
             id.to_string(),
             self.add_request(agent, Request::Update(ticket)),
@@ -97,7 +108,8 @@ impl World {
             caller.executor,
             Box::new(launch.command.unwrap_or_default()),
         );
-        let footprint = Footprint::new(Runtime::Mesos, command, executor.key());
+        let mut footprint = Footprint::new(Runtime::Mesos, command, executor.key());
+        footprint.volumes = volumes(&launch.resources);
         match self.admit(agent, &id, Owner::Caller, footprint) {
             Ok(()) => {
                 self.containerizer(agent).launchers.insert(id, caller);

@@ -65,29 +65,30 @@ impl World {
         if !self.containerizer(agent).steps.remove(&(key.clone(), step)) {
             return;
         }
-        let event = if step == Step::Kill {
-            let status = match self.footprint(agent, &key.id).process {
-                Process::Exited(status) => Some(status),
-                _ => None,
-            };
-            Event::Killed(
-                key,
-                Box::new(Termination {
-                    status,
-                    ..Termination::default()
-                }),
-            )
-        } else {
-            let result = succeeds
-                .then_some(())
-                .ok_or_else(|| format!("{step:?} failed"));
-            Event::Done(key, step, result)
+        let status = match self.footprint(agent, &key.id).process {
+            Process::Exited(status) => Some(status),
+            _ => None,
+        };
+        let termination = Box::new(Termination {
+            status,
+            ..Termination::default()
+        });
+        let event = match (step, succeeds) {
+            (Step::Kill, _) => Event::Killed(key, termination),
+            (Step::KillEarly, true) => Event::KilledEarly(key, termination),
+            (_, true) => Event::Done(key, step, Ok(())),
+            (_, false) => Event::Done(key, step, Err(format!("{step:?} failed"))),
         };
         self.container_event(agent, event);
     }
 
     /// Returns whether the step succeeds.
     fn act(&mut self, agent: usize, id: &str, step: Step) -> bool {
+        if step == Step::Update
+            && let Some(wanted) = self.containerizer(agent).wanted.remove(id)
+        {
+            self.footprint(agent, id).volumes = wanted;
+        }
         let forgets_kills = self.cluster.has("kills-are-not-recorded");
         let footprint = self.footprint(agent, id);
         match step {

@@ -3,13 +3,16 @@
 //! An executor's last status update can arrive after the container's cgroup, with its counters, has been removed.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
 
 use proto::mesos::slave::ContainerLimitation;
 
 use crate::ContainerId;
 
 const CAPACITY: usize = 256;
+/// Executors repeat their statuses right after recovery. A later failure has another cause.
+const UNWATCHED_VALIDITY: Duration = Duration::from_secs(60);
 
 /// A bounded record of limitations, oldest first.
 #[derive(Debug, Default)]
@@ -42,6 +45,29 @@ impl Exceeded {
     /// Forgets an ID that is used again.
     pub fn forget(&self, id: &ContainerId) {
         self.entries().retain(|(other, _)| other != id);
+    }
+}
+
+/// The limitations that recovery has found in the counters of cgroups v1. Their notifications went to nobody.
+#[derive(Debug, Default)]
+pub struct Unwatched {
+    found: Exceeded,
+    found_at: OnceLock<Instant>,
+}
+
+impl Unwatched {
+    pub fn record(&self, id: &ContainerId, limitation: ContainerLimitation) {
+        self.found_at.get_or_init(Instant::now);
+        self.found.get_or_look(id, || Some(limitation));
+    }
+
+    pub fn get(&self, id: &ContainerId) -> Option<ContainerLimitation> {
+        let is_recent = self.found_at.get()?.elapsed() < UNWATCHED_VALIDITY;
+        self.found.get_or_look(id, || None).filter(|_| is_recent)
+    }
+
+    pub fn forget(&self, id: &ContainerId) {
+        self.found.forget(id);
     }
 }
 

@@ -18,7 +18,7 @@ use stout::Bytes;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
-use super::exceeded::Exceeded;
+use super::exceeded::{Exceeded, Unwatched};
 use super::sharing;
 use super::subsystem::{Limits, Subsystem};
 use crate::error::Error;
@@ -49,6 +49,7 @@ pub struct Memory {
     root: Cgroup,
     containers: Arc<Mutex<HashMap<ContainerId, Container>>>,
     exceeded: Arc<Exceeded>,
+    unwatched: Arc<Unwatched>,
 }
 
 impl Memory {
@@ -56,7 +57,7 @@ impl Memory {
     pub fn new(settings: &Settings, root: &Cgroup) -> Result<Memory, String> {
         let memory = cgroups::Memory(root);
         memory.enable_oom_killer().map_err(|error| format!("Failed to enable kernel OOM killer: {error}"))?;
-        Ok(Memory { limit_swap: settings.limit_swap, root: root.clone(), containers: Arc::default(), exceeded: Arc::default() })
+        Ok(Memory { limit_swap: settings.limit_swap, root: root.clone(), containers: Arc::default(), exceeded: Arc::default(), unwatched: Arc::default() })
     }
 
     fn containers(&self) -> MutexGuard<'_, HashMap<ContainerId, Container>> {
@@ -136,6 +137,17 @@ async fn out_of_memory(memory: &Memory, id: &ContainerId, events: &OomEvents, fd
     }
 }
 
+/// For cgroups v1 since Linux 4.13. The counter includes kills for the machine's lack of memory, so the limit must have been reached too.
+fn has_past_oom_kill(cgroup: &Cgroup) -> bool {
+    let kills = cgroup.read_table("memory.oom_control").ok().and_then(|table| table.get("oom_kill"));
+    let reached_limit = |prefix| {
+        let number = |name| cgroup.read_number(&format!("{prefix}.{name}")).ok();
+        let peak_and_limit = number("max_usage_in_bytes").zip(number("limit_in_bytes"));
+        number("failcnt").is_some_and(|count| count > 0) || peak_and_limit.is_some_and(|(peak, limit)| peak >= limit)
+    };
+    kills.is_some_and(|count| count > 0) && ["memory", "memory.memsw"].into_iter().any(reached_limit)
+}
+
 fn limitation(cgroup: &Cgroup) -> ContainerLimitation {
     let memory = cgroups::Memory(cgroup);
     let mut message = "Memory limit exceeded: ".to_owned();
@@ -173,12 +185,16 @@ impl Subsystem for Memory {
             return Ok(());
         }
         self.begin(id, cgroup, true, false)?;
+        if cgroup.version() == Version::V1 && has_past_oom_kill(cgroup) {
+            self.unwatched.record(id, limitation(cgroup));
+        }
         self.cover(id, cgroups::Memory(cgroup).soft_limit().unwrap_or(0));
         Ok(())
     }
 
     fn prepare(&self, id: &ContainerId, cgroup: &Cgroup, config: &ContainerConfig) -> Result<(), Error> {
         self.exceeded.forget(id);
+        self.unwatched.forget(id);
         self.begin(id, cgroup, false, config.task_info.is_some())
     }
 
@@ -210,6 +226,10 @@ impl Subsystem for Memory {
             let sharers = sharing::sharers(id, &cgroup, &|nested| self.containers().contains_key(nested));
             events.happened(&sharers).then(|| limitation(&cgroup))
         })
+    }
+
+    fn exceeded_unwatched(&self, id: &ContainerId) -> Option<ContainerLimitation> {
+        self.unwatched.get(id)
     }
 
     fn update(&self, id: &ContainerId, cgroup: &Cgroup, requests: &Resources, limits: &Limits) -> Result<(), Error> {

@@ -49,6 +49,11 @@ pub trait Subsystem: Debug + Send + Sync {
         None
     }
 
+    /// See [`crate::isolator::Isolator::exceeded_unwatched`].
+    fn exceeded_unwatched(&self, _id: &ContainerId) -> Option<ContainerLimitation> {
+        None
+    }
+
     /// Sets limits.
     fn update(&self, _id: &ContainerId, _cgroup: &Cgroup, _requests: &Resources, _limits: &Limits) -> Result<(), Error> {
         Ok(())

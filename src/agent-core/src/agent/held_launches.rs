@@ -1,0 +1,193 @@
+//! A launch stays pending while one of the [`super::holders`] has something that it needs, and is dropped if that lasts too long.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use proto::mesos::task_status::Reason;
+use record::{info, warning};
+use resources::Resources;
+
+use super::Agent;
+use super::holders::{Obstacle, RELEASE_TIMEOUT};
+use super::run_task::describe;
+use crate::holdings::{self, Needs};
+use crate::ids::{ContainerId, ExecutorId, FrameworkId, Ticket};
+use crate::state::{Awaited, FrameworkState, PendingLaunch};
+use crate::timers::Timer;
+
+#[derive(Debug)]
+struct Wait {
+    framework: FrameworkId,
+    /// See [`Obstacle::holder`].
+    holder: Option<ContainerId>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct HeldLaunches {
+    /// A launch that was killed stays until its timeout.
+    waiting: BTreeMap<Ticket, Wait>,
+    /// These are examined after the current event, when the agent's state is consistent. Oldest first.
+    to_review: BTreeSet<Ticket>,
+}
+
+impl HeldLaunches {
+    /// The container has released something.
+    pub fn review(&mut self, container: &ContainerId) {
+        for (ticket, wait) in &self.waiting {
+            if wait
+                .holder
+                .as_ref()
+                .is_none_or(|holder| holder == container)
+            {
+                self.to_review.insert(*ticket);
+            }
+        }
+    }
+
+    pub fn review_all(&mut self) {
+        self.to_review.extend(self.waiting.keys());
+    }
+}
+
+/// Whether later launches for the same executor may pass this one.
+pub(super) fn may_be_overtaken(launch: &PendingLaunch) -> bool {
+    launch.launch_executor == Some(false) && matches!(launch.awaited[..], [Awaited::Release(_)])
+}
+
+impl Agent {
+    /// What a launch has to wait for, if something that it needs is held.
+    pub(super) fn awaited_release(
+        &mut self,
+        framework: &FrameworkId,
+        launch: &PendingLaunch,
+    ) -> Option<Awaited> {
+        let Obstacle { message, holder } = self.obstacle_of(framework, launch)?;
+        let what = describe(&launch.tasks, launch.group);
+        info!(
+            self,
+            [framework],
+            "The launch of {what} of framework {framework} waits: {message}"
+        );
+        if !launch.generated && launch.launch_executor == Some(true) {
+            self.report_changed();
+        }
+        self.next_ticket += 1;
+        let ticket = Ticket(self.next_ticket);
+        self.held_launches.waiting.insert(
+            ticket,
+            Wait {
+                framework: framework.clone(),
+                holder,
+            },
+        );
+        self.timers
+            .count_down(self.now, RELEASE_TIMEOUT, Timer::HeldLaunch(ticket));
+        Some(Awaited::Release(ticket))
+    }
+
+    fn obstacle_of(&self, id: &FrameworkId, launch: &PendingLaunch) -> Option<Obstacle> {
+        // A launch that is going to be refused has no reason to wait.
+        let framework = self.frameworks.get(id)?;
+        if framework.state == FrameworkState::Terminating || self.drain_config.is_some() {
+            return None;
+        }
+        let executor = ExecutorId::from(&launch.executor.executor_id);
+        let own = framework
+            .executors
+            .get(&executor)
+            .map(|executor| &executor.container);
+        self.launch_obstacle(&Needs::of(launch, own.is_none()), own)
+    }
+
+    /// Lets the launch proceed if it can. Otherwise returns it with its obstacle.
+    fn try_to_resume(
+        &mut self,
+        id: &FrameworkId,
+        ticket: Ticket,
+    ) -> Option<(Arc<PendingLaunch>, Obstacle)> {
+        let awaited = Awaited::Release(ticket);
+        let pending = &self.frameworks.get(id)?.pending;
+        let launch = pending
+            .iter()
+            .find(|launch| launch.awaited.contains(&awaited))?
+            .clone();
+        if let Some(obstacle) = self.obstacle_of(id, &launch) {
+            return Some((launch, obstacle));
+        }
+        self.timers.cancel_countdown(&Timer::HeldLaunch(ticket));
+        self.no_longer_awaited(id, &awaited);
+        None
+    }
+
+    pub(super) fn resume_held_launches(&mut self) {
+        while let Some(ticket) = self.held_launches.to_review.pop_first() {
+            let Some(mut wait) = self.held_launches.waiting.remove(&ticket) else {
+                continue;
+            };
+            if let Some((_, obstacle)) = self.try_to_resume(&wait.framework, ticket) {
+                wait.holder = obstacle.holder;
+                self.held_launches.waiting.insert(ticket, wait);
+            }
+        }
+    }
+
+    pub(super) fn held_launch_timed_out(&mut self, ticket: Ticket) {
+        let Some(Wait { framework: id, .. }) = self.held_launches.waiting.remove(&ticket) else {
+            return;
+        };
+        let Some((launch, obstacle)) = self.try_to_resume(&id, ticket) else {
+            return;
+        };
+        self.drop_held_launch(
+            &id,
+            &launch,
+            &format!(
+                "{}. The launch has waited for {RELEASE_TIMEOUT}",
+                obstacle.message
+            ),
+        );
+        self.launch_ready(&id);
+    }
+
+    /// Only those that wait for one of these writes of resources.
+    pub(super) fn drop_launches_on_held_volumes(&mut self, writes: &[Ticket]) {
+        let is_write = |awaited: &Awaited| matches!(awaited, Awaited::Resources(ticket) if writes.contains(ticket));
+        for framework in self.frameworks.clone().values() {
+            for launch in framework
+                .pending
+                .iter()
+                .filter(|launch| launch.awaited.iter().any(is_write))
+            {
+                let lists = launch
+                    .tasks
+                    .iter()
+                    .map(|task| &task.resources)
+                    .chain([&launch.executor.resources]);
+                let resources = lists.map(|list| Resources::from_proto(list)).sum();
+                if let Some(obstacle) = self.holders.volume_obstacle(&holdings::volumes(&resources))
+                {
+                    self.drop_held_launch(&framework.id, launch, &obstacle);
+                }
+            }
+        }
+    }
+
+    fn drop_held_launch(&mut self, id: &FrameworkId, launch: &PendingLaunch, message: &str) {
+        warning!(
+            self,
+            [id],
+            "Dropping {} of framework {id}: {message}",
+            describe(&launch.tasks, launch.group)
+        );
+        // The update of its last task removes the launch, and tells the master that there is no new executor.
+        let executor = ExecutorId::from(&launch.executor.executor_id);
+        self.drop_tasks(
+            id,
+            &launch.framework,
+            &launch.tasks,
+            Some(&executor),
+            Reason::ContainerLaunchFailed,
+            message,
+        );
+    }
+}

@@ -1,0 +1,94 @@
+//! Tells the agent what an ended container still holds, and when it has released that.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use proto::mesos::Resource;
+use proto::mesos::slave::ContainerConfig;
+use resources::Resources;
+
+use super::{Driver, Entry};
+use crate::ContainerId;
+use crate::concurrency::dependency::Dependency;
+use crate::container::notice::Notice;
+use crate::isolators::network_cni;
+
+/// How often a detachment in the background is checked.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+fn volumes(resources: &[Resource]) -> Vec<Resource> {
+    Resources::from_proto(resources)
+        .persistent_volumes()
+        .to_proto()
+}
+
+/// What a container was launched with.
+#[derive(Debug, Default)]
+pub(crate) struct Acquired {
+    volumes: Vec<Resource>,
+    ports: Vec<u32>,
+}
+
+impl Acquired {
+    pub fn of(config: &ContainerConfig) -> Acquired {
+        let networks = config
+            .container_info
+            .iter()
+            .flat_map(|info| &info.network_infos);
+        let mappings = networks.flat_map(|network| &network.port_mappings);
+        Acquired {
+            volumes: volumes(&config.resources),
+            ports: mappings.map(|mapping| mapping.host_port).collect(),
+        }
+    }
+}
+
+impl Driver {
+    pub(super) fn report_lingering(&self, entry: &mut Entry) {
+        if std::mem::replace(&mut entry.lingers, true) {
+            return;
+        }
+        let id = &entry.container.id;
+        let gpus = self.steps.config.gpus.as_ref();
+        let gpus = gpus.and_then(|gpus| Some(gpus.allocator().held(id)?.len()));
+        self.notify(Notice::Lingers {
+            container: id.to_string(),
+            volumes: match &entry.allocation {
+                Some(allocation) => volumes(&allocation.resources),
+                None => entry.acquired.volumes.clone(),
+            },
+            gpus: gpus.unwrap_or(0),
+            ports: entry.acquired.ports.clone(),
+            isolator: self.steps.isolators.blocked_in(id),
+        });
+    }
+
+    /// A CNI plugin can outlast the cleanup: that of a Docker container, one that an earlier agent started, or a retry.
+    pub(super) fn is_detaching(&self, id: &ContainerId) -> bool {
+        let unfinished = self.job().unfinished().list();
+        unfinished.iter().any(|cleanup| {
+            cleanup.container == *id && matches!(&cleanup.dependency, Dependency::Isolator(service) if service.isolator == network_cni::NAME)
+        })
+    }
+
+    pub(super) fn report_cleanup(self: &Arc<Self>, id: ContainerId) {
+        let keeps_ports = self.is_detaching(&id);
+        self.notify(Notice::CleanedUp {
+            container: id.to_string(),
+            keeps_ports,
+        });
+        if !keeps_ports {
+            return;
+        }
+        let driver = Arc::clone(self);
+        tokio::spawn(async move {
+            while driver.is_detaching(&id) {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+            driver.notify(Notice::CleanedUp {
+                container: id.to_string(),
+                keeps_ports: false,
+            });
+        });
+    }
+}
