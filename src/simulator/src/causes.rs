@@ -30,8 +30,6 @@ pub enum Subject {
     LaunchFailed(usize),
     /// A hung step keeps an executor from starting, or its ended container from going away.
     NoExecutor(ExecutorKey),
-    /// The step `update` of an executor's container hangs for longer than the executor waits for an acknowledgement.
-    UpdateHangs(ExecutorKey),
     /// A fault of a scheduler, or of its connection to a master.
     Scheduler(Node),
     /// A scheduler has read an event long after the master queued it.
@@ -115,7 +113,6 @@ impl World {
                 Subject::Kill(..)
                 | Subject::Teardown(_)
                 | Subject::LateReader(_)
-                | Subject::UpdateHangs(_)
                 | Subject::LaunchFailed(_)
                 | Subject::Outage(_)
                 | Subject::Oversized(_)

@@ -273,11 +273,6 @@ impl World {
             (Source::Master, TaskState::TaskFinished) => {
                 status.reason() == Reason::SlaveReregistered
             }
-            // A terminal update waits for the step `update`, and its executor for the acknowledgement, but only for a minute.
-            (Source::Slave, TaskState::TaskFailed) => {
-                let hang = Subject::UpdateHangs(launch.executor.clone());
-                self.has_cause(launch.accepted_at, at, |cause| cause.subject == hang)
-            }
             _ => false,
         }
     }
