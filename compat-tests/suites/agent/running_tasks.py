@@ -53,6 +53,8 @@ def test_a_command_ends_in_upstreams_state_and_message(cluster, v1, name):
 @pytest.mark.not_guest("its agents may have the docker containerizer")
 def test_a_container_that_the_agent_cannot_run_has_upstreams_status(cluster, v1):
     status = run(start(v1), "true", "TASK_FAILED", container={"type": "DOCKER", "docker": {"image": "busybox"}})
+    status["message"], _, remedy = status["message"].partition("; ")
+    assert ("--containerizers" in remedy) == (cluster.agent is not None and cluster.agent.kind == "ours")
     assert essence(status) == {"state": "TASK_FAILED", "source": "SOURCE_AGENT", "reason": "REASON_EXECUTOR_TERMINATED",
                                "message": "Abnormal executor termination: unknown container", "healthy": None}
 

@@ -134,7 +134,13 @@ impl Provisioner {
     pub async fn provision(&self, id: &ContainerId, image: &Image) -> Result<Provisioned, String> {
         let _span = crate::container::timeline::during(crate::Phase::Pull);
         let store = self.docker.as_ref().filter(|_| image.r#type() == image::Type::Docker);
-        let remedy = if image.r#type() == image::Type::Appc { "; the appc format is discontinued, use a Docker image" } else { "" };
+        let remedy = match image.r#type() {
+            image::Type::Appc => "; the appc format is discontinued, use a Docker image",
+            image::Type::Docker => {
+                "; start the agent as root with --image_providers=docker and with filesystem/linux,docker/runtime in --isolation, \
+                 or mesos-local with --images"
+            }
+        };
         let store = store.ok_or_else(|| format!("Unsupported container image type: {}{remedy}", image.r#type().as_str_name()))?;
         let layers = store.get(image).await?;
 

@@ -101,6 +101,13 @@ impl Agent {
             None => messages.push("Abnormal executor termination: unknown container"),
             Some(termination) => messages.extend(termination.message.as_deref()),
         }
+        // A container is also unknown after a restart, and if the agent ended it before its launch.
+        if termination.is_none() && pending.is_none() && !executor.recovered && executor.state == ExecutorState::Registering {
+            messages.push(
+                "none of the agent's --containerizers can run it: a container of type DOCKER needs 'docker' in that flag, \
+                 and any other task needs 'mesos'",
+            );
+        }
         let message = if messages.is_empty() { "Executor terminated".to_owned() } else { messages.join("; ") };
         let state = state.and_then(|s| TaskState::try_from(s).ok()).unwrap_or(TaskState::TaskFailed);
         let reason = reason.and_then(|r| Reason::try_from(r).ok()).unwrap_or(Reason::ExecutorTerminated);
