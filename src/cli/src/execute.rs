@@ -11,7 +11,7 @@ mod explanation;
 mod flags;
 mod package;
 mod progress;
-mod task;
+pub(crate) mod task;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

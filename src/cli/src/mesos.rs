@@ -42,6 +42,7 @@ mod registry;
 mod replicas;
 mod reservation;
 mod role;
+mod run;
 mod sandbox;
 mod session;
 pub mod settings;

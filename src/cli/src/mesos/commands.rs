@@ -33,6 +33,9 @@ pub struct Arguments {
 
 #[derive(Subcommand)]
 pub enum Command {
+    /// Run a command on the cluster, or keep replicas of a service running
+    #[command(after_help = super::run::EPILOGUE)]
+    Run(Box<super::run::Arguments>),
     /// Tasks: their history, logs, files and containers
     #[command(subcommand, after_help = "Example: mesos task show web-1")]
     Task(task::Command),
@@ -182,6 +185,7 @@ impl Command {
     /// Returns the exit status.
     pub async fn run(self, options: &Options) -> Result<u8, Failure> {
         match self {
+            Self::Run(arguments) => return super::run::run(&arguments, options).await,
             Self::Task(command) => return command.run(options).await,
             Self::Doctor(doctor) => return doctor.run(options).await,
             Self::Explain(command) => command.run(options).await,

@@ -224,8 +224,13 @@ pub async fn answer(address: &str, credential: Option<(String, String)>, query: 
             ..Access::default()
         },
     );
+    answer_of(&master, query).await
+}
+
+/// Like [`answer`], with the caller's settings for TLS.
+pub async fn answer_of(master: &Server, query: &Query) -> Answer {
     let (mut reasons, lines): (Vec<_>, Vec<_>) = match query
-        .send(&master)
+        .send(master)
         .await
         .and_then(|json| master.parse::<Report>(&json))
     {

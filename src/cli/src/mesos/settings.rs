@@ -203,6 +203,15 @@ impl Settings {
         place.split(',').map(|one| Ok(Server::new(&address(one)?, self.master.clone()))).collect()
     }
 
+    /// The masters as the scheduler client accepts them. Its default port for a URL is not ours.
+    pub async fn scheduler_address(&self) -> Result<String, Failure> {
+        if let Some(place) = self.place.as_ref().filter(|place| place.starts_with("zk://") || place.starts_with("file://")) {
+            return Ok(place.clone());
+        }
+        let addresses: Vec<_> = self.masters().await?.iter().map(Server::address).collect();
+        Ok(addresses.join(","))
+    }
+
     /// The leader, or a master that will redirect to it.
     pub async fn master(&self) -> Result<Server, Failure> {
         let server = |address: &str| Server::new(address, self.master.clone());

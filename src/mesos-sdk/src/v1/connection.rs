@@ -18,7 +18,7 @@ use tokio::net::TcpStream;
 
 use super::masters::Endpoint;
 use super::types::scheduler::Call;
-use super::{Error, Options, disconnected};
+use super::{Error, Options, TlsTransport, disconnected};
 
 pub(super) const STREAM_ID: &str = "Mesos-Stream-Id";
 pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(75);
@@ -33,7 +33,9 @@ pub(super) type Connection = http1::SendRequest<Full<Bytes>>;
 /// What all connections of a client have in common.
 pub(super) struct Connector {
     authorization: Option<String>,
+    /// Whether [`Options::tls`] is set.
     pub encrypts: bool,
+    pub transport: Option<Box<dyn TlsTransport>>,
     #[cfg(feature = "tls")]
     tls: Option<openssl::ssl::SslConnector>,
 }
@@ -51,6 +53,7 @@ impl Connector {
         Ok(Self {
             authorization: pair.map(|pair| format!("Basic {}", STANDARD.encode(pair))),
             encrypts: options.tls.is_some(),
+            transport: None,
             #[cfg(feature = "tls")]
             tls: options
                 .tls
@@ -61,6 +64,12 @@ impl Connector {
     }
 
     pub async fn connect(&self, to: &Endpoint) -> Result<Connection, Error> {
+        if let Some(transport) = &self.transport {
+            let address = to.authority();
+            let connecting = transport.connect(&address, to.advertised_name.as_deref());
+            let socket = within(CONNECT_TIMEOUT, "connection", connecting).await?;
+            return start(socket.map_err(disconnected)?).await;
+        }
         if to.https && !self.encrypts {
             return Err(Error::Invalid(format!(
                 "redirected to https://{}: name the master by that URL",

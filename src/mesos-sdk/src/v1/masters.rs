@@ -16,6 +16,8 @@ pub(super) struct Endpoint {
     pub host: String,
     pub port: u16,
     pub path: String,
+    /// The host name in the master's ZooKeeper record.
+    pub advertised_name: Option<String>,
 }
 
 impl Endpoint {
@@ -48,6 +50,7 @@ impl Endpoint {
             host: host.to_owned(),
             port,
             path: format!("{prefix}{PATH}"),
+            advertised_name: None,
         })
     }
 
@@ -136,9 +139,16 @@ impl Masters {
                     Some(name) if by_name => format!("{name}:{}", leader.port),
                     _ => leader.pid().to_owned(),
                 });
-                address.as_deref().and_then(Endpoint::parse).ok_or_else(|| {
-                    super::disconnected("ZooKeeper is unreachable or names no leader")
-                })
+                let mut endpoint =
+                    address
+                        .as_deref()
+                        .and_then(Endpoint::parse)
+                        .ok_or_else(|| {
+                            super::disconnected("ZooKeeper is unreachable or names no leader")
+                        })?;
+                endpoint.advertised_name =
+                    leader.as_ref().and_then(|leader| leader.hostname.clone());
+                Ok(endpoint)
             }
         }
     }

@@ -22,12 +22,14 @@ mod succession;
 mod tests;
 #[cfg(feature = "tls")]
 mod tls;
+mod transport;
 
 pub use client::Client;
 pub use event::{Event, is_terminal};
 pub use proto::mesos::v1 as types;
 pub use resources::take_scalars;
-pub use subscription::{Events, subscribe};
+pub use subscription::{Events, subscribe, subscribe_over};
+pub use transport::{Connecting, Socket, TlsTransport};
 
 use std::path::PathBuf;
 

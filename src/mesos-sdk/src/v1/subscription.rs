@@ -20,7 +20,7 @@ use super::masters::{Endpoint, Masters};
 use super::succession::Succession;
 use super::types::FrameworkInfo;
 use super::types::scheduler::{self, Call, call};
-use super::{Client, Error, Event, Options, disconnected};
+use super::{Client, Error, Event, Options, TlsTransport, disconnected};
 
 /// Events that may wait for the scheduler before reading from the master stops.
 const BACKLOG: usize = 1024;
@@ -61,6 +61,33 @@ pub async fn subscribe(
         options.tls.get_or_insert_default();
     }
     let connector = Connector::new(&options)?;
+    Ok(start(masters, connector, framework, options))
+}
+
+/// Like [`subscribe`], but `transport` opens every connection. [`Options::tls`] must be unset, and the feature `tls` is not needed.
+pub async fn subscribe_over(
+    transport: Box<dyn TlsTransport>,
+    master: &str,
+    framework: FrameworkInfo,
+    options: Options,
+) -> Result<(Client, Events), Error> {
+    if options.tls.is_some() {
+        return Err(Error::Invalid(
+            "Options::tls cannot be combined with a TlsTransport".to_owned(),
+        ));
+    }
+    let masters = Masters::parse(master).await?;
+    let mut connector = Connector::new(&options)?;
+    connector.transport = Some(transport);
+    Ok(start(masters, connector, framework, options))
+}
+
+fn start(
+    masters: Masters,
+    connector: Connector,
+    framework: FrameworkInfo,
+    options: Options,
+) -> (Client, Events) {
     let wanted = call::Subscribe {
         framework_info: framework,
         suppressed_roles: options.suppressed_roles,
@@ -92,7 +119,7 @@ pub async fn subscribe(
         }
         subscription.shared.link.send_replace(None);
     });
-    Ok((Client(shared.clone()), Events { receiver, shared }))
+    (Client(shared.clone()), Events { receiver, shared })
 }
 
 struct Subscription {

@@ -1,0 +1,134 @@
+"""`mesos run` with one task: its output, exit status, signals, waits, TLS and credentials."""
+
+import json
+import signal
+import subprocess
+import threading
+from pathlib import Path
+
+import pytest
+
+from harness import cgroups, http
+from harness.cli import Mesos
+from harness.cluster import Cluster, OurAgent
+from harness.linux_agent import linux_agent
+from harness.ports import free_port
+from harness.scripted_registry import Registry
+from harness.tls import certificates, start  # noqa: F401
+from harness.waiting import eventually
+
+pytestmark = pytest.mark.needs("mesos", *Cluster.HELPERS)
+
+
+@pytest.fixture
+def mesos(cluster, tmp_path):
+    return Mesos(tmp_path, cluster.master.address)
+
+
+def run(mesos, *words):
+    done = subprocess.run(["mesos", "run", *words], env=mesos.environment, capture_output=True, timeout=120)
+    # A busy machine adds progress lines.
+    errors = [line for line in done.stderr.decode().splitlines(keepends=True) if not line.startswith("Waiting for")]
+    return done.returncode, done.stdout, "".join(errors)
+
+
+def test_both_streams_and_the_exit_status_are_exactly_the_commands(mesos):
+    script = r'printf "%s|" "$A" "$0"; printf "oh\nno" >&2; sleep 1; seq 30000; printf "\377\0"; exit 7'
+    output = b"x=y z|$A 'b'|" + b"".join(b"%d\n" % number for number in range(1, 30001)) + b"\xff\0"
+    assert run(mesos, "--env", "A=x=y z", "--", "sh", "-c", script, "$A 'b'") == (7, output, "oh\nno")
+    eventually(lambda: "run:sh" not in mesos("framework list"), interval=0.2)
+
+
+def test_the_task_gets_its_resources_role_and_port(mesos):
+    assert mesos("run --name sized --cpus 0.5 --mem 0.25GB --role dev --port 31555 -- printenv PORT") == "31555\n"
+    (task,) = [task for task in mesos.json("task list --all") if task["name"] == "sized"]
+    assert task["role"] == "dev"
+    assert task["resources"].items() >= {"cpus": 0.5, "mem": 256, "ports": "[31555-31555]"}.items()
+
+
+def test_ctrl_c_kills_the_task_and_prints_its_last_output(mesos, tmp_path):
+    script = f"trap 'echo goodbye; exit' TERM; echo $$ >{tmp_path}/pid; echo ready; sleep 600 & wait"
+    with mesos.running("run -- sh -c", script) as (process, wait):
+        wait("ready")
+        process.send_signal(signal.SIGINT)
+        assert process.wait(60) == 130
+        assert "sleep 600" not in wait("goodbye")
+    assert not Path("/proc", (tmp_path / "pid").read_text().strip()).exists()
+
+
+def test_a_closed_pipe_kills_the_task(mesos):
+    line = "mesos run -- sh -c 'while echo $$; do sleep 0.2; done' | head -n 1"
+    done = subprocess.run(["bash", "-o", "pipefail", "-c", line], env=mesos.environment, capture_output=True, text=True, timeout=120)
+    assert done.returncode == 141
+    assert not Path("/proc", done.stdout.strip()).exists()
+
+
+def test_a_wait_for_an_offer_names_what_is_needed_and_offered(mesos):
+    with mesos.running("run --cpus 64 -- true") as (process, wait):
+        wait("Waiting for an offer of cpus:64;mem:128")
+        process.terminate()
+        assert process.wait(60) == 143
+    eventually(lambda: "run:true" not in mesos("framework list"), interval=0.2)
+
+
+def test_an_image_on_an_agent_without_support_names_the_flags(mesos):
+    error = mesos("run --image busybox", status=125)
+    assert "Failed to launch container: Unsupported container image type: DOCKER; " in error
+    assert error.count("--image_providers=docker") == 1 and "docker/runtime" in error
+
+
+@pytest.mark.ours_only("Apache agents do not report pulls")
+@pytest.mark.skipif(bool(cgroups.why_not()), reason=str(cgroups.why_not()))
+def test_a_slow_pull_is_reported_and_the_images_own_command_runs(tmp_path):
+    flags = {"isolation": "filesystem/linux,docker/runtime", "image_providers": "docker", "docker_store_dir": tmp_path / "store"}
+    released = threading.Event()
+
+    def hold(request):
+        released.wait(60)
+
+    with Registry() as registry, linux_agent(docker_registry=f"http://{registry.address}", **flags) as node:
+        node.batch.scheduler.close()
+        registry.publish("slow", registry.docker_manifest(Entrypoint=["sh"], Cmd=["-c", "echo default"]))
+        registry.script = hold
+        mesos = Mesos(tmp_path, node.agent.master)
+        with mesos.running("run --image slow") as (process, wait):
+            wait("provisioning the image")
+            released.set()
+            wait("default\n")
+            assert process.wait(60) == 0
+        assert run(mesos, "--image", "slow", "--", "-c", "echo own") == (0, b"own\n", "")
+
+
+@pytest.mark.ours_only("no daemon is involved")
+@pytest.mark.parametrize("words, named", [
+    ("", "COMMAND"), ("--replicas 3 true", "--name"), ("--name a/b true", "--name"), ("--name a --replicas 0 true", "--replicas"),
+    ("--mem 1x true", "2GB"), ("--cpus nan true", "--cpus"), ("--env UNSET_HERE true", "NAME=VALUE"), ("--port 80:80 true", "$PORT"),
+    ("--health-tcp true", "--port"), ("--health-retries 1 true", "--health-cmd"), ("-o json true", "--output"), ("--imgae x true", "--image"),
+])
+def test_bad_options_are_refused_by_name(tmp_path, words, named):
+    assert named in Mesos(tmp_path, f"127.0.0.1:{free_port()}")(f"run {words}", status=1)
+
+
+def test_the_credential_is_the_frameworks(target, start_cluster, tmp_path):
+    (tmp_path / "credentials").write_text(json.dumps({"credentials": [{"principal": name, "secret": "open"} for name in ("ann", "bob")]}))
+    flags = {"credentials": tmp_path / "credentials", "authenticate_http_frameworks": "true", "http_framework_authenticators": "basic"}
+    mesos = Mesos(tmp_path, start_cluster(target, flags).master.address)
+    mesos.environment["MESOS_CLI_SECRET"] = "open"
+    assert "--principal" in mesos("run true", status=4)
+    assert mesos("run --principal ann echo hello") == "hello\n"
+    with mesos.running("run --principal ann --name web --replicas 1 sleep 600") as (_, wait):
+        wait("1/1 running")
+    assert "--principal 'ann'" in mesos("run --principal bob --name web --replicas 1 sleep 600", status=1)
+
+
+def test_the_tls_options_apply_to_the_subscription(start, certificates, daemons, tmp_path):  # noqa: F811
+    settings = {"require_client_cert": "1", "ca_file": certificates / "ca", "verify_ipadd": "1"}
+    master = start(**settings)
+    variables = start.variables(**settings)
+    daemons(OurAgent(master.address, {"executor_environment_variables": json.dumps(variables)}, environment=variables)).start()
+    mesos = Mesos(tmp_path, master.address)
+    identity = f"--cert {certificates}/certificate --key {certificates}/key"
+    assert "TLS" in mesos(f"run {identity} --ca {certificates}/other --timeout 2s true", status=3)
+    assert http.get_json(master.address, "/tasks")["tasks"] == []
+    for trust in (f"--ca {certificates}/ca", "--insecure"):
+        assert mesos(f"run {identity} {trust} echo hello") == "hello\n"

@@ -1,0 +1,210 @@
+"""`mesos run --replicas` returns to exactly three replicas after each kind of failure, judged by their processes."""
+
+import contextlib
+import os
+import re
+import shlex
+import signal
+from pathlib import Path
+
+import pytest
+
+from harness import http
+from harness.cli import Mesos
+from harness.cluster import Cluster, start_master
+from harness.failover import World
+from harness.long import long
+from harness.own_cluster import OwnCluster
+from harness.procedures import blocks
+from harness.waiting import eventually, never
+
+pytestmark = pytest.mark.needs("mesos", *Cluster.HELPERS)
+QUICK_PINGS = {"agent_ping_timeout": "2secs", "max_agent_ping_timeouts": 3}
+
+
+class Service:
+    """Each replica writes its PID to a file that is named after its task. It is healthy unless it started while `sick` exists."""
+
+    def __init__(self, directory, address, leader, stack):
+        self.directory = directory
+        self.leader = leader
+        self.stack = stack
+        self.mesos = Mesos(directory, address)
+        script = f"ln -s {directory}/sick sick; test -e sick || rm sick; echo $$ >{directory}/$MESOS_EXECUTOR_ID; exec sleep 900"
+        self.task = ["--health-cmd", "test ! -e sick", "--health-interval=1s", "--health-start-period=10m", "--", "sh", "-c", script]
+
+    def start(self, options=""):
+        self.process, self.wait = self.stack.enter_context(self.mesos.running(f"run --name web --replicas 3 {options}", *self.task))
+        return self.process
+
+    def refusal(self, options=""):
+        return self.mesos(f"run --name web --replicas 3 {options}", *self.task, status=1)
+
+    def processes(self):
+        alive = {}
+        for file in self.directory.glob("web.*"):
+            with contextlib.suppress(OSError, ValueError):
+                pid = int(file.read_text())
+                if Path(f"/proc/{pid}/cmdline").read_bytes():
+                    alive[file.name] = pid
+        return alive
+
+    def tasks(self):
+        return [task for framework in http.get_json(self.leader().address, "/frameworks")["frameworks"] for task in framework["tasks"]]
+
+    def settle(self, count=3, without=()):
+        """Waits for exactly `count` healthy tasks and processes. Returns each task's agent."""
+        def placement():
+            assert self.process.poll() is None, self.wait("")
+            tasks = self.tasks()
+            healthy = {task["id"]: task["slave_id"] for task in tasks if task["statuses"] and task["statuses"][-1].get("healthy")}
+            return len(tasks) == len(healthy) == count and set(healthy) == set(self.processes()) - set(without) and healthy
+
+        return eventually(placement, 120, f"exactly {count} replicas", interval=0.2)
+
+    def kill_one(self):
+        task, pid = self.processes().popitem()
+        os.kill(pid, signal.SIGKILL)
+        return self.settle(without=[task])
+
+
+@pytest.fixture
+def stack(daemons):
+    with contextlib.ExitStack() as stack:
+        yield stack
+
+
+@pytest.fixture
+def cluster_with(target, daemons, tmp_path, stack):
+    def start(agents, **flags):
+        master = daemons(start_master(target, allocation_interval="100ms", **flags))
+        nodes = [OwnCluster(daemons, target, master=master) for _ in range(agents)]
+        return Service(tmp_path, master.address, lambda: master, stack), nodes
+
+    return start
+
+
+def test_replicas_are_spread_replaced_taken_over_and_torn_down(cluster_with):
+    service, _ = cluster_with(3)
+    service.start()
+    assert len(set(service.settle().values())) == 3
+    assert all(task["name"] == "web" and task["labels"] == [{"key": "mesos.service", "value": "web"}] for task in service.tasks())
+    before = service.kill_one()
+    assert len(set(before.values())) == 3
+
+    service.process.kill()
+    assert "different task options: --env, --mem." in service.refusal("--mem 64 --env A=1")
+    assert "--role '*'" in service.refusal("--role other")
+    service.start()
+    service.wait("3/3 healthy")
+    assert service.settle() == before
+
+    service.process.terminate()
+    assert service.process.wait(60) == 0
+    service.wait("keep running")
+    assert set(service.processes()) == set(before)
+    service.start("--replicas 2")
+    assert set(service.settle(2)) < set(before)
+
+    service.mesos("framework teardown web --yes")
+    assert service.process.wait(60) == 0
+    eventually(lambda: not service.processes())
+    service.start("--mem 64")
+    service.settle()
+
+
+def test_only_one_of_several_simultaneous_starts_launches(cluster_with):
+    service, _ = cluster_with(1)
+    starts = [(service.start(), service.wait) for _ in range(3)]
+    eventually(lambda: [process.poll() for process, _ in starts].count(1) == 2, 60)
+    for process, wait in starts:
+        wait("already running" if process.returncode else "3/3 healthy")
+    assert len(list(service.directory.glob("web.*"))) == 3
+
+
+@long
+def test_a_partition_and_a_lost_agent_end_with_three_replicas(cluster_with, tmp_path):
+    service, nodes = cluster_with(3, **QUICK_PINGS)
+    service.start()
+    before = service.settle()
+    (tmp_path / "sick").touch()
+    nodes[0].agent.signal(signal.SIGSTOP)
+    eventually(lambda: len(service.processes()) == 4, 60, "the unreachable replica is replaced")
+    nodes[0].agent.signal(signal.SIGCONT)
+    # The replacement never became healthy, so it is the only one that may be killed.
+    assert service.settle() == before
+    (tmp_path / "sick").unlink()
+
+    nodes[1].agent.signal(signal.SIGSTOP)
+    service.settle(without=[task for task, agent in before.items() if agent == nodes[1].agent_id])
+    nodes[1].agent.signal(signal.SIGCONT)
+    assert service.settle() == before
+
+    nodes[2].agent.kill()
+    nodes[2].agent.reap()
+    lost = [task for task, agent in before.items() if agent == nodes[2].agent_id]
+    assert len(set(service.settle(without=lost)) & set(before)) == 2
+
+
+@long
+@pytest.mark.parametrize("finds", ["zookeeper", "list"])
+def test_a_failover_keeps_the_replicas_and_a_second_start_waits_for_their_agents(target, daemons, tmp_path, stack, finds):
+    world = World(daemons, target, "replicated_log", migrates=False)
+    address = world.url if finds == "zookeeper" else ",".join(master.address for master in world.masters)
+    service = Service(tmp_path, address, lambda: world.leader, stack)
+    service.start()
+    before = service.settle()
+    world.next_leader()
+    service.wait("Connected to the leading master")
+    assert service.settle() == before
+    before = service.kill_one()
+
+    def start_before_the_agents():
+        service.start()
+        service.wait("Waiting for 2 agents to reregister")
+        world.agents[0].start(wait=False)
+        eventually(service.tasks, 60, interval=0.2)
+        never(lambda: "Taking over" in service.wait(""), 3)
+        world.agents[1].start(wait=False)
+
+    service.process.kill()
+    for agent in world.agents:
+        agent.kill()
+    world.wait_agents = start_before_the_agents
+    world.next_leader()
+    service.wait("3/3 healthy")
+    assert service.settle() == before
+    assert len(list(tmp_path.glob("web.*"))) == 4
+
+
+@long
+def test_a_drain_moves_the_replicas(cluster_with):
+    service, nodes = cluster_with(2)
+    service.start()
+    service.settle()
+    service.mesos(f"agent drain {nodes[0].agent_id} --yes --wait-healthy=100s")
+    assert set(service.settle().values()) == {nodes[1].agent_id}
+
+
+@long
+def test_an_unhealthy_replica_is_replaced_with_backoff(cluster_with):
+    service, _ = cluster_with(1)
+    options = "--name sick --replicas 1 --port --health-tcp --health-start-period 0 --health-retries 1"
+    with service.mesos.running(f"run {options} -- sleep 600") as (_, wait):
+        assert wait("Waiting 2s before the next launch").count("failed its health check") >= 2
+
+
+@long
+def test_the_command_of_the_manuals_unit_runs_without_a_login_environment(cluster_with, tmp_path):
+    service, (node,) = cluster_with(1)
+    node.agent.directory.chmod(0o755)
+    (tmp_path / "zk").write_text(node.master.address + "\n")
+    (unit,) = blocks("frameworks/services.md", "ini")
+    line = re.findall("ExecStart=/usr/bin/mesos (.*)", unit.replace("\\\n", ""))[0]
+    line = line.replace("/etc/mesos", str(tmp_path)).replace("$$PORT", "--bind 127.0.0.1 $PORT")
+    service.mesos.environment = {"PATH": service.mesos.environment["PATH"]}
+    for start in ("Starting", "Taking over"):
+        with service.mesos.running(*shlex.split(line)) as (process, wait):
+            assert start in wait("3/3 healthy")
+            process.terminate()
+            assert process.wait(60) == 0

@@ -1,0 +1,104 @@
+//! `mesos run`: a small framework on `mesos-sdk` that runs one task, or keeps replicas of a service running.
+//!
+//! ```text
+//!                 events                 inputs
+//!   master ◄──────────────► session ◄──────────────► scheduler, placement, backoff, template (pure)
+//!                  calls       │         effects
+//!                              ▼ reports
+//!                        job or service ──► the terminal
+//! ```
+//!
+//! Nothing is stored: a service's second start finds its framework in the master's lists ([`takeover`]).
+//! [`progress`] explains waits, and [`streams`] copies a single task's output.
+//!
+//! Upstream: none.
+
+mod arguments;
+mod backoff;
+mod executor_log;
+mod job;
+mod messages;
+mod placement;
+mod progress;
+mod scheduler;
+mod service;
+mod session;
+mod signals;
+mod streams;
+mod takeover;
+mod template;
+
+use std::time::{Duration, Instant};
+
+pub use self::arguments::{Arguments, EPILOGUE};
+use self::template::Template;
+use super::cluster::{Cluster, follow_leader};
+use super::options::Options;
+use super::output::{Format, note};
+use super::settings::Settings;
+use super::{Failure, Kind};
+
+/// The default wait for a master, which may have been started at the same moment.
+const MASTER_TIMEOUT: Duration = Duration::from_secs(10);
+const MASTER_RETRY_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Returns the exit status.
+pub async fn run(arguments: &Arguments, options: &Options) -> Result<u8, Failure> {
+    if options.output != Format::Table {
+        return Err(Failure::new(
+            "'mesos run' does not support --output. For scripts, use 'mesos task list -o json'",
+        ));
+    }
+    let template = Template::new(arguments);
+    let cluster = wait_for_master(options).await?;
+    match arguments.replicas {
+        Some(replicas) => service::run(cluster, arguments, template, replicas.into()).await,
+        None => job::run(cluster, arguments, template).await,
+    }
+}
+
+async fn wait_for_master(options: &Options) -> Result<Cluster, Failure> {
+    let settings = Settings::new(options)?;
+    let started = Instant::now();
+    let limit = options.timeout.unwrap_or(MASTER_TIMEOUT);
+    let mut has_reported = false;
+    loop {
+        let attempt = async {
+            let master = settings.master().await?;
+            match follow_leader(&master).await {
+                Err(failure) if failure.kind != Kind::Denied => Err(failure),
+                // The scheduler API has its own authentication.
+                _ => Ok(master),
+            }
+        };
+        let failure = match attempt.await {
+            Ok(master) => {
+                return Ok(Cluster {
+                    master,
+                    format: options.output,
+                    settings,
+                });
+            }
+            Err(failure) => failure,
+        };
+        // A starting Apache master has no routes yet.
+        if !matches!(failure.kind, Kind::Unreachable | Kind::NotFound) || started.elapsed() >= limit
+        {
+            return Err(failure);
+        }
+        if !has_reported && started.elapsed() >= progress::QUIET_PERIOD {
+            note("Waiting for a master");
+            has_reported = true;
+        }
+        tokio::time::sleep(MASTER_RETRY_INTERVAL).await;
+    }
+}
+
+/// Looks for another master if the known one is gone. If there is none, the caller's next read reports that.
+async fn refresh_leader(cluster: &mut Cluster) {
+    if follow_leader(&cluster.master).await.is_err()
+        && let Ok(master) = cluster.settings.master().await
+    {
+        cluster.master = master;
+    }
+}

@@ -1,0 +1,212 @@
+//! The options of `mesos run`.
+
+use std::time::Duration;
+
+use clap::{ArgGroup, value_parser};
+
+use crate::mesos::time;
+
+pub const EPILOGUE: &str = "\
+Example: mesos run -- echo hello
+
+A service:
+  mesos run --name web --replicas 3 --image busybox --port --health-tcp \\
+      -- sh -c 'exec httpd -f -p $PORT'
+
+Without --replicas, it prints the task's output and returns its exit status,
+or 125 if the task has none. Ctrl-C kills the task.
+
+With --replicas, Ctrl-C leaves the replicas running, and the same command
+takes them over again. 'mesos framework teardown NAME' ends them.";
+
+pub const MAX_NAME_LENGTH: usize = 63;
+const HEALTH: &str = "Health check";
+
+#[derive(Clone, clap::Args)]
+#[group(skip)]
+#[command(group(ArgGroup::new("health")))]
+pub struct Arguments {
+    /// Program and arguments, without a shell [default: the image's]
+    #[arg(trailing_var_arg = true, required_unless_present = "image")]
+    pub command: Vec<String>,
+    /// Docker or OCI image to run in [default: the agent's file system]
+    #[arg(long, value_parser = nonempty)]
+    pub image: Option<String>,
+    /// Name of the task or service [default: the program's]
+    #[arg(long, value_parser = name)]
+    pub name: Option<String>,
+    /// Keep this many copies running, up to 1000
+    #[arg(long, value_name = "COUNT", requires = "name", value_parser = value_parser!(u16).range(1..=1000))]
+    pub replicas: Option<u16>,
+    /// CPUs for each task
+    #[arg(long, default_value = "0.1", value_parser = cpus)]
+    pub cpus: f64,
+    /// Memory for each task, in MB or with a unit such as 2GB
+    #[arg(long, value_name = "SIZE", default_value = "128", value_parser = megabytes)]
+    pub mem: f64,
+    /// Set a variable; NAME alone copies yours. Can be repeated
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = variable)]
+    pub env: Vec<(String, String)>,
+    /// Allocate any port of the agent, or this one, and set $PORT
+    #[arg(long, value_name = "NUMBER", value_parser = port)]
+    pub port: Option<Option<u16>>,
+    /// Role whose resources to use
+    #[arg(long, default_value = "*", value_parser = role)]
+    pub role: String,
+    /// User on the agent [default: your user name]
+    #[arg(long, value_parser = nonempty)]
+    pub user: Option<String>,
+    /// Also print the task's states and the executor's log
+    #[arg(long, conflicts_with = "replicas")]
+    pub verbose: bool,
+    /// Healthy if this shell command succeeds in the container
+    #[arg(long, value_name = "COMMAND", group = "health", help_heading = HEALTH, value_parser = nonempty)]
+    pub health_cmd: Option<String>,
+    /// Healthy if a GET of this path on $PORT returns 200 to 399
+    #[arg(long, value_name = "PATH", group = "health", requires = "port", help_heading = HEALTH, value_parser = path)]
+    pub health_http: Option<String>,
+    /// Healthy if $PORT accepts a connection
+    #[arg(long, group = "health", requires = "port", help_heading = HEALTH)]
+    pub health_tcp: bool,
+    /// Time between checks
+    #[arg(long, value_name = "DURATION", default_value = "5s", requires = "health", help_heading = HEALTH, value_parser = positive_duration)]
+    pub health_interval: Duration,
+    /// Time limit of one check
+    #[arg(long, value_name = "DURATION", default_value = "10s", requires = "health", help_heading = HEALTH, value_parser = positive_duration)]
+    pub health_timeout: Duration,
+    /// Time for a new task to pass its first check
+    #[arg(long, value_name = "DURATION", default_value = "30s", requires = "health", help_heading = HEALTH, value_parser = time::duration)]
+    pub health_start_period: Duration,
+    /// Kill a task after this many failed checks in a row
+    #[arg(long, value_name = "COUNT", default_value = "3", requires = "health", help_heading = HEALTH, value_parser = value_parser!(u32).range(1..))]
+    pub health_retries: u32,
+}
+
+fn nonempty(text: &str) -> Result<String, &'static str> {
+    if text.trim().is_empty() {
+        return Err("it must not be empty");
+    }
+    Ok(text.to_owned())
+}
+
+/// A name becomes part of task IDs, paths and suggested commands.
+pub fn name(text: &str) -> Result<String, String> {
+    let is_valid = text.len() <= MAX_NAME_LENGTH
+        && text.starts_with(|letter: char| letter.is_ascii_alphanumeric())
+        && text
+            .chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter));
+    if !is_valid {
+        return Err(format!(
+            "expected up to {MAX_NAME_LENGTH} letters, digits, '.', '_' and '-', starting with a letter or digit"
+        ));
+    }
+    Ok(text.to_owned())
+}
+
+fn cpus(text: &str) -> Result<f64, &'static str> {
+    let amount = text
+        .parse()
+        .ok()
+        .filter(|amount| (0.001..=1e6).contains(amount));
+    amount.ok_or("expected a number from 0.001 to 1000000, such as 0.5")
+}
+
+fn megabytes(text: &str) -> Result<f64, &'static str> {
+    const EXPECTED: &str = "expected a size from 1MB to 1024TB, such as 512, 512MB or 2GB";
+    let number = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
+    let factor = match text[number.len()..].to_ascii_lowercase().as_str() {
+        "" | "m" | "mb" | "mi" | "mib" => 1.0,
+        "g" | "gb" | "gi" | "gib" => 1024.0,
+        "t" | "tb" | "ti" | "tib" => 1024.0 * 1024.0,
+        _ => return Err(EXPECTED),
+    };
+    let amount = number.trim().parse::<f64>().map_err(|_| EXPECTED)? * factor;
+    if !(1.0..=f64::from(1 << 30)).contains(&amount) {
+        return Err(EXPECTED);
+    }
+    Ok(amount)
+}
+
+fn variable(text: &str) -> Result<(String, String), &'static str> {
+    match text.split_once('=') {
+        Some(("", _)) => Err("the variable needs a name"),
+        Some((name, value)) => Ok((name.to_owned(), value.to_owned())),
+        None => match std::env::var(text) {
+            Ok(value) => Ok((text.to_owned(), value)),
+            Err(_) => Err("expected NAME=VALUE, or the name of a variable that is set here"),
+        },
+    }
+}
+
+fn port(text: &str) -> Result<u16, &'static str> {
+    if text.contains(':') {
+        return Err(
+            "tasks use the agent's network, so ports are not mapped. Use --port alone, and listen on $PORT",
+        );
+    }
+    let number = text.parse().ok().filter(|number| *number > 0);
+    number.ok_or("expected a number from 1 to 65535. Put -- before the command")
+}
+
+fn role(text: &str) -> Result<String, String> {
+    resources::roles::validate(text)?;
+    Ok(text.to_owned())
+}
+
+fn path(text: &str) -> Result<String, &'static str> {
+    if !text.starts_with('/') {
+        return Err("expected a path such as /health");
+    }
+    Ok(text.to_owned())
+}
+
+fn positive_duration(text: &str) -> Result<Duration, String> {
+    let duration = time::duration(text)?;
+    if duration.is_zero() {
+        return Err("it must be longer than 0".to_owned());
+    }
+    Ok(duration)
+}
+
+#[cfg(test)]
+impl Arguments {
+    pub fn of(line: &str) -> Self {
+        use crate::mesos::commands::{self, Command};
+        let line = format!("mesos run {line}");
+        match <commands::Arguments as clap::Parser>::parse_from(line.split(' ')).command {
+            Command::Run(arguments) => *arguments,
+            _ => unreachable!(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_are_read_as_mesos_docker_and_kubernetes_write_them() {
+        for text in ["1536", "1536MB", "1536m", "1.5g", "1.5Gi", "1.5 GB"] {
+            assert_eq!(megabytes(text), Ok(1536.0), "{text}");
+        }
+        for text in ["", "0", "-1", "nan", "inf", "1e99", "1,5GB", "GB", "5x"] {
+            assert!(megabytes(text).is_err() && cpus(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_size_with_any_extra_character_is_refused_or_in_range() {
+        for position in 0..=5 {
+            for letter in '\0'..='\u{200}' {
+                let mut text = "1.5GB".to_owned();
+                text.insert(position, letter);
+                assert!(
+                    megabytes(&text)
+                        .ok()
+                        .is_none_or(|size| (1.0..2e9).contains(&size))
+                );
+            }
+        }
+    }
+}

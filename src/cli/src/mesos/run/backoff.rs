@@ -1,0 +1,55 @@
+//! When and where to launch again after failures. Pure: times are durations since the start.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const FIRST_DELAY: Duration = Duration::from_secs(1);
+const MAX_DELAY: Duration = Duration::from_secs(30);
+/// After this long without a failure, the delay starts again.
+const RESET_AFTER: Duration = Duration::from_secs(60);
+/// An agent is avoided after this many failures, with less than [`AVOID_FOR`] between them.
+const AGENT_FAILURES: u32 = 3;
+const AVOID_FOR: Duration = Duration::from_secs(600);
+
+#[derive(Default)]
+pub struct Backoff {
+    delay: Duration,
+    until: Duration,
+    agents: BTreeMap<String, Failures>,
+}
+
+#[derive(Default)]
+struct Failures {
+    count: u32,
+    expires: Duration,
+}
+
+impl Backoff {
+    pub fn record_failure(&mut self, now: Duration, agent: &str) {
+        self.agents.retain(|_, failures| now < failures.expires);
+        let failures = self.agents.entry(agent.to_owned()).or_default();
+        failures.count += 1;
+        failures.expires = now + AVOID_FOR;
+        // Replicas that fail together count once.
+        if now < self.until {
+            return;
+        }
+        if now >= self.until + RESET_AFTER {
+            self.delay = Duration::ZERO;
+        }
+        self.delay = (self.delay * 2).clamp(FIRST_DELAY, MAX_DELAY);
+        self.until = now + self.delay;
+    }
+
+    /// The time until the next launch is allowed.
+    pub fn remaining(&self, now: Duration) -> Duration {
+        self.until.saturating_sub(now)
+    }
+
+    /// A broken agent never has a replica, so spreading alone would choose it every time.
+    pub fn avoids(&self, now: Duration, agent: &str) -> bool {
+        self.agents
+            .get(agent)
+            .is_some_and(|failures| failures.count >= AGENT_FAILURES && now < failures.expires)
+    }
+}

@@ -1,0 +1,185 @@
+//! `mesos run` without `--replicas`: one task, its output and its exit status.
+
+use std::time::Duration;
+
+use mesos_sdk::v1::types::task_status::Reason;
+use mesos_sdk::v1::types::{TaskState, TaskStatus};
+use tokio::time::timeout;
+
+use super::scheduler::{Goal, Input, Phase, Report};
+use super::session::{Session, framework_info};
+use super::signals::Signals;
+use super::streams::Streams;
+use super::template::Template;
+use super::{Arguments, messages};
+use crate::exit_status;
+use crate::mesos::cluster::Cluster;
+use crate::mesos::output::note;
+use crate::mesos::{Failure, Kind};
+
+/// The task survives a broken connection for this long, and a killed `mesos run` no longer.
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long an interrupted run waits for the task's end and its last output.
+const KILL_TIMEOUT: Duration = Duration::from_secs(30);
+/// As in `docker run`: the failure is not the command's own.
+const NO_STATUS: u8 = 125;
+const BROKEN_PIPE: u8 = 141;
+
+struct Job<'a> {
+    arguments: &'a Arguments,
+    session: Session,
+    streams: Streams,
+    has_started: bool,
+    is_output_incomplete: bool,
+    status: Option<Box<TaskStatus>>,
+}
+
+pub async fn run(
+    cluster: Cluster,
+    arguments: &Arguments,
+    template: Template,
+) -> Result<u8, Failure> {
+    let mut signals = Signals::new()?;
+    // No service can have this name.
+    let name = format!("run:{}", template.name);
+    let framework = framework_info(&cluster, arguments, name, FAILOVER_TIMEOUT)?;
+    let mut job = Job {
+        arguments,
+        session: Session::start(cluster, framework, Goal::Once, template, Vec::new()).await?,
+        streams: Streams::new(arguments.verbose),
+        has_started: false,
+        is_output_incomplete: false,
+        status: None,
+    };
+    let result = tokio::select! {
+        result = job.follow() => match result {
+            Ok(()) => Ok(job.exit_status()),
+            Err(failure) if failure.kind == Kind::OutputClosed => {
+                job.kill(&mut signals).await;
+                Ok(BROKEN_PIPE)
+            }
+            Err(failure) => Err(failure),
+        },
+        status = signals.receive() => {
+            if job.has_started && !job.session.scheduler.is_finished() {
+                note("Killing the task. Press Ctrl-C again to stop waiting");
+            }
+            job.kill(&mut signals).await;
+            Ok(status)
+        }
+    };
+    if !job.session.teardown().await && result.is_ok() && !job.session.scheduler.is_finished() {
+        note(&format!(
+            "Warning: the master does not respond, so the task may still run. To end it: mesos framework teardown {}",
+            job.session.framework_id
+        ));
+    }
+    result
+}
+
+impl Job<'_> {
+    /// Returns when the task has ended and its output is printed.
+    async fn follow(&mut self) -> Result<(), Failure> {
+        loop {
+            while let Some(report) = self.session.execute().await? {
+                self.show(report);
+            }
+            if self.session.scheduler.is_finished() {
+                break;
+            }
+            tokio::select! {
+                input = self.session.receive() => {
+                    let removed = || Failure::new("The framework was removed, which killed the task");
+                    self.session.decide(input?.ok_or_else(removed)?);
+                }
+                Some(failure) = self.streams.next_failure() => self.output_failed(failure)?,
+            }
+        }
+        self.streams.finish();
+        while let Some(failure) = self.streams.next_failure().await {
+            self.output_failed(failure)?;
+        }
+        Ok(())
+    }
+
+    async fn kill(&mut self, signals: &mut Signals) {
+        self.session.decide(Input::Interrupt);
+        // However this ends, the teardown follows.
+        tokio::select! {
+            _ = timeout(KILL_TIMEOUT, self.follow()) => {}
+            _ = signals.receive() => {}
+        }
+    }
+
+    fn show(&mut self, report: Report) {
+        match report {
+            Report::Changed(task) => {
+                if self.arguments.verbose || task.port.is_some() && task.phase == Phase::Running {
+                    note(&messages::state(&task));
+                }
+                if task.phase == Phase::Running {
+                    self.has_started = true;
+                    self.streams.start(&self.session, &task);
+                }
+            }
+            Report::Unreachable(task) => note(&format!(
+                "{} is unreachable on {}. Waiting for its agent",
+                task.id,
+                task.location()
+            )),
+            Report::Ended(task, status) => {
+                // The sandbox may say why it did not start.
+                self.streams.start(&self.session, &task);
+                self.status = status;
+            }
+            Report::Surplus(_) | Report::Backoff(_) => {}
+        }
+    }
+
+    fn output_failed(&mut self, failure: Failure) -> Result<(), Failure> {
+        if failure.kind == Kind::OutputClosed {
+            return Err(failure);
+        }
+        if self.has_started && !self.is_output_incomplete {
+            self.is_output_incomplete = true;
+            note(&format!(
+                "Error: the task's output is incomplete. {failure}"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Also explains every end other than the command's own exit.
+    fn exit_status(&self) -> u8 {
+        let Some(status) = &self.status else {
+            note("Error: the task's agent did not return, so its result is unknown");
+            return NO_STATUS;
+        };
+        if status.state() == TaskState::TaskFinished {
+            return if self.is_output_incomplete {
+                NO_STATUS
+            } else {
+                0
+            };
+        }
+        let code = exit_status::of(status).filter(|code| *code != 0);
+        let is_plain_exit = code
+            .is_some_and(|code| status.message() == format!("Command exited with status {code}"));
+        if !is_plain_exit || status.state() != TaskState::TaskFailed {
+            note(&format!("Error: {}", messages::end(status)));
+            if status.reason() == Reason::ExecutorTerminated
+                && status.state() == TaskState::TaskFailed
+            {
+                note(&format!(
+                    "The executor's log may say why: mesos task logs --stderr {}",
+                    status.task_id.value
+                ));
+            }
+        } else if matches!(&self.arguments.command[..], [word] if word.contains(' ')) {
+            note(
+                "The command runs without a shell. For a script, use: mesos run -- sh -c 'SCRIPT'",
+            );
+        }
+        code.unwrap_or(NO_STATUS)
+    }
+}

@@ -1,0 +1,125 @@
+//! Runs the scheduler against a model of a cluster, in scripted scenarios and under seeded faults.
+
+mod model;
+
+use mesos_sdk::v1::types::TaskState;
+
+use self::model::{Link, World};
+use super::{Goal, Input};
+
+const THREE: Goal = Goal::Replicas(3);
+
+fn seeds() -> std::ops::Range<u64> {
+    0..std::env::var("RUN_SEEDS").map_or(150, |count| count.parse().unwrap())
+}
+
+fn started(goal: Goal, agents: usize) -> World {
+    let mut world = World::new(goal, agents, 1);
+    world.run(20);
+    world
+}
+
+#[test]
+fn any_faults_end_with_exactly_the_wanted_replicas() {
+    let mut kills = 0;
+    for seed in seeds() {
+        let wanted = 1 + seed as usize % 4;
+        let mut world = World::new(Goal::Replicas(wanted), 2 + seed as usize % 3, seed);
+        world.inject_faults(30);
+        assert_eq!(
+            world.placement().iter().sum::<usize>(),
+            wanted,
+            "seed {seed}"
+        );
+        assert_eq!(world.scheduler.healthy_count(), wanted, "seed {seed}");
+        assert!(world.is_idle(), "seed {seed}");
+        kills += world.kills;
+    }
+    assert!(kills > seeds().count(), "the model hardly tests kills");
+}
+
+#[test]
+fn a_single_task_never_runs_twice_and_an_interrupt_always_ends_the_wait() {
+    for seed in seeds() {
+        let mut world = World::new(Goal::Once, 2, seed);
+        world.inject_faults(5);
+        world.feed(Input::Interrupt);
+        world.inject_faults(2);
+        assert!(
+            world.launches <= 1 && world.scheduler.is_finished(),
+            "seed {seed}"
+        );
+    }
+}
+
+#[test]
+fn replicas_are_spread_although_offers_arrive_one_by_one() {
+    assert_eq!(started(THREE, 3).placement(), [1, 1, 1]);
+    assert_eq!(started(THREE, 1).placement(), [3]);
+    assert_eq!(started(Goal::Replicas(6), 2).placement(), [3, 3]);
+}
+
+#[test]
+fn restarts_and_failovers_neither_launch_nor_kill() {
+    let mut world = started(THREE, 4);
+    world.restart_scheduler();
+    world.run(20);
+    world.fail_over();
+    world.run(60);
+    world.heal();
+    assert_eq!((world.launches, world.kills), (3, 0));
+}
+
+#[test]
+fn a_replica_whose_agent_never_returns_to_a_new_leader_is_replaced() {
+    let mut world = started(THREE, 3);
+    world.fail_over();
+    world.set_link(0, Link::Connected);
+    world.set_link(1, Link::Connected);
+    world.run(90);
+    assert_eq!(world.launches, 4);
+}
+
+#[test]
+fn a_returning_replica_restores_the_spread_but_not_while_another_agent_is_disconnected() {
+    let mut world = started(THREE, 3);
+    world.set_link(0, Link::Unreachable);
+    world.run(20);
+    let crowded = world
+        .placement()
+        .iter()
+        .position(|count| *count == 2)
+        .unwrap();
+    world.set_link(crowded, Link::Disconnected);
+    world.set_link(0, Link::Connected);
+    world.run(60);
+    assert_eq!(world.kills, 0);
+    world.heal();
+    assert_eq!(world.placement(), [1, 1, 1]);
+}
+
+#[test]
+fn a_crash_loop_slows_down_but_never_stops() {
+    let mut world = World::new(Goal::Replicas(1), 1, 1);
+    world.broken_agent = Some(0);
+    world.run(600);
+    assert!((15..=25).contains(&world.launches), "{}", world.launches);
+}
+
+#[test]
+fn an_agent_on_which_every_launch_fails_is_avoided() {
+    let mut world = World::new(THREE, 3, 1);
+    world.broken_agent = Some(0);
+    world.run(60);
+    assert_eq!(world.scheduler.healthy_count(), 3);
+}
+
+#[test]
+fn killed_replicas_are_replaced_in_place_without_backoff() {
+    let mut world = started(THREE, 3);
+    for _ in 0..10 {
+        world.end_any_task(TaskState::TaskKilled);
+        world.run(6);
+        assert_eq!(world.placement(), [1, 1, 1]);
+    }
+}

@@ -1,0 +1,256 @@
+//! `mesos run --replicas`: finds or creates the service's framework, and logs what happens to its replicas.
+
+use std::time::{Duration, Instant};
+
+use mesos_sdk::v1::Event;
+use mesos_sdk::v1::types::task_status::Source;
+use mesos_sdk::v1::types::{FrameworkId, FrameworkInfo, TaskState};
+use serde::Deserialize;
+use tokio::time::sleep;
+
+use super::scheduler::{Goal, Input, Report, Task};
+use super::session::{Session, framework_info};
+use super::signals::Signals;
+use super::takeover::{self, Listed, Refusal};
+use super::template::Template;
+use super::{Arguments, messages};
+use crate::mesos::cluster::Cluster;
+use crate::mesos::model::{self, Agent, AgentState};
+use crate::mesos::output::{counted, escaped, note};
+use crate::mesos::{Failure, time};
+
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(365 * 86_400);
+/// How long the master gets to notice that the previous process has just ended.
+const DISCONNECTION_TIMEOUT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+struct Service<'a> {
+    cluster: Cluster,
+    arguments: &'a Arguments,
+    template: Template,
+    replicas: usize,
+}
+
+enum End {
+    TornDown,
+    /// Another framework with the name appeared before the first launch.
+    NameLost,
+}
+
+pub async fn run(
+    cluster: Cluster,
+    arguments: &Arguments,
+    template: Template,
+    replicas: usize,
+) -> Result<u8, Failure> {
+    let mut signals = Signals::new()?;
+    let name = template.name.clone();
+    let mut service = Service {
+        cluster,
+        arguments,
+        template,
+        replicas,
+    };
+    loop {
+        tokio::select! {
+            end = service.supervise() => {
+                if let End::TornDown = end? {
+                    log(&format!("Service {name} was torn down"));
+                    return Ok(0);
+                }
+            }
+            _ = signals.receive() => {
+                note(&format!("Stopped. The replicas of {name} keep running, but are no longer replaced."));
+                note("  To take them over, run the same command again.");
+                note(&format!("  To end them: mesos framework teardown {name}"));
+                return Ok(0);
+            }
+        }
+    }
+}
+
+impl Service<'_> {
+    async fn supervise(&mut self) -> Result<End, Failure> {
+        let name = self.template.name.clone();
+        let mut framework = framework_info(
+            &self.cluster,
+            self.arguments,
+            name.clone(),
+            FAILOVER_TIMEOUT,
+        )?;
+        framework.labels = Some(takeover::labels(self.arguments));
+        let inherited = self.take_over(&mut framework).await?;
+        let mut owns_name = framework.id.is_some();
+        if owns_name {
+            log(&format!(
+                "Taking over service {name} with {}",
+                counted(inherited.len(), "replica")
+            ));
+        } else {
+            log(&format!(
+                "Starting service {name} with {}",
+                counted(self.replicas, "replica")
+            ));
+        }
+        let goal = Goal::Replicas(self.replicas);
+        let mut session = Session::start(
+            self.cluster.clone(),
+            framework,
+            goal,
+            self.template.clone(),
+            inherited,
+        )
+        .await?;
+        while let Some(input) = session.receive().await? {
+            if !owns_name && matches!(input, Input::Event(Event::Offers(_))) {
+                let claim = self.claim_name(&session.framework_id).await;
+                owns_name = matches!(claim, Ok(true));
+                if !owns_name {
+                    // This framework is new and has no task.
+                    session.teardown().await;
+                    return claim.map(|_| End::NameLost);
+                }
+            }
+            session.decide(input);
+            while let Some(report) = session.execute().await? {
+                self.show(report, session.scheduler.healthy_count());
+            }
+        }
+        Ok(End::TornDown)
+    }
+
+    /// If the service exists, gives `framework` its ID and user, and returns its tasks.
+    async fn take_over(&mut self, framework: &mut FrameworkInfo) -> Result<Vec<Task>, Failure> {
+        let started = Instant::now();
+        let mut has_reported = false;
+        loop {
+            let (agents, namesakes) = self.read_cluster().await?;
+            let found = match takeover::choose(namesakes, framework, self.arguments.user.as_deref())
+            {
+                Ok(found) => found,
+                Err(Refusal::Connected(_) | Refusal::Ambiguous(_))
+                    if started.elapsed() < DISCONNECTION_TIMEOUT =>
+                {
+                    sleep(POLL_INTERVAL).await;
+                    continue;
+                }
+                Err(refusal) => {
+                    return Err(Failure::new(escaped(&format!(
+                        "Cannot start service {}: {refusal}",
+                        framework.name
+                    ))));
+                }
+            };
+            let tasks = found.iter().flat_map(|found| &found.tasks);
+            let tasks: Vec<_> = tasks
+                .filter(|task| task.state.is_active())
+                .map(|task| inherit(task, &agents))
+                .collect();
+            // A new leader learns of frameworks and tasks only from their agents.
+            let absent: Vec<_> = agents
+                .iter()
+                .filter(|agent| agent.state == AgentState::Recovering)
+                .collect();
+            if absent.is_empty() || tasks.len() >= self.replicas {
+                if let Some(found) = found {
+                    framework.id = Some(FrameworkId { value: found.id });
+                    framework.user = found.user;
+                }
+                return Ok(tasks);
+            }
+            if !std::mem::replace(&mut has_reported, true) {
+                log(&format!(
+                    "Waiting for {} to reregister, such as {}, where replicas may run. If it will never return: mesos agent gone {}",
+                    counted(absent.len(), "agent"),
+                    absent[0].hostname,
+                    absent[0].id
+                ));
+            }
+            // The lists of a large cluster are expensive for a master that is recovering.
+            sleep((started.elapsed() / 10).clamp(POLL_INTERVAL, POLL_INTERVAL * 10)).await;
+        }
+    }
+
+    /// The master allows duplicate names, so a new framework looks again before its first launch.
+    async fn claim_name(&mut self, own_id: &str) -> Result<bool, Failure> {
+        let (_, namesakes) = self.read_cluster().await?;
+        if !namesakes.iter().any(|framework| framework.id == own_id) {
+            return Err(Failure::new(
+                "The master does not list the new framework, so a second start could not find it. Check the ACL view_frameworks",
+            ));
+        }
+        Ok(!takeover::has_rival(&namesakes, own_id))
+    }
+
+    /// All agents, and the frameworks with the service's name.
+    async fn read_cluster(&mut self) -> Result<(Vec<Agent>, Vec<Listed>), Failure> {
+        #[derive(Deserialize)]
+        struct Response {
+            frameworks: Vec<Listed>,
+        }
+        loop {
+            let attempt = async {
+                // In this order, the second list has the tasks of every agent that is registered in the first.
+                let agents = self.cluster.master.admitted_agents(None).await?;
+                let mut response: Response = self.cluster.master.get("/master/frameworks").await?;
+                response
+                    .frameworks
+                    .retain(|framework| framework.name == self.template.name);
+                Ok((agents, response.frameworks))
+            };
+            match attempt.await {
+                Ok(lists) => return Ok(lists),
+                Err(failure) => self.cluster.recover(failure).await?,
+            }
+        }
+    }
+
+    fn show(&self, report: Report, healthy: usize) {
+        let counts = if self.template.has_health_check() {
+            "healthy"
+        } else {
+            "running"
+        };
+        let line = |text: String| log(&format!("{healthy}/{} {counts}  {text}", self.replicas));
+        match report {
+            Report::Changed(task) => line(messages::state(&task)),
+            Report::Surplus(task) => line(format!(
+                "Killing the extra replica {} on {}",
+                task.id,
+                task.location()
+            )),
+            Report::Unreachable(task) | Report::Ended(task, None) => {
+                line(format!("{} is unreachable on {}", task.id, task.location()))
+            }
+            Report::Ended(task, Some(status)) => {
+                line(messages::end(&status));
+                let has_failed =
+                    status.state() == TaskState::TaskFailed || status.healthy == Some(false);
+                if has_failed && status.source() == Source::Executor {
+                    line(format!("See why: mesos task show {}", task.id));
+                }
+            }
+            Report::Backoff(delay) => line(format!(
+                "Waiting {}s before the next launch",
+                delay.as_secs()
+            )),
+        }
+    }
+}
+
+fn inherit(listed: &model::Task, agents: &[Agent]) -> Task {
+    let mut task = Task::new(&listed.id, &listed.slave_id);
+    let agent = agents.iter().find(|agent| agent.id == listed.slave_id);
+    task.hostname = agent.map(|agent| agent.hostname.clone());
+    // Such as `[31000-31000]`.
+    let ports = listed.resources.of("ports");
+    task.port = ports
+        .split(['[', '-'])
+        .nth(1)
+        .and_then(|port| port.parse().ok());
+    task
+}
+
+fn log(text: &str) {
+    note(&format!("{}  {}", time::shown(time::now()), escaped(text)));
+}

@@ -1,0 +1,265 @@
+//! Connects the scheduler to the master: events and time go in, and its effects become calls.
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use mesos_sdk::v1::types::framework_info::{Capability, capability};
+use mesos_sdk::v1::types::scheduler::{Call, call};
+use mesos_sdk::v1::types::{AgentId, Credential, Filters, FrameworkInfo, TaskId};
+use mesos_sdk::v1::{self, Client, Connecting, Error, Event, Events, Socket, TlsTransport};
+use nix::unistd::{User, geteuid};
+use tokio::time::timeout;
+
+use super::progress::{Progress, QUIET_PERIOD};
+use super::scheduler::{Effect, Goal, Input, Report, Scheduler, Task};
+use super::template::Template;
+use super::{Arguments, refresh_leader};
+use crate::mesos::client::Connector;
+use crate::mesos::cluster::Cluster;
+use crate::mesos::output::note;
+use crate::mesos::{Failure, Kind};
+
+const TICK: Duration = Duration::from_millis(250);
+const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(5);
+const INVERSE_OFFER_REFUSAL_SECONDS: f64 = 3600.0;
+
+/// The TLS settings of the command line.
+struct Tls(Connector);
+
+impl TlsTransport for Tls {
+    fn connect<'a>(&'a self, address: &'a str, hostname: Option<&'a str>) -> Connecting<'a> {
+        Box::pin(async move {
+            let (stream, _) = self.0.connect(address, hostname).await?;
+            Ok(Box::new(stream) as Box<dyn Socket>)
+        })
+    }
+}
+
+pub fn framework_info(
+    cluster: &Cluster,
+    arguments: &Arguments,
+    name: String,
+    failover_timeout: Duration,
+) -> Result<FrameworkInfo, Failure> {
+    use capability::Type::{MultiRole, PartitionAware, ReservationRefinement, TaskKillingState};
+    let own_name = || Some(User::from_uid(geteuid()).ok()??.name);
+    let user = arguments.user.clone().or_else(own_name);
+    let credential = cluster.master.access.credential.as_ref();
+    let capabilities = [
+        MultiRole,
+        PartitionAware,
+        ReservationRefinement,
+        TaskKillingState,
+    ];
+    Ok(FrameworkInfo {
+        name,
+        user: user.ok_or_else(|| Failure::new("Your user ID has no name: use --user"))?,
+        roles: vec![arguments.role.clone()],
+        principal: credential.map(|(principal, _)| principal.clone()),
+        hostname: nix::unistd::gethostname()
+            .ok()
+            .and_then(|name| name.into_string().ok()),
+        checkpoint: Some(true),
+        failover_timeout: Some(failover_timeout.as_secs_f64()),
+        capabilities: capabilities
+            .map(|kind| Capability {
+                r#type: Some(kind.into()),
+            })
+            .into(),
+        ..FrameworkInfo::default()
+    })
+}
+
+pub struct Session {
+    pub cluster: Cluster,
+    pub scheduler: Scheduler,
+    /// Empty until the first subscription.
+    pub framework_id: String,
+    client: Client,
+    events: Events,
+    progress: Progress,
+    pending: VecDeque<Effect>,
+    started: Instant,
+    /// Since the last subscription.
+    disconnections: u64,
+}
+
+impl Session {
+    pub async fn start(
+        cluster: Cluster,
+        framework: FrameworkInfo,
+        goal: Goal,
+        template: Template,
+        inherited: Vec<Task>,
+    ) -> Result<Self, Failure> {
+        let access = cluster.master.access.clone();
+        let options = v1::Options {
+            credential: access.credential.map(|(principal, secret)| Credential {
+                principal,
+                secret: Some(secret),
+            }),
+            suppressed_roles: framework.roles.clone(),
+            ..v1::Options::default()
+        };
+        let masters = cluster.settings.scheduler_address().await?;
+        let subscribed = match access.tls {
+            Some(connector) => {
+                v1::subscribe_over(Box::new(Tls(connector)), &masters, framework, options).await
+            }
+            None => v1::subscribe(&masters, framework, options).await,
+        };
+        let (client, events) = subscribed.map_err(failure)?;
+        let (seed, _) = uuid::Uuid::new_v4().as_u64_pair();
+        Ok(Self {
+            progress: Progress::new(template.clone()),
+            scheduler: Scheduler::new(goal, template, inherited, seed),
+            cluster,
+            framework_id: String::new(),
+            client,
+            events,
+            pending: VecDeque::new(),
+            started: Instant::now(),
+            disconnections: 0,
+        })
+    }
+
+    /// The next input; `None` if the framework was torn down. Safe to cancel.
+    pub async fn receive(&mut self) -> Result<Option<Input>, Failure> {
+        self.progress
+            .update(&self.cluster, &self.framework_id, self.scheduler.wait());
+        let event = match timeout(TICK, self.events.next()).await {
+            Err(_) => return Ok(Some(Input::Tick)),
+            Ok(Ok(Some(event))) => event,
+            Ok(Ok(None)) => return Ok(None),
+            Ok(Err(Error::Ended(message))) if message == "Framework has been removed" => {
+                return Ok(None);
+            }
+            Ok(Err(error)) => return Err(failure(error)),
+        };
+        match &event {
+            Event::Subscribed(subscribed) => {
+                self.framework_id.clone_from(&subscribed.framework_id.value);
+                if std::mem::take(&mut self.disconnections) > 0 {
+                    note("Connected to the leading master");
+                }
+            }
+            // A master that has just started refuses the first attempts.
+            Event::Disconnected(_) if self.started.elapsed() < QUIET_PERIOD => {}
+            Event::Disconnected(cause) => {
+                self.disconnections += 1;
+                // A teardown also closes the stream, which only the next attempt reveals.
+                if self.disconnections == 2 {
+                    note(&format!("Reconnecting to the master ({cause})"));
+                }
+            }
+            _ => {}
+        }
+        Ok(Some(Input::Event(event)))
+    }
+
+    /// Passes an input to the scheduler, and queues its effects.
+    pub fn decide(&mut self, input: Input) {
+        self.pending
+            .extend(self.scheduler.handle(self.started.elapsed(), input));
+    }
+
+    /// Executes effects up to the next report, or until none is left. If it is canceled, the current call counts as lost.
+    pub async fn execute(&mut self) -> Result<Option<Report>, Failure> {
+        while let Some(effect) = self.pending.pop_front() {
+            let client = &self.client;
+            let result = match effect {
+                Effect::Report(report) => return Ok(Some(report)),
+                Effect::ListAgents => {
+                    self.list_agents().await;
+                    continue;
+                }
+                // The next replica may need the rest of the offer.
+                Effect::Launch(launch) => {
+                    client
+                        .launch(vec![launch.offer], launch.tasks, refuse_for(0.0))
+                        .await
+                }
+                Effect::Decline(offers) => client.decline(offers, Filters::default()).await,
+                Effect::DeclineInverse(inverse_offer_ids) => {
+                    let filters = Some(refuse_for(INVERSE_OFFER_REFUSAL_SECONDS));
+                    let call = Call {
+                        r#type: Some(call::Type::DeclineInverseOffers.into()),
+                        decline_inverse_offers: Some(call::DeclineInverseOffers {
+                            inverse_offer_ids,
+                            filters,
+                        }),
+                        ..Call::default()
+                    };
+                    client.call(call).await
+                }
+                Effect::Acknowledge(status) => client.acknowledge(&status).await,
+                Effect::Reconcile(tasks) => {
+                    client
+                        .reconcile(tasks.into_iter().map(identify).collect())
+                        .await
+                }
+                Effect::Kill(task) => {
+                    let task = identify(task);
+                    client.kill(task.task_id, task.agent_id).await
+                }
+                Effect::Revive => client.revive(Vec::new()).await,
+                Effect::Suppress => client.suppress(Vec::new()).await,
+            };
+            match result {
+                // The SDK subscribes again after a lost call, and the scheduler then reconciles.
+                Ok(()) | Err(Error::Disconnected(_)) => {}
+                Err(error) => return Err(failure(error)),
+            }
+        }
+        Ok(None)
+    }
+
+    async fn list_agents(&mut self) {
+        refresh_leader(&mut self.cluster).await;
+        match self.cluster.agents().await {
+            Ok(mut agents) => {
+                // The list does not show whether a deactivated agent is connected.
+                agents.retain(|agent| agent.active && agent.drain_info.is_none());
+                self.decide(Input::Agents(
+                    agents.into_iter().map(|agent| agent.id).collect(),
+                ));
+            }
+            Err(failure) => note(
+                &failure
+                    .and("Extra replicas keep running for now")
+                    .to_string(),
+            ),
+        }
+    }
+
+    /// Removes the framework and kills its tasks. Returns whether the master accepted that.
+    pub async fn teardown(&self) -> bool {
+        matches!(
+            timeout(TEARDOWN_TIMEOUT, self.client.teardown()).await,
+            Ok(Ok(()))
+        )
+    }
+}
+
+fn refuse_for(seconds: f64) -> Filters {
+    Filters {
+        refuse_seconds: Some(seconds),
+    }
+}
+
+fn identify(task: Task) -> call::reconcile::Task {
+    call::reconcile::Task {
+        task_id: TaskId { value: task.id },
+        agent_id: Some(AgentId { value: task.agent }),
+    }
+}
+
+fn failure(error: Error) -> Failure {
+    match error {
+        Error::Refused { status: 401, .. } => Kind::Denied.because("The master requires a valid credential from frameworks: use --principal and --secret-file"),
+        Error::Refused { status: 403, message } => Kind::Denied.because(format!("The master refused the framework: {message}")),
+        Error::Ended(message) if message.starts_with("Not authorized") => Kind::Denied.because(message).and("Check --role, --principal and the ACL register_frameworks"),
+        Error::Ended(message) if message == "Framework failed over" => Failure::new("Another process has taken over the framework"),
+        error => Failure::new(error.to_string()),
+    }
+}

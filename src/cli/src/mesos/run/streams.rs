@@ -1,0 +1,158 @@
+//! Copies a task's `stdout` and `stderr` from its sandbox to ours.
+//!
+//! Each has a thread, so that a slow reader such as a pager delays neither acknowledgements nor Ctrl-C.
+
+use std::cell::{Cell, RefCell};
+use std::io::Write as _;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+
+use super::executor_log::Filter;
+use super::refresh_leader;
+use super::scheduler::Task;
+use super::session::Session;
+use crate::mesos::cluster::Cluster;
+use crate::mesos::files::{Extent, Route};
+use crate::mesos::output::{note, print};
+use crate::mesos::{Failure, Kind, asynchronously, model, sandbox};
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+pub struct Streams {
+    shows_executor_log: bool,
+    has_started: bool,
+    has_ended: Arc<AtomicBool>,
+    threads: JoinSet<Result<(), Failure>>,
+}
+
+impl Streams {
+    pub fn new(shows_executor_log: bool) -> Self {
+        Self {
+            shows_executor_log,
+            has_started: false,
+            has_ended: Arc::default(),
+            threads: JoinSet::new(),
+        }
+    }
+
+    /// Only the first call has an effect.
+    pub fn start(&mut self, session: &Session, task: &Task) {
+        if std::mem::replace(&mut self.has_started, true) {
+            return;
+        }
+        let source = Source {
+            cluster: session.cluster.clone(),
+            task: model::Task {
+                id: task.id.clone(),
+                framework_id: session.framework_id.clone(),
+                slave_id: task.agent.clone(),
+                ..model::Task::default()
+            },
+            has_ended: self.has_ended.clone(),
+        };
+        let stdout = source.clone();
+        self.threads
+            .spawn_blocking(|| asynchronously(stdout.copy("stdout", &print, &|| ())));
+        if self.shows_executor_log {
+            self.threads
+                .spawn_blocking(|| asynchronously(source.copy("stderr", &print_error, &|| ())));
+        } else {
+            self.threads
+                .spawn_blocking(|| asynchronously(source.copy_filtered_stderr()));
+        }
+    }
+
+    /// Makes the copies stop at the present end of their files.
+    pub fn finish(&self) {
+        self.has_ended.store(true, Ordering::SeqCst);
+    }
+
+    /// `None` when no copy is running. Safe to cancel.
+    pub async fn next_failure(&mut self) -> Option<Failure> {
+        loop {
+            match self.threads.join_next().await? {
+                Ok(Ok(())) => {}
+                Ok(Err(failure)) => return Some(failure),
+                Err(panic) => return Some(Failure::new(panic.to_string())),
+            }
+        }
+    }
+}
+
+#[derive(Clone)]
+struct Source {
+    cluster: Cluster,
+    task: model::Task,
+    has_ended: Arc<AtomicBool>,
+}
+
+impl Source {
+    async fn copy_filtered_stderr(self) -> Result<(), Failure> {
+        let filter = RefCell::new(Filter::default());
+        let write = |bytes: &[u8]| print_error(&filter.borrow_mut().push(bytes));
+        // If this fails, so does the next write.
+        let idle = || drop(print_error(&filter.borrow_mut().flush_progress()));
+        let result = self.copy("stderr", &write, &idle).await;
+        print_error(&filter.into_inner().finish())?;
+        result
+    }
+
+    /// `idle` is called between two polls of the file.
+    async fn copy(
+        mut self,
+        file: &str,
+        write: &dyn Fn(&[u8]) -> Result<(), Failure>,
+        idle: &dyn Fn(),
+    ) -> Result<(), Failure> {
+        let has_written = Cell::new(false);
+        let mut has_reported = false;
+        loop {
+            let is_last_attempt = self.has_ended.load(Ordering::SeqCst);
+            refresh_leader(&mut self.cluster).await;
+            let has_ended = async || {
+                idle();
+                self.has_ended.load(Ordering::SeqCst)
+            };
+            let mut sink = |bytes: &[u8]| {
+                has_written.set(true);
+                write(bytes)
+            };
+            // Unlike a download, a tail includes lines that have already been rotated.
+            let attempt = async {
+                let remote =
+                    sandbox::open(&self.cluster, &self.task, file, Route::default()).await?;
+                remote
+                    .copy(
+                        Extent {
+                            follow: true,
+                            tail: Some(usize::MAX),
+                        },
+                        has_ended,
+                        &mut sink,
+                    )
+                    .await
+            };
+            let Err(failure) = attempt.await else {
+                return Ok(());
+            };
+            // Once it has begun, `Remote::copy` retries by itself. Starting again would repeat the output.
+            if is_last_attempt
+                || has_written.get()
+                || !matches!(failure.kind, Kind::Unreachable | Kind::NotFound)
+            {
+                return Err(failure);
+            }
+            if failure.kind == Kind::Unreachable && !std::mem::replace(&mut has_reported, true) {
+                note(&format!("Waiting for the task's {file}. {failure}"));
+            }
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
+    }
+}
+
+fn print_error(bytes: &[u8]) -> Result<(), Failure> {
+    Ok(std::io::stderr().write_all(bytes)?)
+}
