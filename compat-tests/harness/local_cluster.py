@@ -27,11 +27,11 @@ def temporary() -> Iterator[pathlib.Path]:
 
 @pytest.fixture
 def local(temporary: pathlib.Path, daemons: Callable[[Daemon], Daemon]) -> Callable[..., Daemon]:
-    def start(wait: bool = True, user: str | None = None, programs: pathlib.Path = BIN_DIR, **flags: str) -> Daemon:
+    def start(wait: bool = True, user: str | None = None, programs: pathlib.Path = BIN_DIR, ip: str = "127.0.0.1", **flags: str) -> Daemon:
         cluster = daemons(Daemon("mesos-local", free_port()))
         environment = plain_environment() | {"TMPDIR": str(temporary), "MESOS_LAUNCHER": "posix", "MESOS_REGISTRATION_BACKOFF_FACTOR": "10ms"}
         environment |= {f"MESOS_{name.upper()}": value for name, value in flags.items()}
-        cluster.spawn([programs / "mesos-local", "--ip=127.0.0.1", f"--port={cluster.port}", "--quiet"], environment, **as_user(user))
+        cluster.spawn([programs / "mesos-local", f"--ip={ip}", f"--port={cluster.port}", "--quiet"], environment, **as_user(user))
         if wait:
             cluster.until(lambda: "Web UI" in cluster.log(), 90, "is ready")
         return cluster

@@ -9,6 +9,7 @@ import subprocess
 
 import pytest
 
+from formats.machine import GATEWAY, own_network
 from harness import http
 from harness.cluster import BIN_DIR, Cluster, agent_active, plain_environment
 from harness.local_cluster import as_user, local, temporary  # noqa: F401
@@ -98,3 +99,21 @@ def test_two_users_take_turns(local, temporary, users):  # noqa: F811
         run_task(cluster, temporary, user)
         cluster.signal(signal.SIGTERM)
         assert cluster.process.wait(60) == 0
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="other users need root")
+def test_images_names_everything_that_is_missing(temporary):  # noqa: F811
+    command = [shutil.copy(BIN_DIR / "mesos-local", temporary), "--images", "--quiet", "--ip=127.0.0.1", "--port=0", f"--work_dir={temporary}/work"]
+    done = subprocess.run(command, env={"PATH": str(temporary)}, **as_user("nobody"), capture_output=True, text=True, timeout=60)
+    assert done.returncode == 1
+    assert all(text in done.stderr for text in ("--images needs root", "'curl'", "'tar'")), done.stderr
+    assert not (temporary / "work").exists()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="a network of its own needs root")
+@pytest.mark.parametrize("ip, warns", [("127.0.0.1", False), (GATEWAY, True)])
+def test_an_open_address_is_reported_even_with_quiet(local, ip, warns):  # noqa: F811
+    with own_network():
+        log = local(ip=ip, hostname="localhost").log()
+    assert ("without full authentication" in log) == warns
+    assert "as root with --images" in log

@@ -9,6 +9,7 @@
 //! Upstream: `src/local/{main,local}.cpp`.
 
 mod directory;
+mod images;
 mod members;
 mod temporary;
 
@@ -18,6 +19,7 @@ use agent::shell::{Input, Inputs};
 use agent_core::Event;
 use agent_core::event::Signal;
 use agent_core::state::AgentState;
+use daemon::hardening::Access;
 use daemon::{LogControl, Signals};
 use logging::Logging;
 use stout::flags::{FlagsError, LoggingFlags, Source};
@@ -35,8 +37,12 @@ stout::flags! {
         num_slaves: i32 = 1, Implemented;
         /// The master's port.
         port: u16 = 5050u16, Implemented;
-        /// The address to listen on.
+        /// The address to listen on. The default is all addresses; with 127.0.0.1, only this
+        /// machine can use the cluster.
         ip: Option<String>, Implemented;
+        /// Let tasks run in Docker and OCI images. Needs root, cgroups, curl and tar, but no
+        /// Docker daemon.
+        images: bool = false, Implemented;
         /// Print only the master's address. When standard input ends or the parent process
         /// exits, kill all tasks and exit. The default work directory is then a new one,
         /// which is removed at the end.
@@ -69,6 +75,9 @@ pub enum LocalError {
     /// The agents' flags.
     #[error("Failed to start a local cluster while loading agent flags from the environment: {0}")]
     AgentFlags(#[source] FlagsError),
+    /// What the machine lacks.
+    #[error("--images needs {0}")]
+    Images(String),
     /// A directory.
     #[error("Failed to create the directory '{0}': {1}")]
     Directory(String, String),
@@ -153,6 +162,9 @@ fn run_in_work_dir(
     environment: BTreeMap<String, String>,
     logging: &Logging,
 ) -> Result<(), LocalError> {
+    if flags.images {
+        images::check_machine()?;
+    }
     let directory = directory::Directory::lock(&flags.work_dir)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -197,6 +209,22 @@ async fn run(
     ended
 }
 
+fn warn_of_open_access(address: &str, accesses: &[Access]) {
+    let unset = accesses.iter().filter(|(is_set, ..)| !is_set);
+    let mut variables: Vec<_> = unset
+        .map(|(.., flag)| format!("MESOS_{}", flag.to_uppercase()))
+        .collect();
+    variables.sort();
+    variables.dedup();
+    if !variables.is_empty() {
+        logging::errln!(
+            "Warning: mesos-local listens on {address} without full authentication, so other machines may be able to run \
+             commands here. Use --ip=127.0.0.1, or set {}",
+            variables.join(", ")
+        );
+    }
+}
+
 enum Member {
     Master,
     Agent,
@@ -223,6 +251,9 @@ impl Cluster {
         let (master_flags, plan) = members::master_flags(flags, &environment)?;
         let master = master::program::start(&master_flags, plan, log.clone()).await?;
         let address = master.node.address().to_string();
+        let listening = master.node.listening();
+        let mut accesses = master_flags.security.accesses().to_vec();
+        let mut runs_images = false;
         members.spawn(async move {
             match master.ended.await {
                 Ok(ended) => (Member::Master, format!("the master ended: {ended}")),
@@ -233,6 +264,8 @@ impl Cluster {
         for index in 0..flags.num_slaves {
             let (agent_flags, plan) = members::agent_flags(flags, &environment, index, &address)?;
             let agent = agent::program::start(&agent_flags, plan, log.clone()).await?;
+            accesses.extend(agent_flags.security.accesses());
+            runs_images |= agent_flags.images.image_providers.is_some();
             agents.push(agent.handle.watch());
             inputs.push(agent.handle.inputs().clone());
             members.spawn(async move {
@@ -269,13 +302,20 @@ impl Cluster {
             _ = tokio::time::timeout(REGISTRATION, registered) => {}
         }
         logging::flush();
+        // The daemons log this too, but `--quiet` hides their lines.
+        if !listening.ip().is_loopback() {
+            warn_of_open_access(&listening.to_string(), &accesses);
+        }
         if flags.temporary {
             logging::outln!("{address}");
             return Ok(cluster);
         }
         logging::outln!(
-            "Web UI: http://{address}/\nRun a task: mesos-execute --master={address} --name=hello --command='echo hello'"
+            "Web UI: http://{address}/\nRun a task: mesos run --master={address} -- echo hello"
         );
+        if !runs_images {
+            logging::outln!("To run images, start mesos-local as root with --images");
+        }
         Ok(cluster)
     }
 

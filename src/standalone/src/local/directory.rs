@@ -57,6 +57,16 @@ pub fn agent_port(work_dir: &str, runtime_dir: &str, ip: Option<&str>) -> u16 {
         .unwrap_or(0)
 }
 
+/// A cgroup name that is the same in every run with this agent directory: the FNV-1a hash of its path.
+pub fn cgroups_root(directory: &str) -> String {
+    let path = fs::canonicalize(directory).unwrap_or_else(|_| directory.into());
+    let mut hash: u32 = 0x811c_9dc5;
+    for byte in path.as_os_str().as_encoded_bytes() {
+        hash = (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
+    }
+    format!("mesos-local-{hash:08x}")
+}
+
 /// A work directory that no other cluster uses.
 pub struct Directory {
     path: PathBuf,

@@ -111,9 +111,19 @@ pub fn agent_flags(
         arguments
             .extend(helpers_beside_this_program().map(|directory| ("launcher_dir", directory)));
     }
-    // Agents with the Linux launcher on one machine take each other's containers for orphans.
-    if flags.num_slaves > 1 {
+    let directory = format!("{}/agents/{index}", flags.work_dir);
+    if flags.images {
+        arguments.extend(super::images::agent_arguments(&directory, environment));
+    } else if flags.num_slaves > 1 {
         arguments.push(("launcher", "posix".to_owned()));
+    }
+    // Agents on one machine cannot share their cgroups, and one that joins has the default.
+    match environment.get("MESOS_CGROUPS_ROOT") {
+        Some(root) if flags.images && index > 0 => arguments.push(("cgroups_root", format!("{root}-{index}"))),
+        Some(_) => {}
+        // Each run has a new directory, and would leave an empty cgroup behind.
+        None if flags.temporary && !flags.images => {}
+        None => arguments.push(("cgroups_root", super::directory::cgroups_root(&directory))),
     }
     let load_agent = |source: &Source<'_>| AgentFlags::load(source, &Host::detect());
     let loaded =
